@@ -48,8 +48,8 @@ impl Definition for BitRot {
         nodes
     }
 
-    fn recovery(&self) -> Duration {
-        replace::RECOVERY
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually.max(replace::RECOVERY)
     }
 }
 

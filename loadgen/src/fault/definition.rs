@@ -7,9 +7,6 @@ use veil::types::NodeId;
 use super::{Effect, Settings, setting::Dice};
 use crate::cluster::{Driver, LinkNeeds, NodeLimits};
 
-/// How long a node still counts as affected after it was healed, because it has to catch up.
-pub(super) const RECOVERY: Duration = Duration::from_secs(3);
-
 /// The definition of a fault: its name, its settings and its effect. Each fault has a file of its own, with a type for
 /// its settings that implements this trait.
 pub trait Definition: Debug + Send + Sync {
@@ -98,8 +95,9 @@ pub trait Definition: Debug + Send + Sync {
         1
     }
 
-    /// How long these nodes may still be unavailable after the fault was healed.
-    fn recovery(&self) -> Duration {
-        RECOVERY
+    /// How long these nodes may still be unavailable after the fault was healed, if a node `usually` takes this long to
+    /// catch up.
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually
     }
 }

@@ -6,7 +6,6 @@ use veil::{env::disk::DiskTrouble, types::NodeId};
 
 use super::{
     Definition, Dice, Effect, FaultFuture, Setting, Settings,
-    definition::RECOVERY,
     machine::{self, machines},
 };
 use crate::{
@@ -47,8 +46,8 @@ impl Definition for DiskHang {
     }
 
     /// When the disk is healed, the last write and its sync may both still hang.
-    fn recovery(&self) -> Duration {
-        RECOVERY + 2 * self.stall.0
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually + 2 * self.stall.0
     }
 }
 

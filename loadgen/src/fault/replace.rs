@@ -52,8 +52,8 @@ impl Definition for Replace {
         nodes
     }
 
-    fn recovery(&self) -> Duration {
-        RECOVERY
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually.max(RECOVERY)
     }
 }
 

@@ -26,6 +26,8 @@ pub struct Chaos {
     pub every: Duration,
     /// The shortest and the longest time that a fault is active.
     pub heal: [Duration; 2],
+    /// How long a node still counts as affected after it was healed, because it has to catch up.
+    pub recovery: Duration,
     /// The faults to choose from; all that the driver supports, if `None`.
     pub faults: Option<Vec<FaultKind>>,
 }
@@ -47,7 +49,7 @@ impl Chaos {
             if at >= end {
                 break;
             }
-            standing.add(&fault, at);
+            standing.add(&fault, at + fault.heal.unwrap_or_default() + kind.recovery(self.recovery));
             faults.push(Fault { at, ..fault });
             let gap = exponential(&mut rng) * self.every.as_millis() as f64;
             at += Duration::from_millis(gap.round() as u64);
@@ -103,8 +105,7 @@ impl Standing {
         std::iter::once(at).chain(ends).filter(|at| fits(*at)).min().unwrap_or(at)
     }
 
-    fn add(&mut self, fault: &Fault, at: Duration) {
-        let until = at + fault.heal.unwrap_or_default() + fault.kind.recovery();
+    fn add(&mut self, fault: &Fault, until: Duration) {
         self.faults.push((until, self.weight(fault)));
     }
 
@@ -121,7 +122,7 @@ impl Standing {
 mod tests {
     use super::*;
     use crate::{
-        fault::{Definition as _, Kill},
+        fault::{Kill, Replace},
         scenario::{Driver, NodeLimits, System},
     };
 
@@ -149,6 +150,7 @@ mod tests {
             between: [10 * SECOND, 3600 * SECOND],
             every: 4 * SECOND,
             heal: [2 * SECOND, 8 * SECOND],
+            recovery: 3 * SECOND,
             faults: None,
         }
     }
@@ -198,7 +200,7 @@ mod tests {
             let (mut most, mut wide) = (0, 0);
             for (index, fault) in faults.iter().enumerate() {
                 let stands = |earlier: &&Fault| {
-                    earlier.at + earlier.heal.unwrap_or_default() + Kill.recovery() > fault.at
+                    earlier.at + earlier.heal.unwrap_or_default() + chaos().recovery > fault.at
                 };
                 let count = |fault: &Fault| match fault.kind {
                     FaultKind::Halves(_) => nodes as usize / 2,
@@ -212,6 +214,20 @@ mod tests {
             assert_eq!(most, nodes as usize, "never all");
             assert!(wide > 10, "{wide}");
         }
+    }
+
+    #[test]
+    fn the_next_fault_waits_for_the_recovery_and_longer_after_a_node_has_lost_its_data() {
+        let gaps = |kind: FaultKind, recovery| {
+            let at_once = Chaos { every: Duration::from_millis(1), heal: [SECOND; 2], ..chaos() };
+            let faults = Chaos { recovery, faults: Some(vec![kind]), ..at_once }.draw(&cluster(3), 1);
+            let mut gaps: Vec<_> = faults.windows(2).map(|pair| pair[1].at - pair[0].at - SECOND).collect();
+            gaps.dedup();
+            gaps
+        };
+        assert_eq!(gaps(Kill.into(), Duration::ZERO), [Duration::ZERO]);
+        assert_eq!(gaps(Kill.into(), 3 * SECOND), [3 * SECOND]);
+        assert_eq!(gaps(Replace.into(), Duration::ZERO), [10 * SECOND]);
     }
 
     #[test]

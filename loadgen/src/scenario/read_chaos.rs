@@ -12,10 +12,12 @@ use crate::{
     fault::FaultKind,
 };
 
-pub(super) const CHAOS: Keys<'static> = Keys { known: &["between", "every", "faults", "heal"], later: &[] };
+pub(super) const CHAOS: Keys<'static> =
+    Keys { known: &["between", "every", "faults", "heal", "recovery"], later: &[] };
 
 const EVERY: Duration = Duration::from_secs(12);
 const HEAL: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(8)];
+const RECOVERY: Duration = Duration::from_secs(3);
 
 /// Reads how faults are drawn, for stages with a total duration of `end`.
 pub(super) fn chaos(section: &Section, end: Duration, cluster: &Cluster) -> Result<Chaos, Invalid> {
@@ -23,6 +25,7 @@ pub(super) fn chaos(section: &Section, end: Duration, cluster: &Cluster) -> Resu
         between: between(&section.need("between", BETWEEN)?, end)?,
         every: section.get("every").map_or(Ok(EVERY), |item| item.duration_above_zero())?,
         heal: section.get("heal").map_or(Ok(HEAL), |item| heal(&item))?,
+        recovery: section.get("recovery").map_or(Ok(RECOVERY), |item| item.duration())?,
         faults: section.get("faults").map(|item| faults(&item, cluster)).transpose()?,
     })
 }

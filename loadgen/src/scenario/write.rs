@@ -86,10 +86,10 @@ impl Scenario {
             write_keys(out, fault.heal.map(|heal| ("heal", time(heal))))?;
             writeln!(out)?;
         }
-        if let Some(Chaos { between, every, heal, faults }) = &self.chaos {
+        if let Some(Chaos { between, every, heal, recovery, faults }) = &self.chaos {
             let pair = |pair: &[Duration; 2]| format!("[{}, {}]", time(pair[0]), time(pair[1]));
             writeln!(out, "[chaos]\nbetween = {}\nevery = {}", pair(between), time(*every))?;
-            writeln!(out, "heal = {}", pair(heal))?;
+            writeln!(out, "heal = {}\nrecovery = {}", pair(heal), time(*recovery))?;
             let names = |faults: &Vec<FaultKind>| {
                 let names = faults.iter().map(|kind| quoted(kind.name())).collect::<Vec<_>>();
                 ("faults", format!("[{}]", names.join(", ")))

@@ -154,7 +154,7 @@ fn what_is_drawn_is_checked_as_what_is_written() {
         ("faults = ['kill', 'kill']", "6: chaos.faults[1]: is listed twice; expected each fault once".to_owned()),
         ("faults = ['disk_full']", "6: chaos.faults[0]: disk_full fills a disk of limited size, and there is no limit; expected disk = \"64MiB\" or another size in [cluster]".to_owned()),
         ("faults = ['fire']", format!("6: chaos.faults[0]: \"fire\" is unknown; expected one of {faults}")),
-        ("target = 'all'", "6: chaos.target: unknown key; expected one of between, every, faults, heal".to_owned()),
+        ("target = 'all'", "6: chaos.target: unknown key; expected one of between, every, faults, heal, recovery".to_owned()),
         ("[[fault]]\nat = '1s'\ndo = 'kill'", "4: chaos: given with [[fault]]; expected one or the other".to_owned()),
         ("[pass]\nlimits = ['fault[0].elect < 1s']", "7: pass.limits[0]: which fault is fault[0] is not known before it is drawn; expected fault[*]".to_owned()),
     ];

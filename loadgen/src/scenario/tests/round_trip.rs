@@ -182,10 +182,11 @@ fn cluster() -> impl Strategy<Value = Cluster> {
 fn chaos() -> impl Strategy<Value = Chaos> {
     let faults = option::of(subsequence(FaultKind::each()[1..].to_vec(), 0..13));
     let heal = (1u64..30_000, 0u64..30_000).prop_map(|(from, more)| [from, from + more]);
-    (length(), heal, faults).prop_map(|(every, heal, faults)| Chaos {
+    (length(), heal, 0u64..5_000, faults).prop_map(|(every, heal, recovery, faults)| Chaos {
         between: Default::default(),
         every,
         heal: heal.map(Duration::from_millis),
+        recovery: Duration::from_millis(recovery),
         faults,
     })
 }
