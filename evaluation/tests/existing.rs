@@ -54,6 +54,7 @@ fn a_scenario_is_run_three_times_against_one_cluster_and_then_twice_at_once() {
         links: LinkNeeds::None,
         tls: false,
         seed: 1,
+        operations: 0,
         limits: NodeLimits::default(),
         slow_disk: None,
         coordinator: Default::default(),

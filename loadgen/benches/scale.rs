@@ -91,6 +91,7 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
         links: LinkNeeds::None,
         tls: true,
         seed: 1,
+        operations: 0,
         limits: NodeLimits::default(),
         slow_disk: None,
         coordinator: Default::default(),

@@ -277,6 +277,7 @@ where
         links: LinkNeeds::None,
         tls: !plain,
         seed: 1,
+        operations: 0,
         limits: NodeLimits::default(),
         slow_disk: None,
         coordinator: Default::default(),

@@ -23,7 +23,7 @@ pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
 use crate::{
     cluster::{
         child::{self, NodeCommand},
-        in_a_world,
+        first_panic, in_a_world,
     },
     fault::table,
     generator::child::{self as generate, GenerateArgs},
@@ -254,8 +254,12 @@ pub fn simulate(mut options: RunOptions, reseed: Option<Reseed>) -> anyhow::Resu
     // Ten simulated seconds pass in the blink of an eye.
     options.watch.shown = Shown::Not;
     let (_run, stop) = watch::channel(false);
-    let run = in_a_world(options.scenario.seed, reseed, || run(options, stop));
-    Ok(run.context("cannot start a thread")??)
+    let seed = options.scenario.seed;
+    let live = async || (run(options, stop).await, first_panic());
+    match in_a_world(seed, reseed, live).context("cannot start a thread")? {
+        (Err(error), Some(panic)) => Err(anyhow::Error::from(error).context(panic)),
+        (run, _) => Ok(run?),
+    }
 }
 
 /// The name of a run's folder: that of the scenario file, shortened and without unusual characters.

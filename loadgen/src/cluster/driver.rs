@@ -182,6 +182,11 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         Box::pin(ready(Vec::new()))
     }
 
+    /// The first panic of a task, if the nodes run in this process.
+    fn panic(&self) -> Option<String> {
+        None
+    }
+
     /// A description of the cluster for the run directory.
     fn describe(&self) -> Description;
 

@@ -34,7 +34,7 @@ pub use options::{Driver, LinkNeeds, SlowDisk, StartOptions};
 pub use process::{
     FirstRun, PeerOptions, PeerProcesses, ProcessCluster, Server, ServerOptions, ServerProcesses,
 };
-pub use simulated::{SimulatedCluster, in_a_world};
+pub use simulated::{SimulatedCluster, first_panic, in_a_world};
 
 /// Starts a cluster and waits until its nodes listen. Only the driver `hosts` uses `hosts`.
 ///

@@ -83,6 +83,8 @@ pub struct StartOptions {
     pub tls: bool,
     /// Decides jitter, loss and resets of the link proxy.
     pub seed: u64,
+    /// About how many operations the load will have; 0 if that is unknown. Simulated nodes space their snapshots by it.
+    pub operations: u64,
     /// The resource limits of each node. They do not apply to processes.
     pub limits: NodeLimits,
     /// A node whose disk is slow, if one is.

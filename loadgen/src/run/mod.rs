@@ -58,7 +58,7 @@ use crate::{
     injection::Targets,
     pool::{Launcher, Part},
     record::{Event, file, write_events, write_node_samples, write_stage_samples},
-    scenario::{Images, Origin, Scenario, System, Target},
+    scenario::{Images, Origin, Scenario, Stage, System, Target},
     systems::{self, Started, SystemOptions},
     workload::Names,
 };
@@ -166,6 +166,8 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
     for processes in cluster.into_iter().chain(database) {
         processes.end().await;
+        // It comes first, as it is the likely cause of other failures.
+        ended.failures.splice(..0, processes.panic());
     }
 
     readback.write(&folder.join(file::READBACK))?;
@@ -251,6 +253,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
                     ..SealingConfig::default()
                 },
                 seed: scenario.seed,
+                operations: scenario.load.stages.iter().map(Stage::operations).sum::<f64>() as u64,
                 links,
                 tls: scenario.cluster.tls,
                 limits: scenario.cluster.limits,

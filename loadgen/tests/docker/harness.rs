@@ -54,6 +54,7 @@ pub fn options() -> StartOptions {
         links: LinkNeeds::None,
         tls: true,
         seed: 1,
+        operations: 0,
         limits: NodeLimits::default(),
         slow_disk: None,
         coordinator: Default::default(),

@@ -84,6 +84,7 @@ impl ProcessCluster {
             links,
             tls,
             seed,
+            operations: _,
             limits: _,
             slow_disk,
             coordinator,

@@ -77,7 +77,8 @@ impl Machine {
         let (network, clock, segments) = (self.network.clone(), self.clock.time_of_day(), self.segments);
         runtime.spawn(async move {
             files.begin();
-            let disk = match Folder::create_in(Arc::new(files), DATA) {
+            let disk = match Folder::create_in(Arc::new(files), DATA).and_then(|folder| folder.of(config.id))
+            {
                 Ok(disk) => Arc::new(disk.with_short_segments(segments)),
                 Err(error) => return drop(sender.send(Err(error.to_string()))),
             };

@@ -22,7 +22,7 @@ use veil::{
     types::{Member, NodeId},
 };
 
-pub use self::world::in_a_world;
+pub use self::world::{first_panic, in_a_world};
 use self::{clock::MachineClock, machine::Machine, network::Adapter, power::PowerCuts, world::World};
 use super::{
     ClockControl, Cluster, Description, DiskControl, DriverError, MachineControl, NodeControl, StartOptions,
@@ -65,7 +65,16 @@ impl SimulatedCluster {
     /// If this thread belongs to no simulated world, or a node does not start.
     pub async fn start(options: StartOptions) -> Result<Self, DriverError> {
         let StartOptions {
-            nodes: count, founders, folder, raft, sealing, seed, slow_disk, coordinator, ..
+            nodes: count,
+            founders,
+            folder,
+            raft,
+            sealing,
+            seed,
+            operations,
+            slow_disk,
+            coordinator,
+            ..
         } = options;
         let world = World::current()?;
         let member = |id: NodeId| Member {
@@ -81,7 +90,7 @@ impl SimulatedCluster {
         let owners = addresses.collect();
         let network = Adapter::outside(links.clone(), owners, power_cuts.clone(), seed, &mut connecting);
         let keys = Entropy::from_system().draw(ClusterKeys::generate);
-        let (raft, segments) = storage::draw(raft, seed);
+        let (raft, segments) = storage::draw(raft, seed, operations);
         for member in &members {
             let config = NodeConfig {
                 bootstrap: member.id == 1,
@@ -140,6 +149,10 @@ impl Cluster for SimulatedCluster {
 
     fn transport(&self) -> Arc<dyn Network> {
         Arc::new(self.network.clone())
+    }
+
+    fn panic(&self) -> Option<String> {
+        first_panic()
     }
 
     fn describe(&self) -> Description {

@@ -3,9 +3,9 @@
 
 use std::{
     cell::RefCell,
-    io,
+    io, panic,
     sync::{
-        Arc,
+        Arc, Once, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     thread,
@@ -41,6 +41,8 @@ pub(super) struct World {
     began: SystemTime,
     turns: Arc<AtomicU64>,
     errands: Arc<Mutex<Vec<Errand>>>,
+    /// The first panic of a task. Its runtime catches it, and clients only see a timeout.
+    panic: Arc<OnceLock<String>>,
 }
 
 /// A change that is made between two turns, when no node runs.
@@ -110,12 +112,38 @@ pub fn in_a_world<T: Send, F: Future<Output = T>>(
         };
         let world = thread::Builder::new().name("world".to_owned()).stack_size(STACK);
         let lived = world.spawn_scoped(scope, living)?.join();
-        lived.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        lived.unwrap_or_else(|panic| panic::resume_unwind(panic))
     })
 }
 
+/// Describes the first panic of a task in the world of this thread, with its place and message.
+pub fn first_panic() -> Option<String> {
+    WORLD.with_borrow(|world| Some(format!("a task {}", world.as_ref()?.panic.get()?)))
+}
+
+/// Makes each world note its first panic. Panics are still printed.
+fn note_panics() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            // This fails only while the thread ends, and then no world is left.
+            let _ = WORLD.try_with(|world| {
+                world.borrow().as_ref().map(|world| world.panic.set(panic.to_string().replace('\n', " ")))
+            });
+            print(panic);
+        }));
+    });
+}
+
 fn live<T, F: Future<Output = T>>(seed: u64, begin: impl FnOnce() -> F) -> io::Result<T> {
-    let world = World { began: SystemTime::now(), turns: Arc::default(), errands: Arc::default() };
+    let world = World {
+        began: SystemTime::now(),
+        turns: Arc::default(),
+        errands: Arc::default(),
+        panic: Arc::default(),
+    };
+    note_panics();
     let clock = world.clone();
     replace_system_clock(Arc::new(move || clock.time_ms()));
     WORLD.set(Some(world.clone()));
@@ -137,5 +165,24 @@ fn live<T, F: Future<Output = T>>(seed: u64, begin: impl FnOnce() -> F) -> io::R
             return Ok(done);
         }
         world.turn(&mut machines, &mut rng);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_panic_of_a_task_is_noted() {
+        let noted = async || {
+            let before = first_panic();
+            for message in ["first", "second"] {
+                executor::spawn(async move { assert!(message.is_empty(), "{message}") }).await.unwrap_err();
+            }
+            (before, first_panic().unwrap())
+        };
+        let (before, after) = in_a_world(1, |_| {}, noted).unwrap();
+        assert_eq!(before, None);
+        assert!(after.contains("world.rs") && after.ends_with(": first"), "{after}");
     }
 }

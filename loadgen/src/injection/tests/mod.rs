@@ -45,6 +45,7 @@ impl StandIns {
             links: LinkNeeds::None,
             tls: false,
             seed: 1,
+            operations: 0,
             limits: NodeLimits::default(),
             slow_disk: None,
             coordinator: Default::default(),
