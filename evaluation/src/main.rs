@@ -62,7 +62,8 @@ const SIMULATE_EXIT_CODES: &str = "\
 Exit codes:
   0  no invariant was broken
   1  one was
-  2  bad usage, scenario or environment";
+  2  bad usage, scenario or environment
+  3  none was, but the seeds were interrupted, or in none of them could every check examine everything";
 
 #[cfg(feature = "mutants")]
 const MUTANTS_EXIT_CODES: &str = "\

@@ -29,7 +29,7 @@ pub mod say;
 #[macro_use]
 pub mod workload;
 pub mod scenario;
-mod signals;
+pub mod signals;
 pub mod statistics;
 mod summary;
 pub mod systems;

@@ -7,14 +7,14 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Listens for all of them. Once it exists, none of them ends the program directly.
 #[derive(Debug)]
-pub(crate) struct Stops(Vec<Signal>);
+pub struct Stops(Vec<Signal>);
 
 impl Stops {
     /// Begins to listen, on a tokio runtime.
     ///
     /// # Errors
     /// When the system refuses.
-    pub(crate) fn listen() -> io::Result<Self> {
+    pub fn listen() -> io::Result<Self> {
         let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate(), SignalKind::quit()];
         // A program that was started with `nohup` continues after its terminal is closed.
         if !is_ignored(SignalKind::hangup()) {
@@ -24,7 +24,7 @@ impl Stops {
     }
 
     /// Waits for the next signal.
-    pub(crate) async fn next(&mut self) {
+    pub async fn next(&mut self) {
         select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
     }
 }

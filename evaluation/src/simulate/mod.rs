@@ -3,12 +3,15 @@
 //! Every seed has a process of its own: only a process that has done nothing before repeats a world exactly.
 
 mod player;
+mod progress;
 mod seed;
 mod shrink;
+mod summary;
 
 use std::{
     fs,
     path::{Path, PathBuf},
+    pin::pin,
     process::ExitCode,
     str::FromStr,
     time::{Duration, Instant},
@@ -16,22 +19,23 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use indicatif::ProgressBar;
+use futures_util::TryStreamExt as _;
 use loadgen::{
     cli::ScenarioArgs,
     say,
     scenario::{Driver, Scenario},
+    signals::Stops,
 };
-use serde::Serialize;
 
-use self::player::Player;
 pub use self::seed::{Finding, Played, SeedArgs, play};
-use crate::verdict::Verdict;
+use self::{
+    player::Player,
+    progress::Progress,
+    summary::{Kept, Summary},
+};
 
 /// The scenario with the fewest faults, in the run directory.
 const LEAST: &str = "least.toml";
-/// How many broken seeds are listed besides the first.
-const LISTED: usize = 100;
 
 /// The command line of `evaluation simulate`.
 #[derive(Debug, Args)]
@@ -39,7 +43,7 @@ pub struct SimulateArgs {
     /// Which scenario, and how options change it. The driver is always `simulated`.
     #[command(flatten)]
     scenario: ScenarioArgs,
-    /// The first and the last seed.
+    /// The first and the last seed. With --seed, only that one is played.
     #[arg(long, value_name = "A..B", default_value = "1..100", conflicts_with = "seed")]
     seeds: Seeds,
     /// Begin no further seed after this much real time, such as `3m`.
@@ -79,132 +83,81 @@ impl FromStr for Seeds {
     }
 }
 
-/// The result of all seeds.
-#[derive(Debug, Serialize)]
-struct Summary {
-    /// How many were played.
-    seeds: usize,
-    /// How long that took.
-    seconds: f64,
-    /// How many broke an invariant.
-    broken: usize,
-    /// In how many of them a check found that. In the others, the run could not be carried out as planned.
-    by_checks: usize,
-    /// In how many seeds nothing was broken, but a check could not examine everything.
-    undecided: usize,
-    /// The first that broke an invariant.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    first: Option<Broken>,
-    /// Further ones that did, up to [`LISTED`].
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    others: Vec<Played>,
-}
-
-/// A seed that breaks an invariant.
-#[derive(Debug, Serialize)]
-struct Broken {
-    #[serde(flatten)]
-    played: Played,
-    /// Where it is kept.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kept: Option<Kept>,
-}
-
-/// The run directory of a seed.
-#[derive(Debug, Serialize)]
-struct Kept {
-    run: PathBuf,
-    /// The smallest number of faults that still breaks an invariant.
-    faults: usize,
-    /// The scenario with only these faults.
-    least: PathBuf,
-}
-
-/// Plays the requested seeds.
+/// Plays the requested seeds, and prints what they have shown. It does so even if a signal or an error ends them early.
 ///
 /// # Errors
-/// If the scenario cannot be simulated, or a process cannot be started.
+/// If the scenario cannot be simulated, or a seed cannot be played on this machine.
 pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
+    if let Some(driver) = args.scenario.driver.filter(|driver| *driver != Driver::Simulated) {
+        anyhow::bail!("--driver {}: `simulate` only has the driver simulated; use `run`", driver.name());
+    }
     let mut scenario = args.scenario.scenario()?;
     scenario.cluster.driver = Driver::Simulated;
     // Errors in the scenario are reported before anything is started.
     scenario.clone().settle()?;
-    let Seeds { first, last } = args.seeds;
-    let (player, began) = (Player::new(args.twice)?, Instant::now());
-    let progress = ProgressBar::new(last - first + 1);
-    progress.enable_steady_tick(Duration::from_millis(200));
-    let late = args.time_limit.and_then(|limit| began.checked_add(limit));
-    let played = player.play_all(&scenario, first..=last, !args.all, late, &progress)?;
-    progress.finish_and_clear();
-    let seconds = began.elapsed().as_secs_f64();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(simulate(args, &scenario))
+}
 
-    let seeds = played.len();
-    let undecided = played.iter().filter(|one| one.findings.is_empty() && !one.undecided.is_empty()).count();
-    let mut broken: Vec<_> = played.into_iter().filter(|played| !played.findings.is_empty()).collect();
-    // The finding of a check is more informative than a node that did not start.
-    broken.sort_by_key(|played| played.findings.iter().all(Finding::is_of_run));
-    let count = broken.len();
-    let by_checks = broken.iter().filter(|played| !played.findings.iter().all(Finding::is_of_run)).count();
-    let mut broken = broken.into_iter();
-    let first = broken.next().map(|played| {
-        let keep = || keep(&player, &scenario, &played, &args.output);
+async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<ExitCode> {
+    let mut stops = Stops::listen().context("cannot wait for signals")?;
+    let (player, began, mut summary) = (Player::new(args.twice)?, Instant::now(), Summary::default());
+    let ended = tokio::select! {
+        biased;
+        () = stops.next() => None,
+        ended = play_seeds(args, &player, scenario, &mut summary) => Some(ended),
+    };
+    summary.seconds = began.elapsed().as_secs_f64();
+    summary.interrupted = !matches!(ended, Some(Ok(())));
+    if let Some(first) = summary.first.as_mut().filter(|first| !args.all && !first.played.hangs()) {
+        say::remark("making its report, and looking for the fewest faults that break it");
         // The findings are reported even if the run cannot be kept.
-        let kept = if args.all || played.hangs() {
-            None
-        } else {
-            keep().inspect_err(|e| say::error(say::sentence(e))).ok()
+        first.kept = tokio::select! {
+            biased;
+            () = stops.next() => None,
+            kept = keep(&player, scenario, &first.played, &args.output) => {
+                kept.inspect_err(|error| say::error(say::sentence(error))).ok()
+            }
         };
-        Broken { played, kept }
-    });
-    let others = broken.take(LISTED).collect();
-    let summary = Summary { seeds, seconds, broken: count, by_checks, undecided, first, others };
-    let file = args.scenario.file.as_deref();
-    let text =
-        if args.json { serde_json::to_string_pretty(&summary)? + "\n" } else { summary.in_words(file) };
-    say::print(&text)?;
-    Ok(if count == 0 { Verdict::Pass } else { Verdict::Fail }.into())
+    }
+    say::print(&match args.json {
+        true => serde_json::to_string_pretty(&summary)? + "\n",
+        false => summary.in_words(args.scenario.file.as_deref()),
+    })?;
+    ended.transpose()?;
+    Ok(summary.verdict().into())
+}
+
+/// Plays seeds, and counts them in `summary`.
+async fn play_seeds(
+    args: &SimulateArgs,
+    player: &Player,
+    scenario: &Scenario,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let Seeds { first, last } =
+        args.scenario.seed.map_or(args.seeds, |seed| Seeds { first: seed, last: seed });
+    let late = args.time_limit.and_then(|limit| Instant::now().checked_add(limit));
+    let mut progress = Progress::begin(last - first + 1);
+    let mut all = pin!(player.play_all(scenario, first..=last, late));
+    while (args.all || summary.broken == 0)
+        && let Some(played) = all.try_next().await?
+    {
+        progress.show(&played, summary);
+        summary.add(played);
+    }
+    Ok(())
 }
 
 /// Plays a seed once more, with a report, and finds the fewest faults that still break an invariant.
-fn keep(player: &Player, scenario: &Scenario, played: &Played, out: &Path) -> anyhow::Result<Kept> {
+async fn keep(player: &Player, scenario: &Scenario, played: &Played, out: &Path) -> anyhow::Result<Kept> {
     let settled = Scenario { seed: played.seed, ..scenario.clone() }.settle()?;
-    let run = player.report(&settled, out)?;
-    let least = shrink::shrink(settled, |fewer| Ok(player.play(fewer, fewer.seed)?.is_broken_like(played)))?;
+    let run = player.report(&settled, out).await?;
+    let breaks = async |fewer: &Scenario| Ok(player.play(fewer, fewer.seed).await?.is_broken_like(played));
+    let least = shrink::shrink(settled, breaks).await?;
     let path = run.join(LEAST);
     fs::write(&path, least.to_toml()).with_context(|| path.display().to_string())?;
     Ok(Kept { run, faults: least.faults.len(), least: path })
-}
-
-impl Summary {
-    fn in_words(&self, scenario: Option<&Path>) -> String {
-        let Self { seeds, seconds, broken, undecided, first, others, .. } = self;
-        let rate = *seeds as f64 * 60.0 / seconds.max(0.001);
-        let mut text = format!("{seeds} seeds in {seconds:.0} s, {rate:.0} a minute: {broken} broken\n");
-        if *undecided > 0 {
-            text += &format!("in {undecided} of the others, a check could not examine everything\n");
-        }
-        let Some(Broken { played, kept }) = first else { return text };
-        for Finding { by, violations, example } in &played.findings {
-            text += &format!("seed {}: {by} ({violations}): {example}\n", played.seed);
-        }
-        if !others.is_empty() {
-            let seeds: Vec<_> = others.iter().map(|other| other.seed.to_string()).collect();
-            text += &format!("{} other broken seeds: {}\n", seeds.len(), seeds.join(", "));
-        }
-        let scenario = scenario.map(|path| format!(" {}", path.display())).unwrap_or_default();
-        text += &match kept {
-            Some(kept) => format!("again: evaluation run {}\n", kept.run.join("scenario.toml").display()),
-            None => format!(
-                "again, with the same options: evaluation run{scenario} --driver simulated --seed {}\n",
-                played.seed
-            ),
-        };
-        if let Some(Kept { run, faults, least }) = kept {
-            text += &format!("run directory: {}\n", run.display());
-            text += &format!("{faults} of {} faults are enough: {}\n", played.faults, least.display());
-        }
-        text
-    }
 }
 
 #[cfg(test)]

@@ -1,22 +1,25 @@
 //! Plays seeds, each in a process of its own, on all processors.
 
 use std::{
+    cell::Cell,
     env, fs, io,
     ops::RangeInclusive,
+    os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
-    process::{Command, Output, Stdio},
-    sync::atomic::{AtomicU64, Ordering},
+    process::{self, Output, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, bail};
-use indicatif::ProgressBar;
+use futures_util::{Stream, StreamExt as _, future::ready, stream};
 use loadgen::scenario::Scenario;
 use serde::Deserialize;
 use tempfile::TempDir;
+use tokio::{process::Command, sync::Semaphore, time::timeout};
 
 use super::Played;
+use crate::verdict::EXIT_UNUSABLE;
 
 /// The variable in which `cargo run` passes the path of the source tree. Asking git for the commit takes longer than
 /// playing a seed.
@@ -24,133 +27,147 @@ const TREE: &str = "CARGO_MANIFEST_DIR";
 /// A world that takes this much real time, and [`SLOWEST`] times its length, hangs. A task that never waits stops its clock.
 const HUNG_AFTER: Duration = Duration::from_secs(300);
 const SLOWEST: u32 = 20;
+/// For each processor, so many seeds are played ahead while an earlier one has not ended.
+const AHEAD: usize = 16;
+/// The signals with which a user or the kernel ends a process. They say nothing about its world.
+const FROM_OUTSIDE: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGKILL, libc::SIGTERM];
 
-/// Starts a process for each seed.
+/// Starts a process for each seed. Dropping one of its futures kills that process.
 pub(super) struct Player {
-    program: PathBuf,
     /// For what they record.
     folder: TempDir,
     /// How many were started.
-    count: AtomicU64,
+    count: Cell<u64>,
+    /// One permit for each processor.
+    processors: Semaphore,
     /// Whether each seed is played a second time, and compared.
     twice: bool,
 }
 
 impl Player {
     pub(super) fn new(twice: bool) -> anyhow::Result<Self> {
-        let program = env::current_exe().context("cannot find this executable")?;
-        Ok(Self { program, folder: tempfile::tempdir()?, count: AtomicU64::new(0), twice })
+        let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
+        let processors = Semaphore::new(thread::available_parallelism().map_or(1, std::num::NonZero::get));
+        Ok(Self { folder, count: Cell::new(0), processors, twice })
     }
 
-    /// Plays all seeds or, with `until_broken`, those up to the first that breaks an invariant. None is begun once it is
-    /// `late`. Returns them in order.
+    /// Plays seeds on all processors, and yields them in order. None is begun once it is `late`.
     pub(super) fn play_all(
         &self,
         scenario: &Scenario,
         seeds: RangeInclusive<u64>,
-        until_broken: bool,
         late: Option<Instant>,
-        progress: &ProgressBar,
-    ) -> anyhow::Result<Vec<Played>> {
-        let (next, end) = (AtomicU64::new(*seeds.start()), AtomicU64::new(*seeds.end()));
-        let work = || -> anyhow::Result<Vec<Played>> {
-            let mut played = Vec::new();
-            while late.is_none_or(|late| Instant::now() < late) {
-                let seed = next.fetch_add(1, Ordering::Relaxed);
-                if seed > end.load(Ordering::Relaxed) {
-                    break;
-                }
-                let one = self.play(scenario, seed)?;
-                if until_broken && !one.findings.is_empty() {
-                    end.fetch_min(seed, Ordering::Relaxed);
-                }
-                played.push(one);
-                progress.inc(1);
+    ) -> impl Stream<Item = anyhow::Result<Played>> {
+        let in_turn = move |seed| async move {
+            let _processor = self.processors.acquire().await.ok()?;
+            if late.is_some_and(|late| Instant::now() >= late) {
+                return None;
             }
-            Ok(played)
+            Some(self.play(scenario, seed).await.with_context(|| format!("seed {seed} cannot be played")))
         };
-        let workers = thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let played: anyhow::Result<Vec<Vec<Played>>> = thread::scope(|scope| {
-            let working: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
-            let joined = working.into_iter().map(|worker| worker.join());
-            joined.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-        });
-        let mut played = played?.concat();
-        played.retain(|one| one.seed <= end.load(Ordering::Relaxed));
-        played.sort_unstable_by_key(|one| one.seed);
-        Ok(played)
+        let played = stream::iter(seeds).map(in_turn).buffered(AHEAD * self.processors.available_permits());
+        played.take_while(|played| ready(played.is_some())).filter_map(ready)
     }
 
     /// Plays a scenario with this seed.
-    pub(super) fn play(&self, scenario: &Scenario, seed: u64) -> anyhow::Result<Played> {
-        let mut played = self.play_once(scenario, seed)?;
+    pub(super) async fn play(&self, scenario: &Scenario, seed: u64) -> anyhow::Result<Played> {
+        let mut played = self.play_once(scenario, seed).await?;
         if self.twice {
-            played.compare(&self.play_once(scenario, seed)?);
+            played.compare(&self.play_once(scenario, seed).await?);
         }
         Ok(played)
     }
 
-    fn play_once(&self, scenario: &Scenario, seed: u64) -> anyhow::Result<Played> {
-        let out = self.folder.path().join(self.count.fetch_add(1, Ordering::Relaxed).to_string());
-        fs::create_dir(&out)?;
-        let file = out.with_extension("toml");
-        fs::write(&file, scenario.to_toml())?;
-        let mut command = Command::new(&self.program);
-        command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).stdin(Stdio::null()).env_remove(TREE);
-        let limit = HUNG_AFTER.saturating_add(scenario.load.length().saturating_mul(SLOWEST));
-        let output = output_within(command, limit).context("cannot start a process")?;
-        fs::remove_file(&file)?;
+    async fn play_once(&self, scenario: &Scenario, seed: u64) -> anyhow::Result<Played> {
+        let file = self.write(scenario)?;
+        let out = file.with_extension("");
+        fs::create_dir(&out).with_context(|| out.display().to_string())?;
+        let mut command = this_program()?;
+        command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
+        // In a group of its own, it does not get Ctrl-C, which would look like the end of its world.
+        command.arg("--parent").arg(process::id().to_string()).process_group(0);
+        let limit = hung_after(scenario);
+        let output = output_within(command, limit).await.context("cannot start a process")?;
+        fs::remove_file(&file).with_context(|| file.display().to_string())?;
         let Some(output) = output else { return Ok(Played::hung(seed, limit)) };
-        let said = String::from_utf8_lossy(&output.stderr);
-        if let Ok(mut played) = serde_json::from_slice::<Played>(&output.stdout) {
-            played.note_panics(&said);
+        if let Ok(played) = serde_json::from_slice(&output.stdout) {
             return Ok(played);
         }
-        if output.status.code() == Some(2) {
-            bail!("seed {seed} cannot be played: {}", said.trim());
+        let said = String::from_utf8_lossy(&output.stderr);
+        if output.status.code() == Some(EXIT_UNUSABLE.into()) {
+            bail!("{}", said.trim().trim_start_matches("error: "));
         }
-        // It has panicked.
+        if output.status.signal().is_some_and(|signal| FROM_OUTSIDE.contains(&signal)) {
+            bail!("its process was ended from outside, with {}", output.status);
+        }
+        // It has panicked or crashed.
         Ok(Played::nothing(seed, format!("{}: {}", output.status, said.trim())))
     }
 
     /// Plays a scenario with its own seed, and returns the run directory, with a report.
-    pub(super) fn report(&self, scenario: &Scenario, out: &Path) -> anyhow::Result<PathBuf> {
+    pub(super) async fn report(&self, scenario: &Scenario, out: &Path) -> anyhow::Result<PathBuf> {
         #[derive(Deserialize)]
         struct Summary {
             run: String,
         }
         let file = self.folder.path().join(format!("seed-{}.toml", scenario.seed));
-        fs::write(&file, scenario.to_toml())?;
-        let mut command = Command::new(&self.program);
-        command.arg("run").arg(&file).arg("--json").arg("--output").arg(out).stdin(Stdio::null());
-        let output = command.output().context("cannot start a process")?;
+        fs::rename(self.write(scenario)?, &file)?;
+        let mut command = this_program()?;
+        command.arg("run").arg(&file).arg("--json").arg("--output").arg(out);
+        let output = output_within(command, hung_after(scenario)).await.context("cannot start a process")?;
+        let output = output.context("there is no report: the world hangs")?;
         let summary = serde_json::from_slice::<Summary>(&output.stdout);
         let said = || format!("there is no report: {}", String::from_utf8_lossy(&output.stderr).trim());
         Ok(out.join(summary.with_context(said)?.run))
     }
+
+    /// Writes a scenario to a new file.
+    fn write(&self, scenario: &Scenario) -> anyhow::Result<PathBuf> {
+        let file = self.folder.path().join(format!("{}.toml", self.count.replace(self.count.get() + 1)));
+        fs::write(&file, scenario.to_toml()).with_context(|| file.display().to_string())?;
+        Ok(file)
+    }
+}
+
+impl Drop for Player {
+    /// A process that was just killed may still finish creating a file, so that the first attempt to remove the folder fails.
+    /// The second is that of [`TempDir`].
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(self.folder.path());
+    }
+}
+
+fn hung_after(scenario: &Scenario) -> Duration {
+    HUNG_AFTER.saturating_add(scenario.load.length().saturating_mul(SLOWEST))
+}
+
+/// Starts the program that runs now, even if a new build has replaced its file.
+fn this_program() -> anyhow::Result<Command> {
+    let mut command = match cfg!(target_os = "linux") {
+        true => Command::new("/proc/self/exe"),
+        false => Command::new(env::current_exe().context("cannot find this executable")?),
+    };
+    command.arg0("evaluation").stdin(Stdio::null());
+    Ok(command)
 }
 
 /// Runs a command to its end. `None` if that takes longer than `limit`; it is then killed.
-fn output_within(command: Command, limit: Duration) -> io::Result<Option<Output>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async {
-        let mut command = tokio::process::Command::from(command);
-        tokio::time::timeout(limit, command.kill_on_drop(true).output()).await.ok().transpose()
-    })
+async fn output_within(mut command: Command, limit: Duration) -> io::Result<Option<Output>> {
+    timeout(limit, command.kill_on_drop(true).output()).await.ok().transpose()
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_process_that_hangs_is_not_waited_for() {
-        let shell = |script: &str, limit| {
+    #[tokio::test]
+    async fn a_process_that_hangs_is_not_waited_for() {
+        let shell = async |script: &str, limit| {
             let mut command = Command::new("sh");
             command.args(["-c", script]);
-            output_within(command, limit).unwrap().map(|output| output.stdout)
+            output_within(command, limit).await.unwrap().map(|output| output.stdout)
         };
-        assert_eq!(shell("printf done", HUNG_AFTER), Some(b"done".to_vec()));
-        assert_eq!(shell("exec sleep 3600", Duration::from_millis(10)), None);
+        assert_eq!(shell("printf done", HUNG_AFTER).await, Some(b"done".to_vec()));
+        assert_eq!(shell("exec sleep 3600", Duration::from_millis(10)).await, None);
     }
 }

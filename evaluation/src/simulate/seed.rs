@@ -1,12 +1,14 @@
 //! One simulated world, from its start to the verdict.
 
 use std::{
-    fs,
+    fs, io,
+    os::unix::process::parent_id,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
 };
 
+use anyhow::Context as _;
 use clap::Args;
 use loadgen::{
     cli::{Reseed, simulate},
@@ -18,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     check::{self, CheckResult},
+    foreign_text,
     run::RunDirectory,
 };
 
@@ -30,6 +33,9 @@ pub struct SeedArgs {
     seed: u64,
     /// The folder for the recordings. It is removed at the end.
     out: PathBuf,
+    /// The process that has started this one. This one ends with it.
+    #[arg(long, value_name = "PID")]
+    parent: Option<u32>,
 }
 
 /// The result of a seed.
@@ -60,22 +66,28 @@ impl Played {
         }
     }
 
-    /// Adds a finding if a task has panicked, given what the process wrote to standard error. The runtime catches such a
-    /// panic, and clients only see a timeout.
-    pub(super) fn note_panics(&mut self, said: &str) {
-        let lines = said.lines().skip_while(|line| !line.contains(" panicked at "));
-        let panic = lines.take(2).collect::<Vec<_>>().join(" ");
-        self.findings.extend((!panic.is_empty()).then(|| Finding::of_run(panic)));
+    /// Whether something was found.
+    pub(super) fn is_broken(&self) -> bool {
+        !self.findings.is_empty()
     }
 
-    /// Whether a check that found something in `other` has found something here, too. If only the run failed there,
-    /// any finding counts.
+    /// Whether a check that found something in `other` has found something here, too. If only the run failed there, it has
+    /// to fail here with the same words.
     pub(super) fn is_broken_like(&self, other: &Self) -> bool {
         let mut checks = other.findings.iter().filter(|finding| !finding.is_of_run()).peekable();
-        match checks.peek() {
-            Some(_) => checks.any(|check| self.findings.iter().any(|finding| finding.by == check.by)),
-            None => !self.findings.is_empty(),
+        if checks.peek().is_some() {
+            return checks.any(|check| self.findings.iter().any(|finding| finding.by == check.by));
         }
+        let first = other.findings.first();
+        first.is_some_and(|first| self.findings.iter().any(|finding| finding.begins_like(first)))
+    }
+
+    /// A line for each finding.
+    pub(super) fn in_words(&self) -> String {
+        let line = |Finding { by, violations, example }: &Finding| {
+            format!("seed {}: {by} ({violations}): {}\n", self.seed, foreign_text::line(example))
+        };
+        self.findings.iter().map(line).collect()
     }
 
     /// A seed that has not ended within this real time.
@@ -120,20 +132,43 @@ impl Finding {
     pub fn is_of_run(&self) -> bool {
         self.by == OF_RUN
     }
+
+    /// Whether both examples begin with the same words. Numbers do not count: those of faults and nodes change when a fault
+    /// is removed. Nor does what follows a semicolon, which is another failure.
+    fn begins_like(&self, other: &Self) -> bool {
+        let words = |finding: &Self| -> String {
+            finding.example.chars().take_while(|c| *c != ';').filter(|c| c.is_alphabetic()).collect()
+        };
+        self.by == other.by && words(self) == words(other)
+    }
 }
 
 /// Plays a seed, and prints [`Played`] as a line of JSON.
 ///
 /// # Errors
-/// When the scenario cannot be read, or the result not be printed.
+/// If the scenario cannot be read, this machine has no room for the recordings, or the result cannot be printed.
 pub fn play(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
+    // A world that hangs would otherwise keep a processor busy for ever.
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    anyhow::ensure!(
+        args.parent.is_none_or(|parent| parent == parent_id()),
+        "nobody waits for this seed any more"
+    );
     let mut scenario = Scenario { seed: args.seed, ..Scenario::load(&args.scenario)? };
     scenario.cluster.driver = Driver::Simulated;
     let played = judge(scenario, &args.out, reseed);
-    // The result has been printed, so nothing else is needed.
+    let can_write = if played.is_broken() { try_to_write(&args.out) } else { Ok(()) };
+    // Whoever made the folder removes it in the end, too.
     let _ = fs::remove_dir_all(&args.out);
+    can_write.with_context(|| args.out.display().to_string())?;
     say::print(&(serde_json::to_string(&played)? + "\n"))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if the real disk is full. That breaks a run in many ways, none of which is the fault of its world.
+fn try_to_write(folder: &Path) -> io::Result<()> {
+    fs::write(folder.join("room"), vec![1; 1 << 20])
 }
 
 fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> Played {
@@ -200,15 +235,6 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_panics_breaks_its_seed() {
-        let mut seed = played("aa");
-        seed.note_panics("a warning\n");
-        assert_eq!(seed, played("aa"));
-        seed.note_panics("\nthread 'world' (7) panicked at a.rs:1:2:\noverflow\nnote: run with\n");
-        assert_eq!(seed.findings[0].example, "thread 'world' (7) panicked at a.rs:1:2: overflow");
-    }
-
-    #[test]
     fn fewer_faults_have_to_break_the_same_check() {
         let broken = |by: &[&str]| {
             let finding = |by: &&str| Finding { by: (*by).to_owned(), violations: 1, example: String::new() };
@@ -217,8 +243,16 @@ mod tests {
         let original = broken(&["quota", OF_RUN]);
         assert!(broken(&["inbox", "quota"]).is_broken_like(&original));
         assert!(!broken(&["inbox", OF_RUN]).is_broken_like(&original));
-        assert!(broken(&["inbox"]).is_broken_like(&broken(&[OF_RUN])));
         assert!(!broken(&[]).is_broken_like(&broken(&[OF_RUN])));
+    }
+
+    #[test]
+    fn fewer_faults_have_to_make_the_run_fail_in_the_same_way() {
+        let failed = |reason: &str| Played::nothing(7, reason.to_owned());
+        let original = failed("fault 3: n2 does not start; fault 4: there was no leader");
+        assert!(failed("fault 0: n1 does not start").is_broken_like(&original));
+        assert!(!failed("fault 0: there was no leader").is_broken_like(&original));
+        assert!(!Played::hung(7, Duration::from_secs(300)).is_broken_like(&original));
     }
 
     #[test]

@@ -66,13 +66,13 @@ pub struct ScenarioArgs {
         value_parser = clap::value_parser!(u64).range(..=Scenario::MAX_SEED),
         help_heading = HEADING
     )]
-    seed: Option<u64>,
+    pub seed: Option<u64>,
     /// What the nodes run: veil, etcd, mariadb or galera.
     #[arg(long, value_name = "SYSTEM", help_heading = HEADING)]
     system: Option<String>,
     /// How nodes are started.
     #[arg(long, value_name = "DRIVER", help_heading = HEADING)]
-    driver: Option<Driver>,
+    pub driver: Option<Driver>,
     /// Number of load generators. They share the users.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     generators: Option<u32>,

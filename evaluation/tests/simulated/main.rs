@@ -2,8 +2,11 @@
 #![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
-#[path = "../../system/tests/symbols/replaced.rs"]
+#[path = "../../../system/tests/symbols/replaced.rs"]
 mod replaced;
+#[path = "../running/mod.rs"]
+mod running;
+mod seeds;
 
 use std::{
     path::Path,
@@ -11,10 +14,6 @@ use std::{
 };
 
 use serde_json::Value;
-
-/// A seed shows a bug in the version that had it. Every later change makes another world of the same seed, so that many more
-/// are played.
-const MORE_SEEDS: u64 = 7;
 
 /// A few seconds of everything that users do, with these faults.
 fn scenario(faults: &str) -> String {
@@ -75,24 +74,6 @@ fn the_same_seed_gives_the_same_history_byte_for_byte() {
         assert!(history.len() == 64 && !earlier.contains(&history), "seed {seed}: {played:#}");
         earlier.push(history);
     }
-}
-
-#[test]
-fn each_of_a_hundred_seeds_gives_the_same_history_twice() {
-    let scenario = scenario(&fault("300ms", "kill", "leader", "200ms"));
-    let scenario = scenario.replace("for = \"6s\"", "for = \"1s\"").replace("clients = 8", "clients = 4");
-    let folder = tempfile::tempdir().unwrap();
-    let summary = json(&evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..100", "--twice"]));
-    assert_eq!((&summary["seeds"], &summary["broken"]), (&100.into(), &0.into()), "{summary:#}");
-}
-
-#[test]
-fn no_seed_is_begun_after_the_time_limit() {
-    let folder = tempfile::tempdir().unwrap();
-    let options = ["--seeds", "1..1000000", "--time-limit", "1s"];
-    let output = evaluation(folder.path(), &scenario(""), "simulate", &options);
-    assert_eq!(output.status.code(), Some(0));
-    assert!(json(&output)["seeds"].as_u64().unwrap() < 1_000);
 }
 
 /// Otherwise, the run directory of a broken seed might not show what broke it.
@@ -177,65 +158,6 @@ fn a_node_that_ends_because_its_disk_is_full_is_always_started_again() {
 #[test]
 fn this_program_replaces_the_source_of_random_numbers() {
     assert!(replaced::replaces(env!("CARGO_BIN_EXE_evaluation"), "getrandom"));
-}
-
-#[test]
-fn seeds_are_played_until_one_breaks_something() {
-    let folder = tempfile::tempdir().unwrap();
-    let scenario = scenario(&fault("1s", "kill", "leader", "1s"));
-    let output = evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..3", "--twice"]);
-    let summary = json(&output);
-    assert_eq!(
-        (output.status.code(), &summary["seeds"], &summary["broken"]),
-        (Some(0), &3.into(), &0.into())
-    );
-    assert!(!folder.path().join("reports").exists(), "seeds that break nothing leave something behind");
-}
-
-#[test]
-fn the_first_broken_seed_is_kept_with_the_faults_that_it_takes() {
-    // The second fault waits for the end of the first one, and gives up. The third one does no harm.
-    let faults = [("500ms", "n1", "6s"), ("600ms", "n1", "100ms"), ("1s", "n2", "100ms")];
-    let faults: String = faults.map(|(at, target, heal)| fault(at, "pause", target, heal)).concat();
-    let (folder, scenario) =
-        (tempfile::tempdir().unwrap(), scenario(&faults).replace("for = \"6s\"", "for = \"7s\""));
-    let output = evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..3"]);
-    let summary = json(&output);
-    assert_eq!((output.status.code(), &summary["seeds"]), (Some(1), &1.into()), "{summary:#}");
-    let first = &summary["first"];
-    assert_eq!((&first["seed"], &first["findings"][0]["by"]), (&1.into(), &"run".into()), "{summary:#}");
-    let kept = |name: &str| Path::new(first["kept"][name].as_str().unwrap());
-    assert!(kept("run").join("report.html").exists());
-    let least = std::fs::read_to_string(kept("least")).unwrap();
-    assert_eq!((least.matches("[[fault]]").count(), &first["kept"]["faults"]), (2, &2.into()), "{least}");
-}
-
-#[test]
-fn what_takes_another_process_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let refused = evaluation(folder.path(), &scenario(""), "simulate", &["--generators", "2"]);
-    assert_eq!(refused.status.code(), Some(2));
-    let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(said.contains("load.generators: more than one load generator is not available"), "{said}");
-}
-
-/// Each scenario is named after a bug that a simulated world has found, and has the seed that showed it.
-#[test]
-fn bugs_that_were_found_stay_mended() {
-    let found = Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadgen/scenarios/found");
-    let folder = tempfile::tempdir().unwrap();
-    let mut count = 0;
-    for scenario in std::fs::read_dir(found).unwrap() {
-        let path = scenario.unwrap().path();
-        let text = std::fs::read_to_string(&path).unwrap();
-        let seed = text.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap();
-        let seed: u64 = seed.parse().unwrap();
-        let seeds = format!("{seed}..{}", seed + MORE_SEEDS);
-        let output = evaluation(folder.path(), &text, "simulate", &["--seeds", &seeds]);
-        assert_eq!(output.status.code(), Some(0), "{}: {:#}", path.display(), json(&output));
-        count += 1;
-    }
-    assert!(count > 0);
 }
 
 #[test]
