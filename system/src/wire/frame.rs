@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The version of the protocol.
-pub const PROTOCOL_VERSION: u16 = 11;
+pub const PROTOCOL_VERSION: u16 = 12;
 
 /// Maximum size of a frame from a client, bytes: an original and its description.
 pub const CLIENT_REQUEST_LIMIT: usize = 17 << 20;
@@ -187,8 +187,8 @@ mod tests {
     #[test]
     fn golden_bytes_of_the_first_frame() {
         let hello = Hello { magic: MAGIC, version: PROTOCOL_VERSION, link: Link::Cluster };
-        assert_eq!(to_frame(&hello).unwrap(), &b"VEIL\x0b\x01"[..]);
-        assert_eq!(to_frame(&Hello { link: Link::Peer, ..hello }).unwrap(), &b"VEIL\x0b\x02"[..]);
+        assert_eq!(to_frame(&hello).unwrap(), &b"VEIL\x0c\x01"[..]);
+        assert_eq!(to_frame(&Hello { link: Link::Peer, ..hello }).unwrap(), &b"VEIL\x0c\x02"[..]);
     }
 
     #[tokio::test]
@@ -217,11 +217,11 @@ mod tests {
     #[tokio::test]
     async fn a_newer_version_is_named() {
         let (mut near, far) = tokio::io::duplex(256);
-        near.write_all(b"\x00\x00\x00\x06VEIL\x0c\x00").await.unwrap();
+        near.write_all(b"\x00\x00\x00\x06VEIL\x0d\x00").await.unwrap();
         let refused = handshake(Box::new(far), Link::Client).await;
-        assert!(matches!(refused, Err(WireError::Version { theirs: 12 })), "{:?}", refused.err());
+        assert!(matches!(refused, Err(WireError::Version { theirs: 13 })), "{:?}", refused.err());
         let mut ours = [0; 10];
         near.read_exact(&mut ours).await.unwrap();
-        assert_eq!(&ours, b"\x00\x00\x00\x06VEIL\x0b\x00");
+        assert_eq!(&ours, b"\x00\x00\x00\x06VEIL\x0c\x00");
     }
 }

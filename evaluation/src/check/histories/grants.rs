@@ -221,7 +221,6 @@ impl<'a> Histories<'a> {
     /// The earliest state that a stale read may reflect: it contains every change that was acknowledged before this
     /// time.
     pub(super) fn reflects_ns(&self, sent_ns: i64, age_ns: u64) -> i64 {
-        let age_ns = age_ns.saturating_add(self.deposed_ns);
         sent_ns.saturating_sub_unsigned(age_ns).max(self.first_ns)
     }
 }

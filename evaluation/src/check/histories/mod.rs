@@ -36,11 +36,6 @@ pub(super) type GrantKey<'a> = (ImageId, &'a str);
 /// Owner and content: all that is known about an image whose sealing was not acknowledged.
 type Content<'a> = (&'a str, &'a [u8; 32]);
 
-/// With more than three nodes, a node that is cut off together with a deposed leader believes that leader until it
-/// notices that no
-/// majority hears it. This takes a lease, 0.2 s. The data of such a node may be older by that much than it knows.
-const DEPOSED_NS: u64 = 1_000_000_000;
-
 /// The history of each object.
 pub(super) struct Histories<'a> {
     exchanges: &'a Exchanges,
@@ -68,8 +63,6 @@ pub(super) struct Histories<'a> {
     first_ns: i64,
     /// When the nodes were read back. Later than every operation.
     read_ns: i64,
-    /// How much older than it says a stale read may be.
-    deposed_ns: u64,
     /// Who requested each operation, by its number. Built when a violation is described.
     places: OnceLock<HashMap<u64, &'a str>>,
 }
@@ -105,7 +98,6 @@ impl<'a> Histories<'a> {
             nodes: Held::all(nodes),
             first_ns: first_ns.saturating_sub(1),
             read_ns: last_ns.saturating_add(1),
-            deposed_ns: if evidence.nodes.len() > 3 { DEPOSED_NS } else { 0 },
             places: OnceLock::new(),
         };
         for (place, exchange) in (0..).zip(exchanges.iter()) {

@@ -56,7 +56,7 @@ fn what_is_wrong_anyway_is_left_to_the_other_check() {
 }
 
 #[test]
-fn a_node_that_was_cut_off_with_a_deposed_leader_may_take_its_word() {
+fn a_node_may_not_take_the_word_of_a_deposed_leader_however_large_the_cluster() {
     // Two views early on; a list that knows of none, and says that it is up to date.
     let found = |nodes: u64, sent_ns: i64| {
         let listing = Listing { lines: vec![(IMAGE, Some(5))], whole: true, age_ns: Some(0) };
@@ -71,6 +71,5 @@ fn a_node_that_was_cut_off_with_a_deposed_leader_may_take_its_word() {
         });
         result(&reports, HistoryCheck::StaleReads).name()
     };
-    assert_eq!((found(3, 500_000_000), found(5, 500_000_000)), ("fail", "pass"));
-    assert_eq!(found(5, 2_000_000_000), "fail");
+    assert_eq!((found(3, 500_000_000), found(5, 500_000_000)), ("fail", "fail"));
 }

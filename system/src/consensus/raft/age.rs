@@ -2,13 +2,13 @@
 //!
 //! A leader uses the time since a majority last confirmed it: nobody else can have led before then. A
 //! follower uses the time at which it asked its leader how far the log was acknowledged, provided that it has
-//! applied that much since. Unsolicited messages do not count, because they may have been delayed. A follower
-//! cannot know whether that leader had just been deposed: with five nodes or more, one that is cut off
-//! together with an old leader believes it.
+//! applied that much since. Unsolicited messages do not count, because they may have been delayed. That leader
+//! may have been deposed without knowing it, so its answer only counts up to its own last confirmation.
 
 use std::collections::VecDeque;
 
 use openraft::{Instant as _, async_runtime::watch::WatchReceiver};
+use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, Instant};
 
 use super::Consensus;
@@ -17,20 +17,30 @@ use crate::mutant::{Mutant, is_planted};
 /// How many reports are remembered that are ahead of what is applied.
 const REPORTS: usize = 64;
 
-/// What leaders reported about how far the log was acknowledged, and when they were asked.
+/// A leader's answer to the question of how far the log is acknowledged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// It covers everything that any leader had acknowledged until `unconfirmed` before the question.
+    index: u64,
+    /// How long before the question a majority last confirmed this leader; zero if one has since.
+    unconfirmed: Duration,
+}
+
+/// What leaders reported about how far the log was acknowledged, and for which times that holds.
 #[derive(Default)]
 pub(super) struct Reports {
-    /// Reports that were ahead of what was applied, in order of time and index.
+    /// Reports that were ahead of what was applied, in order of index.
     ahead: VecDeque<(Instant, u64)>,
     /// The highest index reported.
     furthest: u64,
-    /// When the latest report was requested that the directory reflects.
+    /// The latest time of a report that the directory reflects.
     reached: Option<Instant>,
 }
 
 impl Reports {
-    /// A leader that was asked at `at` reports that the log was acknowledged up to `index`.
-    pub(super) fn note(&mut self, at: Instant, index: u64) {
+    /// Adds the report of a leader that was asked at `asked`.
+    pub(super) fn note(&mut self, asked: Instant, Report { index, unconfirmed }: Report) {
+        let Some(at) = asked.checked_sub(unconfirmed) else { return };
         if index < self.furthest {
             // A newer report has overtaken this one, so its time is misleading.
             return;
@@ -44,10 +54,10 @@ impl Reports {
         self.ahead.push_back((at, index));
     }
 
-    /// When the latest report was requested that is covered by `applied`.
+    /// The latest time of a report that is covered by `applied`.
     fn reached(&mut self, applied: u64) -> Option<Instant> {
         while let Some((at, _)) = self.ahead.pop_front_if(|(_, index)| *index <= applied) {
-            self.reached = Some(at);
+            self.reached = self.reached.max(Some(at));
         }
         self.reached
     }
@@ -65,6 +75,14 @@ impl Consensus {
         }
         let applied = self.machine.look(|state| state.applied.map_or(0, |log_id| log_id.index));
         self.reports.lock().reached(applied).map(|at| at.elapsed())
+    }
+
+    /// If this node leads, its answer to a question that arrived at `asked`.
+    pub(super) fn report(&self, asked: Instant) -> Option<Report> {
+        // In this order, a pause between the steps makes the report older, never younger.
+        let since_asked = asked.elapsed();
+        let unconfirmed = self.unconfirmed()?.saturating_sub(since_asked);
+        Some(Report { index: self.acknowledged()?, unconfirmed })
     }
 
     /// If this node leads, the index up to which its directory reflects the log, and with it everything that
@@ -97,6 +115,28 @@ impl Consensus {
 mod tests {
     use super::*;
 
+    fn confirmed(index: u64) -> Report {
+        Report { index, unconfirmed: Duration::ZERO }
+    }
+
+    #[test]
+    fn a_report_keeps_its_bytes() {
+        let report = Report { index: 5, unconfirmed: Duration::new(1, 7) };
+        assert_eq!(crate::codec::encode(&report).unwrap(), [5, 1, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_nobody_confirms_does_not_make_the_directory_younger() {
+        let (mut reports, began, second) = (Reports::default(), Instant::now(), Duration::from_secs(1));
+        reports.note(began + 3 * second, Report { index: 5, unconfirmed: 2 * second });
+        assert_eq!(reports.reached(5), Some(began + second));
+        // Nor older, nor does a time before the start of the clock count.
+        for unconfirmed in [4 * second, Duration::MAX] {
+            reports.note(began + 4 * second, Report { index: 5, unconfirmed });
+            assert_eq!(reports.reached(5), Some(began + second));
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_report_counts_from_when_it_was_asked_for_once_it_is_applied() {
         let mut reports = Reports::default();
@@ -104,7 +144,7 @@ mod tests {
         let second = Duration::from_secs(1);
         let began = Instant::now();
         for (after, index) in [(0, 5), (1, 7), (2, 7), (3, 9)] {
-            reports.note(began + after * second, index);
+            reports.note(began + after * second, confirmed(index));
         }
         assert_eq!(reports.reached(4), None);
         assert_eq!(reports.reached(6), Some(began));
@@ -112,7 +152,7 @@ mod tests {
         assert_eq!(reports.reached(7), Some(began + 2 * second));
         assert_eq!(reports.reached(8), Some(began + 2 * second));
         assert_eq!(reports.reached(9), Some(began + 3 * second));
-        reports.note(began + 4 * second, 9);
+        reports.note(began + 4 * second, confirmed(9));
         assert_eq!(reports.reached(9), Some(began + 4 * second));
     }
 
@@ -121,7 +161,7 @@ mod tests {
         let mut reports = Reports::default();
         let began = Instant::now();
         for number in 0..10_000 {
-            reports.note(began + Duration::from_millis(number), number);
+            reports.note(began + Duration::from_millis(number), confirmed(number));
         }
         assert!(reports.ahead.len() <= REPORTS);
         for applied in [0, 3, 50, 200, 9_998] {

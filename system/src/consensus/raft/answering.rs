@@ -63,9 +63,10 @@ impl Consensus {
                 Err(reason) => ClusterAnswer::Failed(reason),
             },
             ClusterRequest::Hold => {
+                let asked = Instant::now();
                 tokio::time::sleep(HOLD).await;
                 ClusterAnswer::Held {
-                    acknowledged: self.acknowledged(),
+                    acknowledged: self.report(asked),
                     pace: self.disk_pace(),
                     clock_ms: self.clocks.own_ms(),
                     disk: self.disk,

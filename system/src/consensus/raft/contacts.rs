@@ -205,8 +205,8 @@ impl Contacts {
                 if disk == record.disk {
                     self.promises.note(id, disk, &stand, &before);
                 }
-                if let Some(index) = acknowledged {
-                    self.reports.lock().note(at, index);
+                if let Some(report) = acknowledged {
+                    self.reports.lock().note(at, report);
                 }
             }
         }

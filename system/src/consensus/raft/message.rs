@@ -10,6 +10,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    age::Report,
     promise::{Promise, Stand},
     types::{DiskId, LogId, TypeConfig, Vote},
 };
@@ -133,8 +134,8 @@ pub enum ClusterAnswer {
     Identity(NodeIdentity),
     /// To [`ClusterRequest::Hold`].
     Held {
-        /// If the sender leads, an index that covers everything it had acknowledged when it was asked.
-        acknowledged: Option<u64>,
+        /// If the sender leads, how far the log is acknowledged.
+        acknowledged: Option<Report>,
         /// How long a write to its log usually takes.
         pace: Duration,
         /// Its clock, milliseconds since the Unix epoch.

@@ -182,8 +182,8 @@ impl Elections {
         })
     }
 
-    /// Whether this node has heard neither from a majority nor from a leader for too long. The others may still hear it, and
-    /// would obey it. But their questions do not arrive, so it must not coordinate.
+    /// Whether this node has heard neither from a majority nor from a confirmed leader for too long. The others may still
+    /// hear it, and would obey it. But their questions do not arrive, so it must not coordinate.
     fn is_cut_off(&self) -> bool {
         self.log.age().is_some_and(|age| age > self.timing.failure_timeout)
     }
