@@ -96,7 +96,9 @@ mutants! {
     UnsyncedVote breaks 4, needs PowerCut: "votes are written and not synced";
     UnsyncedSegment breaks 1, needs PowerCut: "a new segment of the log is not synced before it gets its name";
     UnsyncedSegmentName breaks 1, needs PowerCut: "the folder of the log is not synced after a new segment got its name";
-    UnsyncedSnapshot breaks 1, needs PowerCut: "snapshots are written and not synced";
+    UnsyncedTail breaks 1, needs DiskError: "a node that is restarted does not write and sync the end of its log again";
+    UnsyncedSnapshot breaks 1, needs PowerCut: "a snapshot that a node makes is not synced";
+    UnsyncedReceivedSnapshot breaks 1, needs CatchingUp: "a snapshot from the leader is not synced";
     UnsyncedSnapshotName breaks 1, needs PowerCut: "the folder is not synced after a snapshot has replaced another";
     UnsyncedFolder breaks 1, needs PowerCut: "the folders above the data folder of a new node are not synced";
     UnsyncedLogFolder breaks 1, needs PowerCut: "the data folder is not synced after the folder of the log was created in it";
@@ -128,6 +130,10 @@ pub enum Needs {
     /// Disks that lose unsynced data. Killing a process is not enough, because the system still writes its
     /// data.
     PowerCut,
+    /// A sync that fails, and a loss of power soon after the restart.
+    DiskError,
+    /// A loss of power soon after a node has received a snapshot.
+    CatchingUp,
     /// A deposed leader that reaches a follower, but not its successor.
     Bridge,
     /// All orders of events in small clusters, which the tests of elections search.

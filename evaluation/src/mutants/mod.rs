@@ -65,7 +65,7 @@ impl MutantsArgs {
 }
 
 fn shows_in_a_crash(mutant: Mutant) -> bool {
-    matches!(mutant.needs(), Needs::Crashes | Needs::PowerCut)
+    matches!(mutant.needs(), Needs::Crashes | Needs::PowerCut | Needs::DiskError | Needs::CatchingUp)
 }
 
 fn named(name: &str) -> Result<Mutant, &'static str> {
@@ -83,12 +83,24 @@ enum Scene {
     BadLinks,
     /// Power fails, in many simulated worlds.
     PowerCuts,
+    /// Syncs fail, and then power does.
+    DiskErrors,
+    /// Power fails when nodes have just received a snapshot.
+    CatchingUp,
     /// Two leaders reach the same follower, and not each other.
     Bridge,
 }
 
 impl Scene {
-    const ALL: [Self; 5] = [Self::Load, Self::Crashes, Self::BadLinks, Self::PowerCuts, Self::Bridge];
+    const ALL: [Self; 7] = [
+        Self::Load,
+        Self::Crashes,
+        Self::BadLinks,
+        Self::PowerCuts,
+        Self::DiskErrors,
+        Self::CatchingUp,
+        Self::Bridge,
+    ];
 
     /// The scenario that should show a bug, if there is one.
     fn of(mutant: Mutant) -> Option<Self> {
@@ -97,6 +109,8 @@ impl Scene {
             Needs::Crashes => Some(Self::Crashes),
             Needs::BadLinks => Some(Self::BadLinks),
             Needs::PowerCut => Some(Self::PowerCuts),
+            Needs::DiskError => Some(Self::DiskErrors),
+            Needs::CatchingUp => Some(Self::CatchingUp),
             Needs::Bridge => Some(Self::Bridge),
             Needs::Search | Needs::Comparison => None,
         }
@@ -109,8 +123,15 @@ impl Scene {
             Self::Crashes => "crashes",
             Self::BadLinks => "bad-links",
             Self::PowerCuts => "power-cuts",
+            Self::DiskErrors => "disk-errors",
+            Self::CatchingUp => "catching-up",
             Self::Bridge => "bridge",
         }
+    }
+
+    /// Whether it is always played in simulated worlds.
+    fn is_simulated(self) -> bool {
+        !matches!(self, Self::Load | Self::Crashes | Self::BadLinks)
     }
 }
 
@@ -316,7 +337,10 @@ mod tests {
         {
             assert!(wanted.contains(&mutant), "{mutant:?}");
         }
-        assert!(wanted.iter().all(|mutant| all.scene(*mutant) == Some(Scene::PowerCuts)), "{wanted:?}");
+        assert!(
+            wanted.iter().all(|mutant| all.scene(*mutant).is_some_and(Scene::is_simulated)),
+            "{wanted:?}"
+        );
         assert!(!wanted.contains(&Mutant::FreeView));
 
         let named = args(&[Mutant::FreeView, Mutant::HedgeForgets, Mutant::SlowSeal], Some(100));

@@ -1,6 +1,5 @@
 //! One run, with a bug or without. It runs in a child process, so that its clients and nodes have the bug, but this
-//! process does
-//! not.
+//! process does not.
 
 use std::{
     env, fs,
@@ -47,7 +46,7 @@ impl Player {
             Some(mutant) => self.out.join(mutant.name()),
             None => self.out.join(format!("control-{}", scene.name())),
         };
-        let worlds = self.worlds.or(matches!(scene, Scene::PowerCuts | Scene::Bridge).then_some(WORLDS));
+        let worlds = self.worlds.or(scene.is_simulated().then_some(WORLDS));
         let mut command = Command::new(&self.program);
         command.arg(if worlds.is_some() { "simulate" } else { "run" });
         command.arg(file(scene)).arg("--json").arg("--out").arg(&out).stdin(Stdio::null());
@@ -91,11 +90,18 @@ struct Worlds {
     seeds: usize,
     broken: usize,
     by_checks: u64,
+    #[serde(default)]
+    interrupted: bool,
     first: Option<Played>,
 }
 
 impl Worlds {
     fn fate(self) -> Fate {
+        if self.interrupted {
+            return Fate::Inconclusive {
+                reason: format!("the worlds were interrupted after {}", self.seeds),
+            };
+        }
         let Some(Played { seed, findings, .. }) = self.first else { return Fate::Survived };
         let count = Finding {
             witness: Witness::Worlds,
@@ -109,7 +115,9 @@ impl Worlds {
             violations: finding.violations,
             example: finding.example,
         });
-        let findings: Vec<_> = findings.chain([count]).collect();
+        let mut findings: Vec<_> = findings.chain([count]).collect();
+        // A run can fail in several ways.
+        findings.dedup_by(|later, earlier| later.by == earlier.by);
         match findings.iter().any(|finding| finding.witness == Witness::Check) {
             true => Fate::Found { findings },
             false => Fate::Noticed { findings },
@@ -211,6 +219,11 @@ mod tests {
         assert!(matches!(worlds(0, "run"), Fate::Noticed { .. }));
         let none = serde_json::from_str::<Worlds>(r#"{ "seeds": 40, "broken": 0, "by_checks": 0 }"#).unwrap();
         assert_eq!(none.fate(), Fate::Survived);
+        let interrupted = r#"{ "seeds": 2, "broken": 0, "by_checks": 0, "interrupted": true }"#;
+        assert!(matches!(
+            serde_json::from_str::<Worlds>(interrupted).unwrap().fate(),
+            Fate::Inconclusive { .. }
+        ));
     }
 
     #[test]

@@ -226,9 +226,6 @@ impl NewSnapshot for NewFile {
 
     fn sync(&mut self) -> io::Result<()> {
         self.unsynced = 0;
-        if is_planted(Mutant::UnsyncedSnapshot) {
-            return Ok(());
-        }
         self.file.sync_all()
     }
 

@@ -4,6 +4,7 @@ use super::{Chain, Chunks, MachineState, Restoring, SnapshotError, SnapshotStore
 use crate::{
     consensus::raft::types::SnapshotMeta,
     env::{disk::NewSnapshot, executor},
+    mutant::{Mutant, is_planted},
 };
 
 /// A snapshot that is being received. If it is dropped, its file is deleted.
@@ -84,7 +85,9 @@ impl Receiving {
         if !self.chain.has_ended() {
             return Err(SnapshotError::CutOff { offset: self.bytes() });
         }
-        self.file.sync()?;
+        if !is_planted(Mutant::UnsyncedReceivedSnapshot) {
+            self.file.sync()?;
+        }
         Ok(Received::new(self.restoring.finish()?, self.file))
     }
 }

@@ -18,6 +18,7 @@ use crate::{
         disk::{Disk, NewSnapshot, SnapshotFile},
         executor::WorkLock,
     },
+    mutant::{Mutant, is_planted},
 };
 
 /// The newest snapshot on disk. Snapshots may be made and received at the same time. An older one never
@@ -67,7 +68,9 @@ impl SnapshotStore {
     pub(in crate::consensus::raft) fn write(&self, state: &MachineState) -> Result<(), SnapshotError> {
         let mut file = self.begin()?;
         write::write(state, &mut *file)?;
-        file.sync()?;
+        if !is_planted(Mutant::UnsyncedSnapshot) {
+            file.sync()?;
+        }
         Ok(self.keep(state.meta(), &mut *file)?)
     }
 

@@ -12,6 +12,7 @@ use crate::{
         record::{Damage, HEAD, LogRecord, check_head},
     },
     env::disk::{SegmentFile, Segments},
+    mutant::{Mutant, is_planted},
 };
 
 /// What was read from the disk.
@@ -40,6 +41,9 @@ impl Newest {
     /// Writes and syncs the last batch again. The process that wrote it may have been killed before its sync,
     /// or the sync may have failed.
     pub(super) fn settle(&self) -> io::Result<()> {
+        if is_planted(Mutant::UnsyncedTail) {
+            return Ok(());
+        }
         self.segment.file.write_at(&self.tail.1, self.tail.0 as u64)?;
         self.segment.file.sync()
     }
