@@ -47,7 +47,7 @@ pub struct Played {
     pub history: String,
     /// How many operations there were.
     pub operations: usize,
-    /// The number of faults that were injected.
+    /// The number of faults that were scheduled.
     pub faults: usize,
     /// The broken invariants; empty if there are none.
     pub findings: Vec<Finding>,
