@@ -2,16 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use loadgen::scenario::{OperationKind, OutcomeKind};
+use loadgen::{
+    limit::Stalls,
+    scenario::{OperationKind, OutcomeKind},
+};
 
 use crate::{
     check::{self, CheckReport},
     failover::{self, Failover, KindFigures},
     limit::{self, LimitReport},
-    run::{Operation, RunDirectory},
+    run::{ErrorCount, Operation, RunDirectory},
     series::{self, Bucket},
     statistics::Latencies,
     verdict::{self, Judgement},
+    waits::{self, Wait},
 };
 
 /// Everything that a run shows.
@@ -31,6 +35,12 @@ pub struct Assessment {
     pub checks: Vec<CheckReport>,
     /// Which limits hold.
     pub limits: Vec<LimitReport>,
+    /// The times in which the machine itself stalled.
+    pub stalls: Stalls,
+    /// The long waits with their causes, the longest first.
+    pub waits: Vec<Wait>,
+    /// Why operations were not answered, the most frequent error first.
+    pub errors: Vec<ErrorCount>,
     /// How operations ended in each tenth of a second.
     pub series: Vec<Bucket>,
     /// A caveat about latencies that were measured in this way, if they are easily misunderstood.
@@ -120,6 +130,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
     }
     let by_operation: BTreeMap<OperationKind, Tally> =
         counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
+    let stalls = run.stalls();
     Assessment {
         judgement: verdict::judge(run, &failovers, &checks, &limits),
         total: Tally::sum(by_operation.values()),
@@ -127,7 +138,10 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         checks,
         limits,
         kinds: failover::kinds(&failovers),
-        series: series::buckets(run.measured(), run.phases().end_s()),
+        series: series::buckets(run.measured(), run.end_s()),
+        waits: waits::find(run, &failovers, &stalls),
+        stalls,
+        errors: run.history.errors.clone(),
         caveat: run.scenario.load.arrival.caveat(),
         failovers,
     }

@@ -27,6 +27,7 @@ pub mod run;
 pub mod series;
 pub mod simulate;
 pub mod verdict;
+pub mod waits;
 
 #[cfg(test)]
 mod synthetic;

@@ -102,8 +102,8 @@ enum Command {
     Resume(Box<ResumeArgs>),
     /// Create the report, figures, tables and summary of a run directory again.
     ///
-    /// Reads nothing but this directory, and replaces report.html, report.md, summary.json,
-    /// failover.csv, timeseries.csv and the figures in it.
+    /// Reads nothing but this directory, and replaces report.html, report.md, summary.json, the
+    /// derived tables and the figures in it. A run that was killed is reported as far as it got.
     #[command(after_help = EXIT_CODES)]
     Report {
         /// The run directory, or the folder of an experiment.
@@ -200,25 +200,48 @@ fn main() -> ExitCode {
     veil::mutant::planted();
     let arguments: Arguments = match say::parse() {
         Ok(arguments) => arguments,
-        Err(code) => return code,
+        Err(code) => {
+            if code != ExitCode::SUCCESS {
+                let junit = ci::earlier_junit(&std::env::args_os().collect::<Vec<_>>());
+                ci::tell_error("the command line is not valid", junit.as_deref());
+            }
+            return code;
+        }
     };
     say::init(arguments.verbosity);
-    let result = match arguments.command {
+    let junit = arguments.command.junit().map(Path::to_owned);
+    let ready = ci::ensure_writable(junit.as_deref()).map_err(anyhow::Error::from);
+    ready.and_then(|()| execute(arguments.command)).unwrap_or_else(|error| {
+        let why = foreign_text::lines(&say::sentence(&error));
+        say::error(&why);
+        ci::tell_error(&why, junit.as_deref());
+        EXIT_UNUSABLE.into()
+    })
+}
+
+impl Command {
+    /// The JUnit file that it is to write.
+    fn junit(&self) -> Option<&Path> {
+        match self {
+            Self::Run { junit, .. } | Self::Report { junit, .. } => junit.as_deref(),
+            Self::Resume(args) => args.junit(),
+            Self::Compare { judging, .. } => judging.junit(),
+            Self::Regress(args) => args.junit(),
+            _ => None,
+        }
+    }
+}
+
+/// Carries out a command, and returns its exit code.
+fn execute(command: Command) -> anyhow::Result<ExitCode> {
+    match command {
         Command::Run { run, json, junit } => {
             let file = run.file().map(Path::to_owned);
-            let played = match run.scenario.experiment() {
-                Ok(all) if all.runs() > 1 => {
-                    return exit(experiment::begin(*run, &all, RESEED, json, junit.as_deref()));
-                }
-                Ok(one) => one.only(),
-                Err(error) => Err(error),
-            };
-            let played = played.map_err(anyhow::Error::from).and_then(|scenario| {
-                ci::ensure_writable(junit.as_deref())?;
-                Ok(scenario)
-            });
-            match played.map_err(Failure::Unusable).and_then(|scenario| run_scenario(*run, scenario, RESEED))
-            {
+            let all = run.scenario.experiment()?;
+            if all.runs() > 1 {
+                return experiment::begin(*run, &all, RESEED, json, junit.as_deref());
+            }
+            match run_scenario(*run, all.only()?, RESEED) {
                 Ok(folder) => {
                     let folder_name = foreign_text::line(&folder.display().to_string());
                     end_on_signals(format!("no report was made; `evaluation report {folder_name}` makes it"));
@@ -242,20 +265,8 @@ fn main() -> ExitCode {
         #[cfg(feature = "mutants")]
         Command::Mutants(mutants) => evaluation::mutants::main(&mutants),
         Command::Shell(command) => command.run(Arguments::command()).map(|()| ExitCode::SUCCESS),
-        Command::Node(node) => return child::main(&node),
-        Command::Generate(generator) => return generate::main(&generator),
-    };
-    exit(result)
-}
-
-/// The exit code of a command. Says why nothing came of it.
-fn exit(result: anyhow::Result<ExitCode>) -> ExitCode {
-    match result {
-        Ok(code) => code,
-        Err(error) => {
-            say::error(foreign_text::lines(&say::sentence(&error)));
-            EXIT_UNUSABLE.into()
-        }
+        Command::Node(node) => Ok(child::main(&node)),
+        Command::Generate(generator) => Ok(generate::main(&generator)),
     }
 }
 

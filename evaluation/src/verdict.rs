@@ -62,10 +62,10 @@ pub struct Judgement {
 
 /// Judges a run.
 ///
-/// It fails when a limit does not hold, written or implied, or when a check found a violation, asked for or not. It is
-/// inconclusive when nothing failed, but the record is not complete, a check that the scenario asks for
-/// could not see everything, the run was ended before a limit could be seen, nothing was offered, a fault of the
-/// scenario was never injected, or the load generator was not in time.
+/// It fails when a limit does not hold, written or implied, when a check found a violation, asked for or not, or when a
+/// node did not start again. It is inconclusive when nothing failed, but the record is not complete, a check that the
+/// scenario asks for could not see everything, a limit could not be decided, nothing was offered, a fault of the scenario
+/// was never injected, or the load generator was not in time.
 pub fn judge(
     run: &RunDirectory,
     failovers: &[Failover],
@@ -99,29 +99,24 @@ pub fn judge(
         [name] => format!("check {name} could not be made: {reason}"),
         _ => format!("{} checks could not be made ({}): {reason}", names.len(), names.join(", ")),
     }));
-    // A generator that was late has measured itself.
-    let is_late = |l: &LimitReport| l.implied == Some(Implied::InTime) && !l.holds;
-    let late = limits.iter().any(is_late);
+    for node in run.manifest.failed_restarts() {
+        failures.push(format!("n{node} did not start again"));
+    }
     for limit in limits.iter().filter(|l| !l.holds) {
         let LimitReport { text, shown, .. } = limit;
-        match (limit.implied, limit.undecided, late) {
-            // The reason why checks could not be made.
-            (Some(Implied::WholeHistory), ..) => {
+        match (limit.implied, limit.undecided) {
+            // The reasons why checks could not be made, and limits not be decided.
+            (Some(Implied::WholeHistory | Implied::InTime), _) => {
                 doubts.insert(0, format!("not satisfied: {text}: {shown}"));
             }
-            (Some(Implied::InTime), ..) => doubts.push(format!("not satisfied: {text}: {shown}")),
-            (_, true, _) => doubts.push(format!("limit {text:?} could not be seen: {shown}")),
-            (_, false, true) => {
-                doubts
-                    .push(format!("limit {text:?} does not hold, and the load generator was late: {shown}"));
-            }
-            (_, false, false) => failures.push(format!("limit {text:?} does not hold: {shown}")),
+            (_, true) => doubts.push(format!("limit {text:?} could not be decided: {shown}")),
+            (_, false) => failures.push(format!("limit {text:?} does not hold: {shown}")),
         }
     }
+    // It may have been ended early, or a fault may not have happened as planned. Most other doubts follow from that.
     match &run.manifest.interrupted {
-        // It may have been ended early, or a fault may not have happened as planned.
-        Some(why) => doubts.push(format!("the run is not complete: {why}")),
-        None if !run.manifest.complete => doubts.push("the run is not complete".to_owned()),
+        Some(why) => doubts.insert(0, format!("the run is not complete: {why}")),
+        None if !run.manifest.complete => doubts.insert(0, "the run is not complete".to_owned()),
         None => {}
     }
     if run.measured().next().is_none() {
@@ -199,7 +194,7 @@ mod tests {
             run.manifest.interrupted = Some("Ctrl-C".into());
         });
         assert_eq!(cut.verdict, Verdict::Inconclusive);
-        let [checks, run] = &cut.reasons[..] else { panic!("{cut:#?}") };
+        let [run, checks] = &cut.reasons[..] else { panic!("{cut:#?}") };
         assert!(checks.starts_with("9 checks could not be made (no_lost_ack, "), "{checks}");
         assert_eq!(run, "the run is not complete: Ctrl-C");
     }
@@ -237,7 +232,7 @@ mod tests {
         };
         let judgement = ended_at(15.1);
         assert_eq!(judgement.verdict, Verdict::Inconclusive, "{judgement:#?}");
-        let unseen = judgement.reasons.iter().filter(|r| r.contains("could not be seen")).count();
+        let unseen = judgement.reasons.iter().filter(|r| r.contains("could not be decided")).count();
         assert_eq!(unseen, 4, "{judgement:#?}");
         // Before the fault was injected.
         let judgement = verdict(|run| {
@@ -291,30 +286,6 @@ mod tests {
         let mut asked = nearly_dead();
         asked.scenario.pass.implied.retain(|one| *one != Implied::HalfAnswered && *one != Implied::Recovered);
         assert_eq!(assess(&asked).judgement.verdict, Verdict::Pass, "{:#?}", assess(&asked).judgement);
-    }
-
-    #[test]
-    fn only_a_limit_that_takes_half_to_be_answered_stands_for_the_implied_one() {
-        use loadgen::scenario::{Comparison, Limit, Metric, Window};
-        let is_implied = |comparison, value, window| {
-            let mut run = SyntheticRun::leader_kill().run();
-            let text = format!("ok_ratio {comparison:?} {value} {window:?}");
-            run.scenario.pass.limits =
-                vec![Limit { text, metric: Metric::OkRatio, comparison, value, window }];
-            assess(&run).limits.iter().any(|limit| limit.implied == Some(Implied::HalfAnswered))
-        };
-        for (comparison, value, window) in [
-            (Comparison::AtLeast, 0.99, Window::Steady),
-            (Comparison::AtLeast, 0.0, Window::Measured),
-            (Comparison::Less, 0.9, Window::Measured),
-            (Comparison::AtMost, 1.0, Window::Measured),
-            (Comparison::Equal, 0.3, Window::Measured),
-        ] {
-            assert!(is_implied(comparison, value, window), "{comparison:?} {value} {window:?}");
-        }
-        for comparison in [Comparison::AtLeast, Comparison::Greater, Comparison::Equal] {
-            assert!(!is_implied(comparison, 0.5, Window::Measured), "{comparison:?}");
-        }
     }
 
     #[test]
@@ -430,9 +401,12 @@ mod tests {
     fn implied_limits_stand_in_the_report_like_written_ones() {
         let limits = assess(&SyntheticRun::leader_kill().run()).limits;
         let implied: Vec<Implied> = limits.iter().filter_map(|limit| limit.implied).collect();
-        // Half of it answered is said by the scenario's own ok_ratio.
-        use Implied::{EveryStage, InTime, Recovered, WholeHistory};
-        assert_eq!(implied, [EveryStage, Recovered, WholeHistory, InTime], "{limits:#?}");
+        use Implied::{EveryStage, HalfAnswered, InTime, Recovered, WholeHistory};
+        assert_eq!(
+            implied,
+            [EveryStage, Recovered, Recovered, HalfAnswered, WholeHistory, InTime],
+            "{limits:#?}"
+        );
         assert!(limits.iter().all(|limit| limit.holds), "{limits:#?}");
     }
 
@@ -461,6 +435,26 @@ mod tests {
         assert!(sentence(&single).contains("until the cluster had settled"), "{}", sentence(&single));
         single.failovers[0].settled_s = None;
         assert!(!sentence(&single).contains("until the cluster had settled"), "{}", sentence(&single));
+    }
+
+    #[test]
+    fn a_node_that_does_not_start_again_is_a_failure_and_other_mishaps_are_not() {
+        let after = |why: &str| verdict(|run| run.manifest.interrupted = Some(why.to_owned()));
+        let failed = after("fault 0: node n2 does not start: its log is damaged");
+        assert_eq!((failed.verdict, failed.reasons[0].as_str()), (Verdict::Fail, "n2 did not start again"));
+        assert_eq!(after("fault 0: node n2: it cannot be signalled").verdict, Verdict::Inconclusive);
+    }
+
+    #[test]
+    fn the_first_line_of_every_format_gives_the_reason() {
+        let mut run = SyntheticRun::leader_kill().run();
+        run.readback.as_mut().unwrap().nodes[0].images.clear();
+        let assessment = assess(&run);
+        let reason = &assessment.judgement.reasons[0];
+        let terminal = crate::report::terminal::render(&assessment, std::path::Path::new("report.html"));
+        assert!(reason.starts_with("check "), "{reason}");
+        assert_eq!(terminal.lines().next(), Some(format!("fail: {reason}").as_str()));
+        assert!(crate::report::summary::Summary::of(&run, &assessment).sentence.starts_with(reason));
     }
 
     #[test]

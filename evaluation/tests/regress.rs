@@ -46,7 +46,7 @@ fn equal_versions_are_equal_in_simulated_worlds_and_each_pair_has_another_seed()
     let scenario =
         SCENARIO.replace("nodes = 1", "nodes = 3").replace("discover = 1", "discover = 1, register = 1");
     let root = folder(&scenario);
-    let versions = ["regress", "--base", "version", "--head", "version", "tiny.toml"];
+    let versions = ["regress", "--base", "version", "--head", "version", "--allow-same", "tiny.toml"];
     let options = ["--driver", "simulated", "--at-most", "1", "--json", "--quiet"];
     let played = evaluation(root.path(), &[&versions[..], &options].concat());
     let json: serde_json::Value = serde_json::from_slice(&played.stdout)
@@ -79,6 +79,7 @@ fn two_pairs_are_played_and_are_too_few_to_decide() {
         "version",
         "--head",
         "version",
+        "--allow-same",
         "tiny.toml",
         "--at-most",
         "1",

@@ -11,7 +11,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use loadgen::record::file;
+use loadgen::record::{Operations, file};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -70,6 +70,11 @@ fn check(folder: &Path, run: &Path) {
     assert_eq!(summary["verdict"], "inconclusive", "{summary:#}");
     assert!(summary["reasons"].to_string().contains("stopped by the user"), "{summary:#}");
     assert!(run.join("report.html").exists());
+    let rows = std::fs::read_to_string(run.join("timeseries.csv")).unwrap().lines().count();
+    assert!(
+        rows < 36_000,
+        "{rows} tenths of a second: the tables end where the run did, and not after a day"
+    );
     for left in ["nodes/n1/data", "nodes/key", "parts"] {
         assert!(!run.join(left).exists(), "{left} is left");
     }
@@ -179,4 +184,34 @@ fn a_run_that_goes_on_is_not_judged_and_two_reports_of_one_do_not_meet() {
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains("standard output cannot be written: no space left on the device\n"), "{said}");
+}
+
+#[test]
+fn a_run_that_is_killed_is_reported_as_far_as_it_got() {
+    for (generators, part) in [(1, ""), (2, "parts/g2")] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut child = start(folder.path(), generators, |_| {});
+        let run = wait_for_load(folder.path());
+        let has = |name: &str, text: &str| {
+            std::fs::read_to_string(run.join(name)).is_ok_and(|all| all.contains(text))
+        };
+        wait_until("the fault is recorded", || has(file::EVENTS, "pause"));
+        wait_until("the machine is measured", || {
+            has(file::MACHINE, "sync_median_ms") && has(file::MACHINE, "timer")
+        });
+        let operations =
+            || Operations::open(&run.join(part).join(file::HISTORY)).into_iter().flatten().flatten();
+        wait_until("the load is recorded", || operations().any(|operation| !operation.is_setup()));
+        child.kill().unwrap();
+        child.wait().unwrap();
+        wait_until("nothing is left", || started(folder.path()).is_empty());
+
+        let report = Command::new(env!("CARGO_BIN_EXE_evaluation")).arg("report").arg(&run).output().unwrap();
+        let said = String::from_utf8([report.stdout, report.stderr].concat()).unwrap();
+        assert_eq!(report.status.code(), Some(3), "{said}");
+        assert!(said.starts_with("inconclusive: the run is not complete: it did not finish"), "{said}");
+        let summary = summary(&run);
+        assert_eq!(summary["faults"][0]["kind"], "pause");
+        assert!(summary["operations"]["offered"].as_u64() > Some(0) && summary["machine_stalls"].is_object());
+    }
 }

@@ -39,6 +39,9 @@ use crate::{
 /// How many counter-examples are described. Further ones are only counted.
 const MAX_EXAMPLES: usize = 10;
 
+/// The status of a check that examined nothing.
+const NOT_EXERCISED: &str = "not exercised";
+
 /// One check. Its file defines it.
 struct Checker {
     /// The numbers of the invariants that it checks.
@@ -92,6 +95,18 @@ pub struct CheckReport {
     pub operations: u64,
     /// What it examined, in words, if the number alone does not say enough.
     pub effort: Option<String>,
+}
+
+impl CheckReport {
+    /// Whether it found nothing wrong only because there was nothing to examine.
+    pub fn is_idle(&self) -> bool {
+        self.operations == 0 && self.result == CheckResult::Pass
+    }
+
+    /// The result for people: `pass`, `fail`, `inconclusive` or `not exercised`.
+    pub fn status(&self) -> &'static str {
+        if self.is_idle() { NOT_EXERCISED } else { self.result.name() }
+    }
 }
 
 /// The outcome of a check.
@@ -155,7 +170,15 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
     let mut reports = parallel::map(&in_order_of_beginning(), |&check| {
         let Examined { result, operations, effort } = (checker(check).examine)(&evidence);
         let required = run.scenario.pass.history.contains(&check);
-        CheckReport { check, required, result, operations, effort }
+        let mut report = CheckReport { check, required, result, operations, effort };
+        // A scenario without a list of checks has all of them, and that is also how it is recorded.
+        let is_named = required && run.scenario.pass.history.len() < HistoryCheck::ALL.len();
+        if is_named && report.is_idle() {
+            let reason =
+                format!("{NOT_EXERCISED}: the scenario asks for it, but the run gave it nothing to examine");
+            report.result = CheckResult::Inconclusive { reason };
+        }
+        report
     });
     reports.sort_by_key(|report| report.check);
     reports

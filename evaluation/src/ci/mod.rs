@@ -4,19 +4,16 @@ mod annotation;
 mod junit;
 
 use std::{
+    ffi::OsString,
     fs::{self, File},
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
 use loadgen::say;
 
 use crate::{
-    assessment::Assessment,
-    check::{CheckReport, CheckResult},
-    limit::LimitReport,
-    report::words,
-    run::RunDirectory,
-    verdict::Verdict,
+    assessment::Assessment, check::CheckResult, limit::LimitReport, run::RunDirectory, verdict::Verdict,
 };
 
 /// Several results that belong together.
@@ -71,17 +68,43 @@ pub struct JunitError {
     source: std::io::Error,
 }
 
-/// Makes sure that the JUnit file can be written, if it is requested. Runs take a while.
+/// Replaces the JUnit file, if it is requested, with one that says that there is no result yet. So a file that cannot be
+/// written is noticed before a long run, and a command that is killed leaves no earlier result.
 ///
 /// # Errors
 /// When the file cannot be written.
 pub fn ensure_writable(junit: Option<&Path>) -> Result<(), JunitError> {
-    let Some(path) = junit else { return Ok(()) };
-    let is_new = path.symlink_metadata().is_err();
-    let opened = File::options().append(true).create(true).open(path);
-    // An empty file would be none that others can read, if there is no result after all.
-    let done = opened.and_then(|_| if is_new { fs::remove_file(path) } else { Ok(()) });
-    done.map_err(|source| JunitError { path: path.to_owned(), source })
+    // A pipe or a terminal cannot be written twice.
+    let Some(path) = junit.filter(|path| path.is_file() || path.is_dir() || !path.exists()) else {
+        return Ok(());
+    };
+    write(path, &[without_result("the command did not finish: it was interrupted or killed")])
+}
+
+/// Tells a CI that the command has failed, for this reason.
+pub fn tell_error(why: &str, junit: Option<&Path>) {
+    // The reason may be that the file cannot be written.
+    let _ = tell(&[without_result(why)], junit, None);
+}
+
+/// The file after `--junit` in a command line that cannot be parsed, if it holds an earlier result. Anything else there may be
+/// a file that was named by mistake.
+pub fn earlier_junit(arguments: &[OsString]) -> Option<PathBuf> {
+    let separate = arguments.windows(2).find(|pair| pair[0] == "--junit").map(|pair| PathBuf::from(&pair[1]));
+    let joined =
+        || arguments.iter().find_map(|one| one.to_str()?.strip_prefix("--junit=").map(PathBuf::from));
+    let path = separate.or_else(joined).filter(|path| path.is_file())?;
+    let mut head = String::new();
+    File::open(&path).ok()?.take(64).read_to_string(&mut head).ok()?;
+    head.contains("<testsuites").then_some(path)
+}
+
+fn without_result(why: &str) -> Suite {
+    Suite { name: "evaluation".to_owned(), verdict: Outcome::Undecided(why.to_owned()), cases: Vec::new() }
+}
+
+fn write(path: &Path, suites: &[Suite]) -> Result<(), JunitError> {
+    fs::write(path, junit::render(suites)).map_err(|source| JunitError { path: path.to_owned(), source })
 }
 
 /// Writes the JUnit file, if requested. On GitHub, each verdict except a pass also becomes an annotation of `about`, a
@@ -94,27 +117,24 @@ pub fn tell(suites: &[Suite], junit: Option<&Path>, about: Option<&Path>) -> Res
         // Standard output may be JSON. GitHub reads both.
         annotation::lines(suites, about).iter().for_each(say::aside);
     }
-    let Some(path) = junit else { return Ok(()) };
-    fs::write(path, junit::render(suites)).map_err(|source| JunitError { path: path.to_owned(), source })
+    junit.map_or(Ok(()), |path| write(path, suites))
 }
 
-/// Every check and limit of a run, and its verdict.
+/// Every check and limit of a run, and its verdict. The names are the same for every run of a scenario.
 pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
-    let checks = assessment.checks.iter().filter_map(|check| {
+    let checks = assessment.checks.iter().map(|check| {
         let outcome = match &check.result {
+            CheckResult::Pass if check.is_idle() => Outcome::Skipped(check.status().to_owned()),
             CheckResult::Pass => Outcome::Passed,
             CheckResult::Fail { violations, examples } => {
                 let first = examples.first().map(String::as_str).unwrap_or_default();
                 Outcome::Failed(format!("violations: {violations}. The first: {first}"))
             }
-            CheckResult::Inconclusive { .. } => return None,
+            CheckResult::Inconclusive { reason } if check.required => Outcome::Undecided(reason.clone()),
+            CheckResult::Inconclusive { reason } => Outcome::Skipped(reason.clone()),
         };
-        Some(Case { name: format!("check {}", check.check.name()), outcome })
+        Case { name: format!("check {}", check.check.name()), outcome }
     });
-    let (required, others): (Vec<&CheckReport>, Vec<&CheckReport>) =
-        assessment.checks.iter().partition(|check| check.required);
-    let checks = checks.chain(inconclusive(required, Outcome::Undecided));
-    let checks = checks.chain(inconclusive(others, Outcome::Skipped));
     let limits = assessment.limits.iter().map(|LimitReport { text, holds, undecided, shown, .. }| {
         let outcome = match (holds, undecided) {
             (true, _) => Outcome::Passed,
@@ -125,19 +145,10 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
     });
     let judgement = &assessment.judgement;
     Suite {
-        name: run.manifest.name.clone(),
+        name: run.manifest.scenario.clone(),
         verdict: Outcome::of(judgement.verdict, &judgement.reasons),
         cases: checks.chain(limits).collect(),
     }
-}
-
-/// A case for all checks that could not be made for the same reason.
-fn inconclusive(checks: Vec<&CheckReport>, outcome: fn(String) -> Outcome) -> Vec<Case> {
-    let case = |(reason, names): (&str, Vec<&str>)| {
-        let checks = if names.len() == 1 { "check" } else { "checks" };
-        Case { name: format!("{checks} {}", names.join(", ")), outcome: outcome(reason.to_owned()) }
-    };
-    words::inconclusive(checks).into_iter().map(case).collect()
 }
 
 #[cfg(test)]
@@ -148,14 +159,38 @@ mod tests {
     use crate::{assessment::assess, synthetic::SyntheticRun};
 
     #[test]
-    fn checks_that_lack_the_same_thing_are_one_case() {
+    fn the_names_of_tests_depend_neither_on_the_time_of_a_run_nor_on_its_results() {
+        let names = |run: &RunDirectory| {
+            let suite = of_run(run, &assess(run));
+            (suite.name, suite.cases.into_iter().map(|case| case.name).collect::<Vec<_>>())
+        };
         let mut run = SyntheticRun::leader_kill().run();
+        let first = names(&run);
+        run.manifest.name = "leader-kill-20270101T000000".into();
         let silent = (1..=3).map(|node| (node, Readback::OPERATORS_ONLY.to_owned())).collect();
         run.readback = Some(Readback { nodes: Vec::new(), silent });
-        let mut cases = of_run(&run, &assess(&run)).cases;
-        let unseen = Outcome::Undecided(Readback::OPERATORS_ONLY.to_owned());
-        cases.retain(|case| case.outcome == unseen);
-        let [case] = &cases[..] else { panic!("{cases:#?}") };
-        assert!(case.name.starts_with("checks no_lost_ack, "), "{}", case.name);
+        run.events.truncate(1);
+        assert_eq!(names(&run), first);
+    }
+
+    #[test]
+    fn a_check_that_examined_nothing_has_not_passed() {
+        let run = SyntheticRun::leader_kill().run();
+        let cases = of_run(&run, &assess(&run)).cases;
+        let sessions = cases.iter().find(|case| case.name == "check sessions").unwrap();
+        assert_eq!(sessions.outcome, Outcome::Skipped("not exercised".into()));
+    }
+
+    #[test]
+    fn only_an_earlier_result_is_replaced_after_a_mistake_in_the_command_line() {
+        let folder = tempfile::tempdir().unwrap();
+        let (xml, toml) = (folder.path().join("a.xml"), folder.path().join("a.toml"));
+        ensure_writable(Some(&xml)).unwrap();
+        fs::write(&toml, "version = 1").unwrap();
+        let found =
+            |arguments: &[&str]| earlier_junit(&arguments.iter().map(OsString::from).collect::<Vec<_>>());
+        assert_eq!(found(&["run", "--junit", xml.to_str().unwrap()]), Some(xml.clone()));
+        assert_eq!(found(&[&format!("--junit={}", xml.display())]), Some(xml));
+        assert_eq!(found(&["run", "--junit", toml.to_str().unwrap()]), None);
     }
 }

@@ -13,6 +13,7 @@ use super::{
     table,
 };
 use crate::{
+    ci::{Outcome, Suite},
     figure,
     gate::unlike,
     report::{self, Folder, write_figures},
@@ -79,7 +80,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
     let made = Made {
         html: folder.join(file::HTML),
         verdict,
-        suites: measured.iter().map(|run| run.suite.clone()).collect(),
+        suites: suites(&index.name, &measured, missing),
         name: index.name,
         rows: table::rows(&measured),
         measured,
@@ -87,6 +88,22 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
     };
     write(&made, folder)?;
     Ok(made)
+}
+
+/// A suite for each run, named by its combination and its repetition, and one for the runs that are missing.
+fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
+    let mut runs: Vec<&Measured> = measured.iter().collect();
+    // The sort is stable, so the repetitions stay in order.
+    runs.sort_by_key(|run| run.combination);
+    let combinations = runs.chunk_by(|one, next| one.combination == next.combination);
+    let suites =
+        combinations.flat_map(|runs| runs.iter().zip(1..)).map(|(run, number): (&&Measured, u32)| {
+            let settings: String =
+                run.settings.iter().map(|(key, value)| format!("{key}={value}, ")).collect();
+            Suite { name: format!("{name} [{settings}run {number}]"), ..run.suite.clone() }
+        });
+    let verdict = Outcome::Undecided(format!("{missing} runs are not played yet"));
+    suites.chain((missing > 0).then(|| Suite { name: name.to_owned(), verdict, cases: Vec::new() })).collect()
 }
 
 fn write(made: &Made, path: &Path) -> anyhow::Result<()> {

@@ -45,6 +45,13 @@ pub struct ResumeArgs {
     junit: Option<PathBuf>,
 }
 
+impl ResumeArgs {
+    /// The JUnit file that is asked for.
+    pub fn junit(&self) -> Option<&Path> {
+        self.junit.as_deref()
+    }
+}
+
 /// How the runs are played.
 struct Playing {
     watch: WatchOptions,

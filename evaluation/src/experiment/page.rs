@@ -21,7 +21,7 @@ use crate::{
 
 /// The whole page, for the folder it will lie in.
 pub(super) fn html(made: &Made, figures: &[Figure], folder: &Path) -> String {
-    let (title, warnings) = (made.title(), made.warnings());
+    let (title, warnings) = (made.title(), [made.reasons(), made.warnings()].concat());
     let body = html! {
         h1 { (title) }
         p.quiet {
@@ -95,7 +95,7 @@ fn runs(made: &Made, folder: &Path) -> Markup {
 pub(super) fn markdown(made: &Made) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = writeln!(out, "# {}\n", plain(&made.title()));
+    let _ = writeln!(out, "# {}: {}\n", made.verdict.name(), plain(&made.headline()));
     for warning in made.warnings() {
         let _ = writeln!(out, "- {}", plain(&warning));
     }

@@ -9,7 +9,7 @@ use super::{
     table::{self, Row},
 };
 use crate::{
-    ci::Suite,
+    ci::{Outcome, Suite},
     figure::NodeTasks,
     foreign_text::{self, cell, line},
     report::terminal,
@@ -45,6 +45,28 @@ impl Made {
         self.measured.iter().find_map(|run| run.caveat)
     }
 
+    /// Why the runs do not pass, most serious first: the name of each such run, and its first reason.
+    pub(super) fn reasons(&self) -> Vec<String> {
+        let mut reasons: Vec<(bool, String)> = Vec::new();
+        for Suite { name, verdict, .. } in &self.suites {
+            if let Outcome::Failed(why) | Outcome::Undecided(why) = verdict {
+                let first = why.lines().next().unwrap_or_default();
+                reasons.push((matches!(verdict, Outcome::Undecided(_)), format!("{name}: {first}")));
+            }
+        }
+        reasons.sort_by_key(|(is_undecided, _)| *is_undecided);
+        reasons.into_iter().map(|(_, reason)| reason).collect()
+    }
+
+    /// The title, after the first reason why the runs do not pass.
+    pub(super) fn headline(&self) -> String {
+        match &self.reasons()[..] {
+            [] => self.title(),
+            [reason] => format!("{reason}; {}", self.title()),
+            [reason, others @ ..] => format!("{reason}; {} more do not pass; {}", others.len(), self.title()),
+        }
+    }
+
     /// Notes that readers need before they read the figures.
     pub(super) fn warnings(&self) -> Vec<String> {
         let missing = (self.missing > 0).then(|| format!("{} runs are not played yet", self.missing));
@@ -69,7 +91,7 @@ impl Made {
         let html = line(&self.html.display().to_string());
         format!(
             "{verdict}: {}\n{warnings}\n{}\n\nreport: {html}\n",
-            line(&self.title()),
+            line(&self.headline()),
             terminal::table(&cells)
         )
     }
@@ -95,6 +117,7 @@ impl Made {
             "format": 1,
             "experiment": self.name,
             "verdict": self.verdict.name(),
+            "reasons": self.reasons(),
             "html": self.html.to_string_lossy(),
             "missing": self.missing,
             "combinations": combinations.collect::<Vec<_>>(),

@@ -1,9 +1,9 @@
 //! Computes the figures of a fault.
 
-use loadgen::scenario::OperationKind;
+use loadgen::limit::Stalls;
 
 use super::{
-    Again, DECIDING_S, Elect, Failover, Recover,
+    Again, DECIDING_S, Elect, Failover, Recover, Stretch,
     catch_up::Progress,
     disturbance::Disturbances,
     node_list,
@@ -12,13 +12,15 @@ use super::{
     quiet,
     service::{self, Baseline, Service},
     tenures::Tenures,
-    unavailable::{Unavailable, Window},
+    unavailable::{Begun, Unavailable, Window},
 };
 use crate::run::RunDirectory;
 
 /// The minimum duration of *at the fault*, s. Immediate effects belong to the fault, even if service is good again very
 /// soon.
 const AT_FAULT_S: f64 = 0.1;
+/// Operations that are lost this long after a fault was healed still belong to it, s.
+const AFTERMATH_S: f64 = 10.0;
 /// Times that are equal on paper may differ in the last bit, s.
 const ROUNDING_S: f64 = 1e-6;
 
@@ -33,7 +35,7 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Fail
     let occurrences = Occurrence::all(&run.events);
     let mut failovers: Vec<Failover> = Vec::with_capacity(occurrences.len());
     let (mut disturbances, tenures) = (Disturbances::default(), Tenures::of(run));
-    let progress = Progress::of(&run.nodes);
+    let (progress, stalls) = (Progress::of(&run.nodes), run.stalls());
     for (i, fault) in occurrences.iter().enumerate() {
         // The next fault only limits the time of this one if it came later.
         let next_s = occurrences.get(i + 1).map(|next| next.injected_s).filter(|&at| at > fault.injected_s);
@@ -46,7 +48,7 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Fail
         let ends = Ends { limit_s, next_asked_s, by_fault: next_s.is_some() };
         let earlier = Earlier { last: failovers.last(), disturbances: &disturbances };
         let leadership = (tenures.before(fault.asked_s), elect);
-        let mut failover = figures(run, service, fault, ends, leadership, earlier);
+        let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
         failover.caught_up_ms = progress.caught_up_ms(fault);
         disturbances.add(&failover);
         failovers.push(failover);
@@ -76,7 +78,7 @@ struct Earlier<'a> {
 
 fn figures(
     run: &RunDirectory,
-    service: &Service,
+    (service, stalls): (&Service, &Stalls),
     fault: &Occurrence,
     Ends { limit_s, next_asked_s, by_fault }: Ends,
     (leader_before, elect): (Option<(u64, u64)>, Elect),
@@ -87,9 +89,7 @@ fn figures(
     // Whatever begins after the next fault is attributed to that one.
     let seen_s = next_asked_s.unwrap_or(f64::INFINITY);
     let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
-    let measure = |kind: Option<OperationKind>, window: Window| {
-        Unavailable::of(service.stretches(kind), window, &quiet)
-    };
+    let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
 
     // The first good second without a distinguishable outage. A second can be good as a whole, and contain one
     // nevertheless.
@@ -97,7 +97,7 @@ fn figures(
         let mut from_s = from_s;
         loop {
             let good_s = service.first_good_second(&baseline?, start, from_s, limit_s)?;
-            let second = measure(None, Window { from_s: good_s, to_s: good_s + service::SECOND_S, seen_s });
+            let second = measure(Window { from_s: good_s, to_s: good_s + service::SECOND_S, seen_s });
             // An outage that begins after the next fault belongs to that one.
             let is_own = second.stretch.from_s < seen_s && second.stretch.next_answer_s > good_s + ROUNDING_S;
             if second.is_distinguishable() != Some(true) || !is_own {
@@ -107,10 +107,31 @@ fn figures(
         }
     };
 
-    let good_s = good_from(start);
+    // The first good second after the last loss of work before `to_s`.
+    let good_after_losses = |good_s: f64, to_s: f64| match baseline
+        .and_then(|before| service.last_loss(&before, good_s, to_s.min(limit_s).min(seen_s)))
+    {
+        Some(lost_s) => good_from(lost_s + ROUNDING_S),
+        None => Some(good_s),
+    };
+
+    // A fault may take a while to have an effect, so service must stay good until the fault is healed. Operations
+    // that were in flight then belong to the healing.
+    let active_until_s = fault.healing_s.map_or(limit_s, |at_s| at_s - AT_FAULT_S).min(limit_s).min(seen_s);
+    let mut good_s = good_from(start).and_then(|good_s| good_after_losses(good_s, active_until_s));
+    while let Some(from_s) =
+        good_s.map(|good_s| good_s + service::SECOND_S).filter(|at_s| *at_s < active_until_s)
+    {
+        let later = measure(Window { from_s, to_s: active_until_s, seen_s });
+        let Stretch { from_s: began_s, to_s: ended_s, next_answer_s, .. } = later.stretch;
+        if later.is_distinguishable() != Some(true) || stalls.explain(began_s, ended_s) {
+            break;
+        }
+        good_s = good_from(next_answer_s.max(from_s));
+    }
     let at_fault_to_s = good_s.unwrap_or(limit_s).max(start + AT_FAULT_S).min(seen_s).max(fault.asked_s);
     let at_fault = Window { from_s: fault.asked_s, to_s: at_fault_to_s, seen_s };
-    let unavailable = Unavailable::of_fault(service.stretches(None), at_fault, &quiet);
+    let unavailable = Unavailable::worst(service, (at_fault, Begun::Rest), &quiet);
     // An outage that is distinguishable in the whole time need not be so within a single second.
     let recovered_s = match unavailable.is_distinguishable() {
         Some(false) => good_s,
@@ -118,13 +139,14 @@ fn figures(
     };
 
     let healed_s = recovered_s.zip(fault.healed_s).map(|(recovered, healed)| recovered.max(healed));
-    let mut settled_s = healed_s.and_then(good_from);
+    let mut settled_s =
+        healed_s.and_then(|healed_s| good_after_losses(good_from(healed_s)?, healed_s + AFTERMATH_S));
     let healing_from_s = at_fault_to_s.max(unavailable.stretch.next_answer_s);
     let healing = |settled_s: Option<f64>| {
         // A good second may contain a short outage, so include all of it.
         let to_s = settled_s.map_or(limit_s, |settled| settled + service::SECOND_S).min(seen_s);
         let window = Window { from_s: healing_from_s, to_s, seen_s };
-        (to_s > healing_from_s).then(|| measure(None, window))
+        (to_s > healing_from_s).then(|| measure(window))
     };
     let healing = healing(settled_s);
     if let Some(healing) = healing.as_ref().filter(|healing| healing.is_distinguishable() != Some(false)) {
@@ -177,7 +199,7 @@ fn figures(
         healing,
         unavailable_by_operation: service
             .kinds()
-            .map(|kind| (kind, Unavailable::of_fault(service.stretches(Some(kind)), at_fault, &quiet)))
+            .map(|kind| (kind, Unavailable::of(service, Some(kind), (at_fault, Begun::Rest), &quiet)))
             .collect(),
         longest_gap: service.longest_gap(fault.asked_s, charged_s),
         mean_gap_ms: baseline.and_then(|b| service.mean_gap_ms((b.from_s, b.to_s))),
@@ -189,7 +211,7 @@ fn figures(
             Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
         }),
         settled_s,
-        lost_work: service.lost_between(start, recovered_s.unwrap_or(limit_s)),
+        lost_work: service.lost_between(start, (until_s + service::SECOND_S).min(limit_s)),
         caught_up_ms: None,
         baseline,
         until_s,

@@ -6,8 +6,9 @@
 //! nodes begins with the first of them.
 //!
 //! A fault is observed from its beginning until it is healed and the cluster has recovered from the healing too
-//! ([`Failover::settled_s`]), or until the next fault or the end of the load. Outages before service is good for the
-//! first time were *at the fault*. Later ones, up to the end of the second in which it settled, belong to the *healing*.
+//! ([`Failover::settled_s`]), or until the next fault or the end of the load. Outages before service is good, and
+//! stays so until the fault is healed, were *at the fault*. Later ones, up to the end of the second in which it settled,
+//! belong to the *healing*. Every figure is that of the worst kind of operation.
 
 mod analysis;
 mod catch_up;
@@ -42,7 +43,7 @@ pub use stretch::Stretch;
 pub use unavailable::Unavailable;
 
 /// Service counts as not recovered only if users sent requests for at least this time, s.
-const DECIDING_S: f64 = 3.0;
+pub(crate) const DECIDING_S: f64 = 3.0;
 
 /// A fault, and its effect on users.
 #[derive(Debug, Clone, PartialEq)]
@@ -66,9 +67,8 @@ pub struct Failover {
     /// *elect*: from the fault to the first leader of a higher term; 0 if it was seen before the fault was
     /// known to have happened.
     pub elect: Elect,
-    /// *unavailable*, at the fault: the longest time in which users waited and none was answered, from the fault until
-    /// service was
-    /// good for the first time.
+    /// *unavailable*, at the fault: the longest time in which users waited for a kind of operation and none of them was
+    /// answered, from the fault until service was good.
     pub unavailable: Unavailable,
     /// The same from then until the end of the second in which it settled. `None` if service did not become good again
     /// after the
@@ -80,10 +80,9 @@ pub struct Failover {
     pub longest_gap: Gap,
     /// The mean time between answers before the fault, ms.
     pub mean_gap_ms: Option<f64>,
-    /// *recover*: from the fault to the beginning of the first second that is about as good as before, but not before
-    /// the end of an
-    /// outage at the fault that is distinguishable from noise. Seconds slide in steps of 100 ms, which is the
-    /// resolution.
+    /// *recover*: from the fault to the beginning of the first second that is about as good as before for every kind of
+    /// operation, but not before the end of an outage at the fault that is distinguishable from noise, or of a loss of
+    /// work. Seconds slide in steps of 100 ms, which is the resolution.
     pub recover: Recover,
     /// Whether it was healed and service was good again after that. If so, `After` says when it settled. `Undecided`
     /// also if it was
@@ -95,8 +94,8 @@ pub struct Failover {
     /// `None` if that
     /// did not happen before the next fault or the end of the load.
     pub settled_s: Option<f64>,
-    /// *lost work*: operations due between the fault and the recovery (without one, until the next
-    /// fault or the end) that were not answered in time: failed, unknown, shed.
+    /// *lost work*: operations that were not answered in time (failed, unknown, shed), and were due between the fault and
+    /// the end of the second in which it settled; if it did not, the next fault or the end.
     pub lost_work: u64,
     /// *caught up*: from the healing until every node of the fault was seen to have everything that the cluster had
     /// then, ms. Nodes

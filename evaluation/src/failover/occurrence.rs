@@ -15,6 +15,8 @@ pub(super) struct Occurrence {
     pub nodes: Vec<u64>,
     pub asked_s: f64,
     pub injected_s: f64,
+    /// When the first of its nodes began to be healed, s.
+    pub healing_s: Option<f64>,
     pub healed_s: Option<f64>,
     healed: BTreeSet<u64>,
 }
@@ -44,12 +46,14 @@ impl Occurrence {
                         nodes: vec![event.node],
                         asked_s: event.invoked_s,
                         injected_s: event.completed_s,
+                        healing_s: None,
                         healed_s: None,
                         healed: BTreeSet::new(),
                     });
                 }
                 (EventKind::Heal, Some(o)) => {
                     o.healed.insert(event.node);
+                    o.healing_s = Some(o.healing_s.map_or(event.invoked_s, |at_s| at_s.min(event.invoked_s)));
                     if o.nodes.iter().all(|n| o.healed.contains(n)) {
                         o.healed_s = Some(event.completed_s);
                     }

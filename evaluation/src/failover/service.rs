@@ -11,7 +11,7 @@ use loadgen::scenario::{OperationKind, OutcomeKind};
 use super::{
     Again, Gap,
     recovery::Waits,
-    stretch::{Demand, Stretches},
+    stretch::{Demand, Stretch, Stretches},
 };
 use crate::{
     run::{Operation, RunDirectory},
@@ -22,6 +22,8 @@ use crate::{
 const STEP_S: f64 = 0.1;
 /// The length of the intervals that are compared with the time before the fault, s.
 pub(super) const SECOND_S: f64 = 1.0;
+/// The latency of a kind of operation is compared with that before a fault if this many were answered then.
+const MIN_BEFORE: usize = 20;
 /// Times that are equal on paper may differ in the last bit.
 const EPSILON_S: f64 = 1e-9;
 
@@ -41,6 +43,7 @@ pub struct Baseline {
 /// An operation that waited, s.
 #[derive(Debug, Clone, Copy)]
 struct Wait {
+    kind: OperationKind,
     due_s: f64,
     /// When it was answered, or its user gave up.
     end_s: f64,
@@ -57,8 +60,34 @@ enum Test {
     Answered,
 }
 
+/// How long users waited in some time: all of them, and those of each kind of operation.
+#[derive(Debug)]
+struct Period {
+    all: Waits,
+    by_kind: BTreeMap<OperationKind, Waits>,
+}
+
+impl Period {
+    fn of<'a>(waits: impl Iterator<Item = &'a Wait> + Clone) -> Self {
+        let mut by_kind: BTreeMap<OperationKind, Vec<f64>> = BTreeMap::new();
+        waits.clone().for_each(|wait| by_kind.entry(wait.kind).or_default().push(wait.ms));
+        let by_kind = by_kind.into_iter().map(|(kind, waits)| (kind, Waits::of(waits.into_iter())));
+        Self { all: Waits::of(waits.map(|wait| wait.ms)), by_kind: by_kind.collect() }
+    }
+}
+
 impl Test {
-    fn passes(self, waits: &Waits, before: Option<&Waits>) -> bool {
+    /// Whether all operations together pass, and each kind that was asked for.
+    fn passes(self, period: &Period, before: Option<&Period>) -> bool {
+        let kind_passes = |(kind, waits): (&OperationKind, &Waits)| {
+            let before = before.and_then(|before| before.by_kind.get(kind));
+            let is_known = before.is_some_and(|before| before.answered().len() >= MIN_BEFORE);
+            if is_known { self } else { Self::Answered }.holds(waits, before)
+        };
+        self.holds(&period.all, before.map(|before| &before.all)) && period.by_kind.iter().all(kind_passes)
+    }
+
+    fn holds(self, waits: &Waits, before: Option<&Waits>) -> bool {
         match (self, before) {
             (Self::AsGood, Some(before)) => waits.is_as_good_as(before),
             (Self::AsGood, None) => false,
@@ -108,7 +137,7 @@ pub(super) struct Service {
     /// When operations were due that were not answered in time, ascending.
     lost: Vec<f64>,
     /// The last baseline that was used, s, with its operations.
-    before: RefCell<Option<(Span, Rc<Waits>)>>,
+    before: RefCell<Option<(Span, Rc<Period>)>>,
     /// Cached results of each test.
     known: RefCell<[Known; 2]>,
     /// The last search for a bad second, with its result.
@@ -148,7 +177,12 @@ impl Service {
         for operation in operations {
             let demand = demand(operation);
             let waited_ms = operation.latency_ns().map_or(f64::INFINITY, milliseconds);
-            service.waits.push(Wait { due_s: demand.due_s, end_s: demand.end_s, ms: waited_ms });
+            service.waits.push(Wait {
+                kind: operation.kind,
+                due_s: demand.due_s,
+                end_s: demand.end_s,
+                ms: waited_ms,
+            });
             service.last_wait_s = service.last_wait_s.max(demand.end_s);
             if waited_ms.is_finite() {
                 service.last_answer_s = service.last_answer_s.max(demand.end_s);
@@ -183,7 +217,7 @@ impl Service {
 
     /// The service between two times, of the operations that were due and ended by then; `None` if none was answered.
     pub(super) fn baseline(&self, from_s: f64, to_s: f64) -> Option<Baseline> {
-        let waits = self.waits_within(from_s, to_s);
+        let waits = self.waits_within(from_s, to_s).all;
         let p99_ms = waits.p99_ms()?;
         Some(Baseline { from_s, to_s, goodput: waits.answered().len() as f64 / (to_s - from_s), p99_ms })
     }
@@ -246,11 +280,38 @@ impl Service {
         let is_bad = |second: &f64| {
             self.looks.set(self.looks.get() + 1);
             let waits = self.waits_between(*second, second + SECOND_S);
-            !waits.is_empty() && !waits.is_as_good_as(&before)
+            !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&before))
         };
         let found = seconds(from_s, from_s, limit_s).filter(is_bad).last().unwrap_or(from_s);
         self.last_bad.set(Some((asked, found)));
         found
+    }
+
+    /// When the last operation between two times was due that was lost in a second in which more were lost than `before`.
+    pub(super) fn last_loss(&self, before: &Baseline, from_s: f64, to_s: f64) -> Option<f64> {
+        let mut to_s = to_s;
+        loop {
+            let lost = &self.lost[..self.lost.partition_point(|due_s| *due_s < to_s)];
+            let last_s = *lost.last().filter(|due_s| **due_s >= from_s)?;
+            to_s = last_s - SECOND_S;
+            self.looks.set(self.looks.get() + 1);
+            let second = self.waits_between(to_s.max(from_s), last_s + EPSILON_S);
+            if !Test::Answered.passes(&second, Some(&self.waits_before(before))) {
+                return Some(last_s);
+            }
+        }
+    }
+
+    /// An outage of one kind of operation, with the nearest answers of any kind as its upper bound.
+    pub(super) fn between_answers(&self, mut stretch: Stretch) -> Stretch {
+        let before = &self.successes[..self.successes.partition_point(|at_s| *at_s <= stretch.from_s)];
+        stretch.last_answer_s =
+            before.last().map_or(stretch.last_answer_s, |at_s| at_s.max(stretch.last_answer_s));
+        let after = self.successes.get(self.successes.partition_point(|at_s| *at_s < stretch.to_s));
+        if let Some(at_s) = after.filter(|_| !stretch.open_ended) {
+            stretch.next_answer_s = at_s.min(stretch.next_answer_s);
+        }
+        stretch
     }
 
     /// The number of whole seconds with requests.
@@ -299,7 +360,7 @@ impl Service {
 
     /// How long users waited before a fault. Consecutive faults often have the same baseline, so the last one is
     /// cached.
-    fn waits_before(&self, before: &Baseline) -> Rc<Waits> {
+    fn waits_before(&self, before: &Baseline) -> Rc<Period> {
         let time = (before.from_s, before.to_s);
         let mut memory = self.before.borrow_mut();
         match memory.as_ref().filter(|(of, _)| *of == time) {
@@ -309,14 +370,13 @@ impl Service {
     }
 
     /// How long users waited whose operations were due between two times.
-    fn waits_between(&self, from_s: f64, to_s: f64) -> Waits {
-        Waits::of(self.due_between(from_s, to_s).iter().map(|wait| wait.ms))
+    fn waits_between(&self, from_s: f64, to_s: f64) -> Period {
+        Period::of(self.due_between(from_s, to_s).iter())
     }
 
     /// The same, but without operations that ended later: what came later affected them.
-    fn waits_within(&self, from_s: f64, to_s: f64) -> Waits {
-        let within = self.due_between(from_s, to_s).iter().filter(|wait| wait.end_s <= to_s);
-        Waits::of(within.map(|wait| wait.ms))
+    fn waits_within(&self, from_s: f64, to_s: f64) -> Period {
+        Period::of(self.due_between(from_s, to_s).iter().filter(|wait| wait.end_s <= to_s))
     }
 
     fn due_between(&self, from_s: f64, to_s: f64) -> &[Wait] {

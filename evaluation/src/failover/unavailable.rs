@@ -1,7 +1,10 @@
 //! *unavailable*: the longest outage in some time, and whether it is distinguishable from noise. Pure.
 
+use loadgen::scenario::OperationKind;
+
 use super::{
     noise::Noise,
+    service::Service,
     stretch::{Stretch, Stretches},
 };
 
@@ -23,24 +26,71 @@ pub struct Unavailable {
     pub stretch: Stretch,
     /// The longest outages without a fault; `None` if there was no time without one.
     pub noise: Option<Noise>,
+    /// The kind of operation that was not answered; `None` if no operation of any kind was.
+    pub operation: Option<OperationKind>,
+}
+
+/// What counts of an outage that was in progress when a window begins.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Begun {
+    /// All of it.
+    Whole,
+    /// The rest, because a fault is injected then.
+    Rest,
+}
+
+impl Window {
+    fn longest(self, stretches: &Stretches, begun: Begun) -> Stretch {
+        let Self { from_s, to_s, seen_s } = self;
+        let longest = match begun {
+            Begun::Whole => stretches.longest(from_s, to_s, seen_s),
+            Begun::Rest => stretches.longest_after(from_s, to_s, seen_s),
+        };
+        longest.unwrap_or_else(|| Stretch::nothing(from_s))
+    }
 }
 
 impl Unavailable {
-    pub(super) fn of(stretches: &Stretches, window: Window, quiet: &[(f64, f64)]) -> Self {
-        let Window { from_s, to_s, seen_s } = window;
-        Self {
-            stretch: stretches.longest(from_s, to_s, seen_s).unwrap_or_else(|| Stretch::nothing(from_s)),
-            noise: Noise::of(stretches, quiet, to_s - from_s),
-        }
+    /// The longest outage of one kind of operation, or of all together.
+    pub(super) fn of(
+        service: &Service,
+        operation: Option<OperationKind>,
+        (window, begun): (Window, Begun),
+        quiet: &[(f64, f64)],
+    ) -> Self {
+        let stretches = service.stretches(operation);
+        let noise = Noise::of(stretches, quiet, window.to_s - window.from_s);
+        Self { stretch: window.longest(stretches, begun), noise, operation }
     }
 
-    /// The same for a fault that is injected when the window begins: outages do not count before that.
-    pub(super) fn of_fault(stretches: &Stretches, window: Window, quiet: &[(f64, f64)]) -> Self {
-        let Window { from_s, to_s, seen_s } = window;
-        let stretch = stretches.longest_after(from_s, to_s, seen_s);
-        Self {
-            stretch: stretch.unwrap_or_else(|| Stretch::nothing(from_s)),
-            ..Self::of(stretches, window, quiet)
+    /// The outage of the worst kind of operation: the longest, unless that is normal for its kind and a shorter one is
+    /// not.
+    pub(super) fn worst(service: &Service, (window, begun): (Window, Begun), quiet: &[(f64, f64)]) -> Self {
+        let all = Self::of(service, None, (window, begun), quiet);
+        let length = |stretch: &Stretch| stretch.to_s.min(window.seen_s) - stretch.from_s;
+        let each =
+            service.kinds().map(|kind| (kind, length(&window.longest(service.stretches(Some(kind)), begun))));
+        let mut longer: Vec<(OperationKind, f64)> =
+            each.filter(|kind| kind.1 > length(&all.stretch)).collect();
+        longer.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let longer = longer.into_iter().map(|(kind, _)| {
+            let one = Self::of(service, Some(kind), (window, begun), quiet);
+            // The last answer to a rare kind may be long ago, but a time in which nobody asked is no outage.
+            let narrow = |stretch| service.between_answers(stretch);
+            let noise = one.noise.map(|noise| Noise {
+                latest: narrow(noise.latest),
+                worst: narrow(noise.worst),
+                ..noise
+            });
+            Self { stretch: narrow(one.stretch), noise: noise.or(all.noise), ..one }
+        });
+        let mut longest_first = longer.chain([all]);
+        let longest = longest_first.next().unwrap_or(all);
+        match longest.is_distinguishable() {
+            Some(false) => {
+                longest_first.find(|one| one.is_distinguishable() == Some(true)).unwrap_or(longest)
+            }
+            Some(true) | None => longest,
         }
     }
 

@@ -80,7 +80,7 @@ fn noise_alone(noise: &Noise) -> String {
 
 /// The longest outage without a fault: `1.2 to 3.4 ms`.
 pub fn longest_noise(noise: &Noise) -> String {
-    unavailable(&Unavailable { stretch: noise.worst, noise: None })
+    unavailable(&Unavailable { stretch: noise.worst, noise: None, operation: None })
 }
 
 /// Whether there was an outage at the healing, in words.
@@ -96,8 +96,25 @@ pub fn at_fault(fault: &Failover) -> String {
 /// *unavailable* in words, and whether it is no more than noise.
 fn or_noise(stretch: &Unavailable) -> String {
     match stretch.is_distinguishable() {
-        Some(false) if !stretch.nobody_waited() => format!("{}, within noise", unavailable(stretch)),
-        _ => unavailable(stretch),
+        Some(false) if !stretch.nobody_waited() => format!("{}, within noise", with_operation(stretch)),
+        _ => with_operation(stretch),
+    }
+}
+
+/// *unavailable* in words, with the kind of operation if others were answered sooner: `8.0 s (grant)`.
+pub fn with_operation(stretch: &Unavailable) -> String {
+    match stretch.operation {
+        Some(kind) => format!("{} ({})", unavailable(stretch), kind.name()),
+        None => unavailable(stretch),
+    }
+}
+
+/// An outage as a part of a sentence: `no waiting user was answered for 8.0 s`.
+pub fn not_answered(stretch: &Unavailable) -> String {
+    let length = unavailable(stretch);
+    match stretch.operation {
+        Some(kind) => format!("the worst kind of operation, {}, was not answered for {length}", kind.name()),
+        None => format!("no waiting user was answered for {length}"),
     }
 }
 

@@ -200,8 +200,10 @@ fn tasks(lines: &[Line], labels: &[String]) -> Option<Drawing> {
         let plot = Plot { x, y: Scale::linear((0.0, most.max(4.0)), (top + LOW, top)) };
         plot.linear_grid(&mut drawing, 3, |value| thousands(value as u64));
         for (place, node) in line.tasks.iter().enumerate() {
-            let mut points = node.tasks.iter().map(|(at_s, tasks)| plot.at(*at_s, *tasks)).collect();
-            drawing.piece(&mut points, 1.4, palette::node(place));
+            for piece in node.tasks.chunk_by(|one, next| next.0 - one.0 <= super::nodes::GAP_S) {
+                let mut points = piece.iter().map(|(at_s, tasks)| plot.at(*at_s, *tasks)).collect();
+                drawing.piece(&mut points, 1.4, palette::node(place));
+            }
         }
         plot.frame(&mut drawing);
         y = top + LOW + 30.0;

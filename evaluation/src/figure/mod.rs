@@ -9,6 +9,7 @@ mod font;
 mod goodput;
 mod lane;
 mod latency;
+mod machine;
 mod nodes;
 mod overlay;
 mod paint;

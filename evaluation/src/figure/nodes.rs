@@ -19,7 +19,7 @@ use crate::{
 
 const HEIGHT: f64 = 110.0;
 /// Samples further apart than this are not joined, s: the node did not answer in between.
-const GAP_S: f64 = 2.5;
+pub(super) const GAP_S: f64 = 1.6;
 
 /// The definition of a panel.
 struct Panel {
@@ -93,7 +93,7 @@ fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failove
         .enumerate()
         .map(|(place, name)| (Mark::Line, palette::node(place), name.as_str()))
         .collect();
-    let last = samples.iter().map(|(sample, _)| sample.at_s).fold(run.phases().end_s(), f64::max);
+    let last = samples.iter().map(|(sample, _)| sample.at_s).fold(run.end_s(), f64::max);
     let x = Scale::linear((0.0, last), (LEFT, RIGHT));
     drawing.head("Nodes", (LEFT, 28.0), 15.0);
     let mut y = 56.0;

@@ -1,4 +1,4 @@
-//! What happened when: operations per second, latency, faults and leaders on one time axis.
+//! What happened when: operations per second, latency, the machine, faults and leaders on one time axis.
 //!
 //! Operations are counted in the tenth of a second in which they ended (or were due, if they were shed), so an outage
 //! appears as
@@ -18,7 +18,7 @@ use super::{
     columns::{Column, columns},
     drawing::{Anchor, Drawing, Shape, Text},
     lane::{self, Bar, LANE, Look},
-    latency,
+    latency, machine,
     palette::{self, Ink},
     plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
     scale::{Scale, nice},
@@ -62,6 +62,7 @@ fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
     let mut y = 62.0;
     y = rates(&mut drawing, run, assessment, x, y);
     y = latency::panel(&mut drawing, run, assessment, x, y + 44.0);
+    y = machine::lane(&mut drawing, run, assessment, x, y);
     y = lanes(&mut drawing, run, x, y, &assessment.failovers);
     plot::time_axis(&mut drawing, &x, y, "seconds since the load began");
     drawing.height = y + 50.0;

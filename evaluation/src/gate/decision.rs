@@ -6,18 +6,15 @@ use rand::Rng;
 
 use super::{
     Limits, Looks, Metric, Numbers,
-    broken::{blind, broken},
-    estimates::{ALPHA, MIN_FAULTS, MIN_RUNS, Whole, estimates, is_exact},
+    broken::{blind, broken, broken_by},
+    estimates::{ALPHA, DOUBTED_P, MIN_FAULTS, MIN_RUNS, Whole, estimates, is_exact},
     pairs::{differences, is_alternating},
 };
 use crate::{
-    inference::{Estimate, more_often},
+    inference::{Estimate, more_in_pairs},
     quantity::percent,
     verdict::Verdict,
 };
-
-/// More elections are doubted if chance explains them less often than this.
-const DOUBTED_P: f64 = 0.05;
 
 /// The result for one metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,10 +79,19 @@ pub struct Decision {
 impl Decision {
     /// Adds runs of the head that have no counterpart. They are not compared, but a violation always fails.
     pub fn add_unpaired(&mut self, heads: &[Numbers]) {
+        self.notes.extend(heads.iter().filter_map(broken_by));
         let found: Vec<String> = heads.iter().filter_map(violations).collect();
         if !found.is_empty() {
             self.verdict = Verdict::Fail;
             self.reasons.splice(0..0, found);
+        }
+    }
+
+    /// Adds a reason why it cannot pass.
+    pub(crate) fn doubt(&mut self, reason: String) {
+        self.reasons.push(reason);
+        if self.verdict == Verdict::Pass {
+            self.verdict = Verdict::Inconclusive;
         }
     }
 }
@@ -97,10 +103,7 @@ pub fn require<'a>(asked: impl IntoIterator<Item = &'a Metric>, decisions: &mut 
             continue;
         }
         for (_, decision) in &mut *decisions {
-            decision.reasons.push(format!("{metric} has a limit, but the runs do not measure it"));
-            if decision.verdict == Verdict::Pass {
-                decision.verdict = Verdict::Inconclusive;
-            }
+            decision.doubt(format!("{metric} has a limit, but the runs do not measure it"));
         }
     }
 }
@@ -138,7 +141,7 @@ pub fn decide(
     let p = ALPHA / looks.tests(estimates.len()) as f64;
 
     let in_turns = is_alternating(pairs) || pairs.iter().flatten().all(Numbers::is_simulated);
-    let rows: Vec<Row> = estimates
+    let mut rows: Vec<Row> = estimates
         .into_iter()
         .map(|(metric, [base, head], worse)| {
             let usual = limits.of(&metric);
@@ -161,9 +164,13 @@ pub fn decide(
     let mut doubts = Vec::new();
     let mut measured = Vec::new();
     let more_elections = format!("{} elections instead of {}", elections[1], elections[0]);
-    match more_often(elections[0], elections[1]) {
+    let mut notes = notes(pairs);
+    match more_in_pairs(whole.iter().map(|(_, pair)| pair.each_ref().map(|run| run.elections))) {
         chance if chance < p => measured.push(more_elections),
         chance if chance < DOUBTED_P => doubts.push(format!("{more_elections}, which may be chance")),
+        _ if elections[1] > elections[0] => {
+            notes.push(format!("{more_elections}, but in too few pairs to count"))
+        }
         _ => {}
     }
     measured
@@ -194,7 +201,13 @@ pub fn decide(
     };
     let worst = worst(&whole, &rows);
     failures.append(&mut doubts);
-    let notes = notes(pairs);
+    notes.extend(broken.notes);
+    let left_out = pairs.iter().filter(|pair| pair.iter().any(|run| run.interrupted.is_some()));
+    notes.extend(left_out.filter_map(|[_, head]| broken_by(head)));
+    // The table must not say more than the verdict.
+    for row in rows.iter_mut().filter(|row| disturbed.is_some() && row.finding == Finding::Regressed) {
+        row.finding = Finding::Undecided;
+    }
     Ok(Decision { verdict, reasons: failures, notes, rows, elections, p, pairs: whole.len(), worst })
 }
 

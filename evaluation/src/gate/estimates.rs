@@ -12,6 +12,8 @@ use crate::{
 
 /// The total probability of a false alarm, for all metrics, scenarios and looks together.
 pub const ALPHA: f64 = 0.01;
+/// More elections or broken limits are doubted if chance explains them less often than this.
+pub(super) const DOUBTED_P: f64 = 0.05;
 /// Minimum number of resamples of outages.
 const MIN_RESAMPLES: usize = 9_999;
 /// Minimum number of resamples for each test that shares [`ALPHA`]. The smallest probability that they can show is then

@@ -18,6 +18,7 @@ pub use decision::{Decision, Finding, Row, decide, require};
 pub use estimates::{ALPHA, Looks};
 pub use metric::{Limits, MIN_LIMIT, Metric, MetricError};
 pub use numbers::Numbers;
+pub(crate) use pairs::unfinished;
 pub use pairs::{SetError, Sides, identify, read_run, read_set, run_folders};
 
 #[cfg(test)]

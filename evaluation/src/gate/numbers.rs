@@ -66,6 +66,9 @@ impl Numbers {
         let unmade = assessment.checks.iter().filter(is_unmade);
         let unmade = unmade.map(|check| format!("check {} could not be made", check.check.name()));
         let late = is_late(assessment).then(|| "the load generator was late".to_owned());
+        let is_unseen = |limit: &&LimitReport| limit.implied == Some(Implied::Recovered) && limit.undecided;
+        let unseen = assessment.limits.iter().filter(is_unseen).filter(|_| late.is_none());
+        let unseen = unseen.map(|limit| format!("limit {:?} could not be decided", limit.text));
         let terms: BTreeSet<u64> = run.events.iter().filter_map(|event| event.term).collect();
         let outages = assessment.kinds.iter().map(|kind| {
             let outages = kind.unavailable.sorted().iter().map(|ms| ms.max(SHORTEST_MS)).collect();
@@ -82,7 +85,7 @@ impl Numbers {
             // The first leader was there before the load.
             elections: terms.len().saturating_sub(1) as u64,
             violations: violations.collect(),
-            blind: unmade.chain(late).collect(),
+            blind: unmade.chain(unseen).chain(late.clone()).collect(),
             limits: limits(assessment),
             interrupted: run.manifest.interrupted.clone(),
             caveat: assessment.caveat,
@@ -100,11 +103,9 @@ fn is_late(assessment: &Assessment) -> bool {
     assessment.limits.iter().any(|limit| limit.implied == Some(Implied::InTime) && !limit.holds)
 }
 
-/// Which limits were broken. None counts if the load generator was late.
+/// Which limits were broken.
 fn limits(assessment: &Assessment) -> BTreeMap<String, bool> {
-    let in_time = !is_late(assessment);
-    let is_broken = |limit: &LimitReport| in_time && !limit.holds && !limit.undecided;
-    assessment.limits.iter().map(|limit| (limit.text.clone(), is_broken(limit))).collect()
+    assessment.limits.iter().map(|limit| (limit.text.clone(), !limit.holds && !limit.undecided)).collect()
 }
 
 fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> {

@@ -71,6 +71,16 @@ pub fn run_folders(path: &Path) -> Result<Vec<PathBuf>, SetError> {
     if found.is_empty() { Err(SetError::Empty(path.to_owned())) } else { Ok(found) }
 }
 
+/// The folders at a path that a run began and did not finish, and that [`run_folders`] therefore leaves out.
+pub(crate) fn unfinished(path: &Path) -> Vec<PathBuf> {
+    let folders = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    let is_begun = |run: &Path| [file::SCENARIO, file::HISTORY].iter().any(|name| run.join(name).is_file());
+    let mut found: Vec<PathBuf> =
+        folders.filter(|run| is_begun(run) && !run.join(file::MANIFEST).is_file()).collect();
+    found.sort();
+    found
+}
+
 /// The facts about a run, without its recordings. This is fast, however long the run was.
 ///
 /// # Errors

@@ -50,7 +50,8 @@ fn cells(row: &Row) -> [String; 6] {
 
 fn heading(name: &str, decision: &Decision) -> String {
     let pairs = if decision.pairs == 1 { "pair" } else { "pairs" };
-    format!("{name}: {}, after {} {pairs}", verdict(decision.verdict), decision.pairs)
+    let why = decision.reasons.first().map_or_else(String::new, |reason| format!(": {reason}"));
+    format!("{name}: {}, after {} {pairs}{why}", verdict(decision.verdict), decision.pairs)
 }
 
 /// The decision as text for a terminal.
@@ -58,7 +59,7 @@ pub fn text(name: &str, decision: &Decision) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = writeln!(out, "{}", line(&heading(name, decision)));
-    for reason in decision.reasons.iter().chain(&decision.notes) {
+    for reason in decision.reasons.iter().skip(1).chain(&decision.notes) {
         let _ = writeln!(out, "  - {}", line(reason));
     }
     let rows: Vec<_> =
@@ -72,7 +73,7 @@ pub fn as_markdown(name: &str, decision: &Decision) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = writeln!(out, "## {}\n", markdown::plain(&heading(name, decision)));
-    for reason in decision.reasons.iter().chain(&decision.notes) {
+    for reason in decision.reasons.iter().skip(1).chain(&decision.notes) {
         let _ = writeln!(out, "- {}", markdown::plain(reason));
     }
     out.push('\n');

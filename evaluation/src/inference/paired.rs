@@ -31,6 +31,13 @@ pub fn centre(differences: &[f64]) -> Option<Estimate> {
     Some(Estimate { value: f64::midpoint(walsh[last / 2], walsh[last.div_ceil(2)]), low, high, p })
 }
 
+/// The probability that the second count is the higher one in this many pairs or more, if both sides are alike. Pairs of equal
+/// counts say nothing. By how much they differ does not matter, so a burst in one run is one pair.
+pub fn more_in_pairs(pairs: impl Iterator<Item = [u64; 2]> + Clone) -> f64 {
+    let unequal = pairs.filter(|[first, second]| first != second);
+    signs(unequal.clone().count(), unequal.filter(|[first, second]| second < first).count())
+}
+
 /// The probability that at most `negative` of `count` differences are negative, if both signs are equally likely.
 pub(super) fn signs(count: usize, negative: usize) -> f64 {
     Binomial::new(0.5, count as u64).map_or(1.0, |signs| signs.cdf(negative as u64))

@@ -3,14 +3,15 @@
 use std::cmp::Ordering;
 
 use loadgen::{
-    limit::{Measured, Range, decide},
-    scenario::{Comparison, FailoverFigure, Limit},
+    limit::{Measured, Range, Stalls, decide},
+    scenario::{Comparison, FailoverFigure, Limit, OutcomeKind},
 };
 
 use super::lateness::Lateness;
 use crate::{
     failover::{Elect, Failover, Recover, Unavailable, words},
     quantity::{time, times},
+    run::RunDirectory,
     statistics::Distribution,
 };
 
@@ -19,9 +20,42 @@ const RECOVERED_S: f64 = 1.0;
 /// Why a figure of a fault is not known.
 const UNSEEN: &str = "another fault came, or the load paused or ended, before it could be seen";
 
+/// The delays for which the cluster is not responsible.
+#[derive(Clone, Copy)]
+pub(super) struct Delays<'a> {
+    pub run: &'a RunDirectory,
+    /// How late operations were sent.
+    pub generator: &'a Lateness<'a>,
+    /// The stalls of the machine that are left out.
+    pub stalls: &'a Stalls,
+}
+
+impl Delays<'_> {
+    /// How much of the time between two moments is left out, ms.
+    fn stalled_ms(self, from_s: f64, to_s: f64) -> f64 {
+        self.stalls.overlap_s(from_s, to_s) * 1e3
+    }
+
+    /// The lost work of a fault, without the operations that stalls explain.
+    fn lost_work(self, fault: &Failover) -> f64 {
+        let load = if self.stalls.is_empty() { &[] } else { self.run.load() };
+        let due_before = |at_s: f64| load.partition_point(|operation| operation.due_s() < at_s);
+        let from = due_before(fault.injected_s);
+        let during = &load[from..due_before(fault.until_s + RECOVERED_S).max(from)];
+        let stalled =
+            during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.discount(o).is_none());
+        fault.lost_work.saturating_sub(stalled.count() as u64) as f64
+    }
+}
+
 /// The number of distinguishable faults. Faults without anything to compare with may or may not be distinguishable.
-pub(super) fn distinguishable(failovers: &[Failover]) -> Measured {
-    let told = |as_which| failovers.iter().filter(|f| f.is_distinguishable() == as_which).count();
+pub(super) fn distinguishable(failovers: &[Failover], stalls: &Stalls) -> Measured {
+    let is_own = |fault: &&Failover| {
+        let mut notable = fault.stretches().filter(|outage| outage.is_distinguishable() != Some(false));
+        notable.any(|outage| !stalls.explain(outage.stretch.from_s, outage.stretch.to_s))
+    };
+    let told =
+        |as_which| failovers.iter().filter(is_own).filter(|f| f.is_distinguishable() == as_which).count();
     let (told, unknown) = (told(Some(true)), told(None));
     let faults = failovers.len();
     if faults == 0 {
@@ -38,7 +72,7 @@ pub(super) fn distinguishable(failovers: &[Failover]) -> Measured {
 /// Every fault that has the figure must satisfy the limit: the worst one decides.
 pub(super) fn fault_figure(
     limit: &Limit,
-    lateness: &Lateness<'_>,
+    delays: Delays<'_>,
     failovers: &[Failover],
     index: Option<usize>,
     figure: FailoverFigure,
@@ -54,7 +88,7 @@ pub(super) fn fault_figure(
     let seen: Vec<(Seen, String)> = chosen
         .into_iter()
         .filter_map(|fault| {
-            let seen = seen(lateness, fault, figure)?;
+            let seen = seen(delays, fault, figure)?;
             // A fault that was interrupted by the next one breaks no limit, unless it had already done so.
             if is_undecided(fault, figure) && decide(limit, seen.value).1 {
                 return None;
@@ -103,7 +137,7 @@ fn is_worse(limit: &Limit, value: f64, other: f64) -> bool {
 /// A quantile over all faults with this metric, as a range between the lower and upper bounds of their values. If the
 /// end of an outage was not observed, there is no upper bound.
 pub(super) fn quantile_of_faults(
-    lateness: &Lateness<'_>,
+    delays: Delays<'_>,
     failovers: &[Failover],
     figure: FailoverFigure,
     quantile: f64,
@@ -112,7 +146,7 @@ pub(super) fn quantile_of_faults(
         return Measured::Nothing("no fault was injected".to_owned());
     }
     let undecided = failovers.iter().filter(|fault| is_undecided(fault, figure)).count();
-    let seen: Vec<Seen> = failovers.iter().filter_map(|fault| seen(lateness, fault, figure)).collect();
+    let seen: Vec<Seen> = failovers.iter().filter_map(|fault| seen(delays, fault, figure)).collect();
     let quantile_of = |which: fn(&Range) -> f64| {
         seen.iter().map(|seen| which(&seen.value)).collect::<Distribution>().quantile(quantile)
     };
@@ -168,7 +202,7 @@ fn is_undecided(fault: &Failover, figure: FailoverFigure) -> bool {
 }
 
 /// The observed value of a metric of a fault; `None` if the fault does not have it.
-fn seen(lateness: &Lateness<'_>, fault: &Failover, figure: FailoverFigure) -> Option<Seen> {
+fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<Seen> {
     if let Some((least, shown)) = so_far(fault, figure) {
         let when =
             if fault.cut_off { "when the run was ended" } else { "and then it could not be seen further" };
@@ -176,9 +210,13 @@ fn seen(lateness: &Lateness<'_>, fault: &Failover, figure: FailoverFigure) -> Op
         return Some(Seen { value: Range::between(least, f64::INFINITY), shown, at_healing: false });
     }
     if figure == FailoverFigure::Unavailable {
-        return (!is_undecided(fault, figure)).then(|| unavailable(lateness, fault));
+        return (!is_undecided(fault, figure)).then(|| unavailable(delays, fault));
     }
-    let value = fault.figure(figure)?;
+    let (lateness, value) = (delays.generator, fault.figure(figure)?);
+    let value = match figure {
+        FailoverFigure::LostWork => delays.lost_work(fault),
+        _ => (value - delays.stalled_ms(fault.injected_s, fault.injected_s + value / 1e3)).max(0.0),
+    };
     let shown = match figure {
         FailoverFigure::Elect if value.is_infinite() => "nobody was elected".to_owned(),
         FailoverFigure::Recover if value.is_infinite() => "not recovered".to_owned(),
@@ -196,28 +234,42 @@ fn seen(lateness: &Lateness<'_>, fault: &Failover, figure: FailoverFigure) -> Op
     Some(Seen { value: Range::between(value, most).sent_late(late_ms), shown, at_healing: false })
 }
 
-/// *unavailable* of a fault, at the fault or at the healing, whichever was longer.
-fn unavailable(lateness: &Lateness<'_>, fault: &Failover) -> Seen {
-    let longest = fault.stretches().max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
-    let longest = longest.unwrap_or(&fault.unavailable);
+/// *unavailable* of a fault: its longest outage of any kind of operation, at the fault or at the healing.
+fn unavailable(delays: Delays<'_>, fault: &Failover) -> Seen {
+    let lateness = delays.generator;
+    let stalled_ms = |outage: &Unavailable| delays.stalled_ms(outage.stretch.from_s, outage.stretch.to_s);
+    let least_ms = |outage: &Unavailable| (outage.figure_ms() - stalled_ms(outage)).max(0.0);
+    // Of equals, the last one is taken.
+    let all = fault.unavailable_by_operation.values().chain(fault.stretches());
+    let longest = all.max_by(|a, b| least_ms(a).total_cmp(&least_ms(b))).unwrap_or(&fault.unavailable);
     // The other one may have been longer, because its end was not observed.
-    let most = fault.stretches().map(|u| u.at_most_ms().unwrap_or(f64::INFINITY)).fold(0.0, f64::max);
+    let most = fault.stretches().map(|u| u.at_most_ms().unwrap_or(f64::INFINITY) - stalled_ms(u));
+    let most = most.fold(least_ms(longest), f64::max);
     let at_healing = fault.is_at_healing(longest);
     let mut shown = match (longest.stretch.open_ended, longest.stretch.is_endless()) {
         (_, true) => format!("more than {}, and not available again", time(longest.at_least_ms())),
         (true, false) => {
             format!("at least {}, and then too little was asked to see it end", time(longest.at_least_ms()))
         }
+        (false, false) if stalled_ms(longest) > 0.0 || longest.at_most_ms().is_some_and(|own| own > most) => {
+            times(least_ms(longest), most)
+        }
         (false, false) if longest.at_most_ms().is_some_and(|own| own < most) => {
             format!("{}, and {} at most", words::unavailable(longest), time(most))
         }
         (false, false) => words::unavailable(longest),
     };
+    if let Some(kind) = longest.operation {
+        shown.push_str(&format!(", for {}", kind.name()));
+    }
     if at_healing {
         shown.push_str(", during healing");
     }
-    let late_ms = lateness.between_ms(longest.stretch.last_answer_s, longest.stretch.next_answer_s);
-    let value = Range::between(longest.figure_ms(), most + lateness.apart_ms);
+    let late_ms = match longest.operation {
+        None => lateness.between_ms(longest.stretch.last_answer_s, longest.stretch.next_answer_s),
+        Some(_) => lateness.between_ms(longest.stretch.from_s, longest.stretch.to_s),
+    };
+    let value = Range::between(least_ms(longest), most + lateness.apart_ms);
     Seen { value: value.sent_late(late_ms), shown, at_healing }
 }
 

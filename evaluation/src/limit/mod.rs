@@ -1,5 +1,6 @@
 //! Evaluates the limits that a scenario sets, and those that it implies.
 
+mod answered;
 mod faults;
 mod implied;
 mod lateness;
@@ -9,12 +10,12 @@ use std::cell::OnceCell;
 
 pub use loadgen::limit::LimitReport;
 use loadgen::{
-    limit::{Population, elections},
-    scenario::{Metric, Window},
+    limit::{Population, Stalls, unstalled_elections},
+    scenario::{Implied, Limit, Metric, Window},
 };
 
 use self::{
-    faults::{distinguishable, fault_figure, quantile_of_faults},
+    faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
     lateness::Lateness,
     windows::Windows,
 };
@@ -22,35 +23,40 @@ use crate::{failover::Failover, run::RunDirectory};
 
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
-    let windows = Windows::of(run, failovers);
-    let of_window = |window| windows.select(run, window).copied().collect::<Population>();
-    let (measured, steady) = (OnceCell::new(), OnceCell::new());
+    let (windows, stalls, none) = (Windows::of(run, failovers), run.stalls(), Stalls::default());
+    // For each window, with stalls and without.
+    let populations: [[OnceCell<Population>; 2]; 2] = Default::default();
     let lateness = OnceCell::new();
-    let lateness = || lateness.get_or_init(|| Lateness::of(run));
-    run.scenario
-        .pass
-        .limits
-        .iter()
-        .map(|limit| {
-            let found = match limit.metric {
-                Metric::Fault { index, figure } => fault_figure(limit, lateness(), failovers, index, figure),
-                Metric::Faults { figure, quantile } => {
-                    quantile_of_faults(lateness(), failovers, figure, quantile)
-                }
-                Metric::Elections => elections(&run.events),
-                Metric::Distinguishable => distinguishable(failovers),
-                _ => {
-                    let population = match limit.window {
-                        Window::Measured => measured.get_or_init(|| of_window(Window::Measured)),
-                        Window::Steady => steady.get_or_init(|| of_window(Window::Steady)),
-                    };
-                    population.measure(limit)
-                }
-            };
-            found.report(limit, run.manifest.interrupted.is_some())
-        })
-        .chain(implied::evaluate(run, failovers))
-        .collect()
+    let measure = |limit: &Limit, unstalled: bool| {
+        let stalls = if unstalled { &stalls } else { &none };
+        let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };
+        match limit.metric {
+            Metric::Fault { index, figure } => fault_figure(limit, delays(), failovers, index, figure),
+            Metric::Faults { figure, quantile } => quantile_of_faults(delays(), failovers, figure, quantile),
+            Metric::Elections => unstalled_elections(&run.events, stalls),
+            Metric::Distinguishable => distinguishable(failovers, stalls),
+            Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => {
+                let operations = || windows.select(run, limit.window).copied();
+                let count = || Population::of(operations(), Some(run.scenario.load.timeout), stalls);
+                let population =
+                    &populations[usize::from(limit.window == Window::Steady)][usize::from(unstalled)];
+                population.get_or_init(count).measure(limit)
+            }
+        }
+    };
+    let ended_early = run.manifest.interrupted.is_some();
+    let written = run.scenario.pass.limits.iter();
+    let written =
+        written.map(|limit| stalls.judge(limit, ended_early, |unstalled| measure(limit, unstalled)));
+    let mut reports: Vec<LimitReport> = written.chain(implied::evaluate(run, failovers, &stalls)).collect();
+    // A generator that was late has measured itself.
+    if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
+        for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {
+            report.undecided = true;
+            report.shown.push_str(", but the load generator was late");
+        }
+    }
+    reports
 }
 
 #[cfg(test)]

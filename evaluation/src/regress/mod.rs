@@ -5,6 +5,7 @@ mod calibration;
 mod machine;
 mod plan;
 mod play;
+mod same;
 mod source;
 
 use std::{
@@ -24,7 +25,10 @@ use self::{
 };
 use crate::{
     ci,
-    gate::{Decision, Limits, Looks, Metric, Numbers, Sides, decide, read_set, require, show},
+    gate::{
+        Decision, Limits, Looks, Metric, Numbers, Sides, decide, read_run, read_set, require, show,
+        unfinished,
+    },
     overlay,
     verdict::Verdict,
 };
@@ -40,6 +44,13 @@ pub struct RegressArgs {
     command: Option<RegressCommand>,
     #[command(flatten)]
     gate: GateArgs,
+}
+
+impl RegressArgs {
+    /// The JUnit file that is asked for.
+    pub fn junit(&self) -> Option<&Path> {
+        self.gate.judging.junit()
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -86,9 +97,26 @@ pub struct JudgingArgs {
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
+    /// Allow the same recordings or the same executable on both sides, for an A/A run.
+    #[arg(long)]
+    allow_same: bool,
 }
 
 impl JudgingArgs {
+    /// The JUnit file that is asked for.
+    pub fn junit(&self) -> Option<&Path> {
+        self.junit.as_deref()
+    }
+
+    /// The limits that were given. Each metric may have one.
+    fn asked(&self) -> anyhow::Result<Vec<(Metric, f64)>> {
+        for (place, (metric, limit)) in self.limits.iter().enumerate() {
+            let differs = |(other, value): &(Metric, f64)| other == metric && value != limit;
+            anyhow::ensure!(!self.limits[..place].iter().any(differs), "--limit: {metric} has two limits");
+        }
+        Ok(self.limits.clone())
+    }
+
     /// The metrics for which a limit was given.
     fn limited(&self) -> impl Iterator<Item = &Metric> {
         self.limits.iter().map(|(metric, _)| metric)
@@ -155,14 +183,42 @@ pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
 /// # Errors
 /// When runs cannot be read, or may not be compared.
 pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Result<ExitCode> {
-    let limits = Limits::new(judging.limits.iter().cloned(), Default::default())?;
-    let sides = Sides::of(read_set(base)?, read_set(head)?);
+    let limits = Limits::new(judging.asked()?, Default::default())?;
+    let [unfinished_base, unfinished_head] = [base, head].map(unfinished);
+    let (base, head) = (read_set(base)?, read_set(head)?);
+    let shared = if judging.allow_same { Vec::new() } else { same::recordings(&base, &head) };
+    anyhow::ensure!(
+        shared.len() < base.len().min(head.len()),
+        "base and head are the same recordings, or copies of them; {}",
+        same::ADVICE
+    );
+    let shared = shared.first().map(|first| {
+        let (count, first) = (shared.len(), first.run.display());
+        format!("{count} of the head's recordings are also the base's, such as {first}; {}", same::ADVICE)
+    });
+    let unpaired = base.iter().skip(head.len()).chain(head.iter().skip(base.len()));
+    let unpaired: Vec<String> = unpaired.map(|run| run.run.display().to_string()).collect();
+    let sides = Sides::of(base, head);
     let mut decision = judge(&sides.pairs, &limits, Looks { each: 1, scenarios: 1 }, None)?;
     decision.add_unpaired(&sides.unpaired_heads);
-    if sides.alone > 0 {
+    // What they had recorded by then may show a violation.
+    decision.add_unpaired(&unfinished_head.iter().filter_map(|run| read_run(run).ok()).collect::<Vec<_>>());
+    if let Some(shared) = shared {
+        decision.doubt(shared);
+    }
+    // The change may be why they did not finish.
+    if unfinished_head.len() > unfinished_base.len() {
+        let (head, base) = (unfinished_head.len(), unfinished_base.len());
+        decision.doubt(format!("{head} runs of the head did not finish, and {base} of the base"));
+    }
+    let unfinished = unfinished_base.iter().chain(&unfinished_head);
+    decision
+        .notes
+        .extend(unfinished.map(|run| format!("{} did not finish, and is not compared", run.display())));
+    if !unpaired.is_empty() {
+        let (count, names) = (unpaired.len(), unpaired.join(", "));
         decision.notes.push(format!(
-            "{} runs of the larger set have no counterpart, and are not compared",
-            sides.alone
+            "{count} runs of the larger set have no counterpart, and are not compared: {names}"
         ));
     }
     if let Some(pair) = decision.worst.and_then(|worst| sides.pairs.get(worst)) {
@@ -179,7 +235,17 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     let (Some(base), Some(head)) = (&args.base, &args.head) else { anyhow::bail!("give --base and --head") };
     let sources = [Source::find(base)?, Source::find(head)?];
     match &sources {
-        [Source::Runs(base), Source::Runs(head)] => return compare([base, head], &args.judging),
+        [Source::Runs(base), Source::Runs(head)] => {
+            if !args.scenarios.is_empty() || args.calibration.is_some() || args.playing.driver.is_some() {
+                say::aside(
+                    "warning: recorded runs are compared as they are: scenarios, --calibration and --driver have no effect",
+                );
+            }
+            return compare([base, head], &args.judging);
+        }
+        [Source::Commit(base), Source::Commit(head)] if base == head && !args.judging.allow_same => {
+            anyhow::bail!("--base and --head are the same commit, {base}; {}", same::ADVICE)
+        }
         [Source::Runs(_), _] | [_, Source::Runs(_)] => anyhow::bail!(
             "one of --base and --head has recorded runs, and the other does not: they cannot be played in turns"
         ),
@@ -192,11 +258,11 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         let usual = Path::new(calibration::USUAL);
         let ([_, pairs], asked) = (args.playing.looks(), args.calibration.as_deref());
         let smallest = calibration::smallest(asked, usual, &plan.name, &plan.facts(), pairs)?;
-        Ok(Limits::new(args.judging.limits.iter().cloned(), smallest)?)
+        Ok(Limits::new(args.judging.asked()?, smallest)?)
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
     ci::ensure_writable(args.judging.junit.as_deref())?;
-    let player = player(sources.each_ref(), &plans, &args.playing)?;
+    let player = player(sources.each_ref(), args.judging.allow_same, &plans, &args.playing)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     let mut decisions = Vec::new();
     for (plan, limits) in plans.iter().zip(&limits) {
@@ -252,7 +318,7 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
     let source = Source::find(&args.program)?;
     let plans = RepeatedScenario::all(&args.scenarios, args.playing.driver)?;
     let mut calibration = Calibration::read_or_new(&args.calibration)?;
-    let player = player([&source, &source], &plans, &args.playing)?;
+    let player = player([&source, &source], true, &plans, &args.playing)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     for plan in &plans {
         let mut disturbance = Disturbance::of(plan.driver());
@@ -276,6 +342,7 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
 /// Prepares the programs of both sides and a folder, and checks that the machine is idle.
 fn player(
     sources: [&Source; 2],
+    allow_same: bool,
     plans: &[RepeatedScenario],
     playing: &PlayingArgs,
 ) -> anyhow::Result<Player> {
@@ -283,6 +350,11 @@ fn player(
     let simulated = plans.iter().any(is_simulated);
     let [base, head] = sources;
     let programs = [base.program(simulated)?, head.program(simulated)?];
+    anyhow::ensure!(
+        allow_same || !same::programs([&programs[0], &programs[1]])?,
+        "--base and --head are the same executable, or copies of it; {}",
+        same::ADVICE
+    );
     if !plans.iter().all(is_simulated) {
         machine::ensure_calm(playing.others)?;
     }

@@ -1,11 +1,13 @@
-//! `failover.csv` and `timeseries.csv`. Cells are empty if there was no value, or it was not observed.
+//! The tables that are derived from a run. Cells are empty if there was no value, or it was not observed.
 
 use loadgen::{record::process_name, scenario::OperationKind};
 
 use crate::{
     failover::{Failover, Recover, Unavailable},
     foreign_text::cell,
+    run::ErrorCount,
     series::Bucket,
+    waits::Wait,
 };
 
 /// The columns of an outage, after its name.
@@ -52,6 +54,7 @@ pub fn failover(failovers: &[Failover]) -> String {
     for side in ["at_least", "at_most"] {
         header.extend(OperationKind::ALL.iter().map(|kind| format!("unavailable_{}_{side}_ms", kind.name())));
     }
+    header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
     let mut rows = vec![header];
     for fault in failovers {
         let nodes: Vec<String> = fault.nodes.iter().map(|node| process_name(*node)).collect();
@@ -80,6 +83,8 @@ pub fn failover(failovers: &[Failover]) -> String {
         };
         row.extend(of_each(|u| Some(u.at_least_ms())));
         row.extend(of_each(Unavailable::at_most_ms));
+        let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
+        row.extend(kinds.map(|kind| kind.map_or("", OperationKind::name).to_owned()));
         rows.push(row);
     }
     text(rows)
@@ -125,6 +130,40 @@ pub fn timeseries(series: &[Bucket]) -> String {
             p50,
             p99,
             max,
+        ]
+    });
+    text(std::iter::once(header.map(str::to_owned).into()).chain(rows))
+}
+
+/// One row for each group of long waits, the longest first.
+pub fn waits(waits: &[Wait]) -> String {
+    let header = ["from_s", "to_s", "operations", "longest_ms", "operation", "cause", "evidence"];
+    let rows = waits.iter().map(|wait| {
+        vec![
+            time(wait.from_s),
+            time(wait.to_s),
+            wait.operations.to_string(),
+            number(Some(wait.longest_ms)),
+            wait.operation.name().to_owned(),
+            wait.cause.name().to_owned(),
+            wait.evidence.clone(),
+        ]
+    });
+    text(std::iter::once(header.map(str::to_owned).into()).chain(rows))
+}
+
+/// One row for each operation, outcome and message, the most frequent first.
+pub fn errors(errors: &[ErrorCount]) -> String {
+    let header = ["operation", "outcome", "count", "first_s", "last_s", "message", "example"];
+    let rows = errors.iter().map(|error| {
+        vec![
+            error.operation.name().to_owned(),
+            error.outcome.name().to_owned(),
+            error.count.to_string(),
+            time(error.first_s),
+            time(error.last_s),
+            error.message.clone(),
+            error.example.clone(),
         ]
     });
     text(std::iter::once(header.map(str::to_owned).into()).chain(rows))

@@ -9,9 +9,11 @@ use maud::{Markup, html};
 
 use self::{checks::checks, environment::environment, failover::failovers};
 use super::{
-    FILES, explorer,
+    explorer,
     page::{anchor, heading, inline, mark, page},
-    stages, words,
+    stages,
+    tables::{self, Table},
+    words,
 };
 use crate::{
     assessment::{Assessment, Tally},
@@ -20,10 +22,14 @@ use crate::{
     limit::LimitReport,
     quantity::thousands,
     run::RunDirectory,
+    waits::LONG_MS,
 };
 
 /// Longer lists of events are folded.
 const MANY_EVENTS: usize = 40;
+/// How many of the longest waits are listed, and of the most frequent errors.
+const WAITS: usize = 10;
+const ERRORS: usize = 30;
 
 /// Renders the report.
 pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -> String {
@@ -34,6 +40,8 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -
     let mut sections = vec![
         ("Failover", failovers(run, assessment, &near)),
         ("Limits", limits(assessment)),
+        ("Longest waits", waits(assessment)),
+        ("Errors", list(&tables::errors(assessment, ERRORS), "Errors", super::file::ERRORS)),
         ("Checks", checks(assessment)),
         ("Operations", operations(assessment)),
         ("Stages of a write", stages(run)),
@@ -46,7 +54,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -
     sections.retain(|(_, content)| !content.0.is_empty());
     let body = html! {
         h1 { (name) }
-        p.quiet { (run.manifest.scenario) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
+        p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
         (tiles(assessment))
         nav.contents aria-label="Contents" { ul {
@@ -70,10 +78,41 @@ fn verdict(assessment: &Assessment) -> Markup {
     html! {
         div class={ "verdict " (name) } {
             b { (name) }
-            p { (words::sentence(assessment)) "." }
-            @if !judgement.reasons.is_empty() {
-                ul { @for reason in &judgement.reasons { li { (reason) } } }
+            p { (words::headline(assessment)) "." }
+            @if let [_, others @ ..] = &judgement.reasons[..] {
+                @if !others.is_empty() { ul { @for reason in others { li { (reason) } } } }
+                p { (words::story(assessment)) "." }
             }
+        }
+        @if let Some(stalls) = words::stalls(assessment) { p { "Note: " (stalls) "." } }
+    }
+}
+
+/// A table, unless it is empty. All its rows are in `file`.
+fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Markup {
+    html! {
+        @if !rows.is_empty() {
+            div.wide tabindex="0" role="group" aria-label=(label) { table {
+                thead { tr { @for name in *columns { th scope="col" { (name) } } } }
+                tbody { @for cells in rows { tr {
+                    @for (place, cell) in cells.iter().enumerate() {
+                        @if place + 1 == cells.len() { td.text { (cell) } } @else { td.short { (cell) } }
+                    }
+                } } }
+            } }
+            @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
+        }
+    }
+}
+
+fn waits(assessment: &Assessment) -> Markup {
+    html! {
+        @if assessment.waits.is_empty() {
+            p { "No operation waited " (words::time(LONG_MS)) " or longer." }
+        } @else {
+            p { "Waits of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
+            (list(&tables::waits(assessment, WAITS), "Longest waits", super::file::WAITS))
+            p.quiet { "Waits that overlap are one row. The cause is that of the longest of them." }
         }
     }
 }
@@ -99,11 +138,9 @@ fn tiles(assessment: &Assessment) -> Markup {
     let stretches = assessment.failovers.iter().map(Failover::worst_stretch);
     let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
     if let Some(worst) = worst {
-        let told = match worst.is_distinguishable() {
-            Some(false) => "without an answer for any waiting user: within noise",
-            _ => "without an answer for any waiting user, at worst",
-        };
-        tiles.insert(0, (words::unavailable(worst), told.to_owned()));
+        let who = worst.operation.map_or("waiting user", |kind| kind.name());
+        let so = if worst.is_distinguishable() == Some(false) { ": within noise" } else { ", at worst" };
+        tiles.insert(0, (words::unavailable(worst), format!("without an answer for any {who}{so}")));
     }
     html! {
         div.tiles { @for (value, what) in &tiles { div.tile { b { (value) } span { (what) } } } }
@@ -141,7 +178,8 @@ fn limits(assessment: &Assessment) -> Markup {
             } }
             p.quiet {
                 "The warm-up is left out. " code { "@ steady" } " also leaves out what was due between a fault and the "
-                "recovery from its healing. A limit without samples does not hold. Implied limits hold for every run "
+                "recovery from its healing, and " code { "@ unstalled" } " the times in which the machine itself stalled. "
+                "An operation that timed out counts with at least its timeout. A limit without samples does not hold. Implied limits hold for every run "
                 "whose scenario does not leave them out."
             }
         }
@@ -243,6 +281,6 @@ fn scenario(run: &RunDirectory) -> Markup {
 
 fn files() -> Markup {
     html! {
-        dl { @for (name, what) in FILES { dt { code { (name) } } dd { (what) } } }
+        dl { @for (name, what) in super::files() { dt { code { (name) } } dd { (what) } } }
     }
 }

@@ -4,12 +4,17 @@ use std::fmt::Write;
 
 use super::{
     environment::{self, LogCell, NodeColumns},
-    stages, words,
+    stages,
+    tables::{self, Table},
+    words,
 };
 use crate::{
     assessment::Assessment, check::CheckResult, foreign_text::line, quantity::thousands, run::RunDirectory,
     verdict::Verdict,
 };
+
+/// How many of the longest waits and of the most frequent errors are listed.
+const FEW: usize = 10;
 
 /// The report in short.
 pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
@@ -22,12 +27,17 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
     };
     // Writing to a string cannot fail.
     let _ = writeln!(out, "# {sign} {}: {}\n", plain(&run.manifest.name), verdict.name());
-    let _ = writeln!(out, "{}.\n", plain(&words::sentence(assessment)));
-    for reason in &assessment.judgement.reasons {
-        let _ = writeln!(out, "- {}", plain(reason));
+    let _ = writeln!(out, "{}.\n", plain(&words::headline(assessment)));
+    if let [_, others @ ..] = &assessment.judgement.reasons[..] {
+        for reason in others {
+            let _ = writeln!(out, "- {}", plain(reason));
+        }
+        let gap = if others.is_empty() { "" } else { "\n" };
+        let _ = writeln!(out, "{gap}{}.\n", plain(&words::story(assessment)));
     }
-    if !assessment.judgement.reasons.is_empty() {
-        out.push('\n');
+    let _ = writeln!(out, "Tested: {}.\n", plain(&words::subject(run)));
+    if let Some(stalls) = words::stalls(assessment) {
+        let _ = writeln!(out, "Note: {}.\n", plain(&stalls));
     }
 
     let kinds = words::kinds(&assessment.kinds);
@@ -53,7 +63,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
                     words::elect(fault),
                     format!(
                         "{} ({})",
-                        words::unavailable(&fault.unavailable),
+                        words::with_operation(&fault.unavailable),
                         words::noise(&fault.unavailable)
                     ),
                     words::healing(fault),
@@ -82,10 +92,12 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         }
         out.push('\n');
     }
+    list(&mut out, &tables::waits(assessment, FEW), super::file::WAITS);
+    list(&mut out, &tables::errors(assessment, FEW), super::file::ERRORS);
     table(&mut out, &["check", "result", "examined"], 2);
     for check in &assessment.checks {
         let result = match &check.result {
-            CheckResult::Pass => "pass".to_owned(),
+            CheckResult::Pass => check.status().to_owned(),
             CheckResult::Fail { violations, examples } => {
                 // A drawing does not fit into a cell.
                 let first = examples.first().and_then(|example| example.lines().next()).unwrap_or("");
@@ -148,6 +160,21 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
     out.push('\n');
     nodes(&mut out, run);
     out
+}
+
+/// A table, unless it is empty. All its rows are in `file`.
+fn list(out: &mut String, Table { columns, rows, more }: &Table, file: &str) {
+    if rows.is_empty() {
+        return;
+    }
+    table(out, columns, columns.len());
+    for cells in rows {
+        row(out, &cells.iter().map(|cell| plain(cell)).collect::<Vec<_>>());
+    }
+    out.push('\n');
+    if *more > 0 {
+        let _ = writeln!(out, "{} more are in `{file}`.\n", thousands(*more as u64));
+    }
 }
 
 fn nodes(out: &mut String, run: &RunDirectory) {

@@ -11,6 +11,7 @@ pub(crate) mod page;
 mod stages;
 mod style;
 pub mod summary;
+mod tables;
 pub mod terminal;
 pub(crate) mod words;
 
@@ -40,11 +41,27 @@ pub mod file {
     pub const FAILOVER: &str = "failover.csv";
     /// Tenths of a second.
     pub const TIMESERIES: &str = "timeseries.csv";
+    /// The long waits with their causes.
+    pub const WAITS: &str = "waits.csv";
+    /// The errors by operation and message.
+    pub const ERRORS: &str = "errors.csv";
     /// PNG and SVG of every figure.
     pub const FIGURES: &str = "figures";
 }
 
 /// All files of a run directory, with a description.
+pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let (derived, recorded) = FILES.split_at(5);
+    let tables = [
+        (file::WAITS, "the long waits, with their causes and the evidence"),
+        (file::ERRORS, "why operations were not answered, by operation and message"),
+    ];
+    let machine =
+        (recorded::MACHINE, "the probe's syncs and timers, and the kernel's pressure; not of simulated runs");
+    derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([machine])
+}
+
+/// The first fifteen of the [`files`]. The length is part of its type, so it does not grow.
 pub const FILES: [(&str, &str); 15] = [
     (file::HTML, "this report: one file that needs nothing else"),
     (file::MARKDOWN, "the same in short, for CI summaries"),
@@ -123,6 +140,8 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
     folder.put(file::FAILOVER, csv::failover(&assessment.failovers).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
+    folder.put(file::WAITS, csv::waits(&assessment.waits).as_bytes())?;
+    folder.put(file::ERRORS, csv::errors(&assessment.errors).as_bytes())?;
     let summary = summary::Summary::of(run, assessment);
     folder.put(file::SUMMARY, summary.to_json().as_bytes())?;
     folder.put(file::MARKDOWN, markdown::render(run, assessment).as_bytes())?;

@@ -53,6 +53,7 @@ pub fn mark(class: &str, word: &str) -> Markup {
     let sign = match class {
         "pass" => "✓",
         "fail" => "✗",
+        "idle" => "–",
         _ => "?",
     };
     html! { span class={ "mark " (class) } { (sign) " " (word) } }

@@ -2,8 +2,14 @@
 
 use std::{fmt::Write, path::Path};
 
-use super::words;
-use crate::{assessment::Assessment, check::CheckResult, foreign_text::line, quantity::thousands};
+use super::{
+    tables::{self, Table},
+    words,
+};
+use crate::{assessment::Assessment, foreign_text::line, quantity::thousands};
+
+/// How many of the longest waits and of the most frequent errors are printed.
+const FEW: usize = 3;
 
 /// Verdict, faults (or only their distribution, if there are many), what does not hold, and the path of the full
 /// report.
@@ -11,9 +17,12 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
     let mut out = String::new();
     let verdict = assessment.judgement.verdict.name();
     // Writing to a string cannot fail.
-    let _ = writeln!(out, "{verdict}: {}", line(&words::sentence(assessment)));
-    for reason in &assessment.judgement.reasons {
-        let _ = writeln!(out, "  - {}", line(reason));
+    let _ = writeln!(out, "{verdict}: {}", line(&words::headline(assessment)));
+    if let [_, others @ ..] = &assessment.judgement.reasons[..] {
+        for reason in others {
+            let _ = writeln!(out, "  - {}", line(reason));
+        }
+        let _ = writeln!(out, "{}", line(&words::story(assessment)));
     }
     let (kinds, many) = (words::kinds(&assessment.kinds), assessment.failovers.len() > words::MANY_FAULTS);
     if many && !kinds.is_empty() {
@@ -37,6 +46,14 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
         }));
         let _ = writeln!(out, "\n{}", table(&rows));
     }
+    // With many faults, the longest waits are those of the table above.
+    let waits = tables::waits(assessment, if many { 0 } else { FEW });
+    for Table { columns, rows, .. } in [waits, tables::errors(assessment, FEW)] {
+        if !rows.is_empty() {
+            let header = columns.iter().map(|name| (*name).to_owned()).collect();
+            let _ = writeln!(out, "\n{}", table(&std::iter::once(header).chain(rows).collect::<Vec<_>>()));
+        }
+    }
     let total = &assessment.total;
     let _ = writeln!(
         out,
@@ -49,10 +66,10 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
         total.latencies.quantile_ms(0.5).map_or("–".to_owned(), words::time),
         total.latencies.quantile_ms(0.99).map_or("–".to_owned(), words::time),
     );
-    let (idle, busy): (Vec<_>, Vec<_>) = assessment
-        .checks
-        .iter()
-        .partition(|check| check.operations == 0 && check.result == CheckResult::Pass);
+    if let Some(stalls) = words::stalls(assessment) {
+        let _ = writeln!(out, "{stalls}");
+    }
+    let (idle, busy): (Vec<_>, Vec<_>) = assessment.checks.iter().partition(|check| check.is_idle());
     for check in busy {
         if let Some(effort) = &check.effort {
             let name = check.check.name();
@@ -61,7 +78,7 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
     }
     if !idle.is_empty() {
         let names: Vec<_> = idle.iter().map(|check| check.check.name()).collect();
-        let _ = writeln!(out, "nothing to examine for {}", names.join(", "));
+        let _ = writeln!(out, "not exercised: {}", names.join(", "));
     }
     let _ = writeln!(out, "report: {}", line(&html.display().to_string()));
     out

@@ -261,7 +261,9 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     let [median, worst] = [0.5, 1.0].map(|q| words::spread(&kill.unavailable, q));
     let (page, markdown) = (read(&folder, file::HTML), read(&folder, file::MARKDOWN));
     assert!(
-        page.contains(&format!("in the median no waiting user was answered for at least {median}")),
+        page.contains(&format!(
+            "in the median the worst kind of operation was not answered for at least {median}"
+        )),
         "{median}"
     );
     for summary in ["Each of the 100 faults", "All 301 events"] {

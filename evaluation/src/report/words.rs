@@ -7,22 +7,56 @@ use crate::{
     check::{CheckReport, CheckResult},
     failover::{
         Failover, KindFigures, Unavailable,
-        words::{longest_noise, what_happened},
+        words::{longest_noise, not_answered, what_happened},
     },
     limit::LimitReport,
-    quantity::thousands,
+    quantity::{percent, thousands},
+    run::RunDirectory,
     statistics::Distribution,
 };
 pub use crate::{
-    failover::words::{at_fault, caught_up, elect, fault_name, healed, healing, noise, recover, unavailable},
+    failover::words::{
+        at_fault, caught_up, elect, fault_name, healed, healing, noise, recover, unavailable, with_operation,
+    },
     quantity::{bytes, latency, time},
 };
 
 /// Lists of more faults than this are folded, or left out where nothing can be folded.
 pub const MANY_FAULTS: usize = 12;
 
+/// The first thing to say after the verdict's name: why the run does not pass or, if it does, what happened.
+pub fn headline(assessment: &Assessment) -> String {
+    assessment.judgement.reasons.first().cloned().unwrap_or_else(|| story(assessment))
+}
+
 /// The verdict in one sentence, without the verdict's name.
 pub fn sentence(assessment: &Assessment) -> String {
+    match assessment.judgement.reasons.first() {
+        Some(reason) => format!("{reason}; {}", story(assessment)),
+        None => story(assessment),
+    }
+}
+
+/// What was tested: `system veil, 3 nodes, driver process, scenario leader-kill`.
+pub fn subject(run: &RunDirectory) -> String {
+    let (system, m) = (run.scenario.cluster.system.name(), &run.manifest);
+    let nodes = if m.nodes.len() == 1 { "node" } else { "nodes" };
+    format!("system {system}, {} {nodes}, driver {}, scenario {}", m.nodes.len(), m.driver, m.scenario)
+}
+
+/// How much the machine stalled, and whether limits left that out; `None` if it did not.
+pub fn stalls(assessment: &Assessment) -> Option<String> {
+    let stalls = &assessment.stalls;
+    let (length, share) = (time(stalls.excluded_s() * 1e3), percent(stalls.share()));
+    (stalls.excluded_s() > 0.0).then(|| {
+        format!(
+            "the machine stalled for {length}, {share} of the measured load; limits @ unstalled exclude that"
+        )
+    })
+}
+
+/// What happened in a run, in one sentence.
+pub fn story(assessment: &Assessment) -> String {
     let mut parts = Vec::new();
     match assessment.failovers.as_slice() {
         [] => {
@@ -60,7 +94,7 @@ pub fn sentence(assessment: &Assessment) -> String {
             if faults.len() > MANY_FAULTS {
                 let all: Distribution = faults.iter().map(|fault| fault.unavailable.figure_ms()).collect();
                 parts.push(format!(
-                    "in the median no waiting user was answered for at least {}",
+                    "in the median the worst kind of operation was not answered for at least {}",
                     spread(&all, 0.5)
                 ));
             }
@@ -69,8 +103,8 @@ pub fn sentence(assessment: &Assessment) -> String {
             if let Some((fault, stretch)) = worst {
                 let when = if fault.is_at_healing(stretch) { ", during healing" } else { "" };
                 parts.push(format!(
-                    "at worst no waiting user was answered for {} ({} at {:.1} s{when})",
-                    unavailable(stretch),
+                    "in the longest outage {} ({} at {:.1} s{when})",
+                    not_answered(stretch),
                     what_happened(fault),
                     fault.injected_s
                 ));
@@ -80,6 +114,7 @@ pub fn sentence(assessment: &Assessment) -> String {
     let lost = assessment.checks.iter().find(|c| c.check == HistoryCheck::NoLostAck);
     if let Some(lost) = lost {
         parts.push(match &lost.result {
+            CheckResult::Pass if lost.is_idle() => "nothing was acknowledged that could be lost".to_owned(),
             CheckResult::Pass => "nothing acknowledged was lost".to_owned(),
             CheckResult::Fail { violations, .. } => {
                 format!("acknowledged writes were lost ({} times)", thousands(*violations))
@@ -102,12 +137,12 @@ fn at_the_fault(stretch: &Unavailable) -> String {
             // With few intervals, such a difference is normal.
             let of = if is_longer { format!(", of {} such times", noise.times) } else { String::new() };
             format!(
-                "no waiting user was answered for {}, which is not distinguishable from no fault (at worst {} before it{of})",
-                unavailable(stretch),
+                "{}, which is not distinguishable from no fault (at worst {} before it{of})",
+                not_answered(stretch),
                 longest_noise(&noise),
             )
         }
-        _ => format!("no waiting user was answered for {}", unavailable(stretch)),
+        _ => not_answered(stretch),
     }
 }
 
@@ -121,7 +156,7 @@ fn at_the_healing(fault: &Failover) -> Option<String> {
         Some(_) => "until the cluster had settled",
         None => "while it had not settled yet",
     };
-    Some(format!("later, {until}, for {}", unavailable(stretch)))
+    Some(format!("later, {until}, for {}", with_operation(stretch)))
 }
 
 /// The quantiles of tables over faults: their names and parts.

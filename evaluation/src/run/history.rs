@@ -8,6 +8,7 @@ use loadgen::{
 };
 
 use super::{
+    errors::{ErrorCount, Errors},
     exchange::{self, Exchanges},
     listings::{self, Asked, Listings},
     sort::sort,
@@ -33,6 +34,8 @@ pub struct History {
     pub(crate) exchanges: Exchanges,
     /// Answered listings of images.
     pub listings: Listings,
+    /// Why operations were not answered, the most frequent error first.
+    pub errors: Vec<ErrorCount>,
 }
 
 impl History {
@@ -63,6 +66,7 @@ pub(super) struct Join {
     in_flight: HashMap<u64, (usize, Said)>,
     exchanges: exchange::Packer,
     listings: listings::Packer,
+    errors: Errors,
 }
 
 /// A set of operation numbers, with a bit for each: most numbers are consecutive.
@@ -116,6 +120,7 @@ impl Join {
                 let sent_ns = operation.sent_ns();
                 *operation = operation.at(sent_ns, Some(at_ns));
                 operation.outcome = outcome.kind();
+                self.errors.end(operation, &outcome);
                 let stale = operation.kind == OperationKind::DiscoverStale;
                 let done_ns = at_ns.saturating_add(self.clock_error_ns);
                 match said {
@@ -127,7 +132,9 @@ impl Join {
                 }
             }
             HistoryRecord::Shed { op, due_ns, kind } => {
-                self.begin(op, Operation::new(kind, OutcomeKind::Shed, due_ns, None, None))?;
+                let operation = Operation::new(kind, OutcomeKind::Shed, due_ns, None, None);
+                self.begin(op, operation)?;
+                self.errors.note(&operation, "not sent: too many operations were in flight");
             }
         }
         Ok(())
@@ -156,10 +163,18 @@ impl Join {
         }
     }
 
-    pub(super) fn finish(self) -> History {
+    pub(super) fn finish(mut self) -> History {
         let mut operations = self.operations;
+        for (place, _) in self.in_flight.values() {
+            self.errors.note(&operations[*place], "still in flight when the recording ended");
+        }
         sort(&mut operations, |operation| operation.due_ns);
-        History { operations, exchanges: self.exchanges.finish(), listings: self.listings.finish() }
+        History {
+            operations,
+            exchanges: self.exchanges.finish(),
+            listings: self.listings.finish(),
+            errors: self.errors.finish(),
+        }
     }
 }
 

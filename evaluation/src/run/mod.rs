@@ -3,6 +3,7 @@
 mod answer;
 mod behind;
 mod call;
+mod errors;
 mod exchange;
 mod history;
 mod listings;
@@ -22,12 +23,17 @@ use std::{
 };
 
 use loadgen::{
-    record::{self, Event, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file, foreign},
+    limit::Stalls,
+    record::{
+        self, Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file,
+        foreign,
+    },
     scenario::Scenario,
 };
 
 pub(crate) use answer::{Reply, Shown};
 pub(crate) use call::Call;
+pub use errors::ErrorCount;
 pub(crate) use exchange::{Exchange, Exchanges};
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
@@ -50,6 +56,15 @@ pub enum RunDirectoryError {
         path: PathBuf,
         /// The file that every run directory has.
         file: &'static str,
+    },
+    /// The run was killed, or failed, before it recorded a load.
+    #[error(
+        "{path}: {} is missing: the run did not finish. It was killed, or could not start; see the logs in nodes/",
+        file::MANIFEST
+    )]
+    Unfinished {
+        /// What was given.
+        path: PathBuf,
     },
     /// The run has not ended yet.
     #[error("{path} is still being written: the run goes on, and is judged when it has ended")]
@@ -90,31 +105,39 @@ pub struct RunDirectory {
     pub nodes: Vec<NodeSample>,
     /// How long writes spent in each stage on each node; empty if the nodes have not reported it.
     pub stages: Vec<StageSample>,
+    /// What the run measured of its machine; empty if time was simulated.
+    pub machine: Vec<MachineSample>,
     /// The final directory of every node; `None` if the run ended before it was read.
     pub readback: Option<Readback>,
     /// What is missing in the history, in words; `None` if it is complete.
     pub history_flaw: Option<String>,
     /// The logs that the manifest lists, by node.
     pub logs: BTreeMap<u64, NodeLog>,
-    /// What the nodes logged around faults, in order of time.
+    /// What the nodes logged around faults and about snapshots, in order of time.
     pub quotes: Vec<LogLine>,
 }
 
 impl RunDirectory {
     /// Reads the run directory at `path`.
     ///
-    /// `nodes.csv`, `stages.csv` and `readback.bin` may be missing: the figures and checks that need them say so.
+    /// `nodes.csv`, `machine.csv`, `stages.csv` and `readback.bin` may be missing: the figures and checks that need them
+    /// say so. A run that was killed is read as far as it got.
     ///
     /// # Errors
     /// When `path` is no run directory, or one of its files is damaged.
     pub fn open(path: &Path) -> Result<Self, RunDirectoryError> {
-        for required in [file::SCENARIO, file::MANIFEST, file::HISTORY, file::EVENTS] {
-            if !is_there(&path.join(required)) {
-                let path = path.to_owned();
-                return Err(match loadgen::run::is_running(&path) {
-                    true => RunDirectoryError::StillRunning { path },
-                    false => RunDirectoryError::NotARun { path, file: required },
-                });
+        let has = |name: &str| is_there(&path.join(name));
+        let mut required = [file::SCENARIO, file::MANIFEST, file::HISTORY, file::EVENTS].into_iter();
+        if let Some(file) = required.find(|name| !has(name)) {
+            let path = path.to_owned();
+            if loadgen::run::is_running(&path) {
+                return Err(RunDirectoryError::StillRunning { path });
+            }
+            if file != file::MANIFEST {
+                return Err(RunDirectoryError::NotARun { path, file });
+            }
+            if !has(file::UNFINISHED) {
+                return Err(RunDirectoryError::Unfinished { path });
             }
         }
         let (scenario, scenario_text) = load_scenario(&path.join(file::SCENARIO))?;
@@ -125,15 +148,26 @@ impl RunDirectory {
 
     /// Reads everything except the scenario.
     fn read_records(path: &Path, scenario: Scenario) -> Result<Self, RunDirectoryError> {
-        let manifest = Manifest::read(&path.join(file::MANIFEST))?;
-        let events = record::read_events(&path.join(file::EVENTS))?;
+        let is_finished = is_there(&path.join(file::MANIFEST));
+        let manifest =
+            Manifest::read(&path.join(if is_finished { file::MANIFEST } else { file::UNFINISHED }))?;
+        let events = if_present(&path.join(file::EVENTS), record::read_events)?.unwrap_or_default();
+        let machine =
+            if_present(&path.join(file::MACHINE), record::read_machine_samples)?.unwrap_or_default();
         let nodes = if_present(&path.join(file::NODES), record::read_node_samples)?.unwrap_or_default();
         let stages = if_present(&path.join(file::STAGES), record::read_stage_samples)?.unwrap_or_default();
         let readback = if_present(&path.join(file::READBACK), Readback::read)?;
 
-        let (history, counted) =
-            reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
-        let history_flaw = whole::flaw(&counted, &manifest);
+        let (history, history_flaw) = if is_finished {
+            let (history, counted) =
+                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
+            (history, whole::flaw(&counted, &manifest))
+        } else {
+            (
+                reading::read_unfinished(path, manifest.generators)?,
+                Some("the last records were not written".to_owned()),
+            )
+        };
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -141,6 +175,7 @@ impl RunDirectory {
             quotes,
             history_flaw,
             stages,
+            machine,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
     }
@@ -163,6 +198,7 @@ impl RunDirectory {
             events,
             nodes,
             stages: Vec::new(),
+            machine: Vec::new(),
             readback,
             history_flaw: None,
             logs: BTreeMap::new(),
@@ -199,8 +235,13 @@ impl RunDirectory {
         let planned_s = self.phases().end_s();
         match self.manifest.interrupted {
             None => planned_s,
-            Some(_) => self.measured().map(Operation::due_s).fold(0.0, f64::max).min(planned_s),
+            Some(_) => self.load().last().map_or(0.0, Operation::due_s).min(planned_s),
         }
+    }
+
+    /// The times in which the machine itself stalled.
+    pub fn stalls(&self) -> Stalls {
+        Stalls::of(&self.machine, &self.nodes, &self.manifest, &self.scenario.load, self.end_s())
     }
 
     /// The stages of a write that nodes have reported, in their order. Unknown ones come last.

@@ -1,4 +1,4 @@
-//! What the nodes logged around faults. Logs may be huge and contain anything, so only their first megabytes are read,
+//! What the nodes logged around faults, and about snapshots. Logs may be huge and contain anything, so only their first megabytes are read,
 //! and only
 //! some lines are kept.
 
@@ -34,12 +34,21 @@ pub struct LogLine {
     pub text: String,
 }
 
+impl LogLine {
+    /// Whether it says that the node has made or installed a snapshot.
+    pub fn is_about_snapshot(&self) -> bool {
+        ["a snapshot was made", "a snapshot from the leader was installed"]
+            .iter()
+            .any(|words| self.text.contains(words))
+    }
+}
+
 /// Whether a time is so close to an event that a line from then may be related.
 pub fn is_around(at_s: f64, happened_s: f64) -> bool {
     (happened_s - BEFORE_S..=happened_s + AFTER_S).contains(&at_s)
 }
 
-/// The lines around faults and their healing, from all logs that the manifest lists, in order of time. Empty if it is
+/// The lines about snapshots and those around faults and their healing, from all logs that the manifest lists, in order of time. Empty if it is
 /// unknown when
 /// the load began.
 pub(super) fn read(folder: &Path, manifest: &Manifest, events: &[Event]) -> Vec<LogLine> {
@@ -57,7 +66,7 @@ pub(super) fn read(folder: &Path, manifest: &Manifest, events: &[Event]) -> Vec<
         let near = all.filter_map(|line| parse(&line, node.id, began)).filter(|line| {
             // The last event that had happened by then, or was about to.
             let next = moments.partition_point(|moment| *moment <= line.at_s + BEFORE_S);
-            next > 0 && is_around(line.at_s, moments[next - 1])
+            line.is_about_snapshot() || (next > 0 && is_around(line.at_s, moments[next - 1]))
         });
         lines.extend(near.take(MAX_LINES));
     }

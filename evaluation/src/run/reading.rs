@@ -2,12 +2,15 @@
 
 use std::{
     panic,
-    path::Path,
+    path::{Path, PathBuf},
     sync::mpsc::{self, Receiver, SyncSender},
     thread,
 };
 
-use loadgen::record::{Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError};
+use loadgen::{
+    pool::Part,
+    record::{Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, file},
+};
 
 use super::{
     RunDirectoryError,
@@ -47,6 +50,29 @@ pub(super) fn read(path: &Path, clock_error_s: f64) -> Result<(History, Counted)
         let counted = reading.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
         Ok((history?, counted?))
     })
+}
+
+/// What the load generators of a run that was killed have written. Those of several were not merged.
+///
+/// # Errors
+/// When it cannot be read, or contradicts itself.
+pub(super) fn read_unfinished(run: &Path, generators: u32) -> Result<History, RunDirectoryError> {
+    let parts =
+        Part::all(generators).map(|part| run.join(file::PARTS).join(part.to_string()).join(file::HISTORY));
+    // A generator creates its file, and then writes the head.
+    let is_begun = |path: &PathBuf| path.symlink_metadata().is_ok_and(|file| file.len() > 0);
+    let mut paths: Vec<PathBuf> = parts.filter(is_begun).collect();
+    if paths.is_empty() {
+        paths.extend(Some(run.join(file::HISTORY)).filter(is_begun));
+    }
+    let mut records = Vec::new();
+    for path in &paths {
+        for record in HistoryReader::open(path)? {
+            records.push(record?);
+        }
+    }
+    records.sort_by_key(HistoryRecord::at_ns);
+    History::join(records).map_err(|source| RunDirectoryError::History { path: run.to_owned(), source })
 }
 
 /// Gives a batch to each decoder in turn, until there are no more or nobody takes them. Returns how much was read.

@@ -95,6 +95,11 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
     scenario.cluster.driver = Driver::Simulated;
     // Errors in the scenario are reported before anything is started.
     scenario.clone().settle()?;
+    if !scenario.pass.limits.is_empty() {
+        say::aside(
+            "warning: `simulate` judges the checks, and no limits; `run --driver simulated` judges both",
+        );
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(simulate(args, &scenario))
 }

@@ -1,6 +1,7 @@
 //! Synthetic runs for tests, which need no cluster.
 
 mod leader_kill;
+pub mod machine;
 pub mod played;
 
 use std::{borrow::Borrow, collections::BTreeMap, path::Path, time::Duration};

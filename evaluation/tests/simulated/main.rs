@@ -7,6 +7,7 @@ mod replaced;
 #[path = "../running/mod.rs"]
 mod running;
 mod seeds;
+mod verdicts;
 
 use std::{
     path::Path,

@@ -49,7 +49,7 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
         match (holds, undecided) {
             (true, _) => say::remark(format_args!("limit {text:?} holds: {shown}")),
             // These are results, which --quiet does not suppress.
-            (false, true) => say::aside(format_args!("limit {text:?} could not be seen: {shown}")),
+            (false, true) => say::aside(format_args!("limit {text:?} could not be decided: {shown}")),
             (false, false) => say::aside(format_args!("limit {text:?} does not hold: {shown}")),
         }
     }

@@ -1,10 +1,11 @@
 //! Which scenario is run, and the options that change it.
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::Args;
 use toml::{Table, Value};
 
+use crate::say;
 use crate::scenario::{
     Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
     Stage,
@@ -97,7 +98,39 @@ impl ScenarioArgs {
     pub fn experiment(&self) -> Result<Experiment, ScenarioError> {
         let text = self.file.as_deref().map_or_else(|| Ok(ScenarioText::default()), ScenarioText::open)?;
         let written = text.scenario(&[])?;
-        text.experiment(&self.changes(&written))
+        let changes = self.changes(&written);
+        let experiment = text.experiment(&changes)?;
+        let mut warnings = self.overridden(&changes);
+        warnings.extend(text.overridden_axes(&changes));
+        let scenarios = experiment.combinations.iter().map(|combination| combination.scenario.ignored_keys());
+        // In a matrix, a key may be meant for some of the combinations.
+        warnings.extend(scenarios.reduce(|all, one| &all & &one).unwrap_or_default());
+        warnings.iter().for_each(|warning| say::aside(format_args!("warning: {warning}")));
+        Ok(experiment)
+    }
+
+    /// The options that later ones undo, in words.
+    fn overridden(&self, changes: &[ScenarioChange]) -> Vec<String> {
+        let mut found = Vec::new();
+        for (place, change) in changes.iter().enumerate().filter(|(_, change)| change.edit != Edit::Remove) {
+            let undoes = |later: &&ScenarioChange| {
+                matches!(later.edit, Edit::Set(_))
+                    && change.is_within(&later.key)
+                    && later.edit != change.edit
+            };
+            let later = changes[place + 1..].iter().find(undoes);
+            found.extend(
+                later.map(|later| format!("{} has no effect: {} overrides it", change.option, later.option)),
+            );
+        }
+        let mut seen = BTreeSet::new();
+        let twice = self
+            .mix
+            .iter()
+            .flat_map(|typed| weights(typed).flatten())
+            .filter(|(name, _)| !seen.insert(*name));
+        found.extend(twice.map(|(name, _)| format!("--mix has {name} twice: only the last weight counts")));
+        found
     }
 
     /// The changes that the options make to a scenario, compared with `written`.
@@ -140,13 +173,19 @@ impl ScenarioArgs {
         if let Some((option, edit)) = self.stages(&written.load) {
             change(&option, "", "load.stages", edit);
         }
+        // A whole list is set before --fault and --limit add to it.
+        let (lists, others): (Vec<_>, Vec<_>) =
+            self.set.iter().partition(|(key, _)| matches!(key.as_str(), "fault" | "pass" | "pass.limits"));
+        for (key, typed) in lists {
+            change("set", &format!("{key}={typed}"), key, Edit::Set(value(typed)));
+        }
         for (typed, fault) in &self.faults {
             change("fault", typed, "fault", Edit::Add(fault.clone().into()));
         }
         for typed in &self.limits {
             change("limit", typed, "pass.limits", Edit::Add(typed.as_str().into()));
         }
-        for (key, typed) in &self.set {
+        for (key, typed) in others {
             change("set", &format!("{key}={typed}"), key, Edit::Set(value(typed)));
         }
         changes
@@ -247,13 +286,19 @@ fn highest(range: &Value) -> f64 {
 
 /// `view=60,seal=10`, or the name of a mix.
 fn mix(typed: &str) -> Value {
-    let weights = typed.split(',').map(|part| {
+    let table =
+        weights(typed).map(|part| part.map(|(operation, weight)| (operation.to_owned(), value(weight))));
+    table.collect::<Option<Table>>().map_or_else(|| typed.into(), Value::Table)
+}
+
+/// The operations of a mix with their weights; `None` for a part that has no weight.
+fn weights(typed: &str) -> impl Iterator<Item = Option<(&str, &str)>> {
+    typed.split(',').map(|part| {
         let (typed, weight) = part.split_once('=')?;
         let typed = typed.trim();
         let operation = ALIASES.iter().find(|(alias, _)| *alias == typed).map_or(typed, |&(_, name)| name);
-        Some((operation.to_owned(), value(weight.trim())))
-    });
-    weights.collect::<Option<Table>>().map_or_else(|| typed.into(), Value::Table)
+        Some((operation, weight.trim()))
+    })
 }
 
 fn parse_set(typed: &str) -> Result<(String, String), String> {
@@ -282,7 +327,9 @@ fn parse_fault(typed: &str) -> Result<(String, Table), String> {
         let (key, text) = setting
             .split_once('=')
             .ok_or_else(|| format!("{setting:?} is not a setting; expected KEY=VALUE"))?;
-        fault.insert(key.trim().to_owned(), value(text.trim()));
+        if fault.insert(key.trim().to_owned(), value(text.trim())).is_some() {
+            return Err(format!("{} is given twice", key.trim()));
+        }
     }
     Ok((typed.to_owned(), fault))
 }
@@ -399,6 +446,27 @@ mod tests {
         assert_eq!((quiet.faults.len(), quiet.chaos.is_some()), (0, false));
         let other = scenario(&[file, "--no-faults", "--fault", "pause@3s+1s"]).unwrap();
         assert_eq!(other.faults[0].kind.name(), "pause");
+    }
+
+    #[test]
+    fn an_option_that_has_no_effect_is_named() {
+        let overridden = |options: &[&str]| {
+            let args = Line::parse_from(["x"].iter().chain(options)).scenario;
+            args.overridden(&args.changes(&ScenarioText::default().scenario(&[]).unwrap()))
+        };
+        let clients = overridden(&["--clients", "8", "--set", "load.clients=4"]);
+        assert_eq!(clients, ["--clients 8 has no effect: --set load.clients=4 overrides it"]);
+        assert_eq!(
+            overridden(&["--mix", "list=1,discover=2"]),
+            ["--mix has discover twice: only the last weight counts"]
+        );
+        assert_eq!(overridden(&["--rate", "5", "--set", "load.stages[1].rate=6"]), [""; 0]);
+        let both = scenario(&["--limit", "shed == 0", "--set", "pass.limits=['failed == 0']"]).unwrap();
+        assert_eq!(both.pass.limits.len(), 2);
+        let twice = scenario(&["--fault", "kill:leader@5s+1s,heal=2s"]).unwrap_err();
+        assert!(twice.contains("heal is given twice"), "{twice}");
+        let ignored = scenario(&["--set", "cluster.cpus=0.5"]).unwrap().ignored_keys();
+        assert_eq!(Vec::from_iter(ignored), ["cluster.cpus has no effect with the process driver"]);
     }
 
     #[test]

@@ -64,3 +64,23 @@ pub(super) fn at_path(path: &Path) -> impl Fn(io::Error) -> DriverError + use<> 
     let path = path.to_owned();
     move |source| LocalError::Io { path: path.clone(), source }.into()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Manifest;
+
+    #[test]
+    fn a_manifest_knows_which_nodes_did_not_start() {
+        let failed = |node| LocalError::Start { node, reason: "no".to_owned() };
+        let why = format!("fault 0: {}; fault 1: {}", failed(3), failed(FIRST_PEER));
+        let manifest: Manifest = serde_json::from_value(serde_json::json!({
+            "format": 1, "name": "a-1", "scenario": "a", "seed": 1, "driver": "process", "version": "0.1.0",
+            "commit": null, "build": "debug", "started": "2026-11-21T03:50:07Z", "load_s": 3.0, "users": 4,
+            "interrupted": why, "complete": false, "nodes": [],
+            "machine": { "os": "Linux", "kernel": "6", "cpu": "one", "cores": 2, "memory_bytes": 1 },
+        }))
+        .unwrap();
+        assert_eq!(manifest.failed_restarts(), [3]);
+    }
+}

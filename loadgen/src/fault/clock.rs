@@ -36,6 +36,10 @@ impl Definition for Clock {
         "given wrong clocks"
     }
 
+    fn is_tolerable(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let off_ms = self.ahead.as_millis() as i64 - self.behind.as_millis() as i64;
         Box::new(Wronging { node, wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped } })

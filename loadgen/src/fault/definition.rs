@@ -85,6 +85,11 @@ pub trait Definition: Debug + Send + Sync {
         false
     }
 
+    /// Whether a cluster should go on serving even if this affects all its nodes.
+    fn is_tolerable(&self) -> bool {
+        false
+    }
+
     /// Whether chaos may inject it into a majority of the nodes. No data may be lost, but the service may stop.
     fn may_hit_majority(&self) -> bool {
         false

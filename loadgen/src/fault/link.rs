@@ -39,6 +39,10 @@ impl Definition for Link {
         "given bad links"
     }
 
+    fn is_tolerable(&self) -> bool {
+        true
+    }
+
     fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let links = match self.links {
             Reach::All => ignore::links(nodes, node),

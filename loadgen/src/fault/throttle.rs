@@ -29,6 +29,10 @@ impl Definition for Throttle {
         "slowed down"
     }
 
+    fn is_tolerable(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(Throttling { node, share: self.share.0 })
     }

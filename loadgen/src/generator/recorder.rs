@@ -25,6 +25,8 @@ use crate::{
 
 /// The interval between writes.
 const WRITE_PERIOD: Duration = Duration::from_millis(20);
+/// The history is flushed after this many writes. A run that is killed loses what came later.
+const FLUSH_EVERY: u64 = 10;
 /// The nice value of the writing thread. It gets less time on a shared processor than other threads.
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 10;
@@ -172,7 +174,7 @@ async fn write_lines(
     latencies: &mut Option<LatencyLog>,
     note: impl Fn(&Line),
 ) -> Result<(), RecordError> {
-    let mut batch = Vec::new();
+    let (mut batch, mut round) = (Vec::new(), 0);
     loop {
         // Checked before the lines are taken, because no line can follow once the last recorder is gone.
         let last = Arc::get_mut(incoming).is_some();
@@ -190,6 +192,10 @@ async fn write_lines(
         if last {
             return Ok(());
         }
+        if round % FLUSH_EVERY == 0 {
+            history.flush()?;
+        }
+        round += 1;
         executor::sleep(WRITE_PERIOD);
         executor::catch_up().await;
     }

@@ -6,7 +6,10 @@ mod times;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::{reasons::Reasons, times::Times};
+pub use self::{
+    reasons::{Reasons, reason},
+    times::Times,
+};
 use crate::scenario::{OperationKind, OutcomeKind};
 
 /// The operations of one or several load generators that ended within an interval.

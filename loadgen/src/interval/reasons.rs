@@ -56,7 +56,7 @@ impl Reasons {
 
 /// Why an operation was not answered. Nodes, times and numbers are replaced, so that equal reasons are counted
 /// together.
-fn reason(outcome: &Outcome) -> Option<String> {
+pub fn reason(outcome: &Outcome) -> Option<String> {
     let text = match outcome {
         Outcome::Ok(_) => return None,
         Outcome::Failed(why) | Outcome::Unknown(why) => why.clone(),

@@ -1,10 +1,13 @@
 //! Judges the limits of a scenario as far as the run itself can.
 
-use std::path::Path;
+use std::{cell::OnceCell, path::Path};
 
-use super::{LATEST_MS, LimitReport, Population, elections};
+use super::{LATEST_MS, LimitReport, Population, Stalls, unstalled_elections};
 use crate::{
-    record::{Manifest, Operations, RecordError, file, read_events},
+    record::{
+        Manifest, Operation, Operations, RecordError, file, read_events, read_machine_samples,
+        read_node_samples,
+    },
     scenario::{Implied, Limit, Metric, Scenario},
     statistics::milliseconds,
 };
@@ -33,23 +36,37 @@ impl Judged {
             return Ok(Self { limits: Vec::new(), not_judged });
         }
         let events = read_events(&folder.join(file::EVENTS))?;
-        let mut latest_ns = 0;
-        let measured = Operations::open(&folder.join(file::HISTORY))?.filter_map(|read| match read {
-            Ok(operation) => {
-                latest_ns = operation.send_error_ns().unwrap_or(0).max(latest_ns);
-                scenario.load.is_measured(operation.due_ns).then_some(Ok(operation))
+        let (mut latest_ns, mut end_s) = (0, 0.0_f64);
+        let mut measured: Vec<Operation> = Vec::new();
+        for operation in Operations::open(&folder.join(file::HISTORY))? {
+            let operation = operation?;
+            latest_ns = operation.send_error_ns().unwrap_or(0).max(latest_ns);
+            end_s = end_s.max(operation.due_s());
+            measured.extend(scenario.load.is_measured(operation.due_ns).then_some(operation));
+        }
+        if manifest.interrupted.is_none() {
+            end_s = scenario.load.length().as_secs_f64();
+        }
+        let (machine, none) = (folder.join(file::MACHINE), Stalls::default());
+        let stalls = match machine.exists() {
+            true => {
+                let nodes = read_node_samples(&folder.join(file::NODES))?;
+                Stalls::of(&read_machine_samples(&machine)?, &nodes, manifest, &scenario.load, end_s)
             }
-            Err(error) => Some(Err(error)),
-        });
-        let population = measured.collect::<Result<Population, RecordError>>()?;
+            false => Stalls::default(),
+        };
+        let populations = [OnceCell::new(), OnceCell::new()];
         let latest_ms = milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3);
         let is_late = latest_ms > LATEST_MS && scenario.pass.implied.contains(&Implied::InTime);
         let judge = |limit: &Limit| {
-            let found = match limit.metric {
-                Metric::Elections => elections(&events),
-                _ => population.measure(limit),
-            };
-            let mut report = found.report(limit, manifest.interrupted.is_some());
+            let mut report = stalls.judge(limit, manifest.interrupted.is_some(), |unstalled| {
+                let stalls = if unstalled { &stalls } else { &none };
+                let count = || Population::of(measured.iter().copied(), Some(scenario.load.timeout), stalls);
+                match limit.metric {
+                    Metric::Elections => unstalled_elections(&events, stalls),
+                    _ => populations[usize::from(unstalled)].get_or_init(count).measure(limit),
+                }
+            });
             if is_late && !report.holds && !report.undecided {
                 report.undecided = true;
                 report.shown.push_str(", but the load generator was late itself");

@@ -3,7 +3,7 @@
 use super::LimitReport;
 use crate::{
     quantity::{duration, time},
-    scenario::{Comparison, FailoverFigure, Limit, Metric},
+    scenario::{Comparison, Limit, is_time},
 };
 
 /// The measured value for one limit.
@@ -89,15 +89,6 @@ impl Measured {
             }
         };
         LimitReport { text: limit.text.clone(), implied: None, holds, undecided, value, shown, samples }
-    }
-}
-
-/// Whether the values of a metric are times.
-fn is_time(metric: Metric) -> bool {
-    match metric {
-        Metric::Latency { .. } => true,
-        Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => figure != FailoverFigure::LostWork,
-        Metric::OkRatio | Metric::Count(_) | Metric::Elections | Metric::Distinguishable => false,
     }
 }
 

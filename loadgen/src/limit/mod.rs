@@ -4,6 +4,7 @@
 mod judged;
 mod measured;
 mod population;
+mod stalls;
 
 use std::collections::BTreeSet;
 
@@ -13,6 +14,7 @@ pub use self::{
     judged::Judged,
     measured::{Measured, Range, decide},
     population::Population,
+    stalls::{MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Resource, Stall, Stalls, own_load},
 };
 use crate::{
     record::{Event, EventKind},
@@ -22,6 +24,9 @@ use crate::{
 /// If an operation was sent later than this, the run has measured the load generator instead of the cluster, ms. On a
 /// shared machine, delays of a few hundred are normal.
 pub const LATEST_MS: f64 = 1000.0;
+
+/// A stall explains an election if it took most of this time before the new leader was seen, s.
+const ELECTION_S: f64 = 0.2;
 
 /// A limit, and whether it holds.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -51,7 +56,18 @@ fn name<S: Serializer>(implied: &Option<Implied>, serializer: S) -> Result<S::Ok
 
 /// The number of elections, including those that the same node won again.
 pub fn elections(events: &[Event]) -> Measured {
-    let leaders = events.iter().filter(|event| event.event == EventKind::Leader);
+    unstalled_elections(events, &Stalls::default())
+}
+
+/// The same, without those that a stall of the machine explains.
+pub fn unstalled_elections(events: &[Event], stalls: &Stalls) -> Measured {
+    let leaders = events.iter().filter(|event| event.event == EventKind::Leader).enumerate();
+    // The first leader was elected before the load.
+    let leaders = leaders
+        .filter(|(place, event)| {
+            *place == 0 || !stalls.explain(event.completed_s - ELECTION_S, event.completed_s)
+        })
+        .map(|(_, event)| event);
     let terms: BTreeSet<u64> = leaders.filter_map(|event| event.term).collect();
     match terms.len() {
         0 => Measured::Nothing("nobody was seen to lead".to_owned()),

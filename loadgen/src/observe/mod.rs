@@ -74,7 +74,7 @@ impl Observer {
 
     /// The latest samples of the nodes, for the live view.
     pub fn samples(&self) -> Samples {
-        Samples { seen: self.seen.clone(), known: 0 }
+        Samples { seen: self.seen.clone(), known: 0, known_leaders: 0 }
     }
 
     /// The leader of the highest term that any node has reported.
@@ -95,6 +95,7 @@ impl Observer {
 pub struct Samples {
     seen: Arc<Mutex<Observations>>,
     known: usize,
+    known_leaders: usize,
 }
 
 impl Samples {
@@ -103,6 +104,14 @@ impl Samples {
         let seen = self.seen.lock();
         let new = seen.samples.get(self.known..).unwrap_or_default().to_vec();
         self.known = seen.samples.len();
+        new
+    }
+
+    /// The leaders that were first seen since the last call.
+    pub(crate) fn take_leaders(&mut self) -> Vec<Event> {
+        let seen = self.seen.lock();
+        let new = seen.leaders.get(self.known_leaders..).unwrap_or_default().to_vec();
+        self.known_leaders = seen.leaders.len();
         new
     }
 }

@@ -176,12 +176,20 @@ impl HistoryWriter {
         Ok(())
     }
 
+    /// Writes the buffered records to the file, so that they survive a kill of this process.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn flush(&mut self) -> Result<(), RecordError> {
+        self.out.flush().map_err(|e| RecordError::io(&self.path, e))
+    }
+
     /// Writes the buffered records to the file. Returns how much was written in total.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn finish(mut self) -> Result<Counted, RecordError> {
-        self.out.flush().map_err(|e| RecordError::io(&self.path, e))?;
+        self.flush()?;
         Ok(self.out.get_ref().counted(self.records))
     }
 }

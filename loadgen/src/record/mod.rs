@@ -12,6 +12,7 @@ pub mod foreign;
 mod history;
 mod latency;
 mod latency_lines;
+mod machine;
 mod manifest;
 mod merge;
 mod nodes;
@@ -30,6 +31,7 @@ pub use events::{Event, EventKind, read_events, write_events};
 pub use history::{EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter};
 pub use latency::LatencyLog;
 pub use latency_lines::{LatencyLine, LatencyLines};
+pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};
 pub use merge::merge;
 pub use nodes::{NodeSample, read_node_samples, write_node_samples};
@@ -44,6 +46,12 @@ pub mod file {
     pub const SCENARIO: &str = "scenario.toml";
     /// The description of the run: [`super::Manifest`].
     pub const MANIFEST: &str = "run.json";
+    /// Stands in for [`MANIFEST`] from the start of the load until the run ends. A run that was killed leaves it.
+    pub const UNFINISHED: &str = "run.unfinished.json";
+    /// The folder in which several load generators record, each in its own, until their recordings are merged.
+    pub const PARTS: &str = "parts";
+    /// Measurements of the machine itself: [`super::MachineSample`].
+    pub const MACHINE: &str = "machine.csv";
     /// All requests and answers: [`super::HistoryRecord`].
     pub const HISTORY: &str = "history.bin";
     /// Latencies per second, operation and outcome, as an HdrHistogram log of version 2.

@@ -64,10 +64,12 @@ impl Operation {
     /// How long its user waited, counted from when it was due, even if it was sent later. Only answered operations have
     /// a latency; others are only counted.
     pub fn latency_ns(&self) -> Option<u64> {
-        match (self.outcome, self.done_ns()) {
-            (OutcomeKind::Ok, Some(done)) => Some(u64::try_from(done - self.due_ns).unwrap_or(0)),
-            _ => None,
-        }
+        self.wait_ns().filter(|_| self.outcome == OutcomeKind::Ok)
+    }
+
+    /// How long its user waited for an answer, a refusal or the timeout; `None` if no end was recorded.
+    pub fn wait_ns(&self) -> Option<u64> {
+        self.done_ns().map(|done| u64::try_from(done - self.due_ns).unwrap_or(0))
     }
 
     /// How late it was sent; `None` if it was shed.

@@ -15,9 +15,6 @@ use rustix::{
 use super::RunError;
 use crate::record::{file, foreign};
 
-/// The folder with the recordings of the generators until they are merged.
-const PARTS: &str = "parts";
-
 /// Creates a new folder `<name>-<UTC time>` in `out`. Also creates `out` if it is missing.
 ///
 /// # Errors
@@ -86,14 +83,14 @@ pub(super) fn remove(run: &Path) {
 
 /// Creates the folder in which a generator records.
 pub(super) fn make_part(run: &Path, generator: &str) -> Result<PathBuf, RunError> {
-    let folder = run.join(PARTS).join(generator);
+    let folder = run.join(file::PARTS).join(generator);
     fs::create_dir_all(&folder).map_err(error(&folder))?;
     Ok(folder)
 }
 
 /// Removes the merged recordings.
 pub(super) fn remove_parts(run: &Path) -> Result<(), RunError> {
-    let parts = run.join(PARTS);
+    let parts = run.join(file::PARTS);
     fs::remove_dir_all(&parts).map_err(error(&parts))
 }
 

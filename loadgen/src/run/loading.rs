@@ -8,6 +8,7 @@ use tokio::{
 };
 
 use super::{
+    journal::Journal,
     pool::{Finished, Pool},
     watching::{Sources, Watching},
 };
@@ -35,13 +36,21 @@ pub(super) async fn load(
     scenario: &Scenario,
     targets: Option<Targets>,
     pool: Pool,
-    observer: &Observer,
+    (observer, journal): (&Observer, &Journal),
     watching: &Watching,
     start: Instant,
     stop: &watch::Receiver<bool>,
 ) -> Ended {
     let (halt, stop) = halted(stop.clone(), watching.broken());
-    let (told, injected) = mpsc::unbounded_channel();
+    let (told, mut happened) = mpsc::unbounded_channel::<Event>();
+    let (forward, injected) = mpsc::unbounded_channel();
+    let recording = async {
+        while let Some(event) = happened.recv().await {
+            journal.note(event.clone());
+            // Nobody may be watching.
+            let _ = forward.send(event);
+        }
+    };
     let (progress, seen) = watch::channel(Progress::Running);
     let faults = async {
         match targets {
@@ -49,7 +58,10 @@ pub(super) async fn load(
                 let leadership = observer.leadership();
                 inject_all(&scenario.faults, scenario.seed, &targets, leadership, start, seen, told).await
             }
-            None => FaultLog::default(),
+            None => {
+                drop(told);
+                FaultLog::default()
+            }
         }
     };
     let sources = Sources {
@@ -84,8 +96,8 @@ pub(super) async fn load(
         });
         finished
     };
-    let over = async { tokio::join!(loading, faults) };
-    let (Finished { wrong, counted, clock_error }, FaultLog { events, failures }) = tokio::select! {
+    let over = async { tokio::join!(loading, faults, recording) };
+    let (Finished { wrong, counted, clock_error }, FaultLog { events, failures }, ()) = tokio::select! {
         ended = watching.until(over, sources) => ended,
         never = halt => never,
     };

@@ -10,32 +10,15 @@ use veil::{client::Client, env::os_error::plain, types::NodeId};
 
 use super::{RunOptions, commit, machine};
 use crate::{
-    cluster::{Cluster, Description},
-    record::{HistoryCount, HistoryReader, MAX_REASON, Manifest, NodeManifest},
+    cluster::Cluster,
+    record::{HistoryReader, MAX_REASON, Manifest, NodeManifest},
 };
 
 /// How long a node of an existing cluster may take to report its number.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The results of a run for its manifest.
-pub(super) struct Made {
-    /// When the run began.
-    pub(super) began: SystemTime,
-    /// When its first stage began.
-    pub(super) load_began: SystemTime,
-    /// How long after the beginning of the run the first request was sent, s.
-    pub(super) first_request_s: Option<f64>,
-    /// The description of the cluster, unless it existed before.
-    pub(super) description: Option<Description>,
-    /// The nodes of the cluster, with their addresses and logs.
-    pub(super) nodes: Vec<NodeManifest>,
-    /// How much was recorded.
-    pub(super) history: HistoryCount,
-    /// The longest stall of the run itself.
-    pub(super) stood_still: Duration,
-    /// The maximum error of times from load generators on other hosts.
-    pub(super) clock_error: Option<Duration>,
-}
+/// Why a run is not complete, until it says otherwise.
+const UNFINISHED: &str = "it did not finish: its process was killed, or has crashed";
 
 /// The maximum length of the error texts, bytes; readers of a manifest refuse longer ones.
 const MAX_TOLD: usize = MAX_REASON / 2;
@@ -57,27 +40,14 @@ pub(super) fn in_short(failures: &[String]) -> String {
     told
 }
 
-/// Creates the manifest of a run. If the run is incomplete, this includes the reason.
-pub(super) fn describe(
+/// The manifest of a run whose load is about to begin. The run itself began at `began`.
+pub(super) fn unfinished(
     options: &RunOptions,
     folder: &Path,
-    made: Made,
-    interrupted: Option<String>,
+    began: SystemTime,
+    load_began: SystemTime,
 ) -> Manifest {
     let RunOptions { scenario, name, .. } = options;
-    let Made {
-        began,
-        load_began,
-        first_request_s,
-        description,
-        mut nodes,
-        history,
-        stood_still,
-        clock_error,
-    } = made;
-    for node in &mut nodes {
-        node.container = description.as_ref().and_then(|d| d.container_names.get(&node.id)).cloned();
-    }
     Manifest {
         format: 1,
         name: folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(),
@@ -95,20 +65,20 @@ pub(super) fn describe(
         load_began: Some(humantime::format_rfc3339_millis(load_began).to_string()),
         load_s: scenario.load.length().as_secs_f64(),
         users: scenario.load.clients,
-        complete: interrupted.is_none(),
-        interrupted,
+        complete: false,
+        interrupted: Some(UNFINISHED.to_owned()),
         machine: machine::describe(),
-        nodes,
+        nodes: Vec::new(),
         generators: scenario.load.generators,
-        history: Some(history),
-        containers: description.as_ref().and_then(|d| d.containers.clone()),
-        limits: description.as_ref().and_then(|d| d.limits),
-        cluster_bytes: description.as_ref().and_then(|d| d.cluster_bytes),
-        server_version: description.as_ref().and_then(|d| d.server_version.clone()),
-        links: description.map(|d| d.links.to_owned()),
-        first_request_s,
-        stood_still_s: Some(stood_still.as_secs_f64()),
-        clock_error_s: clock_error.map(|error| error.as_secs_f64()),
+        history: None,
+        containers: None,
+        limits: None,
+        cluster_bytes: None,
+        server_version: None,
+        links: None,
+        first_request_s: None,
+        stood_still_s: None,
+        clock_error_s: None,
     }
 }
 
@@ -133,12 +103,13 @@ pub(super) async fn node_ids(client: &Client, cluster: Option<&dyn Cluster>) -> 
     ids
 }
 
-/// The nodes for `run.json`.
-pub(super) fn nodes(
+/// Adds the nodes, and what the cluster says of itself.
+pub(super) fn add_nodes(
+    manifest: &mut Manifest,
     addresses: &[String],
     ids: &BTreeMap<String, NodeId>,
     cluster: Option<&dyn Cluster>,
-) -> Vec<NodeManifest> {
+) {
     let members = cluster.map(Cluster::members).unwrap_or_default();
     let describe = |address: &String| NodeManifest {
         id: ids.get(address).copied().unwrap_or_default(),
@@ -147,7 +118,16 @@ pub(super) fn nodes(
         container: None,
         log: cluster.and(ids.get(address)).map(|id| format!("nodes/n{id}/log.txt")),
     };
-    addresses.iter().map(describe).collect()
+    manifest.nodes = addresses.iter().map(describe).collect();
+    let Some(description) = cluster.map(Cluster::describe) else { return };
+    for node in &mut manifest.nodes {
+        node.container = description.container_names.get(&node.id).cloned();
+    }
+    manifest.containers = description.containers;
+    manifest.limits = description.limits;
+    manifest.cluster_bytes = description.cluster_bytes;
+    manifest.server_version = description.server_version;
+    manifest.links = Some(description.links.to_owned());
 }
 
 #[cfg(test)]

@@ -10,11 +10,13 @@ mod companions;
 mod error;
 mod folder;
 mod gather;
+mod journal;
 mod loading;
 mod machine;
 mod manifest;
 mod nodes;
 mod pool;
+mod probe;
 mod progress;
 mod readback;
 mod social;
@@ -42,10 +44,12 @@ use veil::{
 use companions::{LogDatabase, start_database, start_peers};
 pub use error::RunError;
 pub use folder::{is_running, make as make_folder};
+use journal::Journal;
 use loading::load;
 pub use machine::describe as describe_machine;
 use nodes::Nodes;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
+use probe::Probe;
 use progress::Step;
 use stalls::Stalls;
 pub use watching::WatchOptions;
@@ -57,7 +61,7 @@ use crate::{
     generator::{CONNECTIONS, InProcess, Processes, Task, wait_for_leader},
     injection::Targets,
     pool::{Launcher, Part},
-    record::{Event, file, write_events, write_node_samples, write_stage_samples},
+    record::{Event, Manifest, RecordError, file, write_events, write_node_samples, write_stage_samples},
     scenario::{Images, Origin, Scenario, Stage, System, Target},
     systems::{self, Started, SystemOptions},
     workload::Names,
@@ -133,10 +137,17 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
             _ => folder::discard(&folder),
         })?;
 
+    let ids = asked.ids(cluster.as_deref()).await;
     let start = Instant::now() + breath();
     let started = began + (start - began_at);
-    pool.start(start.into_std()).await?;
+    let mut manifest = manifest::unfinished(&options, &folder, began, started);
+    manifest::add_nodes(&mut manifest, &asked.addresses(), &ids, cluster.as_deref());
+    manifest.write(&folder.join(file::UNFINISHED))?;
     let observer = asked.observe(start)?;
+    // Simulated time does not depend on the machine.
+    let probe = (!executor::is_simulated()).then(|| Probe::start(&folder, start.into_std()));
+    let journal = Journal::start(&folder, observer.samples(), probe)?;
+    pool.start(start.into_std()).await?;
     let stalls = Stalls::watch();
     let targets = cluster.clone().map(|nodes| Targets {
         nodes,
@@ -144,7 +155,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         peers: peers.clone(),
         database: database.clone(),
     });
-    let mut ended = load(scenario, targets, pool, &observer, &watching, start, &stop).await;
+    let mut ended = load(scenario, targets, pool, (&observer, &journal), &watching, start, &stop).await;
     let stood_still = stalls.longest();
     // Peers log users in, so they end before the nodes are read back.
     if let Some(peers) = peers {
@@ -160,9 +171,12 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let readback = asked.read_back(&ids).await;
     let stages = asked.stages(&ids).await;
     drop(step);
+    // Its other tables are written again below, in order of time.
+    if let Err(error) = journal.finish() {
+        tracing::warn!(%error, "the measurements of the machine are not complete");
+    }
     let observed = observer.finish();
-    let nodes = manifest::nodes(&asked.addresses(), &ids, cluster.as_deref());
-    let description = cluster.as_ref().map(|cluster| cluster.describe());
+    manifest::add_nodes(&mut manifest, &asked.addresses(), &ids, cluster.as_deref());
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
     for processes in cluster.into_iter().chain(database) {
         processes.end().await;
@@ -187,19 +201,19 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         (None, false, true) => None,
         (None, false, false) => Some(manifest::in_short(&ended.failures)),
     };
-    let made = manifest::Made {
-        began,
-        load_began: started,
+    let manifest = Manifest {
+        complete: interrupted.is_none(),
+        interrupted,
+        history: Some(gathered.history),
         first_request_s: manifest::first_request_s(&folder.join(file::HISTORY), start - began_at),
-        description,
-        nodes,
-        history: gathered.history,
-        stood_still,
-        clock_error: ended.clock_error,
+        stood_still_s: Some(stood_still.as_secs_f64()),
+        clock_error_s: ended.clock_error.map(|error| error.as_secs_f64()),
+        ..manifest
     };
-    let manifest = manifest::describe(&options, &folder, made, interrupted);
     // The manifest is written last, so that a folder with a manifest is complete.
     manifest.write(&folder.join(file::MANIFEST))?;
+    let unfinished = folder.join(file::UNFINISHED);
+    std::fs::remove_file(&unfinished).map_err(|error| RecordError::io(&unfinished, error))?;
     Ok(folder)
 }
 

@@ -16,6 +16,13 @@ pub struct ScenarioChange {
     pub edit: Edit,
 }
 
+impl ScenarioChange {
+    /// Whether it changes the key `whole`, or a key within its value.
+    pub(crate) fn is_within(&self, whole: &str) -> bool {
+        super::experiment::is_in(&self.key, whole)
+    }
+}
+
 /// A change of a key.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Edit {

@@ -24,10 +24,10 @@ pub enum ScenarioError {
     /// Something in the file is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
-    /// A command-line option is invalid.
+    /// A command-line option is invalid, or a limit cannot be meant.
     #[error("{option}: {key}: {wrong}; expected {expected}")]
     Option {
-        /// The option, as typed.
+        /// The option or the limit, as typed.
         option: String,
         /// The key of the scenario that it changes.
         key: String,

@@ -55,12 +55,8 @@ impl Experiment {
         // The types of both were checked with the scenario.
         let repeat = table.get("repeat").and_then(Value::as_integer).unwrap_or(1);
         let repeat = usize::try_from(repeat).unwrap_or(1);
-        let mut axes = Vec::new();
-        if let Some(Value::Table(matrix)) = table.get("matrix") {
-            find_axes(matrix, "", &mut axes);
-        }
-        let is_changed = |key: &str| changes.iter().any(|one| is_in(&one.key, key) || is_in(key, &one.key));
-        axes.retain(|(key, _)| !is_changed(key));
+        let mut axes = axes(&table);
+        axes.retain(|(key, _)| overriding(changes, key).is_none());
         if axes.is_empty() {
             let only = Combination { settings: BTreeMap::new(), scenario };
             return Ok(Self { combinations: vec![only], repeat });
@@ -81,8 +77,31 @@ impl Experiment {
     }
 }
 
+/// The keys of the matrix that `changes` replace, in words.
+pub(super) fn overridden_axes(text: &str, changes: &[ScenarioChange]) -> Vec<String> {
+    let axes = change(text, "", changes).map(|(table, _)| axes(&table)).unwrap_or_default();
+    let warning = |(key, _): (String, _)| {
+        Some(format!("the matrix does not vary {key}: {} overrides it", overriding(changes, &key)?.option))
+    };
+    axes.into_iter().filter_map(warning).collect()
+}
+
+/// The change that replaces the values of a key of the matrix.
+fn overriding<'c>(changes: &'c [ScenarioChange], key: &str) -> Option<&'c ScenarioChange> {
+    changes.iter().find(|one| is_in(&one.key, key) || is_in(key, &one.key))
+}
+
+/// The keys of a scenario's `[matrix]`, each with its values.
+fn axes(scenario: &Table) -> Vec<(String, Vec<Value>)> {
+    let mut axes = Vec::new();
+    if let Some(Value::Table(matrix)) = scenario.get("matrix") {
+        find_axes(matrix, "", &mut axes);
+    }
+    axes
+}
+
 /// Whether `key` is the key `whole`, or a key within its value.
-fn is_in(key: &str, whole: &str) -> bool {
+pub(super) fn is_in(key: &str, whole: &str) -> bool {
     key.strip_prefix(whole).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 

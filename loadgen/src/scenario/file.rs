@@ -71,6 +71,11 @@ impl ScenarioText {
         Ok(experiment)
     }
 
+    /// The keys of the matrix that `changes` replace, in words.
+    pub(crate) fn overridden_axes(&self, changes: &[ScenarioChange]) -> Vec<String> {
+        super::experiment::overridden_axes(&self.text, changes)
+    }
+
     /// Makes the paths of folders absolute, which are relative to the file.
     fn find_folders(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
         let certificates = scenario.cluster.hosts.iter_mut().filter_map(|host| host.certificates.as_mut());

@@ -2,7 +2,7 @@
 
 use super::{OperationKind, OutcomeKind};
 
-/// One limit: `metric comparison value [@ window]`.
+/// One limit: `metric comparison value [@ scope, …]`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Limit {
     /// As written in the scenario.
@@ -53,6 +53,11 @@ pub enum Metric {
 }
 
 impl Limit {
+    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
+    pub fn excludes_stalls(&self) -> bool {
+        super::limit_text::scopes(&self.text).any(|scope| scope == super::limit_text::UNSTALLED)
+    }
+
     /// Whether it can be judged without knowing what faults did to the service, in a scenario with this number of `faults`.
     pub fn is_about_load(&self, faults: usize) -> bool {
         !self.metric.is_about_faults() && (self.window == Window::Measured || faults == 0)

@@ -1,6 +1,6 @@
-//! Reads a limit: `metric comparison value [@ window]`.
+//! Reads a limit, `metric comparison value [@ scope, …]`, and finds limits that cannot be what their author meant.
 
-use super::{Comparison, FailoverFigure, Limit, Metric, OperationKind, OutcomeKind, Window};
+use super::{Comparison, FailoverFigure, Limit, Load, Metric, OperationKind, OutcomeKind, Window};
 use crate::document::{duration, one_of};
 
 /// Why the text of a limit is invalid.
@@ -18,6 +18,9 @@ fn error(wrong: impl Into<String>, expected: impl Into<String>) -> LimitError {
 }
 
 const SHAPE: &str = "a metric, a comparison and a value, such as \"view.p99 < 50ms @ steady\"";
+
+/// The scope without the times in which the machine stalled.
+pub(super) const UNSTALLED: &str = "unstalled";
 
 const COMPARISONS: [(&str, Comparison); 5] = [
     ("<", Comparison::Less),
@@ -59,10 +62,7 @@ impl Limit {
     /// # Errors
     /// If the text is not a limit, or names a fault that does not exist.
     pub fn parse(text: &str, faults: usize) -> Result<Self, LimitError> {
-        let (relation, window) = match text.split_once('@') {
-            Some((relation, window)) => (relation, Some(window.trim())),
-            None => (text, None),
-        };
+        let relation = text.split('@').next().unwrap_or(text);
         let Some(sign) = relation.find(['<', '=', '>', '!']) else {
             return Err(error("has no comparison", SHAPE));
         };
@@ -74,13 +74,98 @@ impl Limit {
         })?;
         let metric = metric(name.trim(), faults)?;
         let value = value_of(metric, value.trim())?;
-        Ok(Self {
-            text: text.to_owned(),
-            metric,
-            comparison,
-            value,
-            window: window.map_or(Ok(Window::Measured), |name| window_of(metric, name))?,
-        })
+        let mut window = Window::Measured;
+        for scope in scopes(text).filter(|scope| *scope != UNSTALLED) {
+            window = window_of(metric, scope)?;
+        }
+        Ok(Self { text: text.to_owned(), metric, comparison, value, window })
+    }
+
+    /// Checks that the limit can be meant for this load. This is no part of [`Self::parse`], so that recorded runs with
+    /// such limits can be read.
+    ///
+    /// # Errors
+    /// If it cannot. The error has the spelling that was probably intended.
+    pub fn check(&self, load: &Load) -> Result<(), LimitError> {
+        let relation = self.text.split('@').next().unwrap_or_default();
+        let is_sign = |c| matches!(c, '<' | '=' | '>');
+        let name = relation.split(is_sign).next().unwrap_or_default().trim();
+        let typed = relation.rsplit(is_sign).next().unwrap_or_default().trim();
+        let sign =
+            COMPARISONS.iter().find(|(_, known)| *known == self.comparison).map_or("", |(sign, _)| sign);
+        let refuse = |wrong: String, meant: String| Err(error(wrong, format!("perhaps \"{meant}\"")));
+        let (value, is_below) =
+            (self.value, matches!(self.comparison, Comparison::Less | Comparison::AtMost));
+        let is_in_mix = |kind: &OperationKind| load.mix.get(kind).is_some_and(|weight| *weight > 0);
+        // Longer than a latency can be, or than anybody would wait for a fault of this run.
+        let endless = match self.metric {
+            Metric::Latency { .. } => load.timeout,
+            _ => 2 * load.length().max(std::time::Duration::from_secs(60)),
+        };
+        match self.metric {
+            Metric::OkRatio if value > 1.0 => {
+                let ratio = if value <= 100.0 { round(value / 100.0) } else { 0.99 };
+                refuse(format!("a ratio is at most 1, and not {typed}"), format!("ok_ratio {sign} {ratio}"))
+            }
+            Metric::OkRatio if value == 1.0 && self.comparison == Comparison::Greater => {
+                refuse("a ratio is never above 1".to_owned(), "ok_ratio == 1".to_owned())
+            }
+            Metric::Count(outcome) if value > 0.0 && value < 1.0 => {
+                let meant = match (outcome, is_below) {
+                    (OutcomeKind::Ok, _) => format!("ok_ratio {sign} {value}"),
+                    (_, true) => format!("ok_ratio {} {}", sign.replace('<', ">"), round(1.0 - value)),
+                    (_, false) => format!("ok_ratio {} {}", sign.replace('>', "<"), round(1.0 - value)),
+                };
+                refuse(format!("{name} is a count, and {typed} is a share"), meant)
+            }
+            // The steps of a story are recorded as other operations.
+            Metric::Latency { operation: Some(kind), .. }
+                if !is_in_mix(&kind) && !is_in_mix(&OperationKind::Story) =>
+            {
+                let mix: Vec<&str> =
+                    load.mix.keys().filter(|kind| is_in_mix(kind)).map(|kind| kind.name()).collect();
+                let expected =
+                    format!("a limit on {}, or a weight for {} in load.mix", mix.join(" or "), kind.name());
+                Err(error(format!("{} is not in the mix", kind.name()), expected))
+            }
+            Metric::Latency { .. } if self.comparison == Comparison::Equal => {
+                refuse("a latency is never exactly equal to a time".to_owned(), format!("{name} <= {typed}"))
+            }
+            metric
+                if is_time(metric) && typed.ends_with(['m', 'M']) && value > endless.as_secs_f64() * 1e3 =>
+            {
+                let unit = if typed.ends_with('m') { "minutes" } else { "months" };
+                let number = typed.trim_end_matches(['m', 'M']).trim();
+                refuse(format!("{typed} is {number} {unit}"), format!("{name} {sign} {number}ms"))
+            }
+            metric if !is_time(metric) && metric != Metric::OkRatio && value.fract() != 0.0 => refuse(
+                format!("{name} is a count, and {typed} is no whole number"),
+                format!("{name} {sign} {}", value.ceil()),
+            ),
+            _ if value == 0.0 && self.comparison == Comparison::Less => {
+                refuse(format!("{name} is never below 0"), format!("{name} <= {typed}"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Without the error of binary fractions.
+fn round(ratio: f64) -> f64 {
+    (ratio * 1e9).round() / 1e9
+}
+
+/// The scopes in the text of a limit.
+pub(super) fn scopes(text: &str) -> impl Iterator<Item = &str> {
+    text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(str::trim)
+}
+
+/// Whether the values of a metric are times.
+pub(crate) fn is_time(metric: Metric) -> bool {
+    match metric {
+        Metric::Latency { .. } => true,
+        Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => figure != FailoverFigure::LostWork,
+        Metric::OkRatio | Metric::Count(_) | Metric::Elections | Metric::Distinguishable => false,
     }
 }
 
@@ -150,14 +235,19 @@ fn fault_index(index: &str, faults: usize) -> Result<Option<usize>, LimitError> 
 
 /// The value of a limit: milliseconds for times, and otherwise a plain number.
 fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
-    let is_time = match metric {
-        Metric::Latency { .. } => true,
-        Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => figure != FailoverFigure::LostWork,
-        Metric::OkRatio | Metric::Count(_) | Metric::Elections | Metric::Distinguishable => false,
-    };
-    if is_time {
+    if is_time(metric) {
         let length = duration(text).map_err(|wrong| error(wrong, "a time with a unit such as 50ms"))?;
         return Ok(length.as_secs_f64() * 1e3);
+    }
+    if let Some(percent) = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok()) {
+        return match metric {
+            Metric::OkRatio if (0.0..=100.0).contains(&percent) => Ok(round(percent / 100.0)),
+            Metric::OkRatio => Err(error(format!("\"{text}\" is not a share"), "from 0% to 100%")),
+            _ => Err(error(
+                format!("\"{text}\" is a share, and the metric is a count"),
+                "a whole number, or a limit such as \"ok_ratio >= 99%\"",
+            )),
+        };
     }
     let example = if metric == Metric::OkRatio { "0.99" } else { "0" };
     match text.parse::<f64>() {
@@ -176,12 +266,64 @@ fn window_of(metric: Metric, name: &str) -> Result<Window, LimitError> {
         Metric::Distinguishable => Some("the number of distinguishable faults"),
         Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => None,
     };
-    if let Some(what) = of_the_whole_run {
-        return Err(error(format!("\"@ {name}\" cannot be combined with {what}"), "no window"));
+    match (name, of_the_whole_run) {
+        ("steady", None) => Ok(Window::Steady),
+        ("steady", Some(what)) => {
+            Err(error(format!("\"@ {name}\" cannot be combined with {what}"), "@ unstalled, or no scope"))
+        }
+        _ => Err(error(
+            format!("\"@ {name}\" is not a scope"),
+            "@ steady, @ unstalled, both with a comma, or nothing",
+        )),
     }
-    if name == "steady" {
-        Ok(Window::Steady)
-    } else {
-        Err(error(format!("\"@ {name}\" is not a window"), "@ steady, or nothing"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::Scenario;
+
+    fn checked(text: &str) -> Result<Limit, String> {
+        let scenario =
+            "version = 1\n[load]\nstages = [{ for = \"40s\", rate = 9 }]\nmix = { view = 1, grant = 1 }";
+        let limit = Limit::parse(text, 1).map_err(|error| error.to_string())?;
+        limit.check(&Scenario::parse(scenario, "a").unwrap().load).map_err(|error| error.to_string())?;
+        Ok(limit)
+    }
+
+    #[test]
+    fn a_limit_that_cannot_be_meant_is_refused_with_what_probably_was() {
+        for (text, meant) in [
+            ("ok >= 0.99", "\"ok_ratio >= 0.99\""),
+            ("failed < 0.01", "\"ok_ratio > 0.99\""),
+            ("ok_ratio >= 99.9", "\"ok_ratio >= 0.999\""),
+            ("ok_ratio > 1", "\"ok_ratio == 1\""),
+            ("fault[*].lost_work <= 0.5", "\"fault[*].lost_work <= 1\""),
+            ("elections < 0", "\"elections <= 0\""),
+            ("seal.p99 < 50ms", "a limit on view or grant, or a weight for seal in load.mix"),
+            ("p99 < 500m @ steady", "\"p99 < 500ms\""),
+            ("view.max <= 5M", "\"view.max <= 5ms\""),
+            ("fault[*].unavailable <= 100m", "\"fault[*].unavailable <= 100ms\""),
+            ("p50 == 2ms", "\"p50 <= 2ms\""),
+        ] {
+            let refused = checked(text).unwrap_err();
+            assert!(refused.ends_with(meant), "{text}: {refused}");
+        }
+        for text in
+            ["ok >= 100", "ok_ratio == 1", "fault[*].recover <= 1m", "fault[*].recover == 0ms", "max < 3s"]
+        {
+            assert!(checked(text).is_ok(), "{text}");
+        }
+        assert_eq!(checked("ok_ratio >= 99.9%").unwrap().value, 0.999);
+    }
+
+    #[test]
+    fn scopes_can_be_combined() {
+        let scopes = |text| checked(text).map(|limit| (limit.window, limit.excludes_stalls()));
+        assert_eq!(scopes("p99 < 5ms"), Ok((Window::Measured, false)));
+        assert_eq!(scopes("p99 < 5ms @ steady"), Ok((Window::Steady, false)));
+        assert_eq!(scopes("p99 < 5ms @ unstalled, steady"), Ok((Window::Steady, true)));
+        assert_eq!(scopes("fault[*].unavailable < 5ms @unstalled"), Ok((Window::Measured, true)));
+        assert!(scopes("p99 < 5ms @").is_err());
     }
 }

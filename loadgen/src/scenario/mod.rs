@@ -45,6 +45,7 @@ pub use file::ScenarioText;
 pub use implied::Implied;
 pub use limit::{Comparison, FailoverFigure, Limit, Metric, Window};
 pub use limit_text::LimitError;
+pub(crate) use limit_text::is_time;
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use operation::{OperationKind, OutcomeKind};
 pub use system::{

@@ -1,11 +1,11 @@
 //! Completes a scenario once its driver and its seed are final.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use super::{Driver, Images, Origin, Scenario, ScenarioError, System, Target};
+use super::{Driver, Images, LimitError, Origin, Scenario, ScenarioError, System, Target};
 use crate::{cluster::LinkNeeds, fault::FaultKind};
 
 /// A separate stream of random numbers, so that the delays of faults do not depend on anything else that the seed
@@ -13,13 +13,21 @@ use crate::{cluster::LinkNeeds, fault::FaultKind};
 const STREAM: u64 = 2;
 
 impl Scenario {
-    /// Checks that the driver supports every fault and the origin of the load, and that nothing leaves this machine
-    /// unencrypted. Then draws the random parts of the fault schedule. `faults` of the result contains the complete
+    /// Checks that every limit can be meant, that the driver supports every fault and the origin of the load, and that
+    /// nothing leaves this machine unencrypted. Then draws the random parts of the fault schedule. `faults` of the result contains the complete
     /// schedule, so that writing the scenario to a file and running it repeats the same faults.
     ///
     /// # Errors
     /// If the driver cannot do what the scenario asks for. The error names the key.
     pub fn settle(mut self) -> Result<Self, ScenarioError> {
+        for (index, limit) in self.pass.limits.iter().enumerate() {
+            limit.check(&self.load).map_err(|LimitError { wrong, expected }| ScenarioError::Option {
+                option: format!("limit {:?}", limit.text),
+                key: format!("pass.limits[{index}]"),
+                wrong,
+                expected,
+            })?;
+        }
         let driver = self.cluster.driver;
         let has_network = matches!(driver, Driver::Docker | Driver::Hosts);
         if self.load.from == Origin::Inside && !has_network {
@@ -48,6 +56,21 @@ impl Scenario {
         }
         self.draw_times();
         Ok(self)
+    }
+
+    /// The keys that are set, and that the driver does not use, in words.
+    pub(crate) fn ignored_keys(&self) -> BTreeSet<String> {
+        let (cluster, driver) = (&self.cluster, self.cluster.driver);
+        let has_containers = matches!(driver, Driver::Docker | Driver::Hosts);
+        let ignored = [
+            ("cpus", cluster.limits.cpus.is_some() && !has_containers),
+            ("memory", cluster.limits.memory_bytes.is_some() && !has_containers),
+            ("disk", cluster.limits.disk_bytes.is_some() && driver == Driver::Process),
+            ("hosts", !cluster.hosts.is_empty() && driver != Driver::Hosts),
+        ];
+        let keys = ignored.into_iter().filter(|(_, is_ignored)| *is_ignored);
+        keys.map(|(key, _)| format!("cluster.{key} has no effect with the {} driver", driver.name()))
+            .collect()
     }
 
     /// What the faults at some of the targets will do to links.

@@ -55,3 +55,34 @@ fn a_metric_that_both_sides_have_in_different_pairs_is_missed() {
     }
     assert_eq!(decided(&pairs).reasons, ["seal.p50 is missing in runs of the head"]);
 }
+
+#[test]
+fn elections_are_compared_pair_by_pair() {
+    let with = |elections: fn(usize) -> [u64; 2]| {
+        let mut pairs = pairs(12, |_, _| vec![(SEAL, 4.0)]);
+        for (place, pair) in pairs.iter_mut().enumerate() {
+            [pair[0].elections, pair[1].elections] = elections(place);
+        }
+        decided(&pairs)
+    };
+    assert_eq!(with(|_| [20, 22]).verdict, Verdict::Fail);
+    let burst = with(|place| [0, if place == 4 { 11 } else { 0 }]);
+    assert_eq!(burst.verdict, Verdict::Pass);
+    assert_eq!(burst.notes, ["11 elections instead of 0, but in too few pairs to count"]);
+}
+
+#[test]
+fn a_limit_that_the_head_broke_is_always_named() {
+    let with = |base: usize, head: usize| {
+        let mut pairs = pairs(12, |_, _| vec![(SEAL, 4.0)]);
+        for (place, pair) in pairs.iter_mut().enumerate() {
+            for (run, broken) in pair.iter_mut().zip([base, head]) {
+                run.limits.insert("ok_ratio >= 0.99".to_owned(), place < broken);
+            }
+        }
+        let decision = decided(&pairs);
+        assert!(show::text("a", &decision).contains(&format!("was broken in {head} of 12 runs of the head")));
+        decision.verdict
+    };
+    assert_eq!([with(1, 10), with(1, 7), with(3, 3)], [Verdict::Fail, Verdict::Inconclusive, Verdict::Pass]);
+}

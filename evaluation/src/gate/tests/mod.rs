@@ -244,7 +244,7 @@ fn a_decision_is_told_in_every_format() {
     let decision = decided(&pairs(12, |_, is_head| vec![(SEAL, if is_head { 5.0 } else { 4.0 })]));
     let text = show::text("steady", &decision);
     assert!(
-        text.starts_with("steady: regressed, after 12 pairs\n  - seal.p50 is worse by +25.0 to +25.0 %\n"),
+        text.starts_with("steady: regressed, after 12 pairs: seal.p50 is worse by +25.0 to +25.0 %\n"),
         "{text}"
     );
     let markdown = show::as_markdown("steady", &decision);

@@ -37,7 +37,10 @@ fn a_quantile_over_faults_is_that_of_one_of_them() {
     let run = || SyntheticRun::many_kills(20).run();
     // At the fault or at the healing, whichever was longer.
     let sorted = |figure: fn(&failover::Unavailable) -> f64| {
-        let longest = |fault: &Failover| fault.stretches().map(figure).fold(0.0, f64::max);
+        let longest = |fault: &Failover| {
+            let of_kinds = fault.unavailable_by_operation.values().map(failover::Unavailable::at_least_ms);
+            fault.stretches().map(figure).chain(of_kinds).fold(0.0, f64::max)
+        };
         let mut all: Vec<f64> = failover::analyse(&run()).iter().map(longest).collect();
         all.sort_by(f64::total_cmp);
         all
@@ -245,6 +248,7 @@ fn the_longest_at_least_need_not_be_the_longest_at_most() {
         let nothing = failover::Stretch::nothing(from_s);
         failover::Stretch { to_s, next_answer_s: to_s, last_answer_s: to_s - most_ms / 1e3, ..nothing }
     };
+    failovers[0].unavailable_by_operation.clear();
     failovers[0].unavailable.stretch = stretch(15.0, 50.0, 51.0);
     let healing = failovers[0].healing.as_mut().unwrap();
     healing.stretch = stretch(23.0, 49.0, 80.0);

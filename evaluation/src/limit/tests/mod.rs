@@ -1,6 +1,8 @@
 mod faults;
 mod implied;
+mod kinds;
 mod late_generator;
+mod stalls;
 
 use loadgen::{
     limit::{Measured, Range},

@@ -25,7 +25,7 @@ const MAX_COLUMNS: usize = 3000;
 /// Maximum number of tenures that are shown. Untrusted run directories may contain more.
 const MAX_LEADERS: usize = 2000;
 /// Samples further apart than this are not joined, s: the node did not answer in between.
-const GAP_S: f64 = 2.5;
+const GAP_S: f64 = 1.6;
 
 /// Everything. Times are seconds since the load began.
 #[derive(Debug, Serialize)]

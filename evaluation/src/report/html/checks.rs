@@ -25,7 +25,7 @@ pub(super) fn checks(assessment: &Assessment) -> Markup {
             } }
             tbody { @for report in &assessment.checks { tr {
                 th scope="row" { code { (report.check.name()) } @if !report.required { br; span.quiet { "not required" } } }
-                td { (mark(report.result.name(), report.result.name())) }
+                td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, report.status())) }
                 td.n { (thousands(report.operations)) }
                 td.text {
                     (check::promise(report.check)) " (" (invariants(report.check)) ")"

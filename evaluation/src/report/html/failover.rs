@@ -29,19 +29,20 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
             (folded(failovers.len() > words::MANY_FAULTS, &each, &each_fault(run, failovers, near)))
             p.quiet {
                 b { "elect" } ": from the fault to the first leader with a higher term. "
-                b { "unavailable" } ": the longest time in which users waited and none of them got an answer, from the "
-                "fault until service was good. It lasted at least from when the first of them had to wait, and at most from "
+                b { "unavailable" } ": the longest time in which users waited for one kind of operation and none of them got "
+                "an answer, from the fault until service was good and stayed so. It lasted at least from when the first of them had to wait, and at most from "
                 "one answer to the next. It is no outage if nobody asked for anything. "
                 b { "healing" } ": the same from then on, until the fault was healed and service was good again. "
                 b { "noise" } ": the same in the last period before the fault that was as long and had as much load, and "
                 "the worst of all such periods without a fault. A time that is not much longer is "
                 b { "within noise" } ", that is, not distinguishable from no fault. It has to be 1.5 times as long if there "
                 "were 300 such periods, and 4.6 times if there were only nine. "
-                b { "recover" } ": from the fault to the first second that is about as good as before, in steps of 100 ms "
+                b { "recover" } ": from the fault to the first second that is about as good as before for every kind of "
+                "operation, in steps of 100 ms "
                 "and not before the end of the outage. In such a second, at most 5 % of the operations were not answered or "
                 "took more than twice the earlier p99 (binomial test), and all of them together did not take twice as long "
                 "(rank test), each with an error of 1 %. Undecided: the next fault came too early to tell. "
-                b { "lost work" } ": operations due between fault and recovery that were not answered in time. "
+                b { "lost work" } ": operations due between the fault and the recovery from its healing that were not answered in time. "
                 "A fault begins when it has taken effect, not when it was requested."
             }
         }
@@ -115,12 +116,12 @@ fn figures_of(fault: &Failover) -> Markup {
         }
         td.n { (words::elect(fault)) }
         td.n {
-            b { (words::unavailable(&fault.unavailable)) } br;
+            b { (words::with_operation(&fault.unavailable)) } br;
             span.quiet { (words::noise(&fault.unavailable)) }
         }
         td.n {
             @if let Some(healing) = &fault.healing {
-                (words::unavailable(healing)) br;
+                (words::with_operation(healing)) br;
                 span.quiet { (words::noise(healing)) }
             } @else { "–" }
         }

@@ -75,6 +75,8 @@ pub struct Outage {
     pub noise: Option<Noise>,
     /// Whether it is longer than noise.
     pub distinguishable: Option<bool>,
+    /// The kind of operation that was not answered; `null` if no operation of any kind was.
+    pub operation: Option<&'static str>,
 }
 
 /// The longest outages in earlier intervals without a fault.
@@ -190,6 +192,7 @@ impl Outage {
                 length_s: rounded(noise.length_s),
             }),
             distinguishable: unavailable.is_distinguishable(),
+            operation: unavailable.operation.map(|kind| kind.name()),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! the format a
 //! new number.
 
+mod causes;
 mod faults;
 
 use std::collections::BTreeMap;
@@ -12,7 +13,10 @@ use loadgen::{
 };
 use serde::Serialize;
 
-pub use self::faults::{Fault, Kind, Noise, Outage, OverFaults};
+pub use self::{
+    causes::{ErrorCount, MachineStalls, Wait},
+    faults::{Fault, Kind, Noise, Outage, OverFaults},
+};
 use super::words;
 use crate::{
     assessment::{Assessment, Tally},
@@ -22,6 +26,9 @@ use crate::{
     run::RunDirectory,
     statistics::Latencies,
 };
+
+/// How many of the longest waits are listed.
+const MAX_WAITS: usize = 20;
 
 /// The whole summary. Times are milliseconds if the name says `_ms`, and seconds since the load began if it says `_s`.
 /// Values that
@@ -75,6 +82,14 @@ pub struct Summary {
     pub rate_per_s: Rate,
     /// What made the run, and what made this file.
     pub versions: Versions,
+    /// What the nodes ran, such as `veil`.
+    pub system: &'static str,
+    /// How much the machine itself stalled; `null` if it was not measured.
+    pub machine_stalls: Option<MachineStalls>,
+    /// The longest waits with their causes.
+    pub waits: Vec<Wait>,
+    /// Why operations were not answered, the most frequent error first.
+    pub errors: Vec<ErrorCount>,
 }
 
 /// How many operations were requested, and how they ended.
@@ -207,6 +222,8 @@ pub struct Check {
     pub violations: u64,
     /// The first of them, or why it is inconclusive.
     pub details: Vec<String>,
+    /// Whether it examined anything. If not, a `pass` says nothing.
+    pub exercised: bool,
 }
 
 impl Summary {
@@ -245,6 +262,10 @@ impl Summary {
                 achieved: per_s(assessment.total.ok, run.end_s()),
             },
             versions: Versions { run: run.manifest.version.clone(), evaluation: env!("CARGO_PKG_VERSION") },
+            system: run.scenario.cluster.system.name(),
+            machine_stalls: MachineStalls::of(run, assessment),
+            waits: assessment.waits.iter().take(MAX_WAITS).map(Wait::of).collect(),
+            errors: assessment.errors.iter().map(ErrorCount::of).collect(),
         }
     }
 
@@ -299,6 +320,7 @@ impl Check {
             required: check.required,
             violations,
             details,
+            exercised: check.operations > 0 || violations > 0,
         }
     }
 }

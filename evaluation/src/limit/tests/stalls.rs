@@ -1,0 +1,90 @@
+//! A stall of the machine is not the system's failure, and no excuse for one.
+
+use loadgen::record::MachineMetric::{OwnCpuPercent, OwnWriteMibS, SyncMedianMs, SyncMs, TimerLateMs};
+
+use super::*;
+use crate::synthetic::machine::{always, limit, plan, plan_with_fault, regular, stall};
+
+/// What a limit comes to, without the scope and with it.
+fn judged(mut run: RunDirectory, text: &str) -> [&'static str; 2] {
+    limit(&mut run, &[text, &format!("{text} @ unstalled")]);
+    let reports = evaluate(&run, &failover::analyse(&run));
+    [0, 1].map(|place| crate::report::words::holds(&reports[place]).0)
+}
+
+const P99: &str = "view.p99 < 50ms";
+
+#[test]
+fn a_limit_that_only_stalls_break_is_undecided_unless_it_excludes_them() {
+    assert_eq!(judged(plan(&regular()).run(), P99), ["fail", "fail"], "the machine did not stall");
+    for metric in [SyncMs, TimerLateMs] {
+        let mut run = plan(&regular()).run();
+        stall(&mut run, metric, &regular());
+        assert!((1.8..2.2).contains(&run.stalls().excluded_s()), "{}", run.stalls().excluded_s());
+        assert_eq!(judged(run, P99), ["inconclusive", "pass"]);
+    }
+}
+
+#[test]
+fn a_machine_that_stalls_nearly_always_shows_nothing() {
+    let mut run = plan(&[]).run();
+    stall(&mut run, SyncMs, &[(0.5, 19.0)]);
+    assert_eq!(judged(run, P99), ["pass", "inconclusive"]);
+}
+
+#[test]
+fn a_slow_disk_of_a_node_fails_beside_stalls() {
+    let mut run = plan(&regular()).run();
+    stall(&mut run, SyncMs, &regular());
+    for operation in &mut run.history.operations {
+        *operation =
+            operation.at(operation.sent_ns(), operation.done_ns().map(|done_ns| done_ns + 60_000_000));
+    }
+    assert_eq!(judged(run.clone(), P99), ["fail", "fail"]);
+    assert_eq!(judged(run, "p50 < 50ms"), ["fail", "fail"]);
+}
+
+#[test]
+fn an_injected_fault_fails_beside_stalls() {
+    let mut run = plan_with_fault(&[vec![(10.0, 11.8)], regular()].concat()).run();
+    stall(&mut run, SyncMs, &regular());
+    assert_eq!(judged(run.clone(), "fault[*].unavailable <= 1s"), ["fail", "fail"]);
+    assert_eq!(judged(run, P99), ["fail", "fail"]);
+    // The same outage, if the machine stood still.
+    let mut run = plan_with_fault(&[(10.0, 11.8)]).run();
+    stall(&mut run, TimerLateMs, &[(10.1, 11.8)]);
+    assert_eq!(judged(run.clone(), "fault[*].unavailable <= 1s"), ["inconclusive", "pass"]);
+    assert_eq!(judged(run, "distinguishable == 0"), ["inconclusive", "pass"]);
+}
+
+#[test]
+fn stalls_that_the_run_causes_itself_are_no_excuse() {
+    // Overload, a node that writes too much, and one that syncs so often that the disk is always slow.
+    for (stalled, metric, value) in
+        [(TimerLateMs, OwnCpuPercent, 95.0), (SyncMs, OwnWriteMibS, 300.0), (SyncMs, SyncMedianMs, 40.0)]
+    {
+        let mut run = plan(&regular()).run();
+        stall(&mut run, stalled, &regular());
+        always(&mut run, metric, value);
+        assert_eq!(judged(run, P99), ["fail", "fail"], "{metric:?}");
+    }
+}
+
+#[test]
+fn an_election_in_a_stall_is_not_counted() {
+    let mut plan = plan(&[]);
+    plan.events.push(crate::synthetic::leader(7.52, 1, 2));
+    let mut run = plan.run();
+    stall(&mut run, TimerLateMs, &[(3.0, 3.5)]);
+    assert_eq!(judged(run.clone(), "elections == 0"), ["fail", "fail"]);
+    stall(&mut run, TimerLateMs, &[(7.0, 7.5)]);
+    assert_eq!(judged(run, "elections == 0"), ["inconclusive", "pass"]);
+}
+
+#[test]
+fn the_disk_of_this_machine_is_no_excuse_for_nodes_on_others() {
+    let mut run = plan(&regular()).run();
+    stall(&mut run, SyncMs, &regular());
+    run.manifest.driver = "hosts".to_owned();
+    assert_eq!(judged(run, P99), ["fail", "fail"]);
+}
