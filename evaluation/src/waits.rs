@@ -1,7 +1,7 @@
 //! Finds the long waits of a run, and gives each a cause. Pure.
 
 use loadgen::{
-    limit::{Resource, Stalls, own_load},
+    limit::{CONTENDED_PERCENT, Resource, Stalls, own_load},
     record::{EventKind, MachineMetric, MachineSample},
     scenario::OperationKind,
 };
@@ -173,6 +173,7 @@ impl<'a> Records<'a> {
             .or_else(|| self.overload(during))
             .or_else(|| self.node_disk(during))
             .or_else(|| self.slowed_disk(during))
+            .or_else(|| self.contention(during))
             .unwrap_or_else(|| (Cause::Unexplained, self.probes(during)))
     }
 
@@ -197,13 +198,14 @@ impl<'a> Records<'a> {
         }
         let all = self.stalls.all();
         let begun = all[..all.partition_point(|stall| stall.from_s < to_s + SEEN_LATE_S)].iter().rev();
-        let near = begun.take_while(|stall| stall.from_s + self.longest_sample_s + SEEN_LATE_S >= from_s);
+        // The wait may be in the backlog of stalls that were over.
+        let from_s = self.stalls.began_s(from_s);
+        let around = (from_s, to_s + SEEN_LATE_S);
         let (mut disk_s, mut cpu_s) = (0.0, 0.0);
-        for stall in near {
+        for stall in begun.take_while(|stall| stall.from_s >= from_s) {
             let sum = if stall.resource == Resource::Disk { &mut disk_s } else { &mut cpu_s };
-            *sum += (stall.to_s.min(to_s) - stall.from_s.max(from_s)).max(0.0);
+            *sum += stall.to_s - stall.from_s;
         }
-        let around = (from_s - SEEN_LATE_S, to_s + SEEN_LATE_S);
         // A thread that gets no processor measures a long sync, too.
         Some(if 2.0 * cpu_s > disk_s {
             let late = time(self.highest(MachineMetric::TimerLateMs, around)?);
@@ -213,7 +215,10 @@ impl<'a> Records<'a> {
         } else {
             let sync = time(self.highest(MachineMetric::SyncMs, around)?);
             let pressure = self.also("I/O pressure", MachineMetric::IoPressurePercent, during);
-            (Cause::MachineDisk, format!("the probe's sync took {sync}{pressure}"))
+            let written = self.highest(MachineMetric::WriteMibS, during);
+            let written =
+                written.map_or_else(String::new, |rate| format!("; all programs wrote {rate:.0} MiB/s"));
+            (Cause::MachineDisk, format!("the probe's sync took {sync}{pressure}{written}"))
         })
     }
 
@@ -299,6 +304,14 @@ impl<'a> Records<'a> {
         ))
     }
 
+    /// Other programs kept the processors busy, although no timer was very late.
+    fn contention(&self, during: (f64, f64)) -> Finding {
+        let pressure = self.highest(MachineMetric::CpuPressurePercent, during)?;
+        let own = self.also("the run's own share", MachineMetric::OwnCpuPercent, during);
+        (pressure >= CONTENDED_PERCENT)
+            .then(|| (Cause::MachineCpu, format!("CPU pressure {pressure:.0} %{own}")))
+    }
+
     /// The scenario has slowed down a disk.
     fn slowed_disk(&self, (from_s, to_s): (f64, f64)) -> Finding {
         let disk =
@@ -354,6 +367,7 @@ mod tests {
         assert_eq!(after(|run| stall(run, MachineMetric::SyncMs, &OUTAGE)), Cause::MachineDisk);
         assert_eq!(after(|run| stall(run, MachineMetric::TimerLateMs, &OUTAGE)), Cause::MachineCpu);
         assert_eq!(after(|run| always(run, MachineMetric::OwnCpuPercent, 99.0)), Cause::MachineCpu);
+        assert_eq!(after(|run| always(run, MachineMetric::CpuPressurePercent, 90.0)), Cause::MachineCpu);
         assert_eq!(after(|run| run.events.push(leader(10.29, 1, 2))), Cause::Election);
         let snapshot = |run: &mut RunDirectory| {
             run.quotes.push(LogLine { at_s: 10.3, node: 2, text: "INFO a snapshot was made".to_owned() });

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{assessment::Assessment, quantity::duration, run::RunDirectory};
 
-const HEIGHT: f64 = 84.0;
+const HEIGHT: f64 = 100.0;
 /// The height of the marks for stalls.
 const MARKS: f64 = 7.0;
 /// The maximum number of columns. Each shows its longest measurement.
@@ -52,7 +52,9 @@ pub fn lane(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, 
     let high = longest.iter().flatten().flatten().fold(10.0, |high: f64, ms| high.max(*ms));
     let plot =
         Plot { x, y: Scale::logarithmic((LOW_MS, 10_f64.powf(high.log10().ceil())), (top + HEIGHT, top)) };
-    plot.decade_grid(drawing, duration);
+    for ms in (-1..=high.log10().ceil() as i32).map(|power| 10_f64.powi(power)) {
+        plot.grid_line(drawing, ms, Some(duration(ms)));
+    }
     plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
     // Stalls that are closer than a pixel become one mark.
     let mut marks: Vec<(f64, f64)> = Vec::new();

@@ -70,7 +70,8 @@ impl Plot {
         }
     }
 
-    fn grid_line(&self, drawing: &mut Drawing, value: f64, label: Option<String>) {
+    /// One horizontal grid line. Without a label, it is fainter.
+    pub fn grid_line(&self, drawing: &mut Drawing, value: f64, label: Option<String>) {
         let y = self.y.at(value);
         let (left, right) = self.x.pixels();
         let ink = if label.is_some() { palette::GRID } else { palette::GRID.thin(0.5) };

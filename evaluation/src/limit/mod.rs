@@ -10,7 +10,7 @@ use std::cell::OnceCell;
 
 pub use loadgen::limit::LimitReport;
 use loadgen::{
-    limit::{Population, Stalls, unstalled_elections},
+    limit::{Exclusions, Population, Stalls, unstalled_elections},
     scenario::{Implied, Limit, Metric, Window},
 };
 
@@ -23,12 +23,12 @@ use crate::{failover::Failover, run::RunDirectory};
 
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
-    let (windows, stalls, none) = (Windows::of(run, failovers), run.stalls(), Stalls::default());
-    // For each window, with stalls and without.
-    let populations: [[OnceCell<Population>; 2]; 2] = Default::default();
+    let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
+    let exclusions = stalls.clone().exclusions();
+    // For each window.
+    let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
     let lateness = OnceCell::new();
-    let measure = |limit: &Limit, unstalled: bool| {
-        let stalls = if unstalled { &stalls } else { &none };
+    let measure = |limit: &Limit, place: usize, stalls: &Stalls| {
         let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };
         match limit.metric {
             Metric::Fault { index, figure } => fault_figure(limit, delays(), failovers, index, figure),
@@ -38,16 +38,15 @@ pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> 
             Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => {
                 let operations = || windows.select(run, limit.window).copied();
                 let count = || Population::of(operations(), Some(run.scenario.load.timeout), stalls);
-                let population =
-                    &populations[usize::from(limit.window == Window::Steady)][usize::from(unstalled)];
+                let population = &populations[usize::from(limit.window == Window::Steady)][place];
                 population.get_or_init(count).measure(limit)
             }
         }
     };
     let ended_early = run.manifest.interrupted.is_some();
     let written = run.scenario.pass.limits.iter();
-    let written =
-        written.map(|limit| stalls.judge(limit, ended_early, |unstalled| measure(limit, unstalled)));
+    let written = written
+        .map(|limit| exclusions.judge(limit, ended_early, |place, stalls| measure(limit, place, stalls)));
     let mut reports: Vec<LimitReport> = written.chain(implied::evaluate(run, failovers, &stalls)).collect();
     // A generator that was late has measured itself.
     if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {

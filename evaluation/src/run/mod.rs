@@ -241,7 +241,13 @@ impl RunDirectory {
 
     /// The times in which the machine itself stalled.
     pub fn stalls(&self) -> Stalls {
-        Stalls::of(&self.machine, &self.nodes, &self.manifest, &self.scenario.load, self.end_s())
+        Stalls::of(
+            &self.machine,
+            &self.nodes,
+            &self.manifest,
+            (&self.scenario.load, self.load()),
+            self.end_s(),
+        )
     }
 
     /// The stages of a write that nodes have reported, in their order. Unknown ones come last.

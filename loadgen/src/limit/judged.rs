@@ -2,7 +2,7 @@
 
 use std::{cell::OnceCell, path::Path};
 
-use super::{LATEST_MS, LimitReport, Population, Stalls, unstalled_elections};
+use super::{Exclusions, LATEST_MS, LimitReport, Population, Stalls, unstalled_elections};
 use crate::{
     record::{
         Manifest, Operation, Operations, RecordError, file, read_events, read_machine_samples,
@@ -36,35 +36,34 @@ impl Judged {
             return Ok(Self { limits: Vec::new(), not_judged });
         }
         let events = read_events(&folder.join(file::EVENTS))?;
-        let (mut latest_ns, mut end_s) = (0, 0.0_f64);
-        let mut measured: Vec<Operation> = Vec::new();
-        for operation in Operations::open(&folder.join(file::HISTORY))? {
-            let operation = operation?;
-            latest_ns = operation.send_error_ns().unwrap_or(0).max(latest_ns);
-            end_s = end_s.max(operation.due_s());
-            measured.extend(scenario.load.is_measured(operation.due_ns).then_some(operation));
-        }
-        if manifest.interrupted.is_none() {
-            end_s = scenario.load.length().as_secs_f64();
-        }
-        let (machine, none) = (folder.join(file::MACHINE), Stalls::default());
+        let mut operations = Operations::open(&folder.join(file::HISTORY))?.collect::<Result<Vec<_>, _>>()?;
+        operations.sort_unstable_by_key(|operation| operation.due_ns);
+        let latest_ns = operations.iter().filter_map(Operation::send_error_ns).max().unwrap_or(0);
+        let end_s = match manifest.interrupted {
+            None => scenario.load.length().as_secs_f64(),
+            Some(_) => operations.last().map_or(0.0, Operation::due_s),
+        };
+        let machine = folder.join(file::MACHINE);
         let stalls = match machine.exists() {
             true => {
-                let nodes = read_node_samples(&folder.join(file::NODES))?;
-                Stalls::of(&read_machine_samples(&machine)?, &nodes, manifest, &scenario.load, end_s)
+                let (machine, nodes) =
+                    (read_machine_samples(&machine)?, read_node_samples(&folder.join(file::NODES))?);
+                Stalls::of(&machine, &nodes, manifest, (&scenario.load, &operations), end_s)
             }
             false => Stalls::default(),
         };
-        let populations = [OnceCell::new(), OnceCell::new()];
+        let exclusions = stalls.exclusions();
+        let measured =
+            || operations.iter().copied().filter(|operation| scenario.load.is_measured(operation.due_ns));
+        let populations: [OnceCell<Population>; Exclusions::COUNT] = Default::default();
         let latest_ms = milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3);
         let is_late = latest_ms > LATEST_MS && scenario.pass.implied.contains(&Implied::InTime);
         let judge = |limit: &Limit| {
-            let mut report = stalls.judge(limit, manifest.interrupted.is_some(), |unstalled| {
-                let stalls = if unstalled { &stalls } else { &none };
-                let count = || Population::of(measured.iter().copied(), Some(scenario.load.timeout), stalls);
+            let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
+                let count = || Population::of(measured(), Some(scenario.load.timeout), stalls);
                 match limit.metric {
                     Metric::Elections => unstalled_elections(&events, stalls),
-                    _ => populations[usize::from(unstalled)].get_or_init(count).measure(limit),
+                    _ => populations[place].get_or_init(count).measure(limit),
                 }
             });
             if is_late && !report.holds && !report.undecided {

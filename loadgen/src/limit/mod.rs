@@ -14,7 +14,10 @@ pub use self::{
     judged::Judged,
     measured::{Measured, Range, decide},
     population::Population,
-    stalls::{MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Resource, Stall, Stalls, own_load},
+    stalls::{
+        CONTENDED_PERCENT, Exclusions, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Resource, Stall,
+        Stalls, own_load,
+    },
 };
 use crate::{
     record::{Event, EventKind},

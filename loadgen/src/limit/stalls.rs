@@ -9,7 +9,7 @@ use super::{LimitReport, Measured};
 use crate::{
     quantity::{percent, time},
     record::{MachineMetric, MachineSample, Manifest, NodeSample, Operation},
-    scenario::{Driver, Limit, Load, OutcomeKind},
+    scenario::{Driver, Limit, Load, Metric, OutcomeKind},
     statistics::Distribution,
 };
 
@@ -23,12 +23,16 @@ pub const MAX_STALLED_SHARE: f64 = 0.9;
 const TIMES_USUAL: f64 = 10.0;
 /// A run that uses this much of the processors may itself delay a probe, percent.
 const OWN_CPU_PERCENT: f64 = 60.0;
-/// So may one that writes this fast, MiB/s.
+/// So may one that writes this fast, MiB/s, unless other programs write more.
 const OWN_WRITE_MIB_S: f64 = 64.0;
-/// After a stall, the nodes get this share of its length to work off their backlog,
-const BACKLOG: f64 = 0.1;
-/// but at most this long, s.
-const MAX_BACKLOG_S: f64 = 0.25;
+/// Operations that queue behind the backlog of a stall get this share of its length.
+const QUEUEING: f64 = 0.1;
+/// But they get at most this long, s.
+const MAX_QUEUEING_S: f64 = 0.1;
+/// From this pressure on, other programs compete for the processors, percent.
+pub const CONTENDED_PERCENT: f64 = 75.0;
+/// That explains latencies of up to this multiple.
+const CONTENDED_SLOWER: i64 = 10;
 
 /// What stalled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,18 +61,22 @@ pub struct Stalls {
     stalls: Vec<Stall>,
     /// The stalls with their margins.
     excluded: Spans,
+    /// When other programs competed for the processors. This slows everything down, without a stall.
+    contended: Spans,
+    /// Whether latencies in those times are given the benefit of the doubt.
+    doubts_contended: bool,
     /// The length of the stages that are no warm-up, and how much of them is excluded, s.
     measured_s: (f64, f64),
 }
 
 impl Stalls {
-    /// Finds the stalls of a load that ended at `end_s`. `nodes` tell what containers have used, which are no child
-    /// processes of the run.
+    /// Finds the stalls of a load that ended at `end_s`. Its `operations` are in order of their due times. `nodes` tell
+    /// what containers have used, which are no child processes of the run.
     pub fn of(
         machine: &[MachineSample],
         nodes: &[NodeSample],
         manifest: &Manifest,
-        load: &Load,
+        (load, operations): (&Load, &[Operation]),
         end_s: f64,
     ) -> Self {
         let of = |metric| machine.iter().filter(move |sample| sample.metric == metric);
@@ -78,6 +86,11 @@ impl Stalls {
         let is_remote = [Driver::Hosts.name(), Manifest::EXISTING].contains(&manifest.driver.as_str());
         let slow_ms = if is_remote { f64::INFINITY } else { slow_ms };
         let busy = Spans::of(own_load(machine, nodes, manifest));
+        let is_from_outside = |from_s: f64, to_s: f64| 2.0 * busy.overlap_s(from_s, to_s) < to_s - from_s;
+        let contended = of(MachineMetric::CpuPressurePercent).filter(|sample| {
+            sample.value >= CONTENDED_PERCENT && is_from_outside(sample.from_s, sample.to_s)
+        });
+        let contended = Spans::of(contended.map(|sample| (sample.from_s, sample.to_s)));
         let mut stalls: Vec<Stall> = [
             (MachineMetric::SyncMs, slow_ms, Resource::Disk),
             (MachineMetric::TimerLateMs, MIN_STALL_MS, Resource::Cpu),
@@ -87,13 +100,10 @@ impl Stalls {
             let slow = of(metric).filter(move |sample| sample.value >= least_ms);
             slow.map(move |sample| Stall { from_s: sample.from_s, to_s: sample.to_s, resource })
         })
-        .filter(|stall| 2.0 * busy.overlap_s(stall.from_s, stall.to_s) < stall.to_s - stall.from_s)
+        .filter(|stall| is_from_outside(stall.from_s, stall.to_s))
         .collect();
         stalls.sort_by(|a, b| a.from_s.total_cmp(&b.from_s));
-        // A stall may have begun while the probe paused.
-        let excluded = Spans::of(stalls.iter().map(|Stall { from_s, to_s, .. }| {
-            (from_s - PROBE_PERIOD.as_secs_f64(), to_s + MAX_BACKLOG_S.min(BACKLOG * (to_s - from_s)))
-        }));
+        let excluded = with_backlogs(&stalls, operations);
         let (mut from_s, mut measured_s) = (0.0, (0.0, 0.0));
         for stage in &load.stages {
             let to_s = end_s.min(from_s + stage.length.as_secs_f64()).max(from_s);
@@ -103,7 +113,7 @@ impl Stalls {
             }
             from_s = to_s;
         }
-        Self { stalls, excluded, measured_s }
+        Self { stalls, excluded, contended, doubts_contended: false, measured_s }
     }
 
     /// Whether the machine never stalled, or was not measured.
@@ -131,6 +141,11 @@ impl Stalls {
         self.excluded.overlap_s(from_s, to_s)
     }
 
+    /// When the stalls began that still had an effect at some moment, s; that moment, if there are none.
+    pub fn began_s(&self, at_s: f64) -> f64 {
+        self.excluded.last_by(at_s).filter(|span| at_s <= span.1).map_or(at_s, |span| span.0)
+    }
+
     /// Whether a wait was mostly spent in stalls.
     pub fn explain(&self, from_s: f64, to_s: f64) -> bool {
         match to_s > from_s {
@@ -142,7 +157,7 @@ impl Stalls {
     /// An operation without the time that it spent in stalls. `None` if it says nothing about the system: stalls
     /// explain its wait, and it was due in one or got no answer.
     pub fn discount(&self, operation: &Operation) -> Option<Operation> {
-        if self.is_empty() {
+        if self.is_empty() && !self.doubts_contended {
             return Some(*operation);
         }
         let due_s = operation.due_s();
@@ -151,7 +166,12 @@ impl Stalls {
         if is_exposed && self.explain(due_s, done_s) {
             return None;
         }
-        let earlier = |at_ns: i64| at_ns - (self.overlap_s(due_s, at_ns as f64 / 1e9) * 1e9) as i64;
+        let slower =
+            if self.doubts_contended && self.contended.contains(due_s) { CONTENDED_SLOWER } else { 1 };
+        let earlier = |at_ns: i64| {
+            let stalled_ns = (self.overlap_s(due_s, at_ns as f64 / 1e9) * 1e9) as i64;
+            operation.due_ns + (at_ns - operation.due_ns - stalled_ns) / slower
+        };
         Some(match operation.outcome {
             OutcomeKind::Ok => {
                 operation.at(operation.sent_ns().map(earlier), operation.done_ns().map(earlier))
@@ -160,39 +180,94 @@ impl Stalls {
         })
     }
 
-    /// Judges a limit. `measure` finds its value, with stalls left out or not.
+    /// What limits are judged without.
+    pub fn exclusions(self) -> Exclusions {
+        Exclusions([Self::default(), self.clone(), Self { doubts_contended: true, ..self }])
+    }
+}
+
+/// The stalls of a run as a limit is measured without them: none, all, and also competition for the processors.
+#[derive(Debug)]
+pub struct Exclusions([Stalls; Self::COUNT]);
+
+impl Exclusions {
+    /// How many ways there are to measure a limit.
+    pub const COUNT: usize = 3;
+
+    /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.
     ///
-    /// A limit with the scope `unstalled` is judged without stalls. Any other is undecided if only stalls break it.
-    pub fn judge(&self, limit: &Limit, ended_early: bool, measure: impl Fn(bool) -> Measured) -> LimitReport {
-        let report = |unstalled| measure(unstalled).report(limit, ended_early);
-        let mut whole = report(false);
-        if self.is_empty() {
-            return whole;
-        }
-        let left_out = format!("{} of machine stalls", time(self.excluded_s() * 1e3));
-        if limit.excludes_stalls() {
-            let mut rest = report(true);
-            rest.shown.push_str(&format!(", without {left_out}"));
-            if rest.holds && self.share() > MAX_STALLED_SHARE {
-                let (share, most) = (percent(self.share()), percent(MAX_STALLED_SHARE));
-                rest.shown
+    /// A limit with the scope `unstalled` is judged without stalls. Any other is undecided if only stalls break it. So
+    /// is a limit on latency that competition for the processors may have broken.
+    pub fn judge(
+        &self,
+        limit: &Limit,
+        ended_early: bool,
+        measure: impl Fn(usize, &Stalls) -> Measured,
+    ) -> LimitReport {
+        let report = |place: usize| measure(place, &self.0[place]).report(limit, ended_early);
+        let stalls = &self.0[1];
+        let left_out = format!("{} of machine stalls", time(stalls.excluded_s() * 1e3));
+        let mut judged = report(0);
+        if stalls.is_empty() {
+            // There is nothing to leave out.
+        } else if limit.excludes_stalls() {
+            let had_samples = judged.samples > 0;
+            judged = report(1);
+            judged.shown.push_str(&format!(", without {left_out}"));
+            if judged.holds && stalls.share() > MAX_STALLED_SHARE {
+                let (share, most) = (percent(stalls.share()), percent(MAX_STALLED_SHARE));
+                judged
+                    .shown
                     .push_str(&format!("; that is {share} of the load, and at most {most} may be excluded"));
-                (rest.holds, rest.undecided) = (false, true);
+                (judged.holds, judged.undecided) = (false, true);
             }
-            rest.undecided |= rest.samples == 0 && whole.samples > 0;
-            return rest;
-        }
-        if !whole.holds && whole.samples > 0 {
-            let rest = report(true);
-            if rest.holds || (!whole.undecided && (rest.undecided || rest.samples == 0)) {
-                whole.undecided = true;
+            judged.undecided |= judged.samples == 0 && had_samples;
+        } else if !judged.holds && judged.samples > 0 {
+            let rest = report(1);
+            if rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0)) {
+                judged.undecided = true;
                 let excuse =
                     format!(", but only while the machine stalled: {} without {left_out}", rest.shown);
-                whole.shown.push_str(&excuse);
+                judged.shown.push_str(&excuse);
             }
         }
-        whole
+        let is_latency = matches!(limit.metric, Metric::Latency { .. });
+        if is_latency
+            && !judged.holds
+            && !judged.undecided
+            && !stalls.contended.0.is_empty()
+            && report(2).holds
+        {
+            judged.undecided = true;
+            judged.shown.push_str(", but other programs competed for the processors");
+        }
+        judged
     }
+}
+
+/// The times that stalls have disturbed. A stall may have begun while the probe paused. It lasts until the operations that
+/// waited in it have ended, but at most as long again.
+fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
+    let due_before = |at_s: f64| operations.partition_point(|operation| operation.due_s() < at_s);
+    let mut spans: Vec<(f64, f64)> = Vec::new();
+    // Of the stalls in the last span: their length together, their end, and the end of their operations, s.
+    let (mut stalled_s, mut end_s, mut drained_s) = (0.0, f64::NEG_INFINITY, f64::NEG_INFINITY);
+    for stall in stalls {
+        let from_s = stall.from_s - PROBE_PERIOD.as_secs_f64();
+        if spans.last().is_none_or(|last| last.1 < from_s) {
+            spans.push((from_s, from_s));
+            (stalled_s, end_s, drained_s) = (0.0, from_s, from_s);
+        }
+        let waiting = operations.get(due_before(end_s)..due_before(stall.to_s)).unwrap_or_default();
+        drained_s = waiting.iter().filter_map(Operation::done_s).fold(drained_s, f64::max);
+        stalled_s += (stall.to_s - stall.from_s.max(end_s)).max(0.0);
+        end_s = stall.to_s.max(end_s);
+        let backlog_s = (drained_s - end_s).clamp(0.0, stalled_s);
+        if let Some(last) = spans.last_mut() {
+            last.1 = last.1.max(end_s + backlog_s + (QUEUEING * stalled_s).min(MAX_QUEUEING_S));
+        }
+    }
+    Spans::of(spans)
 }
 
 /// The times in which the run itself loaded the machine so much that it may have delayed a probe, s.
@@ -203,12 +278,17 @@ pub fn own_load(machine: &[MachineSample], nodes: &[NodeSample], manifest: &Mani
         let percent = f64::from(sample.cpu_percent) / manifest.machine.cores.max(1) as f64;
         *containers.entry(sample.at_s.round() as i64).or_default() += percent;
     }
+    // The kernel charges a process for whole folios of the page cache, so single seconds may be far too high.
+    let written = |metric| {
+        machine.iter().filter(|sample| sample.metric == metric).map(|sample| sample.value).sum::<f64>()
+    };
+    let writes_most = 2.0 * written(MachineMetric::OwnWriteMibS) >= written(MachineMetric::WriteMibS);
     let is_busy = |sample: &&MachineSample| match sample.metric {
         MachineMetric::OwnCpuPercent => {
             let containers = containers.get(&(sample.to_s.round() as i64));
             sample.value + containers.unwrap_or(&0.0) >= OWN_CPU_PERCENT
         }
-        MachineMetric::OwnWriteMibS => sample.value >= OWN_WRITE_MIB_S,
+        MachineMetric::OwnWriteMibS => writes_most && sample.value >= OWN_WRITE_MIB_S,
         _ => false,
     };
     machine.iter().filter(is_busy).map(|sample| (sample.from_s, sample.to_s)).collect()

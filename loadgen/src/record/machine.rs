@@ -26,6 +26,8 @@ pub enum MachineMetric {
     IoPressurePercent,
     /// The share of all processors that the hypervisor gave to others.
     StealPercent,
+    /// How fast all programs wrote to disk, MiB/s.
+    WriteMibS,
     /// The share of all processors that the run and its child processes used.
     OwnCpuPercent,
     /// How fast the run and its child processes wrote to disk, MiB/s.

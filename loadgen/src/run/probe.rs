@@ -26,6 +26,11 @@ const WINDOW_S: f64 = 0.25;
 /// How often the kernel's counters are read, and a median is recorded.
 const SECOND: Duration = Duration::from_secs(1);
 
+/// What is written before each sync.
+const RECORD: [u8; 512] = [1; 512];
+/// The file is emptied when it has this size, bytes.
+const MAX_FILE: u64 = 1 << 20;
+
 /// Measures until its last clone is dropped.
 #[derive(Clone, Default)]
 pub(super) struct Probe(Arc<Mutex<Vec<MachineSample>>>);
@@ -122,15 +127,19 @@ impl Longest {
     }
 }
 
-/// Overwrites a block and syncs it, as a node does with its log, which is allocated in advance.
+/// Appends to a file and syncs it, as a log does. Unlike overwriting, this also waits for the file system's journal.
 fn syncs(file: &File, sink: &Sink) -> io::Result<()> {
-    let write = || file.write_all_at(&[1; 4096], 0).and_then(|()| file.sync_data());
-    // The first write allocates the block, and is not typical.
-    write()?;
+    let mut length = 0;
     let (mut longest, mut recent, mut since) = (Longest::default(), Vec::new(), Instant::now());
     while sink.is_open() {
+        if length == MAX_FILE {
+            file.set_len(0)?;
+            length = 0;
+        }
         let began = Instant::now();
-        write()?;
+        file.write_all_at(&RECORD, length)?;
+        file.sync_data()?;
+        length += RECORD.len() as u64;
         let sample = sink.elapsed(MachineMetric::SyncMs, began);
         sink.push(longest.add(sample));
         recent.push(sample.value);
@@ -178,6 +187,8 @@ struct Counters {
     pressure_us: [Option<u64>; 2],
     /// The ticks of all processors, and how many of them were stolen.
     ticks: Option<(u64, u64)>,
+    /// What was written to all disks, KiB.
+    written_kib: Option<u64>,
     /// The ticks and the written bytes of this process and its descendants, by process id.
     own: BTreeMap<u32, (u64, u64)>,
     /// The share of the processors that this process may use. In a container, it may be below 1.
@@ -200,6 +211,7 @@ impl Counters {
         Self {
             pressure_us: ["cpu", "io"].map(pressure),
             ticks: ticks(&stat),
+            written_kib: number_after(&read("/proc/vmstat"), "\npgpgout "),
             usable: (usable as f64 / processors.max(1) as f64).min(1.0),
             own: own.map(|(pid, ticks)| (pid, (ticks, written(pid)))).collect(),
         }
@@ -213,6 +225,10 @@ impl Counters {
             let both = self.pressure_us[place].zip(before.pressure_us[place]);
             rates.extend(both.map(|(now, then)| (metric, grown(now, then) / 1e4 / seconds)));
         }
+        let written = self.written_kib.zip(before.written_kib);
+        rates.extend(
+            written.map(|(now, then)| (MachineMetric::WriteMibS, grown(now, then) / 1024.0 / seconds)),
+        );
         if let Some((now, then)) = self.ticks.zip(before.ticks).filter(|(now, then)| now.0 > then.0) {
             let (mut ticks, mut bytes) = (0.0, 0.0);
             for (pid, now) in &self.own {
@@ -294,14 +310,26 @@ mod tests {
         let before = Counters {
             pressure_us: [Some(0), None],
             ticks: Some((0, 0)),
+            written_kib: Some(0),
             own: [(1, (10, 0))].into(),
             usable: 0.5,
         };
         let own = [(1, (50, 2 << 20)), (2, (60, 4 << 20))].into();
-        let after = Counters { pressure_us: [Some(500_000), None], ticks: Some((400, 40)), own, usable: 0.5 };
-        use MachineMetric::{CpuPressurePercent, OwnCpuPercent, OwnWriteMibS, StealPercent};
-        let expected =
-            [(CpuPressurePercent, 25.0), (StealPercent, 10.0), (OwnCpuPercent, 50.0), (OwnWriteMibS, 3.0)];
+        let after = Counters {
+            pressure_us: [Some(500_000), None],
+            ticks: Some((400, 40)),
+            written_kib: Some(8192),
+            own,
+            usable: 0.5,
+        };
+        use MachineMetric::{CpuPressurePercent, OwnCpuPercent, OwnWriteMibS, StealPercent, WriteMibS};
+        let expected = [
+            (CpuPressurePercent, 25.0),
+            (WriteMibS, 4.0),
+            (StealPercent, 10.0),
+            (OwnCpuPercent, 50.0),
+            (OwnWriteMibS, 3.0),
+        ];
         assert_eq!(after.rates(&before, 2.0), expected);
     }
 }

@@ -1,6 +1,8 @@
 //! A stall of the machine is not the system's failure, and no excuse for one.
 
-use loadgen::record::MachineMetric::{OwnCpuPercent, OwnWriteMibS, SyncMedianMs, SyncMs, TimerLateMs};
+use loadgen::record::MachineMetric::{
+    CpuPressurePercent, OwnCpuPercent, OwnWriteMibS, SyncMedianMs, SyncMs, TimerLateMs, WriteMibS,
+};
 
 use super::*;
 use crate::synthetic::machine::{always, limit, plan, plan_with_fault, regular, stall};
@@ -20,7 +22,7 @@ fn a_limit_that_only_stalls_break_is_undecided_unless_it_excludes_them() {
     for metric in [SyncMs, TimerLateMs] {
         let mut run = plan(&regular()).run();
         stall(&mut run, metric, &regular());
-        assert!((1.8..2.2).contains(&run.stalls().excluded_s()), "{}", run.stalls().excluded_s());
+        assert!((1.8..2.8).contains(&run.stalls().excluded_s()), "{}", run.stalls().excluded_s());
         assert_eq!(judged(run, P99), ["inconclusive", "pass"]);
     }
 }
@@ -87,4 +89,32 @@ fn the_disk_of_this_machine_is_no_excuse_for_nodes_on_others() {
     stall(&mut run, SyncMs, &regular());
     run.manifest.driver = "hosts".to_owned();
     assert_eq!(judged(run, P99), ["fail", "fail"]);
+}
+
+#[test]
+fn the_backlog_of_a_stall_belongs_to_it_for_as_long_again() {
+    for (back_s, expected) in [(7.8, "pass"), (9.0, "fail")] {
+        let mut run = plan(&[(6.0, back_s)]).run();
+        stall(&mut run, SyncMs, &[(6.0, 7.0)]);
+        assert_eq!(judged(run, P99)[1], expected);
+    }
+}
+
+#[test]
+fn a_run_that_writes_less_than_others_has_not_stalled_the_disk() {
+    let mut run = plan(&regular()).run();
+    stall(&mut run, SyncMs, &regular());
+    always(&mut run, OwnWriteMibS, 100.0);
+    always(&mut run, WriteMibS, 400.0);
+    assert_eq!(judged(run, P99), ["inconclusive", "pass"]);
+}
+
+#[test]
+fn competition_for_the_processors_leaves_a_latency_undecided_unless_it_is_far_too_high() {
+    let mut run = plan(&regular()).run();
+    always(&mut run, CpuPressurePercent, 95.0);
+    assert_eq!(judged(run.clone(), P99), ["inconclusive", "inconclusive"]);
+    assert_eq!(judged(run.clone(), "view.p99 < 5ms"), ["fail", "fail"]);
+    always(&mut run, OwnCpuPercent, 90.0);
+    assert_eq!(judged(run, P99), ["fail", "fail"], "overload");
 }
