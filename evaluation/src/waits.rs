@@ -228,13 +228,14 @@ impl<'a> Records<'a> {
         (2 * late_ns >= operation.wait_ns()?).then(|| (Cause::Generator, evidence()))
     }
 
-    /// The latest fault that was active, or had not settled.
+    /// The latest fault that was active or, if none was, that had not settled.
     fn fault(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
         let is_active = |fault: &&Failover| {
             let over_s = fault.settled_s.or(fault.healed_s).unwrap_or(f64::INFINITY).max(fault.until_s);
             fault.asked_s <= to_s && from_s <= over_s
         };
-        let fault = self.failovers.iter().rfind(is_active)?;
+        let disturbing = self.failovers.iter().filter(is_active);
+        let fault = disturbing.max_by_key(|fault| fault.healed_s.is_none_or(|at_s| at_s >= from_s))?;
         let healed = fault.healed_s.filter(|at_s| *at_s <= to_s + SEEN_LATE_S);
         let healed = healed.map_or_else(String::new, |at_s| format!(", healed at {at_s:.3} s"));
         let election =

@@ -87,16 +87,19 @@ pub fn tell_error(why: &str, junit: Option<&Path>) {
     let _ = tell(&[without_result(why)], junit, None);
 }
 
-/// The file after `--junit` in a command line that cannot be parsed, if it holds an earlier result. Anything else there may be
-/// a file that was named by mistake.
+/// The file after `--junit` in a command line that cannot be parsed, if it exists.
 pub fn earlier_junit(arguments: &[OsString]) -> Option<PathBuf> {
     let separate = arguments.windows(2).find(|pair| pair[0] == "--junit").map(|pair| PathBuf::from(&pair[1]));
     let joined =
         || arguments.iter().find_map(|one| one.to_str()?.strip_prefix("--junit=").map(PathBuf::from));
-    let path = separate.or_else(joined).filter(|path| path.is_file())?;
-    let mut head = String::new();
-    File::open(&path).ok()?.take(64).read_to_string(&mut head).ok()?;
-    head.contains("<testsuites").then_some(path)
+    separate.or_else(joined).filter(|path| path.is_file())
+}
+
+/// Whether a file is neither named like XML nor begins like it, such as a scenario that was named by mistake.
+fn is_something_else(path: &Path) -> bool {
+    let mut first = [0];
+    let is_read = path.is_file() && File::open(path).and_then(|mut file| file.read_exact(&mut first)).is_ok();
+    is_read && first != *b"<" && path.extension().is_some_and(|ending| ending != "xml")
 }
 
 fn without_result(why: &str) -> Suite {
@@ -104,7 +107,11 @@ fn without_result(why: &str) -> Suite {
 }
 
 fn write(path: &Path, suites: &[Suite]) -> Result<(), JunitError> {
-    fs::write(path, junit::render(suites)).map_err(|source| JunitError { path: path.to_owned(), source })
+    let written = match is_something_else(path) {
+        true => Err(std::io::Error::other("it is no JUnit file, and --junit would replace it")),
+        false => fs::write(path, junit::render(suites)),
+    };
+    written.map_err(|source| JunitError { path: path.to_owned(), source })
 }
 
 /// Writes the JUnit file, if requested. On GitHub, each verdict except a pass also becomes an annotation of `about`, a
@@ -182,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_earlier_result_is_replaced_after_a_mistake_in_the_command_line() {
+    fn an_earlier_result_is_found_in_a_bad_command_line_and_nothing_else_is_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let (xml, toml) = (folder.path().join("a.xml"), folder.path().join("a.toml"));
         ensure_writable(Some(&xml)).unwrap();
@@ -191,6 +198,8 @@ mod tests {
             |arguments: &[&str]| earlier_junit(&arguments.iter().map(OsString::from).collect::<Vec<_>>());
         assert_eq!(found(&["run", "--junit", xml.to_str().unwrap()]), Some(xml.clone()));
         assert_eq!(found(&[&format!("--junit={}", xml.display())]), Some(xml));
-        assert_eq!(found(&["run", "--junit", toml.to_str().unwrap()]), None);
+        assert!(ensure_writable(Some(&toml)).is_err());
+        tell_error("no", Some(&toml));
+        assert_eq!(fs::read_to_string(&toml).unwrap(), "version = 1");
     }
 }

@@ -37,15 +37,11 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Fail
     let (mut disturbances, tenures) = (Disturbances::default(), Tenures::of(run));
     let (progress, stalls) = (Progress::of(&run.nodes), run.stalls());
     for (i, fault) in occurrences.iter().enumerate() {
-        // The next fault only limits the time of this one if it came later.
-        let next_s = occurrences.get(i + 1).map(|next| next.injected_s).filter(|&at| at > fault.injected_s);
-        let limit_s = next_s.unwrap_or(service.end_s).max(fault.injected_s);
+        let later = &occurrences[i + 1..];
         // Elections can go on after the end of the load.
-        let next_asked_s = occurrences.get(i + 1).map(|next| next.asked_s);
-        // A fault that takes effect slowly may have been requested before one that took effect earlier.
-        let next_asked_s = next_asked_s.filter(|&asked| next_s.is_some() && asked > fault.asked_s);
+        let next_asked_s = Ends::of(service, fault, later.first()).next_asked_s;
         let elect = tenures.elect(fault, next_asked_s.unwrap_or(f64::INFINITY));
-        let ends = Ends { limit_s, next_asked_s, by_fault: next_s.is_some() };
+        let ends = Ends::of(service, fault, later.get(outlasted(service, fault, later)));
         let earlier = Earlier { last: failovers.last(), disturbances: &disturbances };
         let leadership = (tenures.before(fault.asked_s), elect);
         let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
@@ -65,6 +61,35 @@ struct Ends {
     next_asked_s: Option<f64>,
     /// Whether the next fault sets this limit, and not the end of the load.
     by_fault: bool,
+}
+
+impl Ends {
+    fn of(service: &Service, fault: &Occurrence, next: Option<&Occurrence>) -> Self {
+        // The next fault only limits the time of this one if it came later.
+        let next = next.filter(|next| next.injected_s > fault.injected_s);
+        Self {
+            limit_s: next.map_or(service.end_s, |next| next.injected_s).max(fault.injected_s),
+            // A fault that takes effect slowly may have been requested before one that took effect earlier.
+            next_asked_s: next.map(|next| next.asked_s).filter(|&asked| asked > fault.asked_s),
+            by_fault: next.is_some(),
+        }
+    }
+}
+
+/// How many of the `later` faults do not end the observation of this one: they came and went while it was active, and work
+/// was lost after them.
+fn outlasted(service: &Service, fault: &Occurrence, later: &[Occurrence]) -> usize {
+    let active_until_s = fault.healing_s.unwrap_or(f64::INFINITY);
+    let (mut alone_s, mut count) = (fault.injected_s, 0);
+    for (place, other) in later.iter().enumerate() {
+        let Some(healed_s) = other.healed_s.filter(|at_s| *at_s < active_until_s) else { break };
+        alone_s = alone_s.max(healed_s + service::SECOND_S);
+        let next_s = later.get(place + 1).map_or(service.end_s, |next| next.asked_s);
+        if service.lost_between(alone_s, next_s.min(active_until_s)) > 0 {
+            count = place + 1;
+        }
+    }
+    count
 }
 
 /// The faults before the one that is analysed.

@@ -16,6 +16,9 @@ use crate::{
     verdict::Verdict,
 };
 
+/// Elections in this many runs of the head are doubted if the base has none.
+const FEW_RUNS: usize = 3;
+
 /// The result for one metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Finding {
@@ -168,6 +171,11 @@ pub fn decide(
     match more_in_pairs(whole.iter().map(|(_, pair)| pair.each_ref().map(|run| run.elections))) {
         chance if chance < p => measured.push(more_elections),
         chance if chance < DOUBTED_P => doubts.push(format!("{more_elections}, which may be chance")),
+        _ if elections[0] == 0
+            && whole.iter().filter(|(_, pair)| pair[1].elections > 0).count() >= FEW_RUNS =>
+        {
+            doubts.push(format!("{more_elections}, which may be chance"));
+        }
         _ if elections[1] > elections[0] => {
             notes.push(format!("{more_elections}, but in too few pairs to count"))
         }

@@ -153,9 +153,17 @@ pub fn suite(name: &str, decision: &Decision) -> Suite {
         };
         Case { name: row.metric.to_string(), outcome }
     };
+    // For instance, limits that both sides broke.
+    let notes =
+        if decision.notes.is_empty() { Outcome::Passed } else { Outcome::Skipped(decision.notes.join("; ")) };
     Suite {
         name: name.to_owned(),
         verdict: Outcome::of(decision.verdict, &decision.reasons),
-        cases: decision.rows.iter().map(metric).collect(),
+        cases: decision
+            .rows
+            .iter()
+            .map(metric)
+            .chain([Case { name: "notes".to_owned(), outcome: notes }])
+            .collect(),
     }
 }

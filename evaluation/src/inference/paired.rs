@@ -31,11 +31,20 @@ pub fn centre(differences: &[f64]) -> Option<Estimate> {
     Some(Estimate { value: f64::midpoint(walsh[last / 2], walsh[last.div_ceil(2)]), low, high, p })
 }
 
-/// The probability that the second count is the higher one in this many pairs or more, if both sides are alike. Pairs of equal
-/// counts say nothing. By how much they differ does not matter, so a burst in one run is one pair.
-pub fn more_in_pairs(pairs: impl Iterator<Item = [u64; 2]> + Clone) -> f64 {
+/// The probability that the second counts of pairs exceed the first ones this much or more, if both sides are alike: the
+/// signed-rank test. Pairs of equal counts say nothing, and a burst in one run is only one rank.
+pub fn more_in_pairs(pairs: impl Iterator<Item = [u64; 2]>) -> f64 {
     let unequal = pairs.filter(|[first, second]| first != second);
-    signs(unequal.clone().count(), unequal.filter(|[first, second]| second < first).count())
+    let mut differences: Vec<(u64, bool)> =
+        unequal.map(|[first, second]| (first.abs_diff(second), second < first)).collect();
+    differences.sort_unstable();
+    let (mut below, mut negative) = (0, 0.0);
+    for alike in differences.chunk_by(|one, next| one.0 == next.0) {
+        let rank = below as f64 + (alike.len() + 1) as f64 / 2.0;
+        negative += rank * alike.iter().filter(|(_, is_negative)| *is_negative).count() as f64;
+        below += alike.len();
+    }
+    rank_sums(differences.len()).get(negative.ceil() as usize).copied().unwrap_or(1.0)
 }
 
 /// The probability that at most `negative` of `count` differences are negative, if both signs are equally likely.

@@ -1,11 +1,11 @@
 //! The implied limits on answers. Each holds for all operations together and for each kind, so that what still works does
-//! not hide what does not. Operations that were lost in a stall of the machine do not count.
+//! not hide what does not.
 
 use std::collections::BTreeMap;
 
 use loadgen::{
     fault::FaultKind,
-    limit::Stalls,
+    limit::{Stalls, without_majority},
     record::FIRST_PEER,
     scenario::{OperationKind, OutcomeKind},
 };
@@ -29,6 +29,8 @@ const END_S: f64 = 1.0;
 /// An operation that waited this long and was answered only after the load had ended, and the run had healed all faults,
 /// was not served during the load, s.
 const WAITED_S: f64 = 0.25;
+
+const TOO_SOON: &str = "the load ended before recovery could be seen";
 
 /// How many operations were answered, of how many.
 #[derive(Debug, Clone, Copy, Default)]
@@ -187,11 +189,7 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         }
         let is_proven =
             end.last_s - bad_from_s.max(should_serve_s) >= DECIDING_S && end.owed >= MIN_UNANSWERED;
-        let so = if is_proven {
-            "it was never answered reliably again"
-        } else {
-            "the load ended before recovery could be seen"
-        };
+        let so = if is_proven { "it was never answered reliably again" } else { TOO_SOON };
         let shown = format!("{ok} of {offered} for {} from {bad_from_s:.1} s on: {so}", kind.name());
         Some((offered, Found { holds: false, unseen: !is_proven, value: None, shown, samples: offered }))
     });
@@ -199,7 +197,42 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
     unanswered.sort_by_key(|(offered, _)| std::cmp::Reverse(*offered));
     let shown = format!("{kinds} {}", if kinds == 1 { "kind" } else { "kinds" });
     let answered = Found { holds: true, unseen: false, value: None, shown, samples: kinds };
-    worst(unanswered.into_iter().map(|(_, found)| found).chain([answered]))
+    worst(
+        unanswered
+            .into_iter()
+            .map(|(_, found)| found)
+            .chain(late_outage(end_s, failovers, stalls))
+            .chain([answered]),
+    )
+}
+
+/// An outage that was not followed by a whole second of load.
+fn late_outage(end_s: f64, failovers: &[Failover], stalls: &Stalls) -> Option<Found> {
+    let outages = failovers.iter().flat_map(Failover::stretches);
+    let mut notable =
+        outages.filter(|outage| outage.is_distinguishable() != Some(false)).map(|outage| outage.stretch);
+    let late = notable.find(|outage| {
+        let own_s = outage.to_s - outage.from_s - stalls.delay_s(outage.from_s, outage.to_s);
+        outage.to_s > end_s - END_S && own_s > WAITED_S
+    })?;
+    let shown = format!("an outage lasted until {:.1} s: {TOO_SOON}", late.to_s);
+    Some(Found { holds: false, unseen: true, value: None, shown, samples: 1 })
+}
+
+/// Judges without what stalls explain. They can make a failure undecided, but not a pass.
+pub(super) fn beside_stalls(stalls: &Stalls, judge: impl Fn(&Stalls) -> Found) -> Found {
+    let whole = judge(&Stalls::default());
+    if whole.holds || stalls.is_empty() {
+        return whole;
+    }
+    match judge(stalls) {
+        rest if rest.holds && !whole.unseen => Found {
+            unseen: true,
+            shown: format!("{}, but only while the machine stalled", whole.shown),
+            ..whole
+        },
+        rest => rest,
+    }
 }
 
 /// How the load ended for one kind of operation. Operations are added from the last to the first.
@@ -240,12 +273,11 @@ impl End {
 /// remain leave a majority. Infinite if they do not.
 fn should_serve_from(run: &RunDirectory, failovers: &[Failover]) -> f64 {
     let healed_s = |fault: &Failover| fault.healed_s.filter(|at_s| *at_s < run.end_s());
-    let is_tolerable =
-        |fault: &Failover| FaultKind::named(&fault.kind).is_some_and(|kind| kind.is_tolerable());
-    let remaining = failovers.iter().filter(|fault| healed_s(fault).is_none() && !is_tolerable(fault));
-    let down: Vec<u64> = remaining.flat_map(|fault| fault.nodes.iter().copied()).collect();
+    let times = without_majority(&run.events, run.scenario.cluster.nodes);
     // Peers and database servers may have no replacement.
-    if down.iter().any(|id| *id >= FIRST_PEER) || 2 * down.len() >= run.scenario.cluster.nodes as usize {
+    let is_missed =
+        |fault: &Failover| healed_s(fault).is_none() && fault.nodes.iter().any(|id| *id >= FIRST_PEER);
+    if times.iter().any(|time| time.1 >= run.end_s()) || failovers.iter().any(is_missed) {
         return f64::INFINITY;
     }
     failovers.iter().map(|fault| healed_s(fault).unwrap_or(fault.injected_s)).fold(0.0, f64::max)

@@ -31,9 +31,9 @@ pub(super) struct Delays<'a> {
 }
 
 impl Delays<'_> {
-    /// How much of the time between two moments is left out, ms.
+    /// How much of an outage is left out, ms.
     fn stalled_ms(self, from_s: f64, to_s: f64) -> f64 {
-        self.stalls.overlap_s(from_s, to_s) * 1e3
+        self.stalls.delay_s(from_s, to_s) * 1e3
     }
 
     /// The lost work of a fault, without the operations that stalls explain.

@@ -7,7 +7,7 @@ use loadgen::{
 
 use super::{
     LimitReport,
-    answered::{at_the_end, every_stage, half_answered},
+    answered::{at_the_end, beside_stalls, every_stage, half_answered},
 };
 use crate::{
     failover::{Again, Failover, Recover},
@@ -22,14 +22,22 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
     for implied in Implied::ALL.into_iter().filter(|implied| run.scenario.pass.implied.contains(implied)) {
         let mut add = |text: &str, found: Found| reports.push(report(implied, text, found));
         match implied {
-            Implied::EveryStage => add("every stage answered something", every_stage(run, stalls)),
+            Implied::EveryStage => add(
+                "every stage answered something",
+                beside_stalls(stalls, |stalls| every_stage(run, stalls)),
+            ),
             Implied::Recovered => {
                 if !run.scenario.faults.is_empty() {
                     add("service answered again after every healed fault", recovered(run, failovers));
                 }
-                add("every kind of operation was answered at the end", at_the_end(run, failovers, stalls));
+                add(
+                    "every kind of operation was answered at the end",
+                    beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)),
+                );
             }
-            Implied::HalfAnswered => add("ok_ratio >= 0.5", half_answered(run, failovers, stalls)),
+            Implied::HalfAnswered => {
+                add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)))
+            }
             Implied::WholeHistory => add("no part of the history is missing", whole_history(run)),
             Implied::InTime => add("the load generator was in time", in_time(run)),
         }

@@ -11,7 +11,7 @@ use std::cell::OnceCell;
 pub use loadgen::limit::LimitReport;
 use loadgen::{
     limit::{Exclusions, Population, Stalls, unstalled_elections},
-    scenario::{Implied, Limit, Metric, Window},
+    scenario::{Comparison, Implied, Limit, Metric, Window},
 };
 
 use self::{
@@ -48,6 +48,16 @@ pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> 
     let written = written
         .map(|limit| exclusions.judge(limit, ended_early, |place, stalls| measure(limit, place, stalls)));
     let mut reports: Vec<LimitReport> = written.chain(implied::evaluate(run, failovers, &stalls)).collect();
+    // A count that is too low might have been reached later, unless the run was aborted because it could not.
+    if run.manifest.interrupted.as_ref().is_some_and(|why| !why.starts_with("--abort-on-fail")) {
+        for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
+            let is_count =
+                matches!(limit.metric, Metric::Count(_) | Metric::Elections | Metric::Distinguishable);
+            let can_grow = report.value.is_some_and(|count| count <= limit.value)
+                && limit.comparison != Comparison::Less;
+            report.undecided |= is_count && can_grow && !report.holds;
+        }
+    }
     // A generator that was late has measured itself.
     if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
         for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {

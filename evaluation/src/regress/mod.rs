@@ -184,8 +184,7 @@ pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
 /// When runs cannot be read, or may not be compared.
 pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Result<ExitCode> {
     let limits = Limits::new(judging.asked()?, Default::default())?;
-    let [unfinished_base, unfinished_head] = [base, head].map(unfinished);
-    let (base, head) = (read_set(base)?, read_set(head)?);
+    let ((base, unfinished_base), (head, unfinished_head)) = (read_side(base)?, read_side(head)?);
     let shared = if judging.allow_same { Vec::new() } else { same::recordings(&base, &head) };
     anyhow::ensure!(
         shared.len() < base.len().min(head.len()),
@@ -201,8 +200,6 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     let sides = Sides::of(base, head);
     let mut decision = judge(&sides.pairs, &limits, Looks { each: 1, scenarios: 1 }, None)?;
     decision.add_unpaired(&sides.unpaired_heads);
-    // What they had recorded by then may show a violation.
-    decision.add_unpaired(&unfinished_head.iter().filter_map(|run| read_run(run).ok()).collect::<Vec<_>>());
     if let Some(shared) = shared {
         decision.doubt(shared);
     }
@@ -229,6 +226,20 @@ pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Resul
     let mut decisions = [(name, decision)];
     require(judging.limited(), &mut decisions);
     tell(&decisions, judging, None)
+}
+
+/// The runs of one side in the order in which they began, and the folders of those that left nothing to read. A run that was
+/// killed keeps its place, so that the others keep their counterparts.
+fn read_side(path: &Path) -> anyhow::Result<(Vec<Numbers>, Vec<PathBuf>)> {
+    let (mut runs, mut unread) = (read_set(path)?, Vec::new());
+    for folder in unfinished(path) {
+        match read_run(&folder) {
+            Ok(run) => runs.push(run),
+            Err(_) => unread.push(folder),
+        }
+    }
+    runs.sort_by(|a, b| (&a.started, &a.run).cmp(&(&b.started, &b.run)));
+    Ok((runs, unread))
 }
 
 fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::Context as _;
-use loadgen::record::{file, foreign};
+use loadgen::record::{Manifest, file, foreign};
 use ring::digest::{Context, SHA256};
 
 use crate::gate::Numbers;
@@ -22,7 +22,10 @@ pub(super) fn recordings<'a>(base: &[Numbers], head: &'a [Numbers]) -> Vec<&'a N
 /// The hash of a recording. Its manifest has that of its history.
 fn identity(run: &Path) -> Vec<u8> {
     let mut hash = Context::new(&SHA256);
-    for name in [file::MANIFEST, file::EVENTS, file::NODES] {
+    let manifest =
+        Manifest::read(&run.join(file::MANIFEST)).or_else(|_| Manifest::read(&run.join(file::UNFINISHED)));
+    hash.update(format!("{:?}", manifest.ok()).as_bytes());
+    for name in [file::EVENTS, file::NODES] {
         // The run was read a moment ago, so only a file that it need not have is missing.
         hash.update(foreign::read_text(&run.join(name), MAX_BYTES).unwrap_or_default().as_bytes());
     }

@@ -23,7 +23,7 @@ use std::{
 };
 
 use loadgen::{
-    limit::Stalls,
+    limit::{Recordings, Stalls},
     record::{
         self, Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file,
         foreign,
@@ -241,13 +241,16 @@ impl RunDirectory {
 
     /// The times in which the machine itself stalled.
     pub fn stalls(&self) -> Stalls {
-        Stalls::of(
-            &self.machine,
-            &self.nodes,
-            &self.manifest,
-            (&self.scenario.load, self.load()),
-            self.end_s(),
-        )
+        let Self { scenario, manifest, machine, nodes, events, .. } = self;
+        Stalls::of(Recordings {
+            scenario,
+            manifest,
+            machine,
+            nodes,
+            events,
+            operations: self.load(),
+            end_s: self.end_s(),
+        })
     }
 
     /// The stages of a write that nodes have reported, in their order. Unknown ones come last.

@@ -2,7 +2,7 @@
 
 use std::{cell::OnceCell, path::Path};
 
-use super::{Exclusions, LATEST_MS, LimitReport, Population, Stalls, unstalled_elections};
+use super::{Exclusions, LATEST_MS, LimitReport, Population, Recordings, Stalls, unstalled_elections};
 use crate::{
     record::{
         Manifest, Operation, Operations, RecordError, file, read_events, read_machine_samples,
@@ -48,7 +48,8 @@ impl Judged {
             true => {
                 let (machine, nodes) =
                     (read_machine_samples(&machine)?, read_node_samples(&folder.join(file::NODES))?);
-                Stalls::of(&machine, &nodes, manifest, (&scenario.load, &operations), end_s)
+                let (machine, nodes, events, operations) = (&machine, &nodes, &events, &operations);
+                Stalls::of(Recordings { scenario, manifest, machine, nodes, events, operations, end_s })
             }
             false => Stalls::default(),
         };

@@ -15,8 +15,8 @@ pub use self::{
     measured::{Measured, Range, decide},
     population::Population,
     stalls::{
-        CONTENDED_PERCENT, Exclusions, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Resource, Stall,
-        Stalls, own_load,
+        CONTENDED_PERCENT, Exclusions, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource,
+        Stall, Stalls, own_load, without_majority,
     },
 };
 use crate::{

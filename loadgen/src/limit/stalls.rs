@@ -1,15 +1,19 @@
 //! The times in which the machine itself stalled, and what they do to limits. Pure.
 //!
-//! A stall is a slow sync or a late timer of the run's probes. One that the run may have caused itself does not count, so
-//! that overload is no excuse.
+//! A stall is a slow sync or a late timer of the run's probes. It does not count if the run may have caused it, or while faults
+//! leave no majority, so that neither overload nor a fault is excused.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{LimitReport, Measured};
 use crate::{
+    fault::FaultKind,
     quantity::{percent, time},
-    record::{MachineMetric, MachineSample, Manifest, NodeSample, Operation},
-    scenario::{Driver, Limit, Load, Metric, OutcomeKind},
+    record::{Event, EventKind, MachineMetric, MachineSample, Manifest, NodeSample, Operation},
+    scenario::{Driver, Limit, Metric, OutcomeKind, Scenario},
     statistics::Distribution,
 };
 
@@ -29,6 +33,8 @@ const OWN_WRITE_MIB_S: f64 = 64.0;
 const QUEUEING: f64 = 0.1;
 /// But they get at most this long, s.
 const MAX_QUEUEING_S: f64 = 0.1;
+/// If a wait had more time than this without a stall, the system could have answered, s.
+const MAX_UNSTALLED_S: f64 = 0.1;
 /// From this pressure on, other programs compete for the processors, percent.
 pub const CONTENDED_PERCENT: f64 = 75.0;
 /// That explains latencies of up to this multiple.
@@ -54,12 +60,33 @@ pub struct Stall {
     pub resource: Resource,
 }
 
+/// What a run has recorded.
+#[derive(Debug, Clone, Copy)]
+pub struct Recordings<'a> {
+    /// What was to happen.
+    pub scenario: &'a Scenario,
+    /// What ran where.
+    pub manifest: &'a Manifest,
+    /// The samples of the machine.
+    pub machine: &'a [MachineSample],
+    /// The samples of the nodes. They tell what containers have used, which are no child processes of the run.
+    pub nodes: &'a [NodeSample],
+    /// Faults and heals, in order of time.
+    pub events: &'a [Event],
+    /// The operations, in order of their due times.
+    pub operations: &'a [Operation],
+    /// When the load ended, s.
+    pub end_s: f64,
+}
+
 /// The stalls of a run. The default has none.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Stalls {
     /// In order of their beginning.
     stalls: Vec<Stall>,
-    /// The stalls with their margins.
+    /// The times of the stalls themselves.
+    measured: Spans,
+    /// The stalls with their backlogs.
     excluded: Spans,
     /// When other programs competed for the processors. This slows everything down, without a stall.
     contended: Spans,
@@ -70,14 +97,9 @@ pub struct Stalls {
 }
 
 impl Stalls {
-    /// Finds the stalls of a load that ended at `end_s`. Its `operations` are in order of their due times. `nodes` tell
-    /// what containers have used, which are no child processes of the run.
+    /// Finds the stalls of a run.
     pub fn of(
-        machine: &[MachineSample],
-        nodes: &[NodeSample],
-        manifest: &Manifest,
-        (load, operations): (&Load, &[Operation]),
-        end_s: f64,
+        Recordings { scenario, manifest, machine, nodes, events, operations, end_s }: Recordings<'_>,
     ) -> Self {
         let of = |metric| machine.iter().filter(move |sample| sample.metric == metric);
         let usual: Distribution = of(MachineMetric::SyncMedianMs).map(|sample| sample.value).collect();
@@ -91,6 +113,7 @@ impl Stalls {
             sample.value >= CONTENDED_PERCENT && is_from_outside(sample.from_s, sample.to_s)
         });
         let contended = Spans::of(contended.map(|sample| (sample.from_s, sample.to_s)));
+        let down = Spans::of(without_majority(events, scenario.cluster.nodes));
         let mut stalls: Vec<Stall> = [
             (MachineMetric::SyncMs, slow_ms, Resource::Disk),
             (MachineMetric::TimerLateMs, MIN_STALL_MS, Resource::Cpu),
@@ -101,11 +124,12 @@ impl Stalls {
             slow.map(move |sample| Stall { from_s: sample.from_s, to_s: sample.to_s, resource })
         })
         .filter(|stall| is_from_outside(stall.from_s, stall.to_s))
+        .filter(|stall| down.overlap_s(stall.from_s, stall.to_s) == 0.0)
         .collect();
         stalls.sort_by(|a, b| a.from_s.total_cmp(&b.from_s));
         let excluded = with_backlogs(&stalls, operations);
         let (mut from_s, mut measured_s) = (0.0, (0.0, 0.0));
-        for stage in &load.stages {
+        for stage in &scenario.load.stages {
             let to_s = end_s.min(from_s + stage.length.as_secs_f64()).max(from_s);
             if !stage.warmup {
                 measured_s.0 += to_s - from_s;
@@ -113,7 +137,8 @@ impl Stalls {
             }
             from_s = to_s;
         }
-        Self { stalls, excluded, contended, doubts_contended: false, measured_s }
+        let measured = Spans::of(stalls.iter().map(|stall| (stall.from_s, stall.to_s)));
+        Self { stalls, measured, excluded, contended, doubts_contended: false, measured_s }
     }
 
     /// Whether the machine never stalled, or was not measured.
@@ -146,10 +171,17 @@ impl Stalls {
         self.excluded.last_by(at_s).filter(|span| at_s <= span.1).map_or(at_s, |span| span.0)
     }
 
-    /// Whether a wait was mostly spent in stalls.
+    /// By how much stalls may have lengthened an outage, s. Those that were over before it ended have not.
+    pub fn delay_s(&self, from_s: f64, to_s: f64) -> f64 {
+        self.measured.overlap_s(self.began_s(to_s).max(from_s), to_s)
+    }
+
+    /// Whether a wait was spent in stalls, but for a short time.
     pub fn explain(&self, from_s: f64, to_s: f64) -> bool {
         match to_s > from_s {
-            true => 2.0 * self.overlap_s(from_s, to_s) >= to_s - from_s,
+            true => {
+                to_s - from_s - self.overlap_s(from_s, to_s) <= MAX_UNSTALLED_S.min((to_s - from_s) / 2.0)
+            }
             false => self.excluded.contains(from_s),
         }
     }
@@ -246,7 +278,7 @@ impl Exclusions {
 }
 
 /// The times that stalls have disturbed. A stall may have begun while the probe paused. It lasts until the operations that
-/// waited in it have ended, but at most as long again.
+/// waited in it are answered, but at most as long again.
 fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
     let due_before = |at_s: f64| operations.partition_point(|operation| operation.due_s() < at_s);
     let mut spans: Vec<(f64, f64)> = Vec::new();
@@ -259,7 +291,8 @@ fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
             (stalled_s, end_s, drained_s) = (0.0, from_s, from_s);
         }
         let waiting = operations.get(due_before(end_s)..due_before(stall.to_s)).unwrap_or_default();
-        drained_s = waiting.iter().filter_map(Operation::done_s).fold(drained_s, f64::max);
+        let answered = waiting.iter().filter(|operation| operation.outcome == OutcomeKind::Ok);
+        drained_s = answered.filter_map(Operation::done_s).fold(drained_s, f64::max);
         stalled_s += (stall.to_s - stall.from_s.max(end_s)).max(0.0);
         end_s = stall.to_s.max(end_s);
         let backlog_s = (drained_s - end_s).clamp(0.0, stalled_s);
@@ -268,6 +301,29 @@ fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
         }
     }
     Spans::of(spans)
+}
+
+/// The times in which faults affected so many of the `voters` that the others could not serve, s.
+pub fn without_majority(events: &[Event], voters: u32) -> Vec<(f64, f64)> {
+    let counts = |event: &&Event| {
+        let is_tolerable = FaultKind::named(&event.detail).is_some_and(|kind| kind.is_tolerable());
+        event.node <= u64::from(voters) && !is_tolerable
+    };
+    let (mut down, mut times) = (BTreeSet::new(), Vec::<(f64, f64)>::new());
+    for event in events.iter().filter(counts) {
+        match event.event {
+            EventKind::Fault => down.insert(event.node),
+            EventKind::Heal => down.remove(&event.node),
+            EventKind::Leader => continue,
+        };
+        let open = times.last_mut().filter(|time| time.1.is_infinite());
+        match (open, 2 * down.len() >= voters as usize) {
+            (None, true) => times.push((event.completed_s, f64::INFINITY)),
+            (Some(time), false) => time.1 = event.completed_s,
+            (None, false) | (Some(_), true) => {}
+        }
+    }
+    times
 }
 
 /// The times in which the run itself loaded the machine so much that it may have delayed a probe, s.

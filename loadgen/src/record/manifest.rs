@@ -133,11 +133,14 @@ impl Manifest {
     /// The driver of an existing cluster.
     pub const EXISTING: &str = "existing";
 
+    /// What follows a node in [`Self::interrupted`] if it did not start.
+    pub(crate) const DOES_NOT_START: &str = " does not start: ";
+
     /// The nodes that did not start again after a fault, as [`Self::interrupted`] names them.
     pub fn failed_restarts(&self) -> Vec<u64> {
         let failures = self.interrupted.iter().flat_map(|why| why.split("node n").skip(1));
         let mut nodes: Vec<u64> =
-            failures.filter_map(|rest| rest.split_once(" does not start: ")?.0.parse().ok()).collect();
+            failures.filter_map(|rest| rest.split_once(Self::DOES_NOT_START)?.0.parse().ok()).collect();
         nodes.sort_unstable();
         nodes.dedup();
         nodes

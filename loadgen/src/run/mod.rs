@@ -195,12 +195,18 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
 
     let was_stopped = *stop.borrow();
     let broken = watching.broken().borrow().clone();
-    let interrupted = match (broken, was_stopped, ended.failures.is_empty()) {
-        (Some(limit), ..) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer hold")),
-        (None, true, _) => Some("stopped by the user".to_owned()),
-        (None, false, true) => None,
-        (None, false, false) => Some(manifest::in_short(&ended.failures)),
+    let cut_short = match broken {
+        Some(limit) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer hold")),
+        None => was_stopped.then(|| "stopped by the user".to_owned()),
     };
+    // An early end explains other failures, but not a node that does not start.
+    let (restarts, others): (Vec<String>, Vec<String>) =
+        ended.failures.into_iter().partition(|failure| failure.contains(Manifest::DOES_NOT_START));
+    let reasons = match cut_short {
+        Some(why) => [vec![why], restarts].concat(),
+        None => [others, restarts].concat(),
+    };
+    let interrupted = (!reasons.is_empty()).then(|| manifest::in_short(&reasons));
     let manifest = Manifest {
         complete: interrupted.is_none(),
         interrupted,

@@ -110,7 +110,7 @@ impl Limit {
             Metric::OkRatio if value == 1.0 && self.comparison == Comparison::Greater => {
                 refuse("a ratio is never above 1".to_owned(), "ok_ratio == 1".to_owned())
             }
-            Metric::Count(outcome) if value > 0.0 && value < 1.0 => {
+            Metric::Count(outcome) if value > 0.0 && value <= 1.0 && typed.contains('.') => {
                 let meant = match (outcome, is_below) {
                     (OutcomeKind::Ok, _) => format!("ok_ratio {sign} {value}"),
                     (_, true) => format!("ok_ratio {} {}", sign.replace('<', ">"), round(1.0 - value)),
@@ -138,10 +138,14 @@ impl Limit {
                 let number = typed.trim_end_matches(['m', 'M']).trim();
                 refuse(format!("{typed} is {number} {unit}"), format!("{name} {sign} {number}ms"))
             }
-            metric if !is_time(metric) && metric != Metric::OkRatio && value.fract() != 0.0 => refuse(
-                format!("{name} is a count, and {typed} is no whole number"),
-                format!("{name} {sign} {}", value.ceil()),
-            ),
+            metric if !is_time(metric) && metric != Metric::OkRatio && value.fract() != 0.0 => {
+                let rounds_up = matches!(self.comparison, Comparison::Less | Comparison::AtLeast);
+                let whole = if rounds_up { value.ceil() } else { value.floor() };
+                refuse(
+                    format!("{name} is a count, and {typed} is no whole number"),
+                    format!("{name} {sign} {whole}"),
+                )
+            }
             _ if value == 0.0 && self.comparison == Comparison::Less => {
                 refuse(format!("{name} is never below 0"), format!("{name} <= {typed}"))
             }
@@ -295,10 +299,11 @@ mod tests {
     fn a_limit_that_cannot_be_meant_is_refused_with_what_probably_was() {
         for (text, meant) in [
             ("ok >= 0.99", "\"ok_ratio >= 0.99\""),
+            ("ok >= 1.0", "\"ok_ratio >= 1\""),
             ("failed < 0.01", "\"ok_ratio > 0.99\""),
             ("ok_ratio >= 99.9", "\"ok_ratio >= 0.999\""),
             ("ok_ratio > 1", "\"ok_ratio == 1\""),
-            ("fault[*].lost_work <= 0.5", "\"fault[*].lost_work <= 1\""),
+            ("fault[*].lost_work <= 0.5", "\"fault[*].lost_work <= 0\""),
             ("elections < 0", "\"elections <= 0\""),
             ("seal.p99 < 50ms", "a limit on view or grant, or a weight for seal in load.mix"),
             ("p99 < 500m @ steady", "\"p99 < 500ms\""),

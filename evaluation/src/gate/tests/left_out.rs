@@ -66,6 +66,8 @@ fn elections_are_compared_pair_by_pair() {
         decided(&pairs)
     };
     assert_eq!(with(|_| [20, 22]).verdict, Verdict::Fail);
+    assert_eq!(with(|place| if place < 8 { [0, 30] } else { [1, 0] }).verdict, Verdict::Inconclusive);
+    assert_eq!(with(|place| [0, if place < 4 { 11 } else { 0 }]).verdict, Verdict::Inconclusive);
     let burst = with(|place| [0, if place == 4 { 11 } else { 0 }]);
     assert_eq!(burst.verdict, Verdict::Pass);
     assert_eq!(burst.notes, ["11 elections instead of 0, but in too few pairs to count"]);

@@ -86,3 +86,32 @@ fn an_operation_that_timed_out_waited_at_least_its_timeout() {
     assert!(verdict == "fail" && shown.starts_with("at least 2.0 s"), "{shown}");
     assert_eq!([report(&run, "max").0, report(&run, "p50").0], ["inconclusive", "pass"]);
 }
+
+#[test]
+fn a_harmless_fault_does_not_take_over_the_outage_of_one_that_is_still_active() {
+    use loadgen::record::EventKind::{Fault, Heal};
+    let mut plan = plan_with_fault(&[]);
+    let event = crate::synthetic::fault_event;
+    plan.faults.push(fault(11, Target::Node(3)));
+    plan.events.truncate(2);
+    plan.events.extend([event(Fault, 1, 3, 11.2), event(Heal, 1, 3, 11.5), event(Heal, 0, 1, 17.0)]);
+    let mut run = plan.run();
+    lose_grants(&mut run, 14.0..16.5);
+    let first = failover::analyse(&run).remove(0);
+    assert!(first.lost_work > 30 && first.unavailable.at_least_ms() > 2_000.0, "{first:#?}");
+}
+
+#[test]
+fn an_outage_until_just_before_the_end_shows_no_recovery() {
+    let ended = |until_s: f64| report(&plan_with_fault(&[(10.0, until_s)]).run(), "at the end").0;
+    assert_eq!([ended(18.0), ended(19.4)], ["pass", "inconclusive"]);
+}
+
+#[test]
+fn a_run_that_ended_early_had_no_time_to_reach_a_count() {
+    let mut run = plan(&[]).run();
+    limit(&mut run, &["ok >= 5000", "ok < 10"]);
+    assert_eq!(report(&run, "ok >=").0, "fail");
+    run.manifest.interrupted = Some("stopped by the user".to_owned());
+    assert_eq!([report(&run, "ok >=").0, report(&run, "ok <").0], ["inconclusive", "fail"]);
+}

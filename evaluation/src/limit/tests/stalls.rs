@@ -118,3 +118,38 @@ fn competition_for_the_processors_leaves_a_latency_undecided_unless_it_is_far_to
     always(&mut run, OwnCpuPercent, 90.0);
     assert_eq!(judged(run, P99), ["fail", "fail"], "overload");
 }
+
+/// Stalls of 100 ms with so much time between them.
+fn flickering(gap_s: f64) -> Vec<(f64, f64)> {
+    let starts = (0..).map(|place| f64::from(place) * (0.1 + gap_s)).take_while(|from_s| *from_s < 22.0);
+    starts.map(|from_s| (from_s, from_s + 0.1)).collect()
+}
+
+#[test]
+fn frequent_stalls_do_not_excuse_operations_that_had_time_between_them() {
+    let mut run = plan(&[]).run();
+    for operation in run.history.operations.iter_mut().filter(|o| o.due_s() > 5.0) {
+        *operation = operation.at(operation.sent_ns(), Some(operation.due_ns + 2_000_000_000));
+        operation.outcome = OutcomeKind::Unknown;
+    }
+    stall(&mut run, SyncMs, &flickering(0.1));
+    assert_eq!(judged(run.clone(), "ok_ratio >= 0.99"), ["fail", "fail"]);
+    // Where there was hardly any, nothing is known.
+    stall(&mut run, SyncMs, &flickering(0.01));
+    let implied =
+        evaluate(&run, &[]).into_iter().find(|report| report.implied == Some(Implied::HalfAnswered));
+    assert!(implied.as_ref().is_some_and(|report| report.undecided), "{implied:?}");
+}
+
+#[test]
+fn stalls_do_not_shorten_an_outage_that_they_did_not_cause() {
+    let limit = "fault[*].unavailable <= 1300ms";
+    let mut run = plan_with_fault(&[(10.0, 11.5)]).run();
+    stall(&mut run, SyncMs, &flickering(0.2));
+    assert_eq!(judged(run, limit), ["fail", "fail"]);
+    // Without a majority, not even a machine that stands still does.
+    let mut run = plan_with_fault(&[(10.0, 11.5)]).run();
+    run.scenario.cluster.nodes = 1;
+    stall(&mut run, TimerLateMs, &[(10.1, 11.5)]);
+    assert_eq!(judged(run, limit), ["fail", "fail"]);
+}
