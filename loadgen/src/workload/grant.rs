@@ -6,7 +6,7 @@ use rand::{Rng, RngExt};
 use tokio::time::Instant;
 use veil::{client::Client, directory::SetGrant};
 
-use super::{Done, Operation, Planned, World, outcome};
+use super::{Done, Operation, Planned, World, hot, outcome};
 use crate::record::{Call, Reply};
 
 /// Views left from now on; 0 revokes the grant.
@@ -25,9 +25,9 @@ impl Grant {
 }
 
 impl Operation for Grant {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
+    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
         let views = rng.random_range(VIEWS);
-        let (published, index) = world.any_view(rng);
+        let (published, index) = hot::grant_for(planned, world, rng);
         let viewer = &published.viewers[index];
         viewer.left.store(views, Ordering::Relaxed);
         let (owner, viewer) = (published.owner.clone(), viewer.user.clone());

@@ -9,6 +9,7 @@ mod discover_stale;
 mod fetch;
 mod grant;
 mod group;
+mod hot;
 mod inbox;
 mod memory;
 mod names;

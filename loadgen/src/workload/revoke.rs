@@ -10,7 +10,7 @@ use veil::{
     types::{ImageId, UserName},
 };
 
-use super::{Done, Operation, Planned, World, grant::Grant};
+use super::{Done, Operation, Planned, World, grant::Grant, hot};
 use crate::record::Call;
 
 /// Takes back all views of a viewer.
@@ -22,8 +22,8 @@ pub struct Revoke {
 }
 
 impl Operation for Revoke {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, index) = world.any_view(rng);
+    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
+        let (published, index) = hot::grant_for(planned, world, rng);
         let viewer = &published.viewers[index];
         viewer.left.store(0, Ordering::Relaxed);
         Self { owner: published.owner.clone(), image: published.image, viewer: viewer.user.clone() }

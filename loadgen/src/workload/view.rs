@@ -11,7 +11,7 @@ use veil::{
     types::{ContentKey, UserName},
 };
 
-use super::{Done, Operation, Planned, World, outcome, published::Published};
+use super::{Done, Operation, Planned, World, hot, outcome, published::Published};
 use crate::record::{Call, Reply};
 
 /// Opens an image.
@@ -22,8 +22,8 @@ pub struct View {
 }
 
 impl Operation for View {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, index) = world.any_view(rng);
+    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
+        let (published, index) = hot::grant_for(planned, world, rng);
         let viewer = &published.viewers[index];
         let less = |left: u32| Some(left.saturating_sub(1));
         // This cannot fail, because the closure always returns a value.
