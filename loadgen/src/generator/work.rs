@@ -31,7 +31,7 @@ use crate::{
     pool::Part,
     record::{Counted, LatencyLog, RecordError, file},
     scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario},
-    workload::{AnyOperation, Operation as _, Operations, Plan, Planned, World},
+    workload::{AnyOperation, Operation as _, Operations, Plan, Planned, World, population},
 };
 
 /// The maximum time after the last stage in which operations can still be answered, whatever their timeout is.
@@ -72,7 +72,7 @@ pub(super) async fn carry_out(
     let registrar = registrar.transpose()?;
     let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, load.multicast).await?;
     let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
-    let world = World::new(load.clients, part, names, photos).registered_by(registrar);
+    let world = World::new(population(&load), part, names, photos).registered_by(registrar);
     let world = Arc::new(world.with_libraries(libraries, changes_keys));
     let before = setup::set_up(&target, &world, plan.set_up, part).await?;
 

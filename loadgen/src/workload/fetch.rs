@@ -88,7 +88,10 @@ impl Shared {
                 return Some((published.clone(), user));
             }
         }
-        None
+        // Most users change their keys. Each of these images has a viewer who does not.
+        let published = self.images.last()?;
+        let viewer = published.viewers.iter().find(|viewer| world.keeps_key(&viewer.user))?;
+        Some((published.clone(), viewer.user.clone()))
     }
 }
 

@@ -35,6 +35,7 @@ use veil::{
 
 pub(crate) use inbox::without_words;
 pub use names::Names;
+pub(crate) use plan::population;
 pub use plan::{Operations, Plan, Planned};
 pub use register::Register;
 pub use world::World;

@@ -3,6 +3,7 @@
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::world::KEY_KEEPERS;
 use crate::{
     arrival::{Schedule, schedule},
     pool::Part,
@@ -95,7 +96,7 @@ impl Plan {
     pub fn draw(load: &Load, seed: u64, part: Part) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let images = (load.clients / USERS_PER_IMAGE).clamp(*IMAGES.start(), *IMAGES.end());
-        let first_image = u64::from(load.clients);
+        let first_image = u64::from(population(load));
         let sealing = (0..images).map(|image| Planned {
             op: first_image + u64::from(image),
             due_ns: 0,
@@ -112,6 +113,13 @@ impl Plan {
         let op = first_image + u64::from(images);
         Self { set_up, load: Operations { load: load.clone(), part, due: schedule(load, due), rng, op } }
     }
+}
+
+/// The number of users: the clients, and further ones if these are too few to have anybody to share images with.
+pub(crate) fn population(load: &Load) -> u32 {
+    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
+    let least = if changes_keys && load.has_peers() { KEY_KEEPERS as u32 + 1 } else { 2 };
+    load.clients.max(least * load.generators)
 }
 
 fn kind(load: &Load, rng: &mut ChaCha8Rng) -> OperationKind {

@@ -53,6 +53,11 @@ impl Operation for Seal {
         let owner = world.names.user(planned.user);
         // With several load generators, each one needs an image that its users can fetch.
         let is_needed = world.libraries.is_some() && world.memory::<Shared>().lock().is_empty();
+        if is_needed && !grants.keys().any(|viewer| world.keeps_key(viewer)) {
+            let mut others = world.users().map(|number| world.names.user(number));
+            let viewer = others.find(|user| *user != owner && world.keeps_key(user));
+            grants.extend(viewer.map(|viewer| (viewer, *VIEWS.end())));
+        }
         Self { owner, photo, grants, keep: is_needed || planned.op.is_multiple_of(KEEP_ONE_IN) }
     }
 
@@ -68,7 +73,7 @@ impl Operation for Seal {
         let (done, published) = self.seal(client, world, deadline).await;
         if let Some(published) = published.filter(|published| !published.viewers.is_empty()) {
             let published = world.publish(published);
-            if published.root.is_some() {
+            if published.root.is_some() && published.viewers.iter().any(|one| world.keeps_key(&one.user)) {
                 world.memory::<Shared>().lock().add(published);
             }
         }

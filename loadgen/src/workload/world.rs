@@ -38,6 +38,8 @@ const TRIES: usize = 8;
 /// The number of users per generator who have several sessions and change their keys. They are few, so that each one
 /// does several things at the same time.
 pub(super) const KEY_CHANGERS: usize = 16;
+/// If there are peers, the first users of a generator keep their keys, so that one can fetch images from another.
+pub(super) const KEY_KEEPERS: usize = 2;
 
 /// The knowledge of simulated users: names, images, groups, and libraries.
 pub struct World {
@@ -91,8 +93,13 @@ impl World {
 
     /// Whether a user still has the first key, which peers need. Only some of the first users change theirs.
     pub(super) fn keeps_key(&self, user: &UserName) -> bool {
-        let changers = self.users().take(if self.changes_keys { KEY_CHANGERS } else { 0 });
-        changers.into_iter().all(|number| self.names.user(number) != *user)
+        !self.changes_keys || self.key_changers().all(|changer| changer != *user)
+    }
+
+    /// The users who have several sessions and change their keys.
+    pub(super) fn key_changers(&self) -> impl Iterator<Item = UserName> {
+        let keepers = if self.libraries.is_some() { KEY_KEEPERS.min(self.users().len() - 1) } else { 0 };
+        self.users().skip(keepers).take(KEY_CHANGERS).map(|number| self.names.user(number))
     }
 
     /// Begins the main session of a user.

@@ -42,7 +42,7 @@ impl Accounts {
 
     fn next(&mut self, world: &World, rng: &mut impl Rng) -> (UserName, Action) {
         if self.0.is_empty() {
-            *self = Self::of(world.users().map(|user| world.names.user(user)));
+            *self = Self::of(world.key_changers());
         }
         let at = rng.random_range(0..self.0.len());
         let (user, account) = &mut self.0[at];
