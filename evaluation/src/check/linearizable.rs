@@ -18,7 +18,7 @@ use super::{
         membership::{self, Membership},
         views::{Holder, State, Used, Views},
     },
-    wgl::{Budget, Examination, Found, Operation},
+    wgl::{Budget, Examination, Found, Operation, Overlap},
 };
 use crate::{quantity::thousands, run::Call};
 
@@ -33,6 +33,9 @@ pub(super) const CHECKER: Checker = Checker {
 pub(super) const ONE: Budget = Budget { steps: 20_000_000, configurations: 16_384 };
 /// Budget for one object if the number of used views has to be explained as well.
 const EXPLAIN_USED: Budget = Budget { steps: 5_000_000, configurations: 4_096 };
+/// After that was too little for [`FAILURES`] objects, it will be for many others: they get this.
+const EXPLAIN_USED_BRIEFLY: Budget = Budget { steps: 50_000, ..EXPLAIN_USED };
+const FAILURES: u64 = 2;
 
 fn examine(evidence: &Evidence<'_>) -> Examined {
     if let Some(reason) = evidence.cut_off() {
@@ -42,16 +45,18 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let histories = evidence.histories();
     let mut examination = Examination::new(histories);
     exist(&mut examination, histories);
-    let (mut used_ignored, mut lists) = (0, Lists::exact());
+    let (mut used_ignored, mut lists, mut overlap) = (0, Lists::exact(), Overlap::default());
     for (grant, operations) in histories.grants() {
         lists.add(grant.0, &operations);
         let subject = || views_of(grant);
-        used_ignored += u64::from(counts(&mut examination, Holder::User, &operations, subject));
+        overlap.add(&operations);
+        counts(&mut examination, Holder::User, &operations, &mut used_ignored, subject);
     }
     for ((image, group), operations) in histories.group_grants() {
         lists.add(image, &operations);
         let subject = || format!("views of image {image} by group {group}");
-        used_ignored += u64::from(counts(&mut examination, Holder::Group, &operations, subject));
+        overlap.add(&operations);
+        counts(&mut examination, Holder::Group, &operations, &mut used_ignored, subject);
     }
     for ((group, user), operations) in histories.memberships() {
         let from = membership::State::Outside;
@@ -59,6 +64,11 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
         examination.judge(&Membership, &from, &operations, found, || format!("{user} in group {group}"));
     }
     lists.examine(evidence, &mut examination);
+    let (overlapped, most) = overlap.finish();
+    let (overlapped, most) = (thousands(overlapped), thousands(most));
+    examination.remark(format!(
+        "{overlapped} overlapped another on their grant, with at most {most} in flight on one"
+    ));
     remark(&mut examination, evidence, histories, used_ignored);
     let unseen: Vec<String> = evidence.blind_spot().into_iter().chain(left_out(histories)).collect();
     let unseen = (!unseen.is_empty()).then(|| unseen.join("; "));
@@ -108,26 +118,27 @@ fn exist(examination: &mut Examination<'_, Histories<'_>>, histories: &Histories
     }
 }
 
-/// Examines the views that a user or a group has of an image. Returns whether the number of used views was left to the
-/// check
-/// `quota`.
+/// Examines the views that a user or a group has of an image. Counts it in `used_ignored` if the number of used
+/// views was left to the check `quota`.
 fn counts(
     examination: &mut Examination<'_, Histories<'_>>,
     holder: Holder,
     operations: &[Operation<Views>],
+    used_ignored: &mut u64,
     subject: impl Fn() -> String,
-) -> bool {
+) {
     let from = State::NO_IMAGE;
     let model = Views { holder, used: Used::Explained };
-    let found = examination.search(&model, &from, operations, EXPLAIN_USED);
+    let budget = if *used_ignored < FAILURES { EXPLAIN_USED } else { EXPLAIN_USED_BRIEFLY };
+    let found = examination.search(&model, &from, operations, budget);
     if !matches!(found, Found::Undecided(_)) {
         examination.judge(&model, &from, operations, found, subject);
-        return false;
+        return;
     }
     let model = Views { holder, used: Used::Ignored };
     let found = examination.search(&model, &from, operations, ONE);
     examination.judge(&model, &from, operations, found, subject);
-    found == Found::Linearizable
+    *used_ignored += u64::from(found == Found::Linearizable);
 }
 
 pub(super) fn views_of((image, viewer): super::histories::GrantKey<'_>) -> String {

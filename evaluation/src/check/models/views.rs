@@ -3,7 +3,7 @@
 //!
 //! If a view may have been taken from either of two grants, there is no model for them.
 
-use crate::check::wgl::Model;
+use crate::check::wgl::{Count, Model};
 
 /// The model of one grant.
 #[derive(Debug, Clone, Copy)]
@@ -261,6 +261,18 @@ impl Model for Views {
             missing += (same.len() as u32).saturating_sub(ways);
         }
         missing
+    }
+
+    fn count(&self, call: &Call, reply: Option<&Reply>) -> Count {
+        match (*call, reply.copied()) {
+            (_, Some(Reply::UsedUp)) => Count::Reads(0),
+            (_, Some(Reply::Listed(left) | Reply::Grant { left, .. })) => Count::Reads(left),
+            (_, Some(reply)) if reply.is_fact() => Count::Unrelated,
+            (Call::Set(views) | Call::Answer(Some(views)) | Call::Seal(Some(views)), _) => Count::Sets(views),
+            (Call::Take, Some(Reply::Left(left))) => Count::Takes(left.wrapping_add(1)),
+            (Call::Take, None) => Count::TakesAny,
+            _ => Count::Unrelated,
+        }
     }
 
     fn call_words(&self, call: &Call) -> String {

@@ -202,6 +202,10 @@ fn the_effort_is_told() {
     let effort = reports.iter().find_map(|report| report.effort.clone()).unwrap();
     // Two users, one image, one grant.
     assert!(effort.starts_with("4 operations on 4 users, images, grants and groups, in "), "{effort}");
+    assert!(
+        effort.contains("; 0 overlapped another on their grant, with at most 1 in flight on one"),
+        "{effort}"
+    );
 }
 
 /// Ben lists his images, and these are all.

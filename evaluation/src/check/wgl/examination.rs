@@ -1,9 +1,10 @@
 //! Examines one object after the other, and records the findings and the effort.
 
 use super::{
+    decide::decide,
     draw,
     model::{Model, Operation, Source},
-    search::{Budget, Exhausted, Found, Searched, search},
+    search::{Budget, Exhausted, Found, Searched},
     shrink,
 };
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
     quantity::thousands,
 };
 
-/// Budget for all objects, in steps. A history with few overlaps takes one or two for each operation.
+/// Budget for all objects, in steps, in addition to what each gets for its length. A history with few overlaps takes one or two for each operation.
 const ALL_STEPS: u64 = 1_000_000_000;
 /// Maximum number of undecided objects that are named.
 const NAMED: usize = 3;
@@ -62,7 +63,7 @@ impl<'o, O: Principals> Examination<'o, O> {
         most: Budget,
     ) -> Found {
         let budget = Budget { steps: most.steps.min(self.steps_left), ..most };
-        let Searched { found, steps, most } = search(model, std::slice::from_ref(from), operations, budget);
+        let Searched { found, steps, most } = decide(model, std::slice::from_ref(from), operations, budget);
         self.steps_left -= steps.min(self.steps_left);
         self.steps += steps;
         self.most = self.most.max(most);

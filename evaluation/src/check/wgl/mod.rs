@@ -4,19 +4,31 @@
 //!
 //! The search is that of Wing and Gong with the improvements of Lowe. A [`Model`] describes how the object behaves, and
 //! a list of
-//! [`Operation`]s what was done to it. Nothing here depends on the directory.
+//! [`Operation`]s what was done to it. Where that search is too expensive, [`decide`] uses what the answers show of a
+//! counter. Nothing here depends on the directory.
 
+mod chain;
+mod chains;
 mod configuration;
+mod decide;
 mod draw;
 mod examination;
+mod fillers;
+mod guess;
 mod model;
+mod overlap;
+mod repair;
+mod replay;
 mod search;
 mod shrink;
+mod supply;
 mod trail;
+mod witness;
 
 pub(super) use self::{
     examination::{Examination, Principals},
-    model::{Answer, Model, Operation, Source},
+    model::{Answer, Count, Model, Operation, Source},
+    overlap::Overlap,
     search::{Budget, Found},
 };
 

@@ -41,6 +41,12 @@ pub(in crate::check) trait Model {
         0
     }
 
+    /// What a call with this answer shows of the object's counter, if it has one. Without an answer, what it does if it
+    /// takes effect. Violations are concluded from this, so every call that can change the counter must say so.
+    fn count(&self, _call: &Self::Call, _reply: Option<&Self::Reply>) -> Count {
+        Count::Unrelated
+    }
+
     /// A call in words that follow the name of the user: `sets 5 views`.
     fn call_words(&self, call: &Self::Call) -> String;
 
@@ -49,6 +55,40 @@ pub(in crate::check) trait Model {
 
     /// A state in words: `4 left`.
     fn state_words(&self, state: &Self::State) -> String;
+}
+
+/// What an operation has to do with a counter that is set and decreased.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::check) enum Count {
+    /// It does not change the counter, and does not show its value.
+    Unrelated,
+    /// It finds this value, and leaves it.
+    Reads(u32),
+    /// It sets this value.
+    Sets(u32),
+    /// It finds this value, and leaves one less.
+    Takes(u32),
+    /// It leaves one less than it finds. Its outcome is unknown.
+    TakesAny,
+}
+
+impl Count {
+    /// The value that it must find.
+    pub fn needs(self) -> Option<u32> {
+        match self {
+            Self::Reads(value) | Self::Takes(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// The value to which it changes the counter.
+    pub fn leaves(self) -> Option<u32> {
+        match self {
+            Self::Sets(value) => Some(value),
+            Self::Takes(value) => value.checked_sub(1),
+            _ => None,
+        }
+    }
 }
 
 /// The source of an operation.
@@ -101,6 +141,12 @@ impl<M: Model> Operation<M> {
     /// Whether it was answered and changes nothing.
     pub fn is_question(&self, model: &M) -> bool {
         self.answer.as_ref().is_some_and(|answer| model.is_question(&self.call, &answer.reply))
+    }
+
+    /// What it has to do with the counter.
+    pub fn count(&self, model: &M) -> Count {
+        let (call, reply) = self.exchange();
+        model.count(call, reply)
     }
 
     /// The state after it.

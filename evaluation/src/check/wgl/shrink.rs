@@ -15,6 +15,7 @@ use std::collections::HashSet;
 use super::{
     model::{Model, Operation, Source},
     search::{Budget, Found, search},
+    supply::first_unsupplied,
 };
 
 /// The budget for the check of one smaller history.
@@ -105,7 +106,7 @@ pub(in crate::check) fn shrink<M: Model>(
 }
 
 /// The remaining operations if the state at some time is unknown.
-fn since<M: Model>(model: &M, operations: &[Operation<M>], time_ns: i64) -> Vec<Operation<M>> {
+pub(super) fn since<M: Model>(model: &M, operations: &[Operation<M>], time_ns: i64) -> Vec<Operation<M>> {
     let left = operations.iter().filter_map(|operation| match operation.end_ns() {
         Some(end_ns) if end_ns < time_ns => None,
         Some(_) if operation.begin_ns < time_ns => weakened(model, operation),
@@ -115,7 +116,7 @@ fn since<M: Model>(model: &M, operations: &[Operation<M>], time_ns: i64) -> Vec<
 }
 
 /// An operation without its answer; `None` if it changes nothing.
-fn weakened<M: Model>(model: &M, operation: &Operation<M>) -> Option<Operation<M>> {
+pub(super) fn weakened<M: Model>(model: &M, operation: &Operation<M>) -> Option<Operation<M>> {
     (!operation.is_question(model)).then(|| operation.unanswered())
 }
 
@@ -143,8 +144,12 @@ impl<M: Model> Looks<'_, M> {
         if !self.has_time() {
             return false;
         }
+        self.steps += operations.len() as u64;
+        if first_unsupplied(self.model, from, operations).is_some() {
+            return true;
+        }
         let searched = search(self.model, from, operations, LOOK);
-        self.steps += searched.steps + operations.len() as u64;
+        self.steps += searched.steps;
         self.enough &= !matches!(searched.found, Found::Undecided(_));
         matches!(searched.found, Found::Violation { .. })
     }

@@ -1,7 +1,9 @@
 mod brute;
 mod counter_example;
+mod crowds;
 mod long;
 mod random;
+mod stalled;
 
 use super::{
     model::{Answer, Operation, Source},

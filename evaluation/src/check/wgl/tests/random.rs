@@ -6,6 +6,7 @@ use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
 use super::{
     super::{
+        decide::by_counter,
         model::Model,
         shrink::{Start, shrink},
     },
@@ -122,6 +123,15 @@ impl<M: Model + std::fmt::Debug> Game<M> {
                 self.assert_minimal::<P>(&operations, at)?;
             }
             Found::Undecided(why) => prop_assert!(false, "{why:?}"),
+        }
+        // What the answers show of a counter may decide nothing, but is not wrong.
+        match by_counter(&self.model, std::slice::from_ref(&self.from), &operations, AMPLE).1 {
+            Some(Found::Linearizable) => prop_assert!(right, "{operations:#?}"),
+            Some(Found::Violation { at }) => {
+                prop_assert!(!right, "{operations:#?}");
+                self.assert_minimal::<P>(&operations, at)?;
+            }
+            _ => {}
         }
         // With room for one it may not know, but is not wrong.
         match self.found(&operations, 1) {
