@@ -8,6 +8,7 @@ mod replaced;
 mod running;
 mod seeds;
 mod verdicts;
+mod workload;
 
 use std::{
     path::Path,
