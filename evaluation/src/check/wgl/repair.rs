@@ -58,7 +58,7 @@ impl Repair {
 
     /// Repairs all chains. Fails with the last operation of one that it cannot repair.
     pub(super) fn run(&mut self) -> Result<(), usize> {
-        let (mut furthest, mut fewest, mut tries) = (0, usize::MAX, 0);
+        let (mut furthest, mut fewest, mut tries) = (0, usize::MAX, 0_usize);
         while let Some(&first) = self.chains.suspects.first() {
             let count = self.chains.suspects.len();
             if first.0 > furthest || count < fewest {
@@ -70,7 +70,7 @@ impl Repair {
                 let places = self.chains.members[first.1].iter().map(|one| one.place);
                 return Err(places.max().unwrap_or(self.chains.settings[first.1].place));
             }
-            if tries % FORGET == 0 {
+            if tries.is_multiple_of(FORGET) {
                 self.chains.weights.clear();
             }
             let skipped = self.below(SUSPECTS);
