@@ -12,6 +12,7 @@ use super::{RunOptions, commit, machine};
 use crate::{
     cluster::Cluster,
     record::{HistoryReader, MAX_REASON, Manifest, NodeManifest},
+    workload::population,
 };
 
 /// How long a node of an existing cluster may take to report its number.
@@ -64,7 +65,7 @@ pub(super) fn unfinished(
         started: humantime::format_rfc3339_seconds(began).to_string(),
         load_began: Some(humantime::format_rfc3339_millis(load_began).to_string()),
         load_s: scenario.load.length().as_secs_f64(),
-        users: scenario.load.clients,
+        users: population(&scenario.load),
         complete: false,
         interrupted: Some(UNFINISHED.to_owned()),
         machine: machine::describe(),

@@ -64,7 +64,7 @@ use crate::{
     record::{Event, Manifest, RecordError, file, write_events, write_node_samples, write_stage_samples},
     scenario::{Images, Origin, Scenario, Stage, System, Target},
     systems::{self, Started, SystemOptions},
-    workload::Names,
+    workload::{Names, population},
 };
 
 /// How long a node may take to become a member.
@@ -321,7 +321,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
 
     // Others may also use an existing cluster at any time, so each run uses new names there.
     let names = if cluster.is_some() { Names::default() } else { Names::of_this_run() };
-    let _step = Step::begin(format!("registering {} users", scenario.load.clients));
+    let _step = Step::begin(format!("registering {} users", population(&scenario.load)));
     let task = |part| Task {
         part,
         scenario: scenario.to_toml(),

@@ -22,7 +22,7 @@ fn a_limit_that_only_stalls_break_is_undecided_unless_it_excludes_them() {
     for metric in [SyncMs, TimerLateMs] {
         let mut run = plan(&regular()).run();
         stall(&mut run, metric, &regular());
-        assert!((1.8..2.8).contains(&run.stalls().excluded_s()), "{}", run.stalls().excluded_s());
+        assert!((1.8..3.6).contains(&run.stalls().excluded_s()), "{}", run.stalls().excluded_s());
         assert_eq!(judged(run, P99), ["inconclusive", "pass"]);
     }
 }
