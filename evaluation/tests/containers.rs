@@ -72,8 +72,7 @@ fn engine_answers() -> bool {
     let asked = Command::new("docker").arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     let answers = asked.is_ok_and(|status| status.success());
     if !answers {
-        assert!(std::env::var_os("CI").is_none(), "under CI there has to be a Docker engine");
-        eprintln!("\n*** SKIPPED, NOT TESTED: no Docker engine answers\n");
+        test_support::skip("no Docker engine answers");
     }
     answers
 }

@@ -30,8 +30,7 @@ fn can_be_asked() -> bool {
     let missing = [("docker", "version"), ("prometheus", "--version"), ("promtool", "--version")];
     let missing: Vec<_> = missing.into_iter().filter(lacks).map(|(program, _)| program).collect();
     if !missing.is_empty() {
-        assert!(std::env::var_os("CI").is_none(), "under CI there has to be {missing:?}");
-        eprintln!("\n*** SKIPPED, NOT TESTED: there is no {missing:?}\n");
+        test_support::skip(format_args!("there is no {missing:?}"));
     }
     missing.is_empty()
 }

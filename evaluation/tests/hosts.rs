@@ -68,7 +68,7 @@ impl Hosts {
     fn make() -> Option<Self> {
         let has_engine = Command::new("dockerd").arg("--version").output().is_ok();
         if !rustix::process::getuid().is_root() || !has_engine {
-            eprintln!("\n*** SKIPPED, NOT TESTED: several hosts take root and dockerd\n");
+            test_support::announce_skip("several hosts take root and dockerd");
             return None;
         }
         // Those of a test that was killed.

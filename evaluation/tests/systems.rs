@@ -34,8 +34,7 @@ fn is_installed(server: &str) -> bool {
     let mut folders = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
     let found = folders.any(|folder| folder.join(server).is_file());
     if !found {
-        assert!(std::env::var_os("CI").is_none(), "under CI there has to be {server}");
-        eprintln!("\n*** SKIPPED, NOT TESTED: there is no {server}\n");
+        test_support::skip(format_args!("there is no {server}"));
     }
     found
 }

@@ -69,8 +69,7 @@ impl Containers {
     pub async fn start(options: StartOptions) -> Option<Self> {
         let turn = TURN.lock().await;
         if let Err(error) = DockerCluster::engine_answers().await {
-            assert!(std::env::var_os("CI").is_none(), "under CI there has to be an engine: {error}");
-            eprintln!("\n*** SKIPPED, NOT TESTED: {error}\n");
+            test_support::skip(error);
             return None;
         }
         let folder = tempfile::tempdir().unwrap();

@@ -25,8 +25,7 @@ impl Driver {
     pub fn start() -> Option<Self> {
         let started = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
         let Ok(mut process) = started else {
-            assert!(std::env::var_os("CI").is_none(), "under CI there has to be chromedriver");
-            eprintln!("\n*** SKIPPED, NOT TESTED: there is no chromedriver\n");
+            test_support::skip("there is no chromedriver");
             return None;
         };
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
@@ -66,8 +65,7 @@ impl Drop for Driver {
 /// to name one.
 pub fn axe() -> Option<String> {
     let Some(file) = std::env::var_os("AXE_CORE").map(PathBuf::from) else {
-        assert!(std::env::var_os("CI").is_none(), "under CI, AXE_CORE has to name axe.min.js");
-        eprintln!("\n*** SKIPPED, NOT TESTED: AXE_CORE does not name axe.min.js\n");
+        test_support::skip("AXE_CORE does not name axe.min.js");
         return None;
     };
     Some(std::fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display())))

@@ -54,8 +54,7 @@ impl Drop for DockerImage {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
     if let Err(error) = docker(&["version"]) {
-        assert!(std::env::var_os("CI").is_none(), "under CI there has to be a Docker engine: {error}");
-        eprintln!("\n*** SKIPPED, NOT TESTED: {error}\n");
+        test_support::skip(error);
         return;
     }
     let image = DockerImage(format!("veil-test-{}", std::process::id()));

@@ -176,8 +176,7 @@ async fn converge(client: &Client, users: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_on_mariadb_survives_its_leader_and_the_server() {
     let Some(program) = server() else {
-        assert!(std::env::var_os("CI").is_none(), "under CI there has to be mariadbd");
-        eprintln!("\n*** SKIPPED, NOT TESTED: there is no mariadbd\n");
+        test_support::skip("there is no mariadbd");
         return;
     };
     let mut server = MariaDb::new(&program).await;
