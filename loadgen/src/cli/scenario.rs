@@ -18,8 +18,8 @@ const ALIASES: [(&str, &str); 2] = [("list", "discover"), ("share", "grant")];
 /// A scenario, and options that change it. They take precedence over the file, and the file over the defaults.
 #[derive(Debug, Args)]
 pub struct ScenarioArgs {
-    /// The scenario file; - for standard input. Without one, three nodes get 300 operations per second for 30 s, after
-    /// a warm-up of 5 s, and nothing breaks.
+    /// The scenario file, the name of a shipped scenario such as leader-kill, or - for standard input. Without one, three
+    /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, and nothing breaks.
     #[arg(value_name = "SCENARIO")]
     pub file: Option<PathBuf>,
     /// Operations per second, or A..B to increase it evenly. All measured stages become one. The warm-up is not faster.

@@ -1,4 +1,4 @@
-//! Reads the text of a scenario from a file or standard input. This program contains a default.
+//! Reads the text of a scenario from a file or standard input. This program contains the shipped ones.
 
 use std::{
     fs::File,
@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{Experiment, Images, Scenario, ScenarioChange, ScenarioError};
+use super::{Experiment, Images, Scenario, ScenarioChange, ScenarioError, shipped};
 
 /// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
 const MAX_FILE: u64 = 1 << 20;
@@ -30,7 +30,7 @@ impl Default for ScenarioText {
 }
 
 impl ScenarioText {
-    /// Opens a file. `-` is standard input.
+    /// Opens a file. `-` is standard input. If there is no such file, a bare name is that of a shipped scenario.
     ///
     /// # Errors
     /// If it cannot be read, or is too large.
@@ -39,9 +39,23 @@ impl ScenarioText {
             let text = read(io::stdin().lock(), Path::new("standard input"))?;
             return Ok(Self { name: "standard input".to_owned(), text, folder: PathBuf::new() });
         }
+        let is_name =
+            |name: &&str| !name.contains(['/', '.']) && (path.is_dir() || path.symlink_metadata().is_err());
+        if let Some(name) = path.to_str().filter(is_name) {
+            return Self::shipped(name);
+        }
         let file = File::open(path).map_err(|source| cannot(path, source))?;
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         Ok(Self { name: path.display().to_string(), text: read(file, path)?, folder })
+    }
+
+    fn shipped(name: &str) -> Result<Self, ScenarioError> {
+        let Some((_, text)) = shipped::ALL.iter().find(|(known, _)| *known == name) else {
+            let names: Vec<&str> = shipped::ALL.iter().map(|(name, _)| *name).collect();
+            let reason = format!("it is neither a file nor a shipped scenario: {}", names.join(", "));
+            return Err(cannot(Path::new(name), io::Error::new(io::ErrorKind::NotFound, reason)));
+        };
+        Ok(Self { name: name.to_owned(), text: (*text).to_owned(), folder: PathBuf::new() })
     }
 
     /// The text itself.

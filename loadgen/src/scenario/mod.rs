@@ -25,6 +25,7 @@ mod read_matrix;
 mod read_mix;
 mod read_system;
 mod settle;
+mod shipped;
 mod system;
 mod target;
 #[cfg(test)]
