@@ -27,9 +27,9 @@ pub(super) enum EngineError {
     #[error("cannot {what}: {source}")]
     Refused { what: String, source: Error },
     #[error(
-        "{path} is linked dynamically and cannot run in an empty container: build it with -C target-feature=+crt-static, as .cargo/config.toml does unless RUSTFLAGS is set"
+        "{path} is linked dynamically, and its libraries cannot be listed: {reason}. Build it with -C target-feature=+crt-static, as .cargo/config.toml does unless RUSTFLAGS is set"
     )]
-    NotStatic { path: PathBuf },
+    Libraries { path: PathBuf, reason: String },
     /// The engine's API takes paths as text.
     #[error(
         "{path}: the name is not UTF-8, and no container can be given it; use another folder, or --driver process"

@@ -1,4 +1,4 @@
-//! The image of a node. It contains only this program, as a static executable.
+//! The image of a node. It contains only this program and, if that is linked dynamically, its libraries.
 
 use std::{
     io,
@@ -21,6 +21,8 @@ use crate::cluster::{DriverError, error::at_path};
 
 /// The Dockerfile, which `docker/build.sh` uses as well.
 const RECIPE: &str = include_str!("../../../../docker/Dockerfile");
+/// The further step for a program that is linked dynamically.
+const COPY_LIBRARIES: &str = "COPY libraries /\n";
 /// The name of all images that are built here. The tag is the hash of their content.
 const NAME: &str = "veil-node";
 /// How long it may take to send an image to another host.
@@ -101,32 +103,36 @@ fn image(tag: String, found: ImageInspect) -> NodeImage {
     }
 }
 
-/// A static executable.
+/// An executable with all that it needs to run.
 struct Executable {
     path: PathBuf,
     bytes: Vec<u8>,
+    /// Its dynamic linker and its libraries, each with its absolute path; none if it is static.
+    libraries: Vec<(PathBuf, Vec<u8>)>,
 }
 
 impl Executable {
-    /// Reads a program that needs no other file to run.
     fn read(path: &Path) -> Result<Self, DriverError> {
-        let bytes = std::fs::read(path).map_err(at_path(path))?;
-        if needs_interpreter(&bytes) {
-            return Err(EngineError::NotStatic { path: path.to_owned() }.into());
-        }
-        Ok(Self { path: path.to_owned(), bytes })
+        let read = |path: &Path| std::fs::read(path).map_err(at_path(path));
+        let bytes = read(path)?;
+        let libraries = if needs_interpreter(&bytes) { libraries(path)? } else { Vec::new() };
+        let libraries = libraries.into_iter().map(|path| read(&path).map(|bytes| (path, bytes)));
+        Ok(Self { path: path.to_owned(), bytes, libraries: libraries.collect::<Result<_, _>>()? })
     }
 
     /// The tag of the image: a hash of its content.
     fn tag(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         hasher.update(RECIPE.as_bytes()).update(&self.bytes);
+        for (_, bytes) in &self.libraries {
+            hasher.update(bytes);
+        }
         hasher.finalize().to_hex()[..16].to_owned()
     }
 
     /// The build context, a tar archive.
     fn context(self) -> Result<Vec<u8>, DriverError> {
-        let Self { path, bytes } = self;
+        let Self { path, bytes, libraries } = self;
         // Line tables make up two thirds of the file. Without binutils, the image is larger but still works.
         let bytes = stripped(&path).unwrap_or_else(|error| {
             tracing::warn!(%error, "strip has failed: the image keeps its debug information");
@@ -140,16 +146,36 @@ impl Executable {
                 header.set_mode(mode);
                 header
             };
-            let recipe = RECIPE.as_bytes();
+            let recipe = [RECIPE, if libraries.is_empty() { "" } else { COPY_LIBRARIES }].concat();
+            let recipe = recipe.as_bytes();
             archive.append_data(&mut file(recipe, 0o644), "Dockerfile", recipe)?;
             archive.append_data(&mut file(&bytes, 0o755), "veil", &*bytes)?;
             let mut data = file(&[], 0o755);
             data.set_entry_type(tar::EntryType::Directory);
             archive.append_data(&mut data, "data/", io::empty())?;
+            for (path, bytes) in &libraries {
+                let inside = Path::new("libraries").join(path.strip_prefix("/").unwrap_or(path));
+                archive.append_data(&mut file(bytes, 0o755), inside, &bytes[..])?;
+            }
             archive.into_inner()
         };
         packed().map_err(at_path(&path))
     }
+}
+
+/// The files that a dynamically linked program loads, as `ldd` finds them.
+fn libraries(program: &Path) -> Result<Vec<PathBuf>, EngineError> {
+    let failed = |reason: String| EngineError::Libraries { path: program.to_owned(), reason };
+    let listed = std::process::Command::new("ldd").arg(program).output();
+    let listed = listed.map_err(|error| failed(format!("ldd: {error}")))?;
+    if !listed.status.success() {
+        return Err(failed(format!("ldd: {}", listed.status)));
+    }
+    // Such as `libc.so.6 => /lib/libc.so.6 (0x7f…)`. What the kernel provides has no path.
+    let text = String::from_utf8_lossy(&listed.stdout);
+    let paths =
+        text.lines().filter_map(|line| Some(line.rsplit("=> ").next()?.trim().rsplit_once(" (0x")?.0));
+    Ok(paths.map(PathBuf::from).filter(|path| path.is_absolute()).collect())
 }
 
 /// The program without debug information.
@@ -199,6 +225,17 @@ mod tests {
         assert!(needs_interpreter(&std::fs::read("/bin/sh").unwrap()));
         assert!(!needs_interpreter(b"#!/bin/sh"));
         assert!(!needs_interpreter(b"\x7fELF\x02\x01"));
+    }
+
+    #[test]
+    fn a_program_that_is_linked_dynamically_brings_its_linker_and_its_libraries() {
+        let context = Executable::read(Path::new("/bin/sh")).unwrap().context().unwrap();
+        let mut archive = tar::Archive::new(&context[..]);
+        let names = archive.entries().unwrap().map(|e| e.unwrap().path().unwrap().display().to_string());
+        let libraries: Vec<String> = names.filter(|name| name.starts_with("libraries/")).collect();
+        for part in ["/ld-", "/libc."] {
+            assert!(libraries.iter().any(|name| name.contains(part)), "{libraries:?}");
+        }
     }
 
     #[test]
