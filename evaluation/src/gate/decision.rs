@@ -177,7 +177,7 @@ pub fn decide(
             doubts.push(format!("{more_elections}, which may be chance"));
         }
         _ if elections[1] > elections[0] => {
-            notes.push(format!("{more_elections}, but in too few pairs to count"))
+            notes.push(format!("{more_elections}, but in too few pairs to count"));
         }
         _ => {}
     }

@@ -36,7 +36,7 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
                 );
             }
             Implied::HalfAnswered => {
-                add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)))
+                add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)));
             }
             Implied::WholeHistory => add("no part of the history is missing", whole_history(run)),
             Implied::InTime => add("the load generator was in time", in_time(run)),

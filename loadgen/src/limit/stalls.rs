@@ -363,7 +363,7 @@ impl Spans {
             match joined.last_mut() {
                 Some(last) if from <= last.1 => last.1 = last.1.max(to),
                 Some(&mut (last_from, last_to, before)) => {
-                    joined.push((from, to, before + last_to - last_from))
+                    joined.push((from, to, before + last_to - last_from));
                 }
                 None => joined.push((from, to, 0.0)),
             }
