@@ -154,6 +154,7 @@ fn manifest(folder: &Path) -> (PathBuf, Manifest) {
 
 /// One test, because there is one set of hosts.
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_run_on_three_hosts_is_judged_and_leaves_nothing_however_it_ends() {
     let Some(hosts) = Hosts::make() else { return };
 

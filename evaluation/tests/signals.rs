@@ -82,6 +82,7 @@ fn check(folder: &Path, run: &Path) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn every_signal_that_ends_a_session_ends_a_run_of_a_day_in_order() {
     for ending in [Signal::HUP, Signal::QUIT, Signal::TERM, Signal::INT] {
         let folder = tempfile::tempdir().unwrap();
@@ -153,6 +154,7 @@ fn whoever_is_to_outlive_the_terminal_does() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_run_that_goes_on_is_not_judged_and_two_reports_of_one_do_not_meet() {
     let folder = tempfile::tempdir().unwrap();
     let mut child = start(folder.path(), 1, |_| {});

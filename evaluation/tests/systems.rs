@@ -283,6 +283,7 @@ mod galera {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run --all runs it"]
     fn it_survives_the_loss_of_the_node_that_is_written_to() {
         if !is_there() {
             return;
@@ -308,6 +309,7 @@ mix = { view = 50, discover = 20, seal = 10, grant = 10, register = 5, revoke = 
     }
 
     #[test]
+    #[ignore = "slow: .ci/run --all runs it"]
     fn veil_goes_on_with_a_spare_when_the_server_with_its_log_is_lost() {
         if !is_there() {
             return;
@@ -325,6 +327,7 @@ mix = { view = 50, discover = 20, seal = 10, grant = 10, register = 5, revoke = 
     }
 
     #[test]
+    #[ignore = "slow: .ci/run --all runs it"]
     fn writes_are_missed_only_if_all_nodes_have_lost_them() {
         if !is_there() {
             return;

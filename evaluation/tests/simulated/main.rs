@@ -142,6 +142,7 @@ fn logged(faults: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_few_seconds_are_enough_for_snapshots_to_be_made_and_sent() {
     let logged = logged(&fault("3s", "replace", "random", "500ms"));
     let count = |message: &str| logged.matches(message).count();
@@ -151,6 +152,7 @@ fn a_few_seconds_are_enough_for_snapshots_to_be_made_and_sent() {
 
 /// It takes a while to end, and the space is often free again by then. A run does not pass if a node is missing at its end.
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_node_that_ends_because_its_disk_is_full_is_always_started_again() {
     let logged = logged(&fault("1s", "disk_full", "leader", "1500ms"));
     assert!(logged.contains("this node cannot continue"), "no disk was full for long enough");

@@ -49,6 +49,7 @@ fn the_first_broken_seed_is_kept_with_the_faults_that_it_takes() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn each_of_a_hundred_seeds_gives_the_same_history_twice() {
     let scenario = scenario(&fault("300ms", "kill", "leader", "200ms"));
     let scenario = scenario.replace("for = \"6s\"", "for = \"1s\"").replace("clients = 8", "clients = 4");
