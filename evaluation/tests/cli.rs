@@ -105,7 +105,7 @@ fn a_ci_is_told_of_a_recorded_run_too() {
     let output = evaluation(&["report", run.to_str().unwrap(), "--junit", junit.to_str().unwrap()]);
     assert_ne!(output.status.code(), Some(2), "{}", String::from_utf8_lossy(&output.stderr));
     let told = std::fs::read_to_string(junit).unwrap();
-    assert!(told.contains("testsuite name=\"run-by-process\""), "{told}");
+    assert!(told.contains("testsuite name=\"tiny\""), "{told}");
 }
 
 #[test]

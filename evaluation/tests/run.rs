@@ -153,14 +153,14 @@ heal = "300ms"
 #[test]
 fn an_impossible_limit_exits_1_and_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let scenario = scenario("", "\"ok_ratio > 1\", \"shed == 0\"").replace("for = \"9s\"", "for = \"2s\"");
+    let scenario = scenario("", "\"ok_ratio < 0.01\", \"shed == 0\"").replace("for = \"9s\"", "for = \"2s\"");
     let output = run(folder.path(), &scenario);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(1), "{summary:#}");
     let broken: Vec<_> =
         summary["limits"].as_array().unwrap().iter().filter(|limit| limit["holds"] == false).collect();
     assert_eq!(broken.len(), 1);
-    assert_eq!(broken[0]["text"], "ok_ratio > 1");
+    assert_eq!(broken[0]["text"], "ok_ratio < 0.01");
 }
 
 #[test]
@@ -232,7 +232,7 @@ mod processes {
         assert_eq!(output.status.code(), Some(3), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
         assert!(said.contains("the load generator was in time"), "{said}");
         assert!(
-            said.contains("limit \"max < 1s\" could not be seen") && said.contains(" late itself"),
+            said.contains("limit \"max < 1s\" could not be decided") && said.contains(" late itself"),
             "{said}"
         );
     }

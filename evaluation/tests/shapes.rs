@@ -137,7 +137,7 @@ target = "majority"
     );
     let healed = ran.events(EventKind::Heal).first().unwrap().invoked_s;
     assert!((3.0..10.0).contains(&healed), "healed at {healed} s");
-    assert_eq!(ran.code, 0, "{:#}", ran.summary);
+    assert_recovery_unseen(&ran);
     assert_eq!(ran.summary["operations"]["unknown"], 0, "{:#}", ran.summary);
 }
 
@@ -186,7 +186,7 @@ do = "pause"
 target = "all"
 "#,
     );
-    assert_eq!(ran.code, 0, "{:#}", ran.summary);
+    assert_recovery_unseen(&ran);
 }
 
 /// Whether the cluster would have come back is what a run with faults shows.
@@ -223,4 +223,14 @@ target = "all"
 "#,
     );
     assert!([1, 3].contains(&ran.code), "{:#}", ran.summary);
+}
+
+/// The run is inconclusive, because its fault lasted as long as its load.
+fn assert_recovery_unseen(ran: &Ran) {
+    let reasons = ran.summary["reasons"].to_string();
+    assert!(
+        ran.code == 3 && reasons.contains("the load ended before recovery could be seen"),
+        "{:#}",
+        ran.summary
+    );
 }

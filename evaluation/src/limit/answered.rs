@@ -10,7 +10,6 @@ use loadgen::{
     scenario::{OperationKind, OutcomeKind},
 };
 
-use super::implied::Found;
 use crate::{
     failover::{DECIDING_S, Failover},
     run::{Operation, RunDirectory},
@@ -31,6 +30,15 @@ const END_S: f64 = 1.0;
 const WAITED_S: f64 = 0.25;
 
 const TOO_SOON: &str = "the load ended before recovery could be seen";
+
+/// The result for one condition: whether it holds, and if not, whether it merely could not be observed.
+pub(super) struct Found {
+    pub holds: bool,
+    pub unseen: bool,
+    pub value: Option<f64>,
+    pub shown: String,
+    pub samples: u64,
+}
 
 /// How many operations were answered, of how many.
 #[derive(Debug, Clone, Copy, Default)]

@@ -7,7 +7,7 @@ use loadgen::{
 
 use super::{
     LimitReport,
-    answered::{at_the_end, beside_stalls, every_stage, half_answered},
+    answered::{Found, at_the_end, beside_stalls, every_stage, half_answered},
 };
 use crate::{
     failover::{Again, Failover, Recover},
@@ -43,15 +43,6 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
         }
     }
     reports
-}
-
-/// The result for one condition: whether it holds, and if not, whether it merely could not be observed.
-pub(super) struct Found {
-    pub holds: bool,
-    pub unseen: bool,
-    pub value: Option<f64>,
-    pub shown: String,
-    pub samples: u64,
 }
 
 fn report(implied: Implied, text: &str, found: Found) -> LimitReport {

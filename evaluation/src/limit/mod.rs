@@ -24,7 +24,7 @@ use crate::{failover::Failover, run::RunDirectory};
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
-    let exclusions = stalls.clone().exclusions();
+    let exclusions = Exclusions::of(&stalls);
     // For each window.
     let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
     let lateness = OnceCell::new();

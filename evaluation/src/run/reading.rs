@@ -7,10 +7,7 @@ use std::{
     thread,
 };
 
-use loadgen::{
-    pool::Part,
-    record::{Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, file},
-};
+use loadgen::record::{Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, file};
 
 use super::{
     RunDirectoryError,
@@ -58,7 +55,7 @@ pub(super) fn read(path: &Path, clock_error_s: f64) -> Result<(History, Counted)
 /// When it cannot be read, or contradicts itself.
 pub(super) fn read_unfinished(run: &Path, generators: u32) -> Result<History, RunDirectoryError> {
     let parts =
-        Part::all(generators).map(|part| run.join(file::PARTS).join(part.to_string()).join(file::HISTORY));
+        (1..=generators).map(|number| run.join(file::PARTS).join(format!("g{number}")).join(file::HISTORY));
     // A generator creates its file, and then writes the head.
     let is_begun = |path: &PathBuf| path.symlink_metadata().is_ok_and(|file| file.len() > 0);
     let mut paths: Vec<PathBuf> = parts.filter(is_begun).collect();

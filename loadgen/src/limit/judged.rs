@@ -53,7 +53,7 @@ impl Judged {
             }
             false => Stalls::default(),
         };
-        let exclusions = stalls.exclusions();
+        let exclusions = Exclusions::of(&stalls);
         let measured =
             || operations.iter().copied().filter(|operation| scenario.load.is_measured(operation.due_ns));
         let populations: [OnceCell<Population>; Exclusions::COUNT] = Default::default();

@@ -1,9 +1,11 @@
 //! Judges limits on operations and elections. `evaluation` judges all others in the same way, after it has analysed the
 //! faults.
 
+mod exclusions;
 mod judged;
 mod measured;
 mod population;
+mod spans;
 mod stalls;
 
 use std::collections::BTreeSet;
@@ -11,12 +13,13 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 pub use self::{
+    exclusions::{Exclusions, MAX_STALLED_SHARE},
     judged::Judged,
     measured::{Measured, Range, decide},
     population::Population,
     stalls::{
-        CONTENDED_PERCENT, Exclusions, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource,
-        Stall, Stalls, own_load, without_majority,
+        CONTENDED_PERCENT, MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource, Stall, Stalls, own_load,
+        without_majority,
     },
 };
 use crate::{

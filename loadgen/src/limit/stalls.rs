@@ -1,4 +1,4 @@
-//! The times in which the machine itself stalled, and what they do to limits. Pure.
+//! The times in which the machine itself stalled. Pure.
 //!
 //! A stall is a slow sync or a late timer of the run's probes. It does not count if the run may have caused it, or while faults
 //! leave no majority, so that neither overload nor a fault is excused.
@@ -8,12 +8,11 @@ use std::{
     time::Duration,
 };
 
-use super::{LimitReport, Measured};
+use super::spans::Spans;
 use crate::{
     fault::FaultKind,
-    quantity::{percent, time},
     record::{Event, EventKind, MachineMetric, MachineSample, Manifest, NodeSample, Operation},
-    scenario::{Driver, Limit, Metric, OutcomeKind, Scenario},
+    scenario::{Driver, OutcomeKind, Scenario},
     statistics::Distribution,
 };
 
@@ -21,8 +20,6 @@ use crate::{
 pub const PROBE_PERIOD: Duration = Duration::from_millis(10);
 /// A shorter sync or delay of a timer is no stall, ms.
 pub const MIN_STALL_MS: f64 = 10.0;
-/// If stalls take more of the measured time, a limit that excludes them is undecided.
-pub const MAX_STALLED_SHARE: f64 = 0.9;
 /// A sync is a stall if it also takes this many times as long as usual. A disk that is always slow does not stall.
 const TIMES_USUAL: f64 = 10.0;
 /// A run that uses this much of the processors may itself delay a probe, percent.
@@ -168,7 +165,7 @@ impl Stalls {
 
     /// When the stalls began that still had an effect at some moment, s; that moment, if there are none.
     pub fn began_s(&self, at_s: f64) -> f64 {
-        self.excluded.last_by(at_s).filter(|span| at_s <= span.1).map_or(at_s, |span| span.0)
+        self.excluded.began_s(at_s).unwrap_or(at_s)
     }
 
     /// By how much stalls may have lengthened an outage, s. Those that were over before it ended have not.
@@ -212,68 +209,14 @@ impl Stalls {
         })
     }
 
-    /// What limits are judged without.
-    pub fn exclusions(self) -> Exclusions {
-        Exclusions([Self::default(), self.clone(), Self { doubts_contended: true, ..self }])
+    /// Whether other programs ever competed for the processors.
+    pub(super) fn has_contention(&self) -> bool {
+        !self.contended.is_empty()
     }
-}
 
-/// The stalls of a run as a limit is measured without them: none, all, and also competition for the processors.
-#[derive(Debug)]
-pub struct Exclusions([Stalls; Self::COUNT]);
-
-impl Exclusions {
-    /// How many ways there are to measure a limit.
-    pub const COUNT: usize = 3;
-
-    /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.
-    ///
-    /// A limit with the scope `unstalled` is judged without stalls. Any other is undecided if only stalls break it. So
-    /// is a limit on latency that competition for the processors may have broken.
-    pub fn judge(
-        &self,
-        limit: &Limit,
-        ended_early: bool,
-        measure: impl Fn(usize, &Stalls) -> Measured,
-    ) -> LimitReport {
-        let report = |place: usize| measure(place, &self.0[place]).report(limit, ended_early);
-        let stalls = &self.0[1];
-        let left_out = format!("{} of machine stalls", time(stalls.excluded_s() * 1e3));
-        let mut judged = report(0);
-        if stalls.is_empty() {
-            // There is nothing to leave out.
-        } else if limit.excludes_stalls() {
-            let had_samples = judged.samples > 0;
-            judged = report(1);
-            judged.shown.push_str(&format!(", without {left_out}"));
-            if judged.holds && stalls.share() > MAX_STALLED_SHARE {
-                let (share, most) = (percent(stalls.share()), percent(MAX_STALLED_SHARE));
-                judged
-                    .shown
-                    .push_str(&format!("; that is {share} of the load, and at most {most} may be excluded"));
-                (judged.holds, judged.undecided) = (false, true);
-            }
-            judged.undecided |= judged.samples == 0 && had_samples;
-        } else if !judged.holds && judged.samples > 0 {
-            let rest = report(1);
-            if rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0)) {
-                judged.undecided = true;
-                let excuse =
-                    format!(", but only while the machine stalled: {} without {left_out}", rest.shown);
-                judged.shown.push_str(&excuse);
-            }
-        }
-        let is_latency = matches!(limit.metric, Metric::Latency { .. });
-        if is_latency
-            && !judged.holds
-            && !judged.undecided
-            && !stalls.contended.0.is_empty()
-            && report(2).holds
-        {
-            judged.undecided = true;
-            judged.shown.push_str(", but other programs competed for the processors");
-        }
-        judged
+    /// The same stalls, which also discount latencies in those times.
+    pub(super) fn doubting_contention(&self) -> Self {
+        Self { doubts_contended: true, ..self.clone() }
     }
 }
 
@@ -348,41 +291,4 @@ pub fn own_load(machine: &[MachineSample], nodes: &[NodeSample], manifest: &Mani
         _ => false,
     };
     machine.iter().filter(is_busy).map(|sample| (sample.from_s, sample.to_s)).collect()
-}
-
-/// A set of times: spans that are in order and apart, each with its beginning, its end, and the length of all before it.
-#[derive(Debug, Clone, Default, PartialEq)]
-struct Spans(Vec<(f64, f64, f64)>);
-
-impl Spans {
-    fn of(spans: impl IntoIterator<Item = (f64, f64)>) -> Self {
-        let mut spans: Vec<(f64, f64)> = spans.into_iter().collect();
-        spans.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let mut joined: Vec<(f64, f64, f64)> = Vec::new();
-        for (from, to) in spans {
-            match joined.last_mut() {
-                Some(last) if from <= last.1 => last.1 = last.1.max(to),
-                Some(&mut (last_from, last_to, before)) => {
-                    joined.push((from, to, before + last_to - last_from));
-                }
-                None => joined.push((from, to, 0.0)),
-            }
-        }
-        Self(joined)
-    }
-
-    /// The last span that has begun by then.
-    fn last_by(&self, at_s: f64) -> Option<&(f64, f64, f64)> {
-        self.0[..self.0.partition_point(|span| span.0 <= at_s)].last()
-    }
-
-    fn contains(&self, at_s: f64) -> bool {
-        self.last_by(at_s).is_some_and(|span| at_s <= span.1)
-    }
-
-    fn overlap_s(&self, from_s: f64, to_s: f64) -> f64 {
-        let until =
-            |at_s: f64| self.last_by(at_s).map_or(0.0, |(from, to, before)| before + to.min(at_s) - from);
-        (until(to_s) - until(from_s)).max(0.0)
-    }
 }

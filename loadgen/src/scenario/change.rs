@@ -19,8 +19,13 @@ pub struct ScenarioChange {
 impl ScenarioChange {
     /// Whether it changes the key `whole`, or a key within its value.
     pub(crate) fn is_within(&self, whole: &str) -> bool {
-        super::experiment::is_in(&self.key, whole)
+        is_in(&self.key, whole)
     }
+}
+
+/// Whether `key` is the key `whole`, or a key within its value.
+pub(super) fn is_in(key: &str, whole: &str) -> bool {
+    key.strip_prefix(whole).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// A change of a key.

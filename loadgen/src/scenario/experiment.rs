@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::{Edit, Scenario, ScenarioChange, ScenarioError, change::change};
+use super::{
+    Edit, Scenario, ScenarioChange, ScenarioError,
+    change::{change, is_in},
+};
 
 /// Everything that a scenario stands for: a single run, unless it has `[matrix]` or `repeat`.
 #[derive(Debug, Clone, PartialEq)]
@@ -98,11 +101,6 @@ fn axes(scenario: &Table) -> Vec<(String, Vec<Value>)> {
         find_axes(matrix, "", &mut axes);
     }
     axes
-}
-
-/// Whether `key` is the key `whole`, or a key within its value.
-pub(super) fn is_in(key: &str, whole: &str) -> bool {
-    key.strip_prefix(whole).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// The keys of `[matrix]`, each with its values. The names of tables in it are parts of keys.

@@ -53,11 +53,6 @@ pub enum Metric {
 }
 
 impl Limit {
-    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
-    pub fn excludes_stalls(&self) -> bool {
-        super::limit_text::scopes(&self.text).any(|scope| scope == super::limit_text::UNSTALLED)
-    }
-
     /// Whether it can be judged without knowing what faults did to the service, in a scenario with this number of `faults`.
     pub fn is_about_load(&self, faults: usize) -> bool {
         !self.metric.is_about_faults() && (self.window == Window::Measured || faults == 0)
@@ -79,8 +74,8 @@ impl Metric {
 pub enum FailoverFigure {
     /// The time from the fault to a leader of a higher term, ms.
     Elect,
-    /// The longest time in which a due operation waited and none was answered, at the fault or later until the cluster
-    /// had settled, ms.
+    /// The longest time in which operations of one kind waited and none of them was answered, at the fault or later until
+    /// the cluster had settled, ms.
     Unavailable,
     /// The time from the fault to the first good second, ms.
     Recover,

@@ -20,7 +20,7 @@ fn error(wrong: impl Into<String>, expected: impl Into<String>) -> LimitError {
 const SHAPE: &str = "a metric, a comparison and a value, such as \"view.p99 < 50ms @ steady\"";
 
 /// The scope without the times in which the machine stalled.
-pub(super) const UNSTALLED: &str = "unstalled";
+const UNSTALLED: &str = "unstalled";
 
 const COMPARISONS: [(&str, Comparison); 5] = [
     ("<", Comparison::Less),
@@ -79,6 +79,11 @@ impl Limit {
             window = window_of(metric, scope)?;
         }
         Ok(Self { text: text.to_owned(), metric, comparison, value, window })
+    }
+
+    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
+    pub fn excludes_stalls(&self) -> bool {
+        scopes(&self.text).any(|scope| scope == UNSTALLED)
     }
 
     /// Checks that the limit can be meant for this load. This is no part of [`Self::parse`], so that recorded runs with
@@ -160,7 +165,7 @@ fn round(ratio: f64) -> f64 {
 }
 
 /// The scopes in the text of a limit.
-pub(super) fn scopes(text: &str) -> impl Iterator<Item = &str> {
+fn scopes(text: &str) -> impl Iterator<Item = &str> {
     text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(str::trim)
 }
 
