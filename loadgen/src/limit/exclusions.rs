@@ -6,8 +6,9 @@ use crate::{
     scenario::{Limit, Metric},
 };
 
-/// If stalls take more of the measured time, a limit that excludes them is undecided.
-pub const MAX_STALLED_SHARE: f64 = 0.9;
+/// If stalls take more of the measured time, a limit that excludes them is undecided. A program that does
+/// nothing but write and sync large files stalls a disk for about 85 % of the time.
+pub const MAX_STALLED_SHARE: f64 = 0.95;
 
 /// The stalls of a run as a limit is measured without them: none, all, and also competition for the processors.
 #[derive(Debug)]

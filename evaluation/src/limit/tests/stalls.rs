@@ -30,7 +30,7 @@ fn a_limit_that_only_stalls_break_is_undecided_unless_it_excludes_them() {
 #[test]
 fn a_machine_that_stalls_nearly_always_shows_nothing() {
     let mut run = plan(&[]).run();
-    stall(&mut run, SyncMs, &[(0.5, 19.0)]);
+    stall(&mut run, SyncMs, &[(0.2, 19.6)]);
     assert_eq!(judged(run, P99), ["pass", "inconclusive"]);
 }
 
