@@ -92,6 +92,7 @@ impl Observer {
 }
 
 /// The latest samples of the nodes.
+#[cfg_attr(test, derive(Default))]
 pub struct Samples {
     seen: Arc<Mutex<Observations>>,
     known: usize,

@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::probe::Probe;
 use crate::{
     observe::Samples,
-    record::{Event, RecordError, file},
+    record::{Event, Manifest, RecordError, file},
 };
 
 /// The interval between writes.
@@ -27,27 +27,33 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Starts to write `events.csv`, `nodes.csv` and, if there is a probe, `machine.csv`.
+    /// Starts to write the preliminary manifest, `events.csv`, `nodes.csv` and, if there is a probe, `machine.csv`.
     pub(super) fn start(
         folder: &Path,
+        manifest: Manifest,
         mut observed: Samples,
         probe: Option<Probe>,
     ) -> Result<Self, RecordError> {
-        let mut events = Table::create(folder.join(file::EVENTS))?;
-        let mut nodes = Table::create(folder.join(file::NODES))?;
-        let machine = probe.map(|probe| Ok((Table::create(folder.join(file::MACHINE))?, probe)));
-        let mut machine = machine.transpose()?;
         let (faults, injected) = mpsc::channel();
-        let write = move || loop {
-            let fault = injected.recv_timeout(PERIOD);
-            let is_last = fault == Err(RecvTimeoutError::Disconnected);
-            events.append(fault.into_iter().chain(observed.take_leaders()))?;
-            nodes.append(observed.take())?;
-            if let Some((table, probe)) = &mut machine {
-                table.append(probe.take())?;
-            }
-            if is_last {
-                return Ok(());
+        let to = folder.to_owned();
+        let write = move || {
+            let mut events = Table::create(to.join(file::EVENTS))?;
+            let mut nodes = Table::create(to.join(file::NODES))?;
+            let machine =
+                probe.map(|probe| Table::create(to.join(file::MACHINE)).map(|table| (table, probe)));
+            let mut machine = machine.transpose()?;
+            manifest.write(&to.join(file::UNFINISHED))?;
+            loop {
+                let fault = injected.recv_timeout(PERIOD);
+                let is_last = fault == Err(RecvTimeoutError::Disconnected);
+                events.append(fault.into_iter().chain(observed.take_leaders()))?;
+                nodes.append(observed.take())?;
+                if let Some((table, probe)) = &mut machine {
+                    table.append(probe.take())?;
+                }
+                if is_last {
+                    return Ok(());
+                }
             }
         };
         let thread = thread::Builder::new().name("journal".to_owned()).spawn(write);
@@ -86,5 +92,36 @@ impl Table {
             self.writer.serialize(row).map_err(|error| RecordError::malformed(&self.path, error))?;
         }
         self.writer.flush().map_err(|error| RecordError::io(&self.path, error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    const MANIFEST: &str = r#"{
+        "format": 1, "name": "run", "scenario": "short", "seed": 1, "driver": "process", "version": "0.1.0",
+        "commit": null, "build": "release", "started": "2026-01-01T00:00:00Z", "load_s": 1.0, "users": 2,
+        "interrupted": null, "complete": false, "nodes": [],
+        "machine": { "os": "Linux", "kernel": "6.1", "cpu": "any", "cores": 2, "memory_bytes": 1 }
+    }"#;
+
+    #[test]
+    fn starting_does_not_wait_for_the_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        // Opening a named pipe blocks until somebody reads it, like a file on a stalled disk.
+        let stalled = folder.path().join(file::UNFINISHED);
+        assert!(Command::new("mkfifo").arg(&stalled).status().unwrap().success());
+        let manifest: Manifest = serde_json::from_str(MANIFEST).unwrap();
+        let (started, journal) = mpsc::channel();
+        let (path, written) = (folder.path().to_owned(), manifest.clone());
+        thread::spawn(move || drop(started.send(Journal::start(&path, written, Samples::default(), None))));
+
+        let journal = journal.recv_timeout(Duration::from_secs(60)).expect("it waits for the disk").unwrap();
+        let text = std::fs::read_to_string(&stalled).unwrap();
+        assert_eq!(serde_json::from_str::<Manifest>(&text).unwrap(), manifest);
+        journal.finish().unwrap();
     }
 }

@@ -42,12 +42,7 @@ pub(super) fn in_short(failures: &[String]) -> String {
 }
 
 /// The manifest of a run whose load is about to begin. The run itself began at `began`.
-pub(super) fn unfinished(
-    options: &RunOptions,
-    folder: &Path,
-    began: SystemTime,
-    load_began: SystemTime,
-) -> Manifest {
+pub(super) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime) -> Manifest {
     let RunOptions { scenario, name, .. } = options;
     Manifest {
         format: 1,
@@ -63,7 +58,7 @@ pub(super) fn unfinished(
         commit: commit::of_this_build(),
         build: if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned(),
         started: humantime::format_rfc3339_seconds(began).to_string(),
-        load_began: Some(humantime::format_rfc3339_millis(load_began).to_string()),
+        load_began: None,
         load_s: scenario.load.length().as_secs_f64(),
         users: population(&scenario.load),
         complete: false,

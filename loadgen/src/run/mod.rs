@@ -61,7 +61,7 @@ use crate::{
     generator::{CONNECTIONS, InProcess, Processes, Task, wait_for_leader},
     injection::Targets,
     pool::{Launcher, Part},
-    record::{Event, Manifest, RecordError, file, write_events, write_node_samples, write_stage_samples},
+    record::{Event, Manifest, file, write_events, write_node_samples, write_stage_samples},
     scenario::{Images, Origin, Scenario, Stage, System, Target},
     systems::{self, Started, SystemOptions},
     workload::{Names, population},
@@ -138,16 +138,17 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         })?;
 
     let ids = asked.ids(cluster.as_deref()).await;
-    let start = Instant::now() + breath();
-    let started = began + (start - began_at);
-    let mut manifest = manifest::unfinished(&options, &folder, began, started);
+    let mut manifest = manifest::unfinished(&options, &folder, began);
     manifest::add_nodes(&mut manifest, &asked.addresses(), &ids, cluster.as_deref());
-    manifest.write(&folder.join(file::UNFINISHED))?;
+    // From here to the end of the load, this task must not wait for the disk, which may stall for longer than `breath`.
+    let start = Instant::now() + breath();
     let observer = asked.observe(start)?;
+    pool.start(start.into_std()).await?;
+    let started = began + (start - began_at);
+    manifest.load_began = Some(humantime::format_rfc3339_millis(started).to_string());
     // Simulated time does not depend on the machine.
     let probe = (!executor::is_simulated()).then(|| Probe::start(&folder, start.into_std()));
-    let journal = Journal::start(&folder, observer.samples(), probe)?;
-    pool.start(start.into_std()).await?;
+    let journal = Journal::start(&folder, manifest.clone(), observer.samples(), probe)?;
     let stalls = Stalls::watch();
     let targets = cluster.clone().map(|nodes| Targets {
         nodes,
@@ -218,8 +219,8 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     };
     // The manifest is written last, so that a folder with a manifest is complete.
     manifest.write(&folder.join(file::MANIFEST))?;
-    let unfinished = folder.join(file::UNFINISHED);
-    std::fs::remove_file(&unfinished).map_err(|error| RecordError::io(&unfinished, error))?;
+    // It is missing if the journal has failed, and is not read beside a manifest.
+    let _ = std::fs::remove_file(folder.join(file::UNFINISHED));
     Ok(folder)
 }
 

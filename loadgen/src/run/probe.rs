@@ -48,8 +48,8 @@ impl Probe {
                 warn(error);
             }
         };
-        let file = create_file(folder);
-        spawn("probe-sync", Box::new(move |sink| syncs(&file?, &sink)));
+        let folder = folder.to_owned();
+        spawn("probe-sync", Box::new(move |sink| syncs(&create_file(&folder)?, &sink)));
         spawn("probe-timer", Box::new(|sink| timers(&sink)));
         spawn("probe-kernel", Box::new(|sink| counters(&sink)));
         probe
