@@ -3,34 +3,16 @@
 //! A [`run`] is read once into types. [`assessment::assess`] computes the results and a [`verdict`] without touching
 //! the disk. [`report::make`] does both, and writes all derived files (report, figures, tables, summary) beside the
 //! recordings. So everything can be recreated from the run directory alone.
+//!
+//! This crate is the `evaluation` program, and a facade over the crates in `crates/`.
 
-pub mod assessment;
-pub mod check;
-pub mod ci;
-pub mod experiment;
-pub mod failover;
-pub mod figure;
-pub mod foreign_text;
-pub mod gate;
-pub mod heat_map;
-pub mod history;
-pub mod inference;
-pub mod limit;
+pub use evaluation_analysis::{
+    assessment, failover, heat_map, inference, limit, quantile_line, series, verdict, waits,
+};
+pub use evaluation_check as check;
 #[cfg(feature = "mutants")]
-pub mod mutants;
-pub mod overlay;
-mod parallel;
-pub mod quantile_line;
-pub mod regress;
-pub mod report;
-pub mod run;
-pub mod series;
-pub mod simulate;
-pub mod verdict;
-pub mod waits;
-
-#[cfg(test)]
-mod synthetic;
-
-// `loadgen` sums up a run in the same words.
-pub use loadgen::{quantity, statistics};
+pub use evaluation_experiment::mutants;
+pub use evaluation_experiment::{experiment, gate, history, overlay, regress, simulate};
+pub use evaluation_report::{self as report, ci, figure};
+pub use evaluation_run::{self as run, foreign_text};
+pub use loadgen_record::{quantity, statistics};

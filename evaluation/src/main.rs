@@ -11,23 +11,24 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
-use evaluation::{
-    ci,
+use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
+use evaluation_experiment::{
     experiment::{self, ResumeArgs},
-    foreign_text, history,
+    history,
     overlay::{self, MAX_RUNS, MIN_RUNS},
     regress::{self, JudgingArgs, RegressArgs},
-    report::{self, Made, summary::Summary, terminal},
     simulate::{self, SeedArgs, SimulateArgs},
-    verdict::{EXIT_UNUSABLE, Verdict},
 };
+use evaluation_report::{self as report, Made, ci, summary::Summary, terminal};
+use evaluation_run::foreign_text;
 use indicatif::ProgressBar;
-use loadgen::{
-    cli::{Failure, Reseed, RunArgs, ShellCommand, end_on_signals, run_scenario},
-    cluster::child::{self, NodeCommand},
-    generator::child::{self as generate, GenerateArgs},
-    say::{self, Verbosity},
+use loadgen_console::{self as say, Verbosity};
+use loadgen_run::cli::{
+    Failure, Reseed, RunArgs, ShellCommand, end_on_signals,
+    node::{self as child, NodeCommand},
+    run_scenario,
 };
+use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 /// Run scenarios, and turn runs into figures, tables, reports and verdicts.
 #[derive(Debug, Parser)]
@@ -176,7 +177,7 @@ enum Command {
     /// runs without a bug, and must not fail. If a bug is not found, a checker or a scenario is missing.
     #[cfg(feature = "mutants")]
     #[command(after_help = MUTANTS_EXIT_CODES)]
-    Mutants(evaluation::mutants::MutantsArgs),
+    Mutants(evaluation_experiment::mutants::MutantsArgs),
     #[command(flatten)]
     Shell(ShellCommand),
     #[command(flatten)]
@@ -194,10 +195,10 @@ const RESEED: Option<Reseed> = None;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    veil::env::forget_empty_variables();
+    veil_env::forget_empty_variables();
     // First of all, so that an unknown name is reported at once.
     #[cfg(feature = "mutants")]
-    veil::mutant::planted();
+    veil_types::mutant::planted();
     let arguments: Arguments = match say::parse() {
         Ok(arguments) => arguments,
         Err(code) => {
@@ -263,7 +264,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Seed(args) => simulate::play(&args, RESEED),
         Command::History { folder } => append_history(&folder),
         #[cfg(feature = "mutants")]
-        Command::Mutants(mutants) => evaluation::mutants::main(&mutants),
+        Command::Mutants(mutants) => evaluation_experiment::mutants::main(&mutants),
         Command::Shell(command) => command.run(Arguments::command()).map(|()| ExitCode::SUCCESS),
         Command::Node(node) => Ok(child::main(&node)),
         Command::Generate(generator) => Ok(generate::main(&generator)),

@@ -253,7 +253,7 @@ fn size() -> Vec<Measured> {
         .filter_map(|(at, rest)| Some((at, u64::from_str_radix(rest.split(' ').next()?, 16).ok()?)))
         .collect();
     assert!(!sizes.is_empty(), "the executable has no symbols");
-    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/page/assets")).unwrap();
+    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/page/src/assets")).unwrap();
     let files = files.map(|file| file.unwrap().metadata().unwrap().len());
     let all = sizes.into_values().sum::<u64>() + files.sum::<u64>();
     vec![Measured {

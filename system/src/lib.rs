@@ -1,6 +1,7 @@
 //! Veil: a fault-tolerant image-sharing network.
 //!
-//! Each module uses only those above it in this list:
+//! This crate is the `veil` program, and a facade over the crates in `crates/`. Each module uses only those above it in
+//! this list:
 //!
 //! - `types`, `codec` and `env`: basic types, their encoding, and access to clock, random numbers, network
 //!   and disk
@@ -16,29 +17,28 @@
 //! - `page`: the peer's page, for a browser on the same machine
 //! - `cli`: the `veil` program
 
-// Everything gets threads, time and random numbers from `env`, so that it also runs in a simulated world. `cli` is exempt,
-// because it is only used by the program itself.
-#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
-
-pub mod alarm;
-pub mod balance;
-#[allow(clippy::disallowed_methods)]
 pub mod cli;
-pub mod client;
-pub mod codec;
-pub mod consensus;
-pub mod directory;
-pub mod election;
-pub mod env;
-pub mod identity;
-#[cfg(not(feature = "mutants"))]
-mod mutant;
+
+pub use veil_client as client;
+pub use veil_consensus as consensus;
+pub use veil_crypto::{identity, seal};
+pub use veil_directory as directory;
+pub use veil_election::{self as election, balance};
+pub use veil_env as env;
+pub use veil_node as node;
+pub use veil_page as page;
+pub use veil_peer as peer;
+pub use veil_types::codec;
 #[cfg(feature = "mutants")]
-pub mod mutant;
-pub mod node;
-pub mod page;
-pub mod peer;
-pub mod seal;
-pub mod types;
-pub mod user;
-pub mod wire;
+pub use veil_types::mutant;
+pub use veil_user as user;
+pub use veil_wire::{self as wire, alarm};
+
+/// Basic types that all other modules use: ids, names, nodes and keys. No I/O.
+pub mod types {
+    pub use veil_crypto::seal::ContentKey;
+    pub use veil_types::{
+        ClusterName, GroupName, ImageId, InvalidId, InvalidName, Media, Member, NodeId, RequestId, UserName,
+        in_json,
+    };
+}

@@ -4,6 +4,12 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use veil_client::{ClientError, Credential};
+use veil_crypto::identity::SessionId;
+use veil_directory::{EndSession, EndSessions, Refusal};
+use veil_env::system_clock;
+use veil_types::UserName;
+use veil_user::Rekeyed;
 
 use super::{
     ClusterArgs,
@@ -11,14 +17,6 @@ use super::{
     password::{PasswordArgs, new_password},
     say, say_json,
     session::{UserArgs, kept_in},
-};
-use crate::{
-    client::{ClientError, Credential},
-    directory::{EndSession, EndSessions, Refusal},
-    env::system_clock,
-    identity::SessionId,
-    types::UserName,
-    user::Rekeyed,
 };
 
 /// Log in on this device.

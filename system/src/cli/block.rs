@@ -2,12 +2,10 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::{Block, Unblock};
+use veil_types::UserName;
 
 use super::{say, say_json, session::UserArgs};
-use crate::{
-    directory::{Block, Unblock},
-    types::UserName,
-};
 
 /// Block a user.
 ///

@@ -5,11 +5,10 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use stego::{Cover, carrier::EmbeddingPlan, layout::Geometry, lsb::Density};
+use veil_crypto::seal::{MAX_HIDDEN_BYTES, hidden_len};
 
 use super::{COVER_LIMIT, escape::shown, picture::bits_a_channel, read_file, say, say_json};
-use stego::{Cover, carrier::EmbeddingPlan, layout::Geometry, lsb::Density};
-
-use crate::seal::{MAX_HIDDEN_BYTES, hidden_len};
 
 /// Show how much data fits into a cover picture.
 ///
@@ -91,10 +90,10 @@ fn rows(cover: &Cover) -> Vec<Row> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use stego::Raster;
+    use veil_crypto::seal::hide;
 
-    use crate::seal::hide;
+    use super::*;
 
     #[test]
     fn as_many_bytes_fit_as_is_said_and_not_one_more() {

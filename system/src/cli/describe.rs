@@ -4,16 +4,14 @@ use std::ffi::OsString;
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_directory::{Describe, Grant, ImageDetails, Refusal};
+use veil_env::{moment, os_error::with_causes};
+use veil_peer::Library;
+use veil_types::count_of;
+use veil_user::UserError;
 
 use super::{complain, escape::one_line, image::image_of, say, say_json, session::UserArgs};
-use crate::{
-    client::ClientError,
-    directory::{Describe, Grant, ImageDetails, Refusal},
-    env::{moment, os_error::with_causes},
-    peer::Library,
-    types::count_of,
-    user::UserError,
-};
 
 /// Set the title and description of an image, or show what the directory knows about it.
 ///

@@ -8,6 +8,9 @@ use std::{
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::json;
+use veil_directory::Backup;
+use veil_env::files::Readers;
+use veil_user::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory};
 
 use super::{
     ClusterArgs, complain,
@@ -15,11 +18,6 @@ use super::{
     output::{ForceArgs, Output, STANDARD},
     print::{Unprinted, put_with},
     read_file,
-};
-use crate::{
-    directory::Backup,
-    env::files::Readers,
-    user::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory},
 };
 
 /// Maximum size of a dump, bytes: 4 GiB.

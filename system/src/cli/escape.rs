@@ -3,9 +3,8 @@
 use std::fmt::Write as _;
 
 use serde_json::Value;
-
-use crate::types::is_unseen;
-pub(super) use crate::types::{in_json, lines, one_line, shown};
+use veil_types::is_unseen;
+pub(super) use veil_types::{in_json, lines, one_line, shown};
 
 /// Formats JSON, and escapes characters that would control a terminal.
 pub(super) fn json_text(json: &Value) -> String {

@@ -5,6 +5,12 @@ use std::{ffi::OsString, path::PathBuf, sync::Arc};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
+use veil_env::network::Tcp;
+use veil_peer::{
+    Downloaded, Downloads, Library, Named, OnEvent, find,
+    transfer::{FetchProgress, foreign_part},
+};
+use veil_types::ImageId;
 
 use super::{
     ClusterArgs, complain,
@@ -13,14 +19,6 @@ use super::{
     say_json,
     session::UserArgs,
     several::each,
-};
-use crate::{
-    env::network::Tcp,
-    peer::{
-        Downloaded, Downloads, Library, Named, OnEvent, find,
-        transfer::{FetchProgress, foreign_part},
-    },
-    types::ImageId,
 };
 
 /// Fetch sealed images from whoever has them and is online.

@@ -9,9 +9,9 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_user::Reading;
 
 use super::{SEALED_LIMIT, escape::shown, output::STANDARD};
-use crate::user::Reading;
 
 /// How long to wait for a sealed file that another program is changing.
 pub(super) const LOCK_TIMEOUT: Duration = Duration::from_secs(10);

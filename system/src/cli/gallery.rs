@@ -6,6 +6,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use clap::Args;
 use maud::{DOCTYPE, html};
 use serde_json::{Value, json};
+use veil_directory::Listing;
+use veil_env::{files::Readers, network::Tcp, os_error::with_causes};
+use veil_peer::{GalleryImage, gallery};
+use veil_types::{UserName, count_of};
 
 use super::{
     complain,
@@ -14,12 +18,6 @@ use super::{
     print::Form,
     say, say_json,
     session::UserArgs,
-};
-use crate::{
-    directory::Listing,
-    env::{files::Readers, network::Tcp, os_error::with_causes},
-    peer::{GalleryImage, gallery},
-    types::{UserName, count_of},
 };
 
 /// The complete style of a page, which loads no other files.
@@ -130,8 +128,9 @@ fn page(owner: &UserName, images: &[GalleryImage]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use veil_types::ImageId;
+
     use super::*;
-    use crate::types::ImageId;
 
     #[test]
     fn a_page_shows_titles_as_text() {

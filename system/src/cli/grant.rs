@@ -4,13 +4,11 @@ use std::ffi::OsString;
 
 use clap::Args;
 use serde_json::json;
+use veil_directory::{SetGrant, SetGroupGrant};
+use veil_types::{GroupName, UserName, count_of};
+use veil_user::QueuedChange;
 
 use super::{image::image_of, queue::submit, session::UserArgs};
-use crate::{
-    directory::{SetGrant, SetGroupGrant},
-    types::{GroupName, UserName, count_of},
-    user::QueuedChange,
-};
 
 /// Set the views that somebody has left of your image.
 ///

@@ -2,13 +2,11 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use veil_directory::{AnswerJoin, AskToJoin, RemoveMember, Role, SetRole};
+use veil_env::moment;
+use veil_types::{GroupName, UserName};
 
 use super::{say, say_json, session::UserArgs};
-use crate::{
-    directory::{AnswerJoin, AskToJoin, RemoveMember, Role, SetRole},
-    env::moment,
-    types::{GroupName, UserName},
-};
 
 /// Share images with several people at once.
 ///

@@ -12,15 +12,13 @@ use clap::Args;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::{Request, StatusCode, client::conn::http1, header::HOST};
 use hyper_util::rt::TokioIo;
+use veil_config::NodeConfig;
+use veil_env::{
+    executor,
+    network::{Network, Tcp},
+};
 
 use super::{block_on, escape::shown, say};
-use crate::{
-    env::{
-        executor,
-        network::{Network, Tcp},
-    },
-    node::NodeConfig,
-};
 
 /// Time limit for the node's answer.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -5,6 +5,9 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use stego::{Cover, carrier::EmbeddingPlan, png, quality};
+use veil_crypto::seal::{self, MAX_HIDDEN_BYTES, SALT_LEN};
+use veil_env::{Entropy, files::Readers};
 
 use super::{
     capacity::read_cover,
@@ -16,13 +19,6 @@ use super::{
     picture::Carrying,
     print::Form,
     read_file,
-};
-use stego::{Cover, carrier::EmbeddingPlan, png, quality};
-
-use crate::{
-    env::Entropy,
-    env::files::Readers,
-    seal::{self, MAX_HIDDEN_BYTES, SALT_LEN},
 };
 
 /// Hide a file or a text in a picture, encrypted with a passphrase.

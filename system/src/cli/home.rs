@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use veil_user::Home;
 
 use super::help::CONNECTION;
-use crate::user::Home;
 
 /// The option for the home folder.
 #[derive(Debug, Clone, Default, Args)]

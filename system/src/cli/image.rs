@@ -3,14 +3,12 @@
 use std::{ffi::OsStr, fs, path::Path};
 
 use anyhow::Context;
+use veil_crypto::seal::SealedFile;
+use veil_peer::{FindError, Named, find};
+use veil_types::{ImageId, UserName};
+use veil_user::LoggedIn;
 
 use super::{escape::shown, file::LOCK_TIMEOUT, output::STANDARD, read_sealed};
-use crate::{
-    peer::{FindError, Named, find},
-    seal::SealedFile,
-    types::{ImageId, UserName},
-    user::LoggedIn,
-};
 
 /// The image with this id, in this sealed file, or with this title. If several have the title, those of `owner` count
 /// first.

@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::{Notice, Posted};
+use veil_env::moment;
+use veil_types::{ImageId, count_of};
+use veil_user::Inbox;
 
 use super::{escape::one_line, say, say_json, session::UserArgs};
-use crate::{
-    directory::{Notice, Posted},
-    env::moment,
-    types::{ImageId, count_of},
-    user::Inbox,
-};
 
 /// Show your notices: requests, answers, grants, and news of groups.
 ///

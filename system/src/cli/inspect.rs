@@ -5,15 +5,14 @@ use std::{fmt::Write as _, path::PathBuf, process::ExitCode, time::Duration};
 use anyhow::Context;
 use clap::Args;
 use serde_json::{Value, json};
-
-use super::{block_on, escape::shown, picture::Carrying, read_sealed, session::UserArgs};
 use stego::{carrier, layout::Kind};
-
-use crate::{
+use veil_crypto::{
     identity::{FinderKey, PublicKey},
     seal::{Lock, PermissionBlock, SealError, SealedFile},
-    types::UserName,
 };
+use veil_types::UserName;
+
+use super::{block_on, escape::shown, picture::Carrying, read_sealed, session::UserArgs};
 
 /// Show what a sealed file contains.
 ///
@@ -223,14 +222,14 @@ impl InspectedImage {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use stego::{Cover, Raster};
-
-    use crate::{
+    use veil_crypto::{
         identity::ClusterKeys,
-        seal::{Scratch, Subject, hide, seal_image},
-        types::{ContentKey, ImageId, Media},
+        seal::{ContentKey, Scratch, Subject, hide, seal_image},
     };
+    use veil_types::{ImageId, Media};
+
+    use super::*;
 
     fn keys() -> ClusterKeys {
         ClusterKeys::from_secret([7; 32])

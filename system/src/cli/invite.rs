@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_crypto::identity::InvitationId;
+use veil_directory::RevokeInvitation;
+use veil_env::moment;
+use veil_user::LoggedIn;
 
 use super::{complain, duration, print::Unprinted, qr, say, say_json, session::UserArgs};
-use crate::{directory::RevokeInvitation, env::moment, identity::InvitationId, user::LoggedIn};
 
 /// Invite somebody to the cluster.
 ///

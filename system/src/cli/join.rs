@@ -8,17 +8,15 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use veil_client::Credential;
+use veil_types::{ClusterName, UserName};
+use veil_user::{Invitation, Joined, JoinedCluster};
 
 use super::{
     ClusterArgs, TrustArgs, complain, duration,
     escape::{in_json, shown},
     home::HomeArgs,
     password::PasswordArgs,
-};
-use crate::{
-    client::Credential,
-    types::{ClusterName, UserName},
-    user::{Invitation, Joined, JoinedCluster},
 };
 
 /// Reads the invitation from standard input.

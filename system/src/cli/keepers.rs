@@ -2,16 +2,14 @@
 
 use clap::{Args, Subcommand};
 use serde_json::Value;
+use veil_client::ClientError;
+use veil_directory::{SetKeeperGroups, SetKeepers};
+use veil_user::LoggedIn;
 
 use super::{
     say, say_json,
     session::UserArgs,
     user_or_group::{UserOrGroup, apart},
-};
-use crate::{
-    client::ClientError,
-    directory::{SetKeeperGroups, SetKeepers},
-    user::LoggedIn,
 };
 
 /// Name the users whose peers keep your sealed images.

@@ -2,9 +2,9 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use veil_types::{Member, NodeId};
 
 use super::ClusterArgs;
-use crate::types::{Member, NodeId};
 
 /// Show the leader, or transfer the leadership.
 ///

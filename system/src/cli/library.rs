@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::Listing;
+use veil_env::os_error::with_causes;
+use veil_peer::{Item, Library};
+use veil_types::ImageId;
 
 use super::{
     complain,
     escape::{in_json, one_line, shown},
     say, say_json,
     session::UserArgs,
-};
-use crate::{
-    directory::Listing,
-    env::os_error::with_causes,
-    peer::{Item, Library},
-    types::ImageId,
 };
 
 /// List the sealed images in your library, your own and those that you were granted, and the originals that you keep there.

@@ -2,9 +2,10 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_types::GroupName;
+use veil_user::LoggedIn;
 
 use super::{escape::one_line, say, say_json, session::UserArgs};
-use crate::{types::GroupName, user::LoggedIn};
 
 /// List the images that you own or may view, also through groups.
 ///

@@ -11,8 +11,7 @@ use std::{
 
 use clap::{ArgAction, Args};
 use crossbeam_channel::{Sender, bounded};
-
-use crate::env::os_error::Plain;
+use veil_env::os_error::Plain;
 
 /// Maximum number of lines that wait to be written. Further ones are dropped.
 const LINES: usize = 1_024;

@@ -2,12 +2,10 @@
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use veil_env::network::address;
+use veil_types::{Member, NodeId};
 
 use super::{ClusterArgs, say};
-use crate::{
-    env::network::address,
-    types::{Member, NodeId},
-};
 
 /// List, add and remove members of the cluster.
 #[derive(Debug, Args)]

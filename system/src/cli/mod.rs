@@ -73,6 +73,10 @@ use std::{
 use anyhow::Context;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use tokio::time::Instant;
+use veil_env::{
+    end_with_parent, files::interrupt::watch, network::address::AddressList, os_error::with_causes,
+};
+use veil_types::ClusterName;
 
 use self::{
     file::{ensure_apart, read_file, read_sealed},
@@ -82,10 +86,6 @@ use self::{
     print::{Form, Stream, Unprinted, complain, fail, say, say_json},
     queue::Queued,
     trust::TrustArgs,
-};
-use crate::{
-    env::{end_with_parent, files::interrupt::watch, network::address::AddressList, os_error::with_causes},
-    types::ClusterName,
 };
 
 /// Share images, and decide who may view them, and how often.
@@ -345,7 +345,7 @@ fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Resu
 }
 
 /// Maximum size of a sealed file, bytes.
-const SEALED_LIMIT: u64 = crate::user::MAX_FILE_BYTES;
+const SEALED_LIMIT: u64 = veil_user::MAX_FILE_BYTES;
 
 /// Maximum size of a cover, bytes.
 const COVER_LIMIT: u64 = 64 << 20;

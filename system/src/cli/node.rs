@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use veil_node as node;
 
 use super::{log, say};
-use crate::node;
 
 /// Run a node of a cluster.
 ///

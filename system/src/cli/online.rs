@@ -2,9 +2,10 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_types::UserName;
+use veil_wire::client::OnlinePeer;
 
 use super::{escape::one_line, say, say_json, session::UserArgs};
-use crate::{types::UserName, wire::client::OnlinePeer};
 
 /// Show who is online, where, and which of your images, and of those that you were granted, they offer.
 #[derive(Debug, Args)]

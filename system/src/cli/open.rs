@@ -9,19 +9,17 @@ use anyhow::Context;
 use clap::Args;
 use maud::{DOCTYPE, html};
 use serde_json::json;
+use veil_client::Credential;
+use veil_env::{
+    files::secret::{self, PRIVATE},
+    os_error::with_causes,
+    system_clock,
+};
+use veil_page::PageAddress;
+use veil_peer::Settings;
+use veil_user::{Home, LoggedIn, UserError};
 
 use super::{complain, peer::keep, session::UserArgs};
-use crate::{
-    client::Credential,
-    env::{
-        files::secret::{self, PRIVATE},
-        os_error::with_causes,
-        system_clock,
-    },
-    page::PageAddress,
-    peer::Settings,
-    user::{Home, LoggedIn, UserError},
-};
 
 /// Open your images, and those of others for you, in the browser.
 ///

@@ -13,12 +13,12 @@ use std::{
 
 use anyhow::Context;
 use clap::Args;
+use veil_env::files::{Beside, Existing, Readers, interrupt::watch};
 
 use super::{
     escape::shown,
     print::{Stream, Unprinted, put_with},
 };
-use crate::env::files::{Beside, Existing, Readers, interrupt::watch};
 
 /// Stands for standard input or output. (For a file with this name, type `./-`.)
 pub(super) const STANDARD: &str = "-";
@@ -244,8 +244,9 @@ fn no_room(room: u64) -> io::Error {
 mod tests {
     use std::os::unix::{ffi::OsStringExt, fs::symlink, net::UnixListener};
 
+    use veil_env::os_error::with_causes;
+
     use super::*;
-    use crate::env::os_error::with_causes;
 
     fn prepare(path: &Path, existing: Existing) -> anyhow::Result<Output> {
         Output::prepare(path, existing, Readers::Usual, 100)

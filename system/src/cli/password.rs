@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
+use veil_crypto::identity::Password;
 
 use super::{escape::shown, read_file};
-use crate::identity::Password;
 
 /// Maximum length of a file with a password, bytes.
 const LONGEST_FILE: u64 = 64 << 10;

@@ -6,6 +6,20 @@ use std::{convert::Infallible, future::pending, path::PathBuf};
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
+use veil_directory::{MAX_GRANTS, MAX_GROUP_GRANTS};
+use veil_env::{
+    files::interrupt::told_to_end,
+    network::{
+        address::{AddressList, NoAddress},
+        iroh::Relay,
+    },
+    os_error::with_causes,
+};
+use veil_page::{self as page, News, PageAddress};
+use veil_peer::{self as peer, Accept, OnEvent, Settings, WatchRule};
+use veil_types::{GroupName, UserName};
+use veil_user::LoggedIn;
+use veil_wire::client::MAX_ADDRESSES;
 
 use self::printer::Printer;
 use super::{
@@ -15,22 +29,6 @@ use super::{
     seal::{granted, unique},
     session::UserArgs,
     user_or_group::{UserOrGroup, apart},
-};
-use crate::{
-    directory::{MAX_GRANTS, MAX_GROUP_GRANTS},
-    env::{
-        files::interrupt::told_to_end,
-        network::{
-            address::{AddressList, NoAddress},
-            iroh::Relay,
-        },
-        os_error::with_causes,
-    },
-    page::{self, News, PageAddress},
-    peer::{self, Accept, OnEvent, Settings, WatchRule},
-    types::{GroupName, UserName},
-    user::LoggedIn,
-    wire::client::MAX_ADDRESSES,
 };
 
 /// Keep your sealed images, hand them to those who may have them, and fetch what others grant you.

@@ -3,9 +3,9 @@
 use std::io::{IsTerminal, Write};
 
 use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
+use veil_env::terminal;
 
 use super::print::{Unprinted, put_with};
-use crate::env::terminal;
 
 /// Black on white, whatever the colours of the terminal, because cameras expect this.
 const COLOURS: &str = "\x1b[30;107m";

@@ -4,12 +4,10 @@ use std::{fmt, process::ExitCode};
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_env::moment;
+use veil_user::{LoggedIn, QueuedChange, Submitted, Waiting};
 
 use super::{ClusterArgs, complain, fail, say, say_json, session::UserArgs};
-use crate::{
-    env::moment,
-    user::{LoggedIn, QueuedChange, Submitted, Waiting},
-};
 
 /// The exit code if a change waits for the cluster: that of sysexits.h for a temporary failure. It is not 0, so that no
 /// script assumes that the change was made.

@@ -2,16 +2,14 @@
 
 use clap::Args;
 use serde_json::json;
+use veil_client::Credential;
+use veil_types::UserName;
+use veil_user::{UserError, UserKey};
 
 use super::{
     ClusterArgs,
     escape::{in_json, shown},
     password::PasswordArgs,
-};
-use crate::{
-    client::Credential,
-    types::UserName,
-    user::{UserError, UserKey},
 };
 
 /// Create an account and log in.

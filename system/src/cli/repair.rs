@@ -4,9 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use veil_env::files::interrupt::undisturbed;
+use veil_user::SealedCopy;
 
-use super::{escape::shown, file::LOCK_TIMEOUT, print::Form, print::Stream};
-use crate::{env::files::interrupt::undisturbed, user::SealedCopy};
+use super::{
+    escape::shown,
+    file::LOCK_TIMEOUT,
+    print::{Form, Stream},
+};
 
 /// Repair a sealed file whose update was interrupted.
 ///

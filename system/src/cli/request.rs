@@ -5,15 +5,13 @@ use std::ffi::OsString;
 use anyhow::Context;
 use clap::{Args, value_parser};
 use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_directory::{AnswerRequest, AskForViews};
+use veil_env::moment;
+use veil_types::{ImageId, UserName, count_of};
+use veil_user::{LoggedIn, QueuedChange};
 
 use super::{complain, escape::one_line, image::image_of, queue::submit, say, say_json, session::UserArgs};
-use crate::{
-    client::ClientError,
-    directory::{AnswerRequest, AskForViews},
-    env::moment,
-    types::{ImageId, UserName, count_of},
-    user::{LoggedIn, QueuedChange},
-};
 
 /// Ask a user for views of their image.
 ///

@@ -7,19 +7,17 @@ use std::{
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::Listing;
+use veil_env::{network::Tcp, os_error::with_causes};
+use veil_peer::{DownloadError, Downloaded, Library, OnEvent, fetch_missing, set_damaged_aside};
+use veil_types::ImageId;
+use veil_user::{LoggedIn, Restoration, Restored, RestoredFile};
 
 use super::{
     Unprinted, complain,
     escape::{in_json, one_line, shown},
     say, say_json,
     session::UserArgs,
-};
-use crate::{
-    directory::Listing,
-    env::{network::Tcp, os_error::with_causes},
-    peer::{DownloadError, Downloaded, Library, OnEvent, fetch_missing, set_damaged_aside},
-    types::ImageId,
-    user::{LoggedIn, Restoration, Restored, RestoredFile},
 };
 
 /// Update the permissions in your sealed files, and get missing files back.

@@ -7,6 +7,8 @@ use std::{
 
 use anyhow::Context;
 use clap::Args;
+use veil_crypto::seal;
+use veil_env::files::Readers;
 
 use super::{
     ensure_apart,
@@ -17,7 +19,6 @@ use super::{
     print::put_with,
     read_sealed,
 };
-use crate::{env::files::Readers, seal};
 
 /// Return the data that `veil hide` has hidden in a picture.
 #[derive(Debug, Args)]

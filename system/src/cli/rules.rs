@@ -2,12 +2,10 @@
 
 use clap::Args;
 use serde_json::json;
+use veil_types::{GroupName, UserName, count_of};
+use veil_user::AnswerRules;
 
 use super::{seal::given, session::UserArgs};
-use crate::{
-    types::{GroupName, UserName, count_of},
-    user::AnswerRules,
-};
 
 /// Show or set the rules by which your peer answers requests for views.
 ///

@@ -16,6 +16,14 @@ use serde_json::json;
 use tokio::sync::OnceCell;
 
 pub(super) use self::options::SealOptions;
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile, without_metadata};
+use veil_directory::{MAX_VIEWS, check_title, title_of};
+use veil_env::{files::Readers, os_error::with_causes};
+use veil_peer::{NotStored, store_sealed};
+use veil_types::{GroupName, ImageId, UserName};
+use veil_user::{LoggedIn, Sealer};
+use veil_wire::client::NewImage;
+
 use super::{
     capacity::read_cover,
     complain, ensure_apart,
@@ -26,15 +34,6 @@ use super::{
     read_file,
     session::UserArgs,
     several::each,
-};
-use crate::{
-    directory::{MAX_VIEWS, check_title, title_of},
-    env::{files::Readers, os_error::with_causes},
-    peer::{NotStored, store_sealed},
-    seal::{MAX_ORIGINAL_BYTES, SealedFile, without_metadata},
-    types::{GroupName, ImageId, UserName},
-    user::{LoggedIn, Sealer},
-    wire::client::NewImage,
 };
 
 /// Seal photos and grant views of them.
@@ -234,8 +233,9 @@ impl Prepared<'_> {
 mod tests {
     use std::os::unix::ffi::OsStrExt as _;
 
+    use veil_directory::MAX_TITLE_LEN;
+
     use super::*;
-    use crate::directory::MAX_TITLE_LEN;
 
     #[test]
     fn a_photo_without_a_title_has_its_files_name() {

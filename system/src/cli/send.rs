@@ -12,6 +12,13 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use veil_crypto::seal::SealedFile;
+use veil_env::{files::interrupt::watch_and_tell, os_error::with_causes};
+use veil_peer::{
+    Delivery, Event, Library, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer,
+};
+use veil_types::{ImageId, UserName};
+use veil_user::LoggedIn;
 
 use self::stage::{Reached, SendStage};
 use super::{
@@ -23,13 +30,6 @@ use super::{
     seal::{self, SealOptions, Sealing},
     session::UserArgs,
     several::each,
-};
-use crate::{
-    env::{files::interrupt::watch_and_tell, os_error::with_causes},
-    peer::{Delivery, Event, Library, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer},
-    seal::SealedFile,
-    types::{ImageId, UserName},
-    user::LoggedIn,
 };
 
 /// Hand images to their viewers, and wait until they have them.

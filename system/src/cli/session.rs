@@ -3,13 +3,11 @@
 use std::{path::Path, time::Duration};
 
 use clap::Args;
+use veil_env::os_error::with_causes;
+use veil_types::UserName;
+use veil_user::{LoggedIn, UserError};
 
 use super::{ClusterArgs, complain, escape::shown};
-use crate::{
-    env::os_error::with_causes,
-    types::UserName,
-    user::{LoggedIn, UserError},
-};
 
 /// How long a command tries to send what was queued before it does its own work.
 const DELIVERY: Duration = Duration::from_secs(2);

@@ -13,9 +13,9 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_env::files::interrupt::{Unfinished, watch};
 
 use super::{escape::shown, output::reserve, print::complain};
-use crate::env::files::interrupt::{Unfinished, watch};
 
 /// The environment variable that selects the viewer.
 const VIEWER: &str = "VEIL_VIEWER";

@@ -6,9 +6,10 @@ use clap::Args;
 use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::Instant;
+use veil_env::os_error::plain;
+use veil_wire::alarm::ActiveAlarm;
 
 use super::{ClusterArgs, say, say_json};
-use crate::{alarm::ActiveAlarm, env::os_error::plain};
 
 /// Time limit for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use veil_client::Client;
+use veil_crypto::identity::Fingerprint;
+use veil_env::network::Tcp;
+use veil_user::{Device, JoinedCluster, OnProgress};
+
 use super::{ClusterArgs, TrustArgs, complain, unreachable};
-use crate::{
-    client::Client,
-    env::network::Tcp,
-    identity::Fingerprint,
-    user::{Device, JoinedCluster, OnProgress},
-};
 
 /// The nodes of a cluster on this machine, as `veil cluster init` makes it.
 const ON_THIS_MACHINE: [&str; 3] = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];

@@ -1,9 +1,9 @@
 //! `veil tasks`: shows which node seals which image.
 
 use clap::Args;
+use veil_election::balance::{TaskRecord, TaskState};
 
 use super::{ClusterArgs, say};
-use crate::balance::{TaskRecord, TaskState};
 
 /// Show the images that nodes seal now, and the latest that they have sealed.
 ///

@@ -4,17 +4,15 @@ use std::{path::PathBuf, sync::Arc};
 
 use anyhow::Context;
 use clap::Args;
+use veil_crypto::identity::Fingerprint;
+use veil_env::network::{
+    Network,
+    loopback::{Loopback, is_loopback},
+};
+use veil_user::OnProgress;
+use veil_wire::tls::{AuthorityCertificate, Certificate, Tls, Trust};
 
 use super::{complain, escape::shown, help::CONNECTION, home::HomeArgs, read_file};
-use crate::{
-    env::network::{
-        Network,
-        loopback::{Loopback, is_loopback},
-    },
-    identity::Fingerprint,
-    user::OnProgress,
-    wire::tls::{AuthorityCertificate, Certificate, Tls, Trust},
-};
 
 /// Maximum size of a certificate or key file, bytes.
 const LIMIT: u64 = 64 << 10;

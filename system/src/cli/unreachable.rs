@@ -8,12 +8,11 @@ use std::{
     time::Duration,
 };
 
+use veil_client::{Client, ClientError};
+use veil_env::{executor, os_error::plain};
+use veil_types::ClusterName;
+
 use super::complain;
-use crate::{
-    client::{Client, ClientError},
-    env::{executor, os_error::plain},
-    types::ClusterName,
-};
 
 /// How long to wait for an answer of any node before the user is told.
 const TIMEOUT: Duration = Duration::from_secs(1);

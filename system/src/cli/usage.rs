@@ -2,9 +2,9 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::{Quota, Quotas, Usage};
 
 use super::{say, say_json, session::UserArgs};
-use crate::directory::{Quota, Quotas, Usage};
 
 /// Show how much of your quotas you use.
 ///

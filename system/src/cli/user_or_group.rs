@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use crate::types::{GroupName, InvalidName, UserName};
+use veil_types::{GroupName, InvalidName, UserName};
 
 /// A user, or all members of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,6 +10,14 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_crypto::seal::{PermissionBlock, SealedFile};
+use veil_env::{
+    files::{Existing, Readers},
+    os_error::with_causes,
+};
+use veil_peer::{Named, file_of, newest_to_view, transfer::file_name};
+use veil_user::{LoggedIn, Sight, UserError};
 
 use super::{
     ensure_apart,
@@ -20,16 +28,6 @@ use super::{
     read_sealed,
     session::UserArgs,
     show::Show,
-};
-use crate::{
-    client::ClientError,
-    env::{
-        files::{Existing, Readers},
-        os_error::with_causes,
-    },
-    peer::{Named, file_of, newest_to_view, transfer::file_name},
-    seal::{PermissionBlock, SealedFile},
-    user::{LoggedIn, Sight, UserError},
 };
 
 /// Open a sealed image. Uses one view.

@@ -1,7 +1,7 @@
 //! Steganography: bytes hidden in the low bits of a picture, and PNG in and out.
 //!
 //! This crate is pure: it uses no I/O, clock or random numbers. It does not interpret the hidden bytes; see
-//! `veil::seal`.
+//! `veil_crypto::seal`.
 //!
 //! A crate of its own, so that it alone is fully optimised in development builds: without, pictures take fifty times as long.
 //!

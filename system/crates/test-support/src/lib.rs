@@ -1,6 +1,6 @@
 //! What the tests of several packages share.
 
-use std::{fmt::Display, io::Write as _};
+use std::{fmt::Display, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
 
 /// Says that the calling test cannot run, because a tool is missing. The test then returns.
 ///
@@ -18,6 +18,14 @@ pub fn announce_skip(why: impl Display) {
     let test = thread.name().unwrap_or("a test");
     // Not `eprintln!`: the test harness hides that for a test that passes.
     let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {why}");
+}
+
+/// The permission bits of a file.
+///
+/// # Panics
+/// If there is no such file.
+pub fn mode(path: &Path) -> u32 {
+    std::fs::metadata(path).expect("the file exists").permissions().mode() & 0o7777
 }
 
 #[cfg(test)]

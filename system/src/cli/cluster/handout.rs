@@ -8,13 +8,11 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_crypto::identity::{AuthorityPem, Issued};
+use veil_env::files::secret;
+use veil_types::{Member, NodeId};
 
-use crate::{
-    cli::{escape::shown, read_file},
-    env::files::secret,
-    identity::{AuthorityPem, Issued},
-    types::{Member, NodeId},
-};
+use crate::cli::{escape::shown, read_file};
 
 const AUTHORITY: &str = "ca.pem";
 const AUTHORITY_KEY: &str = "ca.key";

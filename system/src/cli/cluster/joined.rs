@@ -2,15 +2,13 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_types::ClusterName;
+use veil_user::JoinedCluster;
 
-use crate::{
-    cli::{
-        home::HomeArgs,
-        print::{Form, Stream},
-        say, say_json,
-    },
-    types::ClusterName,
-    user::JoinedCluster,
+use crate::cli::{
+    home::HomeArgs,
+    print::{Form, Stream},
+    say, say_json,
 };
 
 /// Options of `veil cluster list`.

@@ -2,11 +2,9 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_directory::{Quota, QuotaStatus};
 
-use crate::{
-    cli::{ClusterArgs, block_on, print::Unprinted, say, say_json},
-    directory::{Quota, QuotaStatus},
-};
+use crate::cli::{ClusterArgs, block_on, print::Unprinted, say, say_json};
 
 /// Options of `veil cluster limits`.
 #[derive(Debug, Args)]

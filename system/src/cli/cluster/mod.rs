@@ -17,16 +17,14 @@ use std::{
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Fingerprint, PublicKey, Validity};
+use veil_env::Entropy;
+use veil_types::{Member, NodeId};
 
 use self::handout::Handout;
 use super::{
     escape::{in_json, shown},
     print::{Form, Stream},
-};
-use crate::{
-    env::Entropy,
-    identity::{Authority, CertificateRole, ClusterKeys, Fingerprint, PublicKey, Validity},
-    types::{Member, NodeId},
 };
 
 /// The ports of the first node. Further nodes on the same machine use the next ones.
@@ -311,7 +309,7 @@ fn issue(
     authority: &Authority,
     role: CertificateRole,
     validity: Validity,
-) -> anyhow::Result<crate::identity::Issued> {
+) -> anyhow::Result<veil_crypto::identity::Issued> {
     Ok(Entropy::from_system().draw(|random| authority.issue(role, random, validity))?)
 }
 

@@ -5,23 +5,21 @@ use std::{path::PathBuf, sync::Arc};
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
-
-use crate::{
-    cli::{Form, Stream, block_on, escape::shown, say},
-    consensus::{
-        DiskId,
-        raft::{Survivor, SurvivorContents},
-    },
-    env::{
-        Entropy,
-        disk::Folder,
-        network::{Network, Tcp, loopback::Loopback},
-        system_clock,
-    },
-    node::NodeConfig,
-    types::Member,
-    wire::tls::Tls,
+use veil_config::NodeConfig;
+use veil_consensus::{
+    DiskId,
+    raft::{Survivor, SurvivorContents},
 };
+use veil_env::{
+    Entropy,
+    disk::Folder,
+    network::{Network, Tcp, loopback::Loopback},
+    system_clock,
+};
+use veil_types::Member;
+use veil_wire::tls::Tls;
+
+use crate::cli::{Form, Stream, block_on, escape::shown, say};
 
 /// Options of `veil cluster recover`.
 #[derive(Debug, Args)]

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use clap::{Args, builder::PossibleValue};
+use clap::Args;
 use serde_json::json;
+use veil_directory::{RegistrationMode, RegistrationPolicy, SetRegistration};
 
-use crate::{
-    cli::{ClusterArgs, block_on, duration},
-    directory::{RegistrationMode, RegistrationPolicy, SetRegistration},
-};
+use crate::cli::{ClusterArgs, block_on, duration};
 
 /// Options of `veil cluster registration`.
 #[derive(Debug, Args)]
@@ -27,16 +25,6 @@ pub struct RegistrationArgs {
     per_user: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArgs,
-}
-
-impl clap::ValueEnum for RegistrationMode {
-    fn value_variants<'a>() -> &'a [Self] {
-        &Self::ALL
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        Some(PossibleValue::new(self.name()))
-    }
 }
 
 pub(super) fn run(args: &RegistrationArgs) -> anyhow::Result<()> {

@@ -5,16 +5,14 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use veil_crypto::identity::{ClusterKeys, KeyNumber};
+use veil_env::Entropy;
 
 use super::{all_in_json, handout::Handout};
-use crate::{
-    cli::{
-        ClusterArgs, block_on,
-        escape::shown,
-        print::{Form, Stream},
-    },
-    env::Entropy,
-    identity::{ClusterKeys, KeyNumber},
+use crate::cli::{
+    ClusterArgs, block_on,
+    escape::shown,
+    print::{Form, Stream},
 };
 
 /// Options of `veil cluster add-key`.

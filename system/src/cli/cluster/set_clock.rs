@@ -2,11 +2,9 @@
 
 use clap::Args;
 use serde_json::json;
+use veil_env::{Off, moment};
 
-use crate::{
-    cli::{ClusterArgs, block_on},
-    env::{Off, moment},
-};
+use crate::cli::{ClusterArgs, block_on};
 
 /// Options of `veil cluster set-clock`.
 #[derive(Debug, Args)]

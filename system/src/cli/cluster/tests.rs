@@ -1,11 +1,9 @@
 use std::fs;
 
+use veil_config::NodeConfig;
+use veil_wire::tls::{AuthorityCertificate, Certificate};
+
 use super::*;
-use crate::{
-    env::files::secret,
-    node::NodeConfig,
-    wire::tls::{AuthorityCertificate, Certificate},
-};
 
 fn day() -> Validity {
     Validity { from: SystemTime::now(), length: Duration::from_secs(24 * 3600) }
@@ -37,12 +35,12 @@ fn every_node_finds_in_its_folder_what_it_needs() {
         let tls = config.tls.unwrap();
         assert_eq!(tls.load().unwrap().authority().fingerprint(), fingerprint);
         for (path, mode) in [(&tls.key, 0o600), (&config.cluster_key, 0o600), (&tls.certificate, 0o644)] {
-            assert_eq!(secret::mode(path), mode, "{}", path.display());
+            assert_eq!(test_support::mode(path), mode, "{}", path.display());
         }
     }
-    assert_eq!(secret::mode(&folder.join("ca.key")), 0o600);
-    assert_eq!(secret::mode(&folder.join("operator/operator.key")), 0o600);
-    assert_eq!(secret::mode(&folder), 0o700);
+    assert_eq!(test_support::mode(&folder.join("ca.key")), 0o600);
+    assert_eq!(test_support::mode(&folder.join("operator/operator.key")), 0o600);
+    assert_eq!(test_support::mode(&folder), 0o700);
     let at = |name: &str| fs::read(folder.join(name)).unwrap();
     assert!(!at("n1/node.pem").is_empty() && at("ca.pem") == at("operator/ca.pem"));
     let authority = AuthorityCertificate::from_pem(&at("ca.pem")).unwrap();
@@ -84,7 +82,7 @@ fn certificates_are_renewed_and_everything_else_is_left() {
     for id in 1..=3 {
         config(folder, id).tls.unwrap().load().unwrap();
     }
-    assert_eq!(secret::mode(&folder.join("n1/node.key")), 0o600);
+    assert_eq!(test_support::mode(&folder.join("n1/node.key")), 0o600);
 }
 
 #[test]
@@ -133,7 +131,7 @@ fn keys_are_added_to_every_node_and_all_but_the_newest_can_be_dropped() {
     };
     rotate::add_key(&rotate::AddKeyArgs::of(folder)).unwrap();
     assert_eq!(numbers(), [1, 2]);
-    assert_eq!(secret::mode(&folder.join("n2/cluster.key")), 0o600);
+    assert_eq!(test_support::mode(&folder.join("n2/cluster.key")), 0o600);
     let newest = rotate::drop_key(&rotate::DropKeyArgs::of(folder, 2)).unwrap_err().to_string();
     assert!(newest.contains("key 2 is the newest"), "{newest}");
     rotate::drop_key(&rotate::DropKeyArgs::of(folder, 1)).unwrap();

@@ -10,15 +10,12 @@ use std::{
 use anyhow::Context;
 use rustix::fs::OFlags;
 use tempfile::TempDir;
+use veil_config::NodeConfig;
+use veil_env::{files::secret, network::bind};
+use veil_types::{Member, NodeId};
 
 use super::photo;
-use crate::{
-    cli::{cluster, escape::shown},
-    env::files::secret,
-    env::network::bind,
-    node::NodeConfig,
-    types::{Member, NodeId},
-};
+use crate::cli::{cluster, escape::shown};
 
 /// Number of nodes.
 const NODES: NodeId = 3;

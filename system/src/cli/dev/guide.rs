@@ -2,12 +2,11 @@
 
 use std::{env, fmt, os::unix::ffi::OsStrExt as _, path::Path};
 
+use veil_types::{Member, is_unseen};
+use veil_user::Home;
+
 use super::folder::DevFolder;
-use crate::{
-    cli::escape::shown,
-    types::{Member, is_unseen},
-    user::Home,
-};
+use crate::cli::escape::shown;
 
 /// The text that `veil dev` prints when the cluster serves.
 pub(super) struct Guide<'a> {

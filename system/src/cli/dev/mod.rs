@@ -9,11 +9,11 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use clap::Args;
 use tokio::time::{Instant, sleep};
+use veil_client::Client;
+use veil_env::{files::interrupt::told_to_end, network::Tcp};
 
 use self::{folder::DevFolder, guide::Guide, nodes::Nodes};
 use super::{complain, home::HomeArgs, say, trust::TrustArgs};
-use crate::env::files::interrupt::told_to_end;
-use crate::{client::Client, env::network::Tcp};
 
 /// How long the nodes may take to elect a leader. They may have to replay long logs.
 const START_TIMEOUT: Duration = Duration::from_secs(60);

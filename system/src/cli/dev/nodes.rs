@@ -11,9 +11,10 @@ use anyhow::Context;
 use futures_util::future::select_all;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, ChildStdin, Command};
+use veil_types::NodeId;
 
 use super::folder::DevFolder;
-use crate::{cli::escape::shown, types::NodeId};
+use crate::cli::escape::shown;
 
 /// How long a node may take to shut down.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -6,11 +6,9 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_env::files::{Beside, Existing, Readers};
 
-use crate::{
-    cli::escape::shown,
-    env::files::{Beside, Existing, Readers},
-};
+use crate::cli::escape::shown;
 
 const WIDTH: u32 = 320;
 const HEIGHT: u32 = 200;

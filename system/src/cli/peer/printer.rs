@@ -4,15 +4,13 @@ use std::{io, thread, time::Duration};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use serde_json::{Value, json};
+use veil_peer::{Event, OnEvent, Subject};
+use veil_user::{Settled, SettledAs};
 
-use crate::{
-    cli::{
-        complain,
-        escape::in_json,
-        print::{Form, Stream},
-    },
-    peer::{Event, OnEvent, Subject},
-    user::{Settled, SettledAs},
+use crate::cli::{
+    complain,
+    escape::in_json,
+    print::{Form, Stream},
 };
 
 /// Maximum number of events that wait to be printed. Further ones are dropped.

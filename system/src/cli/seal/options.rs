@@ -3,13 +3,11 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
+use veil_peer::{Extras, ThumbnailFor};
+use veil_types::{GroupName, UserName};
 
 use super::{parse_grant, parse_group_grant, sealed_name};
-use crate::{
-    cli::{escape::shown, file::ensure_read_once, output::ForceArgs},
-    peer::{Extras, ThumbnailFor},
-    types::{GroupName, UserName},
-};
+use crate::cli::{escape::shown, file::ensure_read_once, output::ForceArgs};
 
 /// How photos are sealed.
 #[derive(Debug, Default, Args)]

@@ -3,11 +3,9 @@
 use std::{path::PathBuf, sync::Arc};
 
 use parking_lot::Mutex;
+use veil_types::count_of;
 
-use crate::{
-    cli::{complain, escape::shown, print::fail},
-    types::count_of,
-};
+use crate::cli::{complain, escape::shown, print::fail};
 
 /// How far the command has come.
 #[derive(Debug, Default)]

@@ -1,0 +1,145 @@
+//! Everything that a run shows, computed once. Reports and figures only present it.
+
+use std::collections::BTreeMap;
+
+use evaluation_check::{self as check, CheckReport};
+use evaluation_run::{ErrorCount, Operation, RunDirectory};
+use loadgen_record::{limit::Stalls, statistics::Latencies};
+use loadgen_scenario::{OperationKind, OutcomeKind};
+
+use crate::{
+    failover::{self, Failover, KindFigures},
+    limit::{self, LimitReport},
+    series::{self, Bucket},
+    verdict::{self, Judgement},
+    waits::{self, Wait},
+};
+
+/// Everything that a run shows.
+#[derive(Debug, Clone)]
+pub struct Assessment {
+    /// The verdict and its reasons.
+    pub judgement: Judgement,
+    /// All operations of the load together, warm-up included.
+    pub total: Tally,
+    /// The same for each kind of operation.
+    pub by_operation: BTreeMap<OperationKind, Tally>,
+    /// The figures of every fault.
+    pub failovers: Vec<Failover>,
+    /// The same for each kind of fault.
+    pub kinds: Vec<KindFigures>,
+    /// The results of the checkers.
+    pub checks: Vec<CheckReport>,
+    /// Which limits hold.
+    pub limits: Vec<LimitReport>,
+    /// The times in which the machine itself stalled.
+    pub stalls: Stalls,
+    /// The long waits with their causes, the longest first.
+    pub waits: Vec<Wait>,
+    /// Why operations were not answered, the most frequent error first.
+    pub errors: Vec<ErrorCount>,
+    /// How operations ended in each tenth of a second.
+    pub series: Vec<Bucket>,
+    /// A caveat about latencies that were measured in this way, if they are easily misunderstood.
+    pub caveat: Option<&'static str>,
+}
+
+/// How operations ended, and how long the answered ones took.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Tally {
+    /// Operations that were due.
+    pub offered: u64,
+    /// Operations that were answered.
+    pub ok: u64,
+    /// Operations that certainly had no effect.
+    pub failed: u64,
+    /// Operations that got no answer in time and may have taken effect.
+    pub unknown: u64,
+    /// Operations that were never sent, because too many were in flight.
+    pub shed: u64,
+    /// Latencies of the answered operations, from when they were due.
+    pub latencies: Latencies,
+    /// How late each operation was sent: the load generator's own error.
+    pub send_errors: Latencies,
+}
+
+impl Tally {
+    /// Counts operations.
+    pub fn of<'a>(operations: impl Iterator<Item = &'a Operation>) -> Self {
+        let mut count = Count::default();
+        operations.for_each(|operation| count.add(operation));
+        count.finish()
+    }
+
+    /// The sum of several tallies.
+    fn sum<'a>(tallies: impl Iterator<Item = &'a Self> + Clone) -> Self {
+        let count = |of: fn(&Self) -> u64| tallies.clone().map(of).sum::<u64>();
+        Self {
+            offered: count(|tally| tally.offered),
+            ok: count(|tally| tally.ok),
+            failed: count(|tally| tally.failed),
+            unknown: count(|tally| tally.unknown),
+            shed: count(|tally| tally.shed),
+            latencies: Latencies::together(tallies.clone().map(|tally| &tally.latencies)),
+            send_errors: Latencies::together(tallies.map(|tally| &tally.send_errors)),
+        }
+    }
+}
+
+/// A tally in progress.
+#[derive(Debug, Default)]
+struct Count {
+    /// In the order of [`OutcomeKind::ALL`].
+    ended: [u64; OutcomeKind::ALL.len()],
+    latencies_ns: Vec<u64>,
+    send_errors_ns: Vec<u64>,
+}
+
+impl Count {
+    fn add(&mut self, operation: &Operation) {
+        self.ended[operation.outcome as usize] += 1;
+        self.latencies_ns.extend(operation.latency_ns());
+        self.send_errors_ns.extend(operation.send_error_ns());
+    }
+
+    fn finish(self) -> Tally {
+        let [ok, failed, unknown, shed] = self.ended;
+        Tally {
+            offered: ok + failed + unknown + shed,
+            ok,
+            failed,
+            unknown,
+            shed,
+            latencies: self.latencies_ns.into(),
+            send_errors: self.send_errors_ns.into(),
+        }
+    }
+}
+
+/// Computes all results of a run. This is a pure function without I/O.
+pub fn assess(run: &RunDirectory) -> Assessment {
+    let failovers = failover::analyse(run);
+    let checks = check::run_all(run);
+    let limits = limit::evaluate(run, &failovers);
+    let mut counts: BTreeMap<OperationKind, Count> = BTreeMap::new();
+    for operation in run.measured() {
+        counts.entry(operation.kind).or_default().add(operation);
+    }
+    let by_operation: BTreeMap<OperationKind, Tally> =
+        counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
+    let stalls = run.stalls();
+    Assessment {
+        judgement: verdict::judge(run, &failovers, &checks, &limits),
+        total: Tally::sum(by_operation.values()),
+        by_operation,
+        checks,
+        limits,
+        kinds: failover::kinds(&failovers),
+        series: series::buckets(run.measured(), run.end_s()),
+        waits: waits::find(run, &failovers, &stalls),
+        stalls,
+        errors: run.history.errors.clone(),
+        caveat: run.scenario.load.arrival.caveat(),
+        failovers,
+    }
+}

@@ -1,0 +1,269 @@
+//! Computes the figures of a fault.
+
+use evaluation_run::RunDirectory;
+use loadgen_record::limit::Stalls;
+
+use super::{
+    Again, DECIDING_S, Elect, Failover, Recover, Stretch,
+    catch_up::Progress,
+    disturbance::Disturbances,
+    node_list,
+    occurrence::Occurrence,
+    part::Part,
+    quiet,
+    service::{self, Baseline, Service},
+    tenures::Tenures,
+    unavailable::{Begun, Unavailable, Window},
+};
+
+/// The minimum duration of *at the fault*, s. Immediate effects belong to the fault, even if service is good again very
+/// soon.
+const AT_FAULT_S: f64 = 0.1;
+/// Operations that are lost this long after a fault was healed still belong to it, s.
+const AFTERMATH_S: f64 = 10.0;
+/// Times that are equal on paper may differ in the last bit, s.
+const ROUNDING_S: f64 = 1e-6;
+
+/// The figures of every fault of the run, in order of time.
+pub fn analyse(run: &RunDirectory) -> Vec<Failover> {
+    let Some(part) = Part::around(run, &Occurrence::all(&run.events)) else { return Vec::new() };
+    let failovers = analyse_service(run, &Service::of_part(run, part.operations));
+    if part.tells_all_of(&failovers) { failovers } else { analyse_service(run, &Service::of(run)) }
+}
+
+pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Failover> {
+    let occurrences = Occurrence::all(&run.events);
+    let mut failovers: Vec<Failover> = Vec::with_capacity(occurrences.len());
+    let (mut disturbances, tenures) = (Disturbances::default(), Tenures::of(run));
+    let (progress, stalls) = (Progress::of(&run.nodes), run.stalls());
+    for (i, fault) in occurrences.iter().enumerate() {
+        let later = &occurrences[i + 1..];
+        // Elections can go on after the end of the load.
+        let next_asked_s = Ends::of(service, fault, later.first()).next_asked_s;
+        let elect = tenures.elect(fault, next_asked_s.unwrap_or(f64::INFINITY));
+        let ends = Ends::of(service, fault, later.get(outlasted(service, fault, later)));
+        let earlier = Earlier { last: failovers.last(), disturbances: &disturbances };
+        let leadership = (tenures.before(fault.asked_s), elect);
+        let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
+        failover.caught_up_ms = progress.caught_up_ms(fault);
+        disturbances.add(&failover);
+        failovers.push(failover);
+    }
+    failovers
+}
+
+/// Where the observation of a fault ends if it has not settled before.
+#[derive(Clone, Copy)]
+struct Ends {
+    /// The next fault had happened, or the load ended, s.
+    limit_s: f64,
+    /// The next fault was asked for, s.
+    next_asked_s: Option<f64>,
+    /// Whether the next fault sets this limit, and not the end of the load.
+    by_fault: bool,
+}
+
+impl Ends {
+    fn of(service: &Service, fault: &Occurrence, next: Option<&Occurrence>) -> Self {
+        // The next fault only limits the time of this one if it came later.
+        let next = next.filter(|next| next.injected_s > fault.injected_s);
+        Self {
+            limit_s: next.map_or(service.end_s, |next| next.injected_s).max(fault.injected_s),
+            // A fault that takes effect slowly may have been requested before one that took effect earlier.
+            next_asked_s: next.map(|next| next.asked_s).filter(|&asked| asked > fault.asked_s),
+            by_fault: next.is_some(),
+        }
+    }
+}
+
+/// How many of the `later` faults do not end the observation of this one: they came and went while it was active, and work
+/// was lost after them.
+fn outlasted(service: &Service, fault: &Occurrence, later: &[Occurrence]) -> usize {
+    let active_until_s = fault.healing_s.unwrap_or(f64::INFINITY);
+    let (mut alone_s, mut count) = (fault.injected_s, 0);
+    for (place, other) in later.iter().enumerate() {
+        let Some(healed_s) = other.healed_s.filter(|at_s| *at_s < active_until_s) else { break };
+        alone_s = alone_s.max(healed_s + service::SECOND_S);
+        let next_s = later.get(place + 1).map_or(service.end_s, |next| next.asked_s);
+        if service.lost_between(alone_s, next_s.min(active_until_s)) > 0 {
+            count = place + 1;
+        }
+    }
+    count
+}
+
+/// The faults before the one that is analysed.
+#[derive(Clone, Copy)]
+struct Earlier<'a> {
+    /// The last fault before this one.
+    last: Option<&'a Failover>,
+    /// The times that earlier faults have disturbed.
+    disturbances: &'a Disturbances,
+}
+
+fn figures(
+    run: &RunDirectory,
+    (service, stalls): (&Service, &Stalls),
+    fault: &Occurrence,
+    Ends { limit_s, next_asked_s, by_fault }: Ends,
+    (leader_before, elect): (Option<(u64, u64)>, Elect),
+    earlier: Earlier<'_>,
+) -> Failover {
+    let start = fault.injected_s;
+    let baseline = baseline(run, service, fault.asked_s, earlier.last);
+    // Whatever begins after the next fault is attributed to that one.
+    let seen_s = next_asked_s.unwrap_or(f64::INFINITY);
+    let quiet = quiet::before(fault.asked_s, &run.phases(), earlier.disturbances);
+    let measure = |window: Window| Unavailable::worst(service, (window, Begun::Whole), &quiet);
+
+    // The first good second without a distinguishable outage. A second can be good as a whole, and contain one
+    // nevertheless.
+    let good_from = |from_s: f64| {
+        let mut from_s = from_s;
+        loop {
+            let good_s = service.first_good_second(&baseline?, start, from_s, limit_s)?;
+            let second = measure(Window { from_s: good_s, to_s: good_s + service::SECOND_S, seen_s });
+            // An outage that begins after the next fault belongs to that one.
+            let is_own = second.stretch.from_s < seen_s && second.stretch.next_answer_s > good_s + ROUNDING_S;
+            if second.is_distinguishable() != Some(true) || !is_own {
+                return Some(good_s);
+            }
+            from_s = second.stretch.next_answer_s;
+        }
+    };
+
+    // The first good second after the last loss of work before `to_s`.
+    let good_after_losses = |good_s: f64, to_s: f64| match baseline
+        .and_then(|before| service.last_loss(&before, good_s, to_s.min(limit_s).min(seen_s)))
+    {
+        Some(lost_s) => good_from(lost_s + ROUNDING_S),
+        None => Some(good_s),
+    };
+
+    // A fault may take a while to have an effect, so service must stay good until the fault is healed. Operations
+    // that were in flight then belong to the healing.
+    let active_until_s = fault.healing_s.map_or(limit_s, |at_s| at_s - AT_FAULT_S).min(limit_s).min(seen_s);
+    let mut good_s = good_from(start).and_then(|good_s| good_after_losses(good_s, active_until_s));
+    while let Some(from_s) =
+        good_s.map(|good_s| good_s + service::SECOND_S).filter(|at_s| *at_s < active_until_s)
+    {
+        let later = measure(Window { from_s, to_s: active_until_s, seen_s });
+        let Stretch { from_s: began_s, to_s: ended_s, next_answer_s, .. } = later.stretch;
+        if later.is_distinguishable() != Some(true) || stalls.explain(began_s, ended_s) {
+            break;
+        }
+        good_s = good_from(next_answer_s.max(from_s));
+    }
+    let at_fault_to_s = good_s.unwrap_or(limit_s).max(start + AT_FAULT_S).min(seen_s).max(fault.asked_s);
+    let at_fault = Window { from_s: fault.asked_s, to_s: at_fault_to_s, seen_s };
+    let unavailable = Unavailable::worst(service, (at_fault, Begun::Rest), &quiet);
+    // An outage that is distinguishable in the whole time need not be so within a single second.
+    let recovered_s = match unavailable.is_distinguishable() {
+        Some(false) => good_s,
+        Some(true) | None => good_s.and_then(|good| good_from(good.max(unavailable.stretch.next_answer_s))),
+    };
+
+    let healed_s = recovered_s.zip(fault.healed_s).map(|(recovered, healed)| recovered.max(healed));
+    let mut settled_s =
+        healed_s.and_then(|healed_s| good_after_losses(good_from(healed_s)?, healed_s + AFTERMATH_S));
+    let healing_from_s = at_fault_to_s.max(unavailable.stretch.next_answer_s);
+    let healing = |settled_s: Option<f64>| {
+        // A good second may contain a short outage, so include all of it.
+        let to_s = settled_s.map_or(limit_s, |settled| settled + service::SECOND_S).min(seen_s);
+        let window = Window { from_s: healing_from_s, to_s, seen_s };
+        (to_s > healing_from_s).then(|| measure(window))
+    };
+    let healing = healing(settled_s);
+    if let Some(healing) = healing.as_ref().filter(|healing| healing.is_distinguishable() != Some(false)) {
+        settled_s = settled_s.and_then(|settled| good_from(settled.max(healing.stretch.next_answer_s)));
+    }
+    let until_s = settled_s.unwrap_or(limit_s);
+    let healed_in_time_s = fault.healed_s.filter(|&healed| healed < limit_s);
+    // Too few operations followed, or there was nothing to compare them with.
+    let is_open = |from_s: f64| {
+        by_fault
+            || service.cut_off
+            || baseline.is_none()
+            || (service.asked_seconds(from_s, limit_s) as f64) < DECIDING_S
+    };
+    let bad_until_s =
+        |to_s: f64| baseline.map_or(start, |before| service.last_bad_second(&before, start, to_s));
+    let undecided =
+        |from_s: f64, seen_s: f64| Recover::Undecided { seen_ms: (seen_s - from_s).max(0.0) * 1e3 };
+    let recover = match recovered_s {
+        // If there were no operations for a while, it is unknown when service became good.
+        Some(at_s) if at_s - start > DECIDING_S && at_s - bad_until_s(at_s) > DECIDING_S => {
+            undecided(start, bad_until_s(at_s))
+        }
+        Some(at_s) => Recover::After { ms: (at_s - start).max(0.0) * 1e3 },
+        None if is_open(healed_in_time_s.unwrap_or(start).max(start)) => {
+            undecided(start, bad_until_s(limit_s))
+        }
+        None => Recover::Never,
+    };
+    let settle = match (healed_in_time_s, settled_s) {
+        (Some(healed_s), Some(at_s)) => Recover::After { ms: (at_s - healed_s).max(0.0) * 1e3 },
+        (Some(healed_s), None) if !is_open(healed_s.max(start)) => Recover::Never,
+        (Some(healed_s), None) => undecided(healed_s, bad_until_s(limit_s)),
+        // Nothing was seen of what the healing does.
+        (None, _) => undecided(start, start),
+    };
+    let charged_s = until_s.min(seen_s).max(fault.asked_s);
+    let planned = run.scenario.faults.get(fault.index);
+    Failover {
+        index: fault.index,
+        kind: planned.map_or_else(|| fault.name.clone(), |f| f.kind.name().to_owned()),
+        target: planned.map_or_else(|| node_list(&fault.nodes), |f| f.target.to_string()),
+        nodes: fault.nodes.clone(),
+        asked_s: fault.asked_s,
+        injected_s: start,
+        healed_s: fault.healed_s,
+        leader_before,
+        elect,
+        unavailable,
+        healing,
+        unavailable_by_operation: service
+            .kinds()
+            .map(|kind| (kind, Unavailable::of(service, Some(kind), (at_fault, Begun::Rest), &quiet)))
+            .collect(),
+        longest_gap: service.longest_gap(fault.asked_s, charged_s),
+        mean_gap_ms: baseline.and_then(|b| service.mean_gap_ms((b.from_s, b.to_s))),
+        recover,
+        settle,
+        again: fault.healed_s.map_or(Again::NotSeen, |healed_s| match healed_in_time_s {
+            None if by_fault => Again::NotSeen,
+            None => service.answered_late(healed_s),
+            Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
+        }),
+        settled_s,
+        lost_work: service.lost_between(start, (until_s + service::SECOND_S).min(limit_s)),
+        caught_up_ms: None,
+        baseline,
+        until_s,
+        cut_off: service.cut_off && settled_s.is_none() && limit_s >= service.end_s,
+    }
+}
+
+/// Service in the last five seconds before the fault was asked for, without warm-up and without what an earlier
+/// fault still disturbed. When too little is left of them, what the earlier fault was compared with.
+fn baseline(
+    run: &RunDirectory,
+    service: &Service,
+    asked_s: f64,
+    previous: Option<&Failover>,
+) -> Option<Baseline> {
+    let warm = run.phases().warmups().iter().map(|w| w.1).filter(|&end| end <= asked_s).fold(0.0, f64::max);
+    let undisturbed = match previous {
+        None => 0.0,
+        Some(earlier) => match earlier.settled_s {
+            Some(settled) if settled + 1.0 <= asked_s => settled,
+            // If there is none, the service since the healing is better than nothing.
+            _ if earlier.baseline.is_some() => return earlier.baseline,
+            _ => earlier.healed_s.filter(|&healed| healed + 1.0 <= asked_s).unwrap_or(0.0),
+        },
+    };
+    let from = (asked_s - 5.0).max(warm).max(undisturbed);
+    // A fault within a second of the warm-up's end has nothing else to be compared with.
+    let from = if asked_s - from < 1.0 && previous.is_none() { (asked_s - 5.0).max(0.0) } else { from };
+    service.baseline(from, asked_s)
+}

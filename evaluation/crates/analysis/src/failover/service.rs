@@ -1,0 +1,460 @@
+//! The service that the load got from the cluster, indexed by time.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+    rc::Rc,
+};
+
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::statistics::milliseconds;
+use loadgen_scenario::{OperationKind, OutcomeKind};
+
+use super::{
+    Again, Gap,
+    recovery::Waits,
+    stretch::{Demand, Stretch, Stretches},
+};
+
+/// The first good second is searched for in steps of this length, s.
+const STEP_S: f64 = 0.1;
+/// The length of the intervals that are compared with the time before the fault, s.
+pub(super) const SECOND_S: f64 = 1.0;
+/// The latency of a kind of operation is compared with that before a fault if this many were answered then.
+const MIN_BEFORE: usize = 20;
+/// Times that are equal on paper may differ in the last bit.
+const EPSILON_S: f64 = 1e-9;
+
+/// The service before a fault.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Baseline {
+    /// When the measurement began, s.
+    pub from_s: f64,
+    /// When the measurement ended, s.
+    pub to_s: f64,
+    /// Answered operations per second, of those that were due and ended in this time.
+    pub goodput: f64,
+    /// The p99 of their latency, ms.
+    pub p99_ms: f64,
+}
+
+/// An operation that waited, s.
+#[derive(Debug, Clone, Copy)]
+struct Wait {
+    kind: OperationKind,
+    due_s: f64,
+    /// When it was answered, or its user gave up.
+    end_s: f64,
+    /// The time until the answer, ms; infinite if there was none.
+    ms: f64,
+}
+
+/// A test of one second of service.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Test {
+    /// Whether service was as good as before.
+    AsGood,
+    /// Whether users were answered as reliably as before.
+    Answered,
+}
+
+/// How long users waited in some time: all of them, and those of each kind of operation.
+#[derive(Debug)]
+struct Period {
+    all: Waits,
+    by_kind: BTreeMap<OperationKind, Waits>,
+}
+
+impl Period {
+    fn of<'a>(waits: impl Iterator<Item = &'a Wait> + Clone) -> Self {
+        let mut by_kind: BTreeMap<OperationKind, Vec<f64>> = BTreeMap::new();
+        waits.clone().for_each(|wait| by_kind.entry(wait.kind).or_default().push(wait.ms));
+        let by_kind = by_kind.into_iter().map(|(kind, waits)| (kind, Waits::of(waits.into_iter())));
+        Self { all: Waits::of(waits.map(|wait| wait.ms)), by_kind: by_kind.collect() }
+    }
+}
+
+impl Test {
+    /// Whether all operations together pass, and each kind that was asked for.
+    fn passes(self, period: &Period, before: Option<&Period>) -> bool {
+        let kind_passes = |(kind, waits): (&OperationKind, &Waits)| {
+            let before = before.and_then(|before| before.by_kind.get(kind));
+            let is_known = before.is_some_and(|before| before.answered().len() >= MIN_BEFORE);
+            if is_known { self } else { Self::Answered }.holds(waits, before)
+        };
+        self.holds(&period.all, before.map(|before| &before.all)) && period.by_kind.iter().all(kind_passes)
+    }
+
+    fn holds(self, waits: &Waits, before: Option<&Waits>) -> bool {
+        match (self, before) {
+            (Self::AsGood, Some(before)) => waits.is_as_good_as(before),
+            (Self::AsGood, None) => false,
+            (Self::Answered, Some(before)) => waits.is_answered_like(before),
+            (Self::Answered, None) => waits.is_answered(),
+        }
+    }
+}
+
+/// The parameters of a search: the test, the time to compare with, the origin of the steps, and the end of the search.
+#[derive(Debug, Clone, Copy, PartialEq)]
+struct Asked {
+    test: Test,
+    before: Option<(f64, f64)>,
+    start_s: f64,
+    limit_s: f64,
+}
+
+/// The results of the last search.
+#[derive(Debug, Default)]
+struct Known {
+    asked: Option<Asked>,
+    /// Where each search began, and the first second that passed.
+    found: Vec<(f64, Option<f64>)>,
+}
+
+/// The beginning and the end of some time, s.
+type Span = (f64, f64);
+/// The parameters of the last search for a bad second.
+type Sought = (f64, f64, f64, f64);
+
+/// The load of a run, indexed.
+#[derive(Debug)]
+pub(super) struct Service {
+    /// When the load ended, s; see [`RunDirectory::end_s`].
+    pub end_s: f64,
+    /// Whether it was ended early.
+    pub cut_off: bool,
+    /// When successes completed, ascending.
+    successes: Vec<f64>,
+    /// How long operations waited, in the order in which they were due.
+    waits: Vec<Wait>,
+    /// The outages of all operations together.
+    stretches: Stretches,
+    /// The outages of each kind of operation: users who requested other kinds do not count.
+    by_kind: BTreeMap<OperationKind, Stretches>,
+    /// When operations were due that were not answered in time, ascending.
+    lost: Vec<f64>,
+    /// The last baseline that was used, s, with its operations.
+    before: RefCell<Option<(Span, Rc<Period>)>>,
+    /// Cached results of each test.
+    known: RefCell<[Known; 2]>,
+    /// The last search for a bad second, with its result.
+    last_bad: Cell<Option<(Sought, f64)>>,
+    /// How many seconds were tested.
+    pub(super) looks: Cell<u64>,
+    /// When the last operation ended, and the last answered one, s.
+    last_wait_s: f64,
+    last_answer_s: f64,
+}
+
+impl Service {
+    /// Indexes a whole load.
+    pub(super) fn of(run: &RunDirectory) -> Self {
+        Self::of_part(run, run.load())
+    }
+
+    /// Indexes some consecutive operations of a load.
+    pub(super) fn of_part(run: &RunDirectory, operations: &[Operation]) -> Self {
+        let (timeout_ns, end_s) = (run.scenario.load.timeout.as_nanos(), run.end_s());
+        let mut service = Self {
+            end_s,
+            cut_off: run.manifest.interrupted.is_some(),
+            successes: Vec::new(),
+            waits: Vec::with_capacity(operations.len()),
+            stretches: Stretches::default(),
+            by_kind: BTreeMap::new(),
+            lost: Vec::new(),
+            before: RefCell::default(),
+            known: RefCell::default(),
+            last_bad: Cell::default(),
+            looks: Cell::default(),
+            last_wait_s: f64::NEG_INFINITY,
+            last_answer_s: f64::NEG_INFINITY,
+        };
+        let demand = demand(run);
+        for operation in operations {
+            let demand = demand(operation);
+            let waited_ms = operation.latency_ns().map_or(f64::INFINITY, milliseconds);
+            service.waits.push(Wait {
+                kind: operation.kind,
+                due_s: demand.due_s,
+                end_s: demand.end_s,
+                ms: waited_ms,
+            });
+            service.last_wait_s = service.last_wait_s.max(demand.end_s);
+            if waited_ms.is_finite() {
+                service.last_answer_s = service.last_answer_s.max(demand.end_s);
+            }
+            let in_time = match (operation.outcome, operation.done_s(), operation.latency_ns()) {
+                (OutcomeKind::Ok, Some(done), Some(latency)) => {
+                    service.successes.push(done);
+                    u128::from(latency) <= timeout_ns
+                }
+                _ => false,
+            };
+            if !in_time {
+                service.lost.push(operation.due_s());
+            }
+        }
+        service.successes.sort_by(f64::total_cmp);
+        let stretches = |kind: Option<OperationKind>| {
+            let asked = operations.iter().filter(|one| kind.is_none_or(|kind| kind == one.kind));
+            Stretches::of(&asked.map(&demand).collect::<Vec<Demand>>(), end_s)
+        };
+        service.stretches = stretches(None);
+        let is_asked = |kind: &OperationKind| operations.iter().any(|operation| operation.kind == *kind);
+        let kinds = OperationKind::ALL.into_iter().filter(is_asked);
+        service.by_kind = kinds.map(|kind| (kind, stretches(Some(kind)))).collect();
+        service
+    }
+
+    /// The kinds of operations that the load contains.
+    pub(super) fn kinds(&self) -> impl Iterator<Item = OperationKind> {
+        self.by_kind.keys().copied()
+    }
+
+    /// The service between two times, of the operations that were due and ended by then; `None` if none was answered.
+    pub(super) fn baseline(&self, from_s: f64, to_s: f64) -> Option<Baseline> {
+        let waits = self.waits_within(from_s, to_s).all;
+        let p99_ms = waits.p99_ms()?;
+        Some(Baseline { from_s, to_s, goodput: waits.answered().len() as f64 / (to_s - from_s), p99_ms })
+    }
+
+    /// The beginning of the first second that is as good as `before` and lies between `from_s` and `limit_s`, in steps
+    /// of 100 ms counted from `start_s`.
+    pub(super) fn first_good_second(
+        &self,
+        before: &Baseline,
+        start_s: f64,
+        from_s: f64,
+        limit_s: f64,
+    ) -> Option<f64> {
+        self.first_second(Test::AsGood, Some(before), (start_s, limit_s), from_s)
+    }
+
+    /// The beginning of the first second between `from_s` and `limit_s` that passes a test, in steps counted from
+    /// `start_s`. Faults
+    /// that are injected at the same time are judged by the same seconds, so the results are cached.
+    fn first_second(
+        &self,
+        test: Test,
+        before: Option<&Baseline>,
+        (start_s, limit_s): (f64, f64),
+        from_s: f64,
+    ) -> Option<f64> {
+        let asked = Asked { test, before: before.map(|b| (b.from_s, b.to_s)), start_s, limit_s };
+        let mut known = self.known.borrow_mut();
+        let known = &mut known[test as usize];
+        if known.asked != Some(asked) {
+            *known = Known { asked: Some(asked), found: Vec::new() };
+        }
+        let holds = |(since_s, second): &(f64, Option<f64>)| {
+            *since_s <= from_s && second.is_none_or(|second| second >= from_s)
+        };
+        if let Some((_, second)) = known.found.iter().find(|found| holds(found)) {
+            return *second;
+        }
+        let before = before.map(|before| self.waits_before(before));
+        let passes = |second: &f64| {
+            self.looks.set(self.looks.get() + 1);
+            test.passes(&self.waits_between(*second, second + SECOND_S), before.as_deref())
+        };
+        let second = seconds(start_s, from_s, limit_s).find(passes);
+        // A search that began earlier replaces those that it includes.
+        known.found.retain(|found| !(from_s <= found.0 && found.1 == second));
+        known.found.push((from_s, second));
+        second
+    }
+
+    /// The beginning of the last second in this time that had requests and was not as good as `before`. Until then,
+    /// service was
+    /// certainly not good. `from_s` if there is none.
+    pub(super) fn last_bad_second(&self, before: &Baseline, from_s: f64, limit_s: f64) -> f64 {
+        let asked = (before.from_s, before.to_s, from_s, limit_s);
+        if let Some((_, found)) = self.last_bad.get().filter(|(of, _)| *of == asked) {
+            return found;
+        }
+        let before = self.waits_before(before);
+        let is_bad = |second: &f64| {
+            self.looks.set(self.looks.get() + 1);
+            let waits = self.waits_between(*second, second + SECOND_S);
+            !waits.all.is_empty() && !Test::AsGood.passes(&waits, Some(&before))
+        };
+        let found = seconds(from_s, from_s, limit_s).filter(is_bad).last().unwrap_or(from_s);
+        self.last_bad.set(Some((asked, found)));
+        found
+    }
+
+    /// When the last operation between two times was due that was lost in a second in which more were lost than `before`.
+    pub(super) fn last_loss(&self, before: &Baseline, from_s: f64, to_s: f64) -> Option<f64> {
+        let mut to_s = to_s;
+        loop {
+            let lost = &self.lost[..self.lost.partition_point(|due_s| *due_s < to_s)];
+            let last_s = *lost.last().filter(|due_s| **due_s >= from_s)?;
+            to_s = last_s - SECOND_S;
+            self.looks.set(self.looks.get() + 1);
+            let second = self.waits_between(to_s.max(from_s), last_s + EPSILON_S);
+            if !Test::Answered.passes(&second, Some(&self.waits_before(before))) {
+                return Some(last_s);
+            }
+        }
+    }
+
+    /// An outage of one kind of operation, with the nearest answers of any kind as its upper bound.
+    pub(super) fn between_answers(&self, mut stretch: Stretch) -> Stretch {
+        let before = &self.successes[..self.successes.partition_point(|at_s| *at_s <= stretch.from_s)];
+        stretch.last_answer_s =
+            before.last().map_or(stretch.last_answer_s, |at_s| at_s.max(stretch.last_answer_s));
+        let after = self.successes.get(self.successes.partition_point(|at_s| *at_s < stretch.to_s));
+        if let Some(at_s) = after.filter(|_| !stretch.open_ended) {
+            stretch.next_answer_s = at_s.min(stretch.next_answer_s);
+        }
+        stretch
+    }
+
+    /// The number of whole seconds with requests.
+    pub(super) fn asked_seconds(&self, from_s: f64, to_s: f64) -> usize {
+        let whole = ((to_s - from_s) / SECOND_S + EPSILON_S).floor().max(0.0) as usize;
+        let is_asked = |place: &usize| {
+            let second = from_s + *place as f64 * SECOND_S;
+            !self.due_between(second, second + SECOND_S).is_empty()
+        };
+        (0..whole).filter(is_asked).count()
+    }
+
+    /// Whether users were answered again between `from_s` and `limit_s`, after a fault at `start_s`: whether in any
+    /// second they were
+    /// answered as reliably as before, however slowly. If there is less than a second, all of it counts.
+    pub(super) fn answered_again(
+        &self,
+        before: Option<&Baseline>,
+        start_s: f64,
+        (from_s, limit_s): (f64, f64),
+    ) -> Again {
+        if self.due_between(from_s, limit_s).is_empty() {
+            return Again::NobodyAsked;
+        }
+        let is_whole = limit_s - from_s >= SECOND_S + STEP_S;
+        let is_answered = if is_whole {
+            self.first_second(Test::Answered, before, (start_s, limit_s), from_s).is_some()
+        } else {
+            let before = before.map(|before| self.waits_before(before));
+            Test::Answered.passes(&self.waits_between(from_s, limit_s), before.as_deref())
+        };
+        if is_answered { Again::Answered } else { Again::NotSeen }
+    }
+
+    /// The same for a fault that was healed at `healed_s`, after the load had ended: only users who were still waiting
+    /// count.
+    pub(super) fn answered_late(&self, healed_s: f64) -> Again {
+        if self.last_answer_s > healed_s {
+            Again::Answered
+        } else if self.last_wait_s > healed_s {
+            Again::NotSeen
+        } else {
+            Again::NobodyAsked
+        }
+    }
+
+    /// How long users waited before a fault. Consecutive faults often have the same baseline, so the last one is
+    /// cached.
+    fn waits_before(&self, before: &Baseline) -> Rc<Period> {
+        let time = (before.from_s, before.to_s);
+        let mut memory = self.before.borrow_mut();
+        match memory.as_ref().filter(|(of, _)| *of == time) {
+            Some((_, waits)) => waits.clone(),
+            None => memory.insert((time, Rc::new(self.waits_within(time.0, time.1)))).1.clone(),
+        }
+    }
+
+    /// How long users waited whose operations were due between two times.
+    fn waits_between(&self, from_s: f64, to_s: f64) -> Period {
+        Period::of(self.due_between(from_s, to_s).iter())
+    }
+
+    /// The same, but without operations that ended later: what came later affected them.
+    fn waits_within(&self, from_s: f64, to_s: f64) -> Period {
+        Period::of(self.due_between(from_s, to_s).iter().filter(|wait| wait.end_s <= to_s))
+    }
+
+    fn due_between(&self, from_s: f64, to_s: f64) -> &[Wait] {
+        let from = self.waits.partition_point(|wait| wait.due_s < from_s);
+        let to = self.waits.partition_point(|wait| wait.due_s < to_s);
+        &self.waits[from..to.max(from)]
+    }
+
+    /// Operations due in `[from_s, to_s)` that were not answered in time.
+    pub(super) fn lost_between(&self, from_s: f64, to_s: f64) -> u64 {
+        count_between(&self.lost, from_s, to_s) as u64
+    }
+
+    /// The outages of one kind of operation, or of all.
+    pub(super) fn stretches(&self, kind: Option<OperationKind>) -> &Stretches {
+        kind.and_then(|kind| self.by_kind.get(&kind)).unwrap_or(&self.stretches)
+    }
+
+    /// The longest gap between two successes that overlaps `[from_s, to_s]`. Only the part before `to_s` decides which
+    /// one is the
+    /// longest, because this fault is not the cause of what came later.
+    pub(super) fn longest_gap(&self, from_s: f64, to_s: f64) -> Gap {
+        let time = |i: usize| self.successes.get(i).copied();
+        let is_seen = |at: &f64| !self.cut_off || *at <= self.end_s;
+        let end_s = self.successes.last().copied().filter(is_seen).unwrap_or(0.0).max(self.end_s);
+        // The first gap that ends after the fault begins is the one in which it was injected.
+        let first = self.successes.partition_point(|success| *success <= from_s);
+        let mut longest = Gap { from_s, to_s: from_s, open_ended: false };
+        let mut longest_s = 0.0;
+        for i in first..=self.successes.len() {
+            let gap_from = i.checked_sub(1).and_then(time).unwrap_or(0.0);
+            if i > first && gap_from >= to_s || !is_seen(&gap_from) {
+                break;
+            }
+            let ended = time(i).filter(is_seen);
+            let gap_to = ended.unwrap_or(end_s);
+            let length_s = gap_to.min(to_s) - gap_from;
+            if length_s > longest_s {
+                longest_s = length_s;
+                longest = Gap { from_s: gap_from, to_s: gap_to, open_ended: ended.is_none() };
+            }
+        }
+        longest
+    }
+
+    /// The mean time between successes, ms; `None` if there were none.
+    pub(super) fn mean_gap_ms(&self, (from_s, to_s): (f64, f64)) -> Option<f64> {
+        let answered = count_between(&self.successes, from_s, to_s);
+        (answered > 0).then(|| (to_s - from_s) * 1e3 / answered as f64)
+    }
+}
+
+/// How long the user of each operation waited. If no end was recorded, this is the timeout. Operations that were never
+/// sent did
+/// not wait, and were not answered.
+pub(super) fn demand(run: &RunDirectory) -> impl Fn(&Operation) -> Demand {
+    let timeout_s = run.scenario.load.timeout.as_nanos() as f64 / 1e9;
+    // After an early end, only few operations were still waiting, so later answers do not count.
+    let seen_s = if run.manifest.interrupted.is_some() { run.end_s() } else { f64::INFINITY };
+    move |operation| {
+        let due_s = operation.due_s();
+        let end_s = match (operation.outcome, operation.done_s()) {
+            (OutcomeKind::Shed, _) => due_s,
+            (_, Some(done_s)) => done_s.max(due_s),
+            (_, None) => due_s + timeout_s,
+        };
+        Demand { due_s, end_s, answered: operation.outcome == OutcomeKind::Ok && end_s <= seen_s }
+    }
+}
+
+/// The beginnings of the seconds between `from_s` and `limit_s`, in steps counted from `start_s`.
+fn seconds(start_s: f64, from_s: f64, limit_s: f64) -> impl Iterator<Item = f64> {
+    let first = ((from_s - start_s) / STEP_S - EPSILON_S).ceil().max(0.0) as u64;
+    (first..)
+        .map(move |step| start_s + step as f64 * STEP_S)
+        .take_while(move |second| second + SECOND_S <= limit_s + EPSILON_S)
+}
+
+fn count_between(sorted: &[f64], from: f64, to: f64) -> usize {
+    let start = sorted.partition_point(|&t| t < from);
+    let end = sorted.partition_point(|&t| t < to);
+    end.saturating_sub(start)
+}

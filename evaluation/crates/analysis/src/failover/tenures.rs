@@ -1,0 +1,62 @@
+//! Which node led at what time, and how long an election took.
+
+use evaluation_run::RunDirectory;
+use loadgen_record::EventKind;
+
+use super::{Elect, occurrence::Occurrence};
+
+/// The leaders that were seen, in order.
+pub(super) struct Tenures {
+    /// For each leader: when it was first seen, s, its number, and its term.
+    seen: Vec<(f64, u64, u64)>,
+    /// For each leader, the index of the one with the highest term up to there.
+    highest: Vec<usize>,
+}
+
+impl Tenures {
+    pub(super) fn of(run: &RunDirectory) -> Self {
+        let mut seen: Vec<(f64, u64, u64)> = leaders(run).collect();
+        seen.sort_by(|a, b| a.0.total_cmp(&b.0));
+        let mut highest: Vec<usize> = Vec::with_capacity(seen.len());
+        for (place, one) in seen.iter().enumerate() {
+            let before = highest.last().copied().filter(|&before| seen[before].2 > one.2);
+            highest.push(before.unwrap_or(place));
+        }
+        Self { seen, highest }
+    }
+
+    /// How many leaders were seen until `at_s`.
+    fn count(&self, at_s: f64) -> usize {
+        self.seen.partition_point(|one| one.0 <= at_s)
+    }
+
+    /// The leader with the highest term that was seen until `asked_s`, when a fault was requested, and its term.
+    pub(super) fn before(&self, asked_s: f64) -> Option<(u64, u64)> {
+        let last = self.count(asked_s).checked_sub(1)?;
+        let (_, node, term) = self.seen[self.highest[last]];
+        Some((node, term))
+    }
+
+    pub(super) fn elect(&self, fault: &Occurrence, limit_s: f64) -> Elect {
+        let Some((_, old_term)) =
+            self.before(fault.asked_s).filter(|(leader, _)| fault.nodes.contains(leader))
+        else {
+            return Elect::NotLeader;
+        };
+        let later = &self.seen[self.count(fault.asked_s)..];
+        let elected = later.iter().take_while(|one| one.0 <= limit_s).find(|one| one.2 > old_term);
+        elected.map_or(Elect::Never, |&(at_s, node, term)| Elect::After {
+            ms: (at_s - fault.injected_s).max(0.0) * 1e3,
+            node,
+            term,
+        })
+    }
+}
+
+/// When each leader was first seen, with its number and term.
+fn leaders(run: &RunDirectory) -> impl Iterator<Item = (f64, u64, u64)> {
+    run.events
+        .iter()
+        .filter(|e| e.event == EventKind::Leader)
+        .filter_map(|e| Some((e.completed_s, e.node, e.term?)))
+}

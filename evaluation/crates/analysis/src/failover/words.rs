@@ -1,0 +1,138 @@
+//! Describes faults in words, in the same way in every format and figure.
+
+use loadgen_record::quantity::{time, times};
+use loadgen_scenario::fault::FaultKind;
+
+use super::{Elect, Failover, Noise, Recover, Unavailable, node_list};
+
+/// `n2, the leader, was killed`.
+pub fn what_happened(fault: &Failover) -> String {
+    let did = match FaultKind::named(&fault.kind) {
+        Some(kind) => kind.participle().to_owned(),
+        // Run directories of other versions may have such faults.
+        None => format!("affected by {}", fault.kind),
+    };
+    let were = if fault.nodes.len() == 1 { "was" } else { "were" };
+    let nodes = node_list(&fault.nodes);
+    let led = fault.leader_before.is_some_and(|(leader, _)| fault.nodes.contains(&leader));
+    match (led, fault.nodes.len()) {
+        (true, 1) => format!("{nodes}, the leader, was {did}"),
+        (true, _) => format!("{nodes}, the leader among them, {were} {did}"),
+        (false, _) => format!("{nodes} {were} {did}"),
+    }
+}
+
+/// `kill of the leader (n2)`; `kill of n2`.
+pub fn fault_name(fault: &Failover) -> String {
+    let nodes = node_list(&fault.nodes);
+    let victim = fault.victim();
+    if victim == nodes {
+        format!("{} of {victim}", fault.kind)
+    } else {
+        format!("{} of {victim} ({nodes})", fault.kind)
+    }
+}
+
+/// *elect* in words.
+pub fn elect(fault: &Failover) -> String {
+    match fault.elect {
+        Elect::NotLeader => "not the leader".to_owned(),
+        Elect::Never => "nobody elected".to_owned(),
+        Elect::After { ms, node, term } => format!("{} (n{node}, term {term})", time(ms)),
+    }
+}
+
+/// *unavailable* in words: `352 to 354 ms`, or `nobody waited`.
+pub fn unavailable(stretch: &Unavailable) -> String {
+    if stretch.nobody_waited() {
+        return "nobody waited".to_owned();
+    }
+    match stretch.at_most_ms() {
+        None => format!("more than {}, to the end", time(stretch.at_least_ms())),
+        Some(most) => times(stretch.at_least_ms(), most),
+    }
+}
+
+/// The noise beside *unavailable*, and whether *unavailable* is distinguishable from it.
+pub fn noise(stretch: &Unavailable) -> String {
+    let Some(noise) = stretch.noise else { return "no noise is known of this load".to_owned() };
+    let told = match stretch.is_distinguishable() {
+        _ if stretch.nobody_waited() => "without a fault",
+        Some(false) => "not distinguishable from no fault",
+        Some(true) => "more than noise",
+        None if noise.ongoing => "an outage had begun before the fault",
+        None => "seen too little to tell it from noise",
+    };
+    format!("{told}: {}", noise_alone(&noise))
+}
+
+/// `1.2 ms in the last such time before, at worst 2.2 to 3.4 ms in 97 of them`.
+fn noise_alone(noise: &Noise) -> String {
+    let latest = time(noise.latest.at_least_ms());
+    match noise.times {
+        1 => format!("{latest} in {:.1} s before", noise.length_s),
+        times => {
+            let worst = longest_noise(noise);
+            format!("{latest} in the last such time before, at worst {worst} in {times} of them")
+        }
+    }
+}
+
+/// The longest outage without a fault: `1.2 to 3.4 ms`.
+pub fn longest_noise(noise: &Noise) -> String {
+    unavailable(&Unavailable { stretch: noise.worst, noise: None, operation: None })
+}
+
+/// Whether there was an outage at the healing, in words.
+pub fn healing(fault: &Failover) -> String {
+    fault.healing.as_ref().map_or_else(|| "–".to_owned(), or_noise)
+}
+
+/// *unavailable* at the fault, in short.
+pub fn at_fault(fault: &Failover) -> String {
+    or_noise(&fault.unavailable)
+}
+
+/// *unavailable* in words, and whether it is no more than noise.
+fn or_noise(stretch: &Unavailable) -> String {
+    match stretch.is_distinguishable() {
+        Some(false) if !stretch.nobody_waited() => format!("{}, within noise", with_operation(stretch)),
+        _ => with_operation(stretch),
+    }
+}
+
+/// *unavailable* in words, with the kind of operation if others were answered sooner: `8.0 s (grant)`.
+pub fn with_operation(stretch: &Unavailable) -> String {
+    match stretch.operation {
+        Some(kind) => format!("{} ({})", unavailable(stretch), kind.name()),
+        None => unavailable(stretch),
+    }
+}
+
+/// An outage as a part of a sentence: `no waiting user was answered for 8.0 s`.
+pub fn not_answered(stretch: &Unavailable) -> String {
+    let length = unavailable(stretch);
+    match stretch.operation {
+        Some(kind) => format!("the worst kind of operation, {}, was not answered for {length}", kind.name()),
+        None => format!("no waiting user was answered for {length}"),
+    }
+}
+
+/// *recover* in words.
+pub fn recover(fault: &Failover) -> String {
+    match fault.recover {
+        Recover::After { ms } => time(ms),
+        Recover::Never => "not recovered".to_owned(),
+        Recover::Undecided { .. } => "undecided".to_owned(),
+    }
+}
+
+/// When it was healed, in words.
+pub fn healed(fault: &Failover) -> String {
+    fault.healed_s.map_or_else(|| "never".to_owned(), |s| format!("{s:.3} s"))
+}
+
+/// *caught up* in words, if it was seen.
+pub fn caught_up(fault: &Failover) -> Option<String> {
+    fault.caught_up_ms.map(|ms| format!("caught up within {}", time(ms)))
+}

@@ -1,0 +1,11 @@
+//! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O.
+
+pub mod assessment;
+pub mod failover;
+pub mod heat_map;
+pub mod inference;
+pub mod limit;
+pub mod quantile_line;
+pub mod series;
+pub mod verdict;
+pub mod waits;

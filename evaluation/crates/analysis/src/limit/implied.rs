@@ -1,0 +1,125 @@
+//! Conditions that every run must meet to pass, so that a run without evidence does not pass.
+
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::{
+    limit::{LATEST_MS, Stalls},
+    quantity::time,
+    statistics::milliseconds,
+};
+use loadgen_scenario::Implied;
+
+use super::{
+    LimitReport,
+    answered::{Found, at_the_end, beside_stalls, every_stage, half_answered},
+};
+use crate::failover::{Again, Failover, Recover};
+
+/// Evaluates the implied limits of a run, in the order of reports, except those that the scenario disables.
+pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<LimitReport> {
+    let mut reports = Vec::new();
+    for implied in Implied::ALL.into_iter().filter(|implied| run.scenario.pass.implied.contains(implied)) {
+        let mut add = |text: &str, found: Found| reports.push(report(implied, text, found));
+        match implied {
+            Implied::EveryStage => add(
+                "every stage answered something",
+                beside_stalls(stalls, |stalls| every_stage(run, stalls)),
+            ),
+            Implied::Recovered => {
+                if !run.scenario.faults.is_empty() {
+                    add("service answered again after every healed fault", recovered(run, failovers));
+                }
+                add(
+                    "every kind of operation was answered at the end",
+                    beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)),
+                );
+            }
+            Implied::HalfAnswered => {
+                add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)));
+            }
+            Implied::WholeHistory => add("no part of the history is missing", whole_history(run)),
+            Implied::InTime => add("the load generator was in time", in_time(run)),
+        }
+    }
+    reports
+}
+
+fn report(implied: Implied, text: &str, found: Found) -> LimitReport {
+    let Found { holds, unseen, value, shown, samples } = found;
+    let undecided = !holds && unseen;
+    LimitReport { text: text.to_owned(), implied: Some(implied), holds, undecided, value, shown, samples }
+}
+
+/// Operations were answered again after every healed fault, as far as there was time to observe it. Faults that lasted
+/// until the end of the load, or after which there were no operations, are ignored. How long it took does not matter
+/// here: that is the subject of *recover* and of explicit limits, and other processes of the machine also slow down a
+/// cluster.
+fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
+    let end_s = run.end_s();
+    let counts = |fault: &&Failover| {
+        fault.healed_s.is_some_and(|healed_s| healed_s < end_s || fault.recover.ms().is_none())
+    };
+    let is_answered = |fault: &&Failover| fault.again == Again::Answered;
+    let healed: Vec<&Failover> = failovers.iter().filter(counts).collect();
+    if healed.is_empty() {
+        let shown = "no fault was healed during the load".to_owned();
+        return Found { holds: true, unseen: false, value: None, shown, samples: 0 };
+    }
+    // Good service before the heal says nothing about the heal.
+    let is_after = |fault: &&Failover| fault.settle.ms().is_some() || is_answered(fault);
+    let (unasked, asked): (Vec<&Failover>, Vec<&Failover>) =
+        healed.into_iter().partition(|fault| fault.again == Again::NobodyAsked && !is_after(fault));
+    let never: Vec<&&Failover> =
+        asked.iter().filter(|fault| fault.settle == Recover::Never && !is_answered(fault)).collect();
+    let after = asked.iter().filter(|fault| is_after(fault)).count();
+    let slower = asked.iter().filter(|fault| fault.settle == Recover::Never).count() - never.len();
+    let open = asked.len() - never.len() - after;
+    let mut shown = format!("{after} of {}", asked.len());
+    if slower > 0 {
+        shown.push_str(&format!(", {slower} of them slower than before"));
+    }
+    if open > 0 {
+        shown.push_str(&format!(", {open} not seen for long enough"));
+    }
+    if !unasked.is_empty() {
+        shown.push_str(&format!(", and nobody asked after {} more", unasked.len()));
+    }
+    if let Some(first) = never.first() {
+        let name = format!("fault {}: {} of {}", first.index, first.kind, first.victim());
+        shown.push_str(&format!("; not after {name}"));
+    }
+    Found {
+        holds: never.is_empty() && (after > 0 || asked.is_empty()),
+        // There was no time for any of them.
+        unseen: never.is_empty(),
+        value: Some(after as f64),
+        shown,
+        samples: asked.len() as u64,
+    }
+}
+
+/// The history is as complete as when it was recorded. Missing parts prove nothing against the cluster.
+fn whole_history(run: &RunDirectory) -> Found {
+    let records = run.manifest.history.as_ref().map_or(0, |history| history.whole.records);
+    Found {
+        holds: run.history_flaw.is_none(),
+        unseen: true,
+        value: None,
+        shown: run.history_flaw.clone().unwrap_or_else(|| format!("{records} records, as they were made")),
+        samples: records,
+    }
+}
+
+/// The load generator was on time. If it was late, it has measured itself, which proves nothing against the cluster.
+fn in_time(run: &RunDirectory) -> Found {
+    let late = run.measured().filter_map(Operation::send_error_ns);
+    let (samples, latest_ns) = late.fold((0, 0), |(count, latest_ns), ns| (count + 1, ns.max(latest_ns)));
+    let sent = milliseconds(latest_ns);
+    // The run connects generators, faults and nodes, so its own stalls count too.
+    let stood_still = run.manifest.stood_still_s.unwrap_or(0.0) * 1e3;
+    let latest = sent.max(stood_still);
+    let mut shown = format!("{} late at most", time(sent));
+    if stood_still > LATEST_MS {
+        shown.push_str(&format!(", and the run itself stood still for {}", time(stood_still)));
+    }
+    Found { holds: latest <= LATEST_MS, unseen: true, value: Some(latest), shown, samples }
+}

@@ -1,0 +1,71 @@
+//! Evaluates the limits that a scenario sets, and those that it implies.
+
+mod answered;
+mod faults;
+mod implied;
+mod lateness;
+mod windows;
+
+use std::cell::OnceCell;
+
+use evaluation_run::RunDirectory;
+pub use loadgen_record::limit::LimitReport;
+use loadgen_record::limit::{Exclusions, Population, Stalls, unstalled_elections};
+use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
+
+use self::{
+    faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
+    lateness::Lateness,
+    windows::Windows,
+};
+use crate::failover::Failover;
+
+/// Evaluates the scenario's limits, followed by those that it implies.
+pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+    let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
+    let exclusions = Exclusions::of(&stalls);
+    // For each window.
+    let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
+    let lateness = OnceCell::new();
+    let measure = |limit: &Limit, place: usize, stalls: &Stalls| {
+        let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };
+        match limit.metric {
+            Metric::Fault { index, figure } => fault_figure(limit, delays(), failovers, index, figure),
+            Metric::Faults { figure, quantile } => quantile_of_faults(delays(), failovers, figure, quantile),
+            Metric::Elections => unstalled_elections(&run.events, stalls),
+            Metric::Distinguishable => distinguishable(failovers, stalls),
+            Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => {
+                let operations = || windows.select(run, limit.window).copied();
+                let count = || Population::of(operations(), Some(run.scenario.load.timeout), stalls);
+                let population = &populations[usize::from(limit.window == Window::Steady)][place];
+                population.get_or_init(count).measure(limit)
+            }
+        }
+    };
+    let ended_early = run.manifest.interrupted.is_some();
+    let written = run.scenario.pass.limits.iter();
+    let written = written
+        .map(|limit| exclusions.judge(limit, ended_early, |place, stalls| measure(limit, place, stalls)));
+    let mut reports: Vec<LimitReport> = written.chain(implied::evaluate(run, failovers, &stalls)).collect();
+    // A count that is too low might have been reached later, unless the run was aborted because it could not.
+    if run.manifest.interrupted.as_ref().is_some_and(|why| !why.starts_with("--abort-on-fail")) {
+        for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
+            let is_count =
+                matches!(limit.metric, Metric::Count(_) | Metric::Elections | Metric::Distinguishable);
+            let can_grow = report.value.is_some_and(|count| count <= limit.value)
+                && limit.comparison != Comparison::Less;
+            report.undecided |= is_count && can_grow && !report.holds;
+        }
+    }
+    // A generator that was late has measured itself.
+    if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
+        for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {
+            report.undecided = true;
+            report.shown.push_str(", but the load generator was late");
+        }
+    }
+    reports
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,393 @@
+//! Finds the long waits of a run, and gives each a cause. Pure.
+
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::{
+    EventKind, MachineMetric, MachineSample,
+    limit::{CONTENDED_PERCENT, Resource, Stalls, own_load},
+    quantity::time,
+    statistics::milliseconds,
+};
+use loadgen_scenario::OperationKind;
+
+use crate::failover::{Failover, words::fault_name};
+
+/// A wait is long from here on, ms.
+pub const LONG_MS: f64 = 25.0;
+/// Only this many of the longest waits are kept.
+const MAX_WAITS: usize = 10_000;
+/// What a node logs or the run observes may come this much after the answers, s.
+const SEEN_LATE_S: f64 = 0.05;
+
+/// Why users waited.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Cause {
+    /// An injected fault.
+    Fault,
+    /// An election that no fault explains.
+    Election,
+    /// A node made or installed a snapshot.
+    Snapshot,
+    /// The disk of a node was slow, and that of the machine was not.
+    NodeDisk,
+    /// The machine's disk stalled.
+    MachineDisk,
+    /// The machine's processors were taken, by others or by the run itself.
+    MachineCpu,
+    /// The load generator sent operations late.
+    Generator,
+    /// Nothing that was recorded explains it.
+    Unexplained,
+}
+
+impl Cause {
+    /// The name used in files.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Fault => "fault",
+            Self::Election => "election",
+            Self::Snapshot => "snapshot",
+            Self::NodeDisk => "node_disk",
+            Self::MachineDisk => "machine_disk",
+            Self::MachineCpu => "machine_cpu",
+            Self::Generator => "generator",
+            Self::Unexplained => "unexplained",
+        }
+    }
+
+    /// The cause for people.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Fault => "a fault",
+            Self::Election => "an election",
+            Self::Snapshot => "a snapshot",
+            Self::NodeDisk => "a node's disk",
+            Self::MachineDisk => "the machine's disk",
+            Self::MachineCpu => "the machine's processors",
+            Self::Generator => "the load generator",
+            Self::Unexplained => "unexplained",
+        }
+    }
+}
+
+/// Long waits that overlap in time.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct Wait {
+    /// When the first of the operations was due, s.
+    pub from_s: f64,
+    /// When the last of them ended, s.
+    pub to_s: f64,
+    /// How many operations waited long.
+    pub operations: u64,
+    /// The longest wait among them, ms.
+    pub longest_ms: f64,
+    /// The kind of that operation.
+    pub operation: OperationKind,
+    /// Why it waited.
+    pub cause: Cause,
+    /// What was recorded of the cause, in words.
+    pub evidence: String,
+}
+
+/// The long waits of the load, the longest first.
+pub fn find(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<Wait> {
+    let wait_ms = |operation: &Operation| operation.wait_ns().map_or(0.0, milliseconds);
+    // Each with its beginning, its end, its number of operations, and the one that waited longest.
+    let mut groups: Vec<(f64, f64, u64, &Operation)> = Vec::new();
+    for operation in run.measured().filter(|operation| wait_ms(operation) >= LONG_MS) {
+        let (due_s, done_s) = span(operation);
+        match groups.last_mut() {
+            Some((_, to_s, count, longest)) if due_s <= *to_s => {
+                (*to_s, *count) = (to_s.max(done_s), *count + 1);
+                // Timeouts differ a little, and the first one is closest to the cause.
+                if wait_ms(operation) > 1.01 * wait_ms(longest) {
+                    *longest = operation;
+                }
+            }
+            _ => groups.push((due_s, done_s, 1, operation)),
+        }
+    }
+    groups.sort_by(|a, b| wait_ms(b.3).total_cmp(&wait_ms(a.3)));
+    groups.truncate(MAX_WAITS);
+    let records = Records::of(run, failovers, stalls);
+    let wait = |(from_s, to_s, operations, longest): (f64, f64, u64, &Operation)| {
+        let (cause, evidence) = records.cause(longest);
+        Wait {
+            from_s,
+            to_s,
+            operations,
+            longest_ms: wait_ms(longest),
+            operation: longest.kind,
+            cause,
+            evidence,
+        }
+    };
+    groups.into_iter().map(wait).collect()
+}
+
+/// When an operation was due, and when it ended, s.
+fn span(operation: &Operation) -> (f64, f64) {
+    (operation.due_s(), operation.done_s().unwrap_or(operation.due_s()))
+}
+
+/// A cause with its evidence, if there is any.
+type Finding = Option<(Cause, String)>;
+
+/// What may explain a wait.
+struct Records<'a> {
+    run: &'a RunDirectory,
+    failovers: &'a [Failover],
+    stalls: &'a Stalls,
+    /// The samples of the machine, in order of their ends.
+    machine: Vec<&'a MachineSample>,
+    /// The length of the longest of them, s.
+    longest_sample_s: f64,
+    /// The longest sync of the probe, ms.
+    longest_sync_ms: f64,
+    /// When the run itself loaded the machine, s.
+    own_load: Vec<(f64, f64)>,
+}
+
+impl<'a> Records<'a> {
+    fn of(run: &'a RunDirectory, failovers: &'a [Failover], stalls: &'a Stalls) -> Self {
+        let mut machine: Vec<&MachineSample> = run.machine.iter().collect();
+        machine.sort_by(|a, b| a.to_s.total_cmp(&b.to_s));
+        let longest_sample_s = machine.iter().map(|sample| sample.to_s - sample.from_s).fold(0.0, f64::max);
+        let own_load = own_load(&run.machine, &run.nodes, &run.manifest);
+        let syncs = machine.iter().filter(|sample| sample.metric == MachineMetric::SyncMs);
+        let longest_sync_ms = syncs.map(|sample| sample.value).fold(0.0, f64::max);
+        Self { run, failovers, stalls, machine, longest_sample_s, longest_sync_ms, own_load }
+    }
+
+    /// Causes whose evidence measures the wait itself come first, then those that only coincide with it.
+    fn cause(&self, operation: &Operation) -> (Cause, String) {
+        let during = span(operation);
+        (self.stall(during))
+            .or_else(|| self.generator(operation))
+            .or_else(|| self.fault(during))
+            .or_else(|| self.election(during))
+            .or_else(|| self.snapshot(during))
+            .or_else(|| self.overload(during))
+            .or_else(|| self.node_disk(during))
+            .or_else(|| self.slowed_disk(during))
+            .or_else(|| self.contention(during))
+            .unwrap_or_else(|| (Cause::Unexplained, self.probes(during)))
+    }
+
+    /// The highest value of a metric in some time.
+    fn highest(&self, metric: MachineMetric, (from_s, to_s): (f64, f64)) -> Option<f64> {
+        let later = self.machine[self.machine.partition_point(|sample| sample.to_s < from_s)..].iter();
+        let near = later.take_while(|sample| sample.to_s <= to_s + self.longest_sample_s);
+        near.filter(|sample| sample.metric == metric && sample.from_s <= to_s)
+            .map(|sample| sample.value)
+            .reduce(f64::max)
+    }
+
+    /// A percentage of the kernel, as the end of a sentence; empty if it is 0 or unknown.
+    fn also(&self, name: &str, metric: MachineMetric, during: (f64, f64)) -> String {
+        let percent = self.highest(metric, during).filter(|percent| *percent >= 0.5);
+        percent.map_or_else(String::new, |percent| format!("; {name} {percent:.0} %"))
+    }
+
+    fn stall(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
+        if !self.stalls.explain(from_s, to_s) {
+            return None;
+        }
+        let all = self.stalls.all();
+        let begun = all[..all.partition_point(|stall| stall.from_s < to_s + SEEN_LATE_S)].iter().rev();
+        // The wait may be in the backlog of stalls that were over.
+        let from_s = self.stalls.began_s(from_s);
+        let around = (from_s, to_s + SEEN_LATE_S);
+        let (mut disk_s, mut cpu_s) = (0.0, 0.0);
+        for stall in begun.take_while(|stall| stall.from_s >= from_s) {
+            let sum = if stall.resource == Resource::Disk { &mut disk_s } else { &mut cpu_s };
+            *sum += stall.to_s - stall.from_s;
+        }
+        // A thread that gets no processor measures a long sync, too.
+        Some(if 2.0 * cpu_s > disk_s {
+            let late = time(self.highest(MachineMetric::TimerLateMs, around)?);
+            let pressure = self.also("CPU pressure", MachineMetric::CpuPressurePercent, during);
+            let steal = self.also("steal", MachineMetric::StealPercent, during);
+            (Cause::MachineCpu, format!("the probe's timer fired {late} late{pressure}{steal}"))
+        } else {
+            let sync = time(self.highest(MachineMetric::SyncMs, around)?);
+            let pressure = self.also("I/O pressure", MachineMetric::IoPressurePercent, during);
+            let written = self.highest(MachineMetric::WriteMibS, during);
+            let written =
+                written.map_or_else(String::new, |rate| format!("; all programs wrote {rate:.0} MiB/s"));
+            (Cause::MachineDisk, format!("the probe's sync took {sync}{pressure}{written}"))
+        })
+    }
+
+    fn generator(&self, operation: &Operation) -> Finding {
+        let late_ns = operation.send_error_ns()?;
+        let evidence = || format!("it was sent {} after it was due", time(milliseconds(late_ns)));
+        (2 * late_ns >= operation.wait_ns()?).then(|| (Cause::Generator, evidence()))
+    }
+
+    /// The latest fault that was active or, if none was, that had not settled.
+    fn fault(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
+        let is_active = |fault: &&Failover| {
+            let over_s = fault.settled_s.or(fault.healed_s).unwrap_or(f64::INFINITY).max(fault.until_s);
+            fault.asked_s <= to_s && from_s <= over_s
+        };
+        let disturbing = self.failovers.iter().filter(is_active);
+        let fault = disturbing.max_by_key(|fault| fault.healed_s.is_none_or(|at_s| at_s >= from_s))?;
+        let healed = fault.healed_s.filter(|at_s| *at_s <= to_s + SEEN_LATE_S);
+        let healed = healed.map_or_else(String::new, |at_s| format!(", healed at {at_s:.3} s"));
+        let election =
+            self.election(during).map_or_else(String::new, |(_, evidence)| format!("; {evidence}"));
+        Some((Cause::Fault, format!("{} at {:.3} s{healed}{election}", fault_name(fault), fault.injected_s)))
+    }
+
+    fn election(&self, (from_s, to_s): (f64, f64)) -> Finding {
+        // The first leader was elected before the load.
+        let mut elected = self.run.events.iter().filter(|event| event.event == EventKind::Leader).skip(1);
+        let event = elected.find(|event| (from_s..=to_s + SEEN_LATE_S).contains(&event.completed_s))?;
+        let term = event.term.map_or_else(String::new, |term| format!(" in term {term}"));
+        Some((
+            Cause::Election,
+            format!("n{} became the leader{term} at {:.3} s", event.node, event.completed_s),
+        ))
+    }
+
+    fn snapshot(&self, (from_s, to_s): (f64, f64)) -> Finding {
+        let quotes = &self.run.quotes;
+        let later = quotes[quotes.partition_point(|line| line.at_s < from_s)..].iter();
+        let line =
+            later.take_while(|line| line.at_s <= to_s + SEEN_LATE_S).find(|line| line.is_about_snapshot())?;
+        Some((Cause::Snapshot, format!("n{} finished a snapshot at {:.3} s", line.node, line.at_s)))
+    }
+
+    /// The run itself kept the processors or the disk busy.
+    fn overload(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
+        self.own_load.iter().find(|busy| busy.0 <= to_s && from_s <= busy.1)?;
+        let sync_ms = self.highest(MachineMetric::SyncMs, during).unwrap_or(0.0);
+        let timer_ms = self.highest(MachineMetric::TimerLateMs, during).unwrap_or(0.0);
+        Some(if 2.0 * sync_ms >= (to_s - from_s) * 1e3 && sync_ms > 2.0 * timer_ms {
+            let written = self.highest(MachineMetric::OwnWriteMibS, during).unwrap_or(0.0);
+            let sync = time(sync_ms);
+            (
+                Cause::MachineDisk,
+                format!("the probe's sync took {sync}, while the run itself wrote {written:.0} MiB/s"),
+            )
+        } else {
+            let pressure = self.also("CPU pressure", MachineMetric::CpuPressurePercent, during);
+            (Cause::MachineCpu, format!("overload: the run itself kept them busy{pressure}"))
+        })
+    }
+
+    /// Nodes report how long their syncs took, but not when. So a node's longest sync explains only waits that are about as
+    /// long, unless all its syncs are slow.
+    fn node_disk(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
+        let wait_us = (to_s - from_s) * 1e6;
+        let syncs = self.run.of_stage("sync");
+        // A write may wait for the sync in progress, its own, and that of a follower.
+        let always = syncs.iter().find(|node| 4.0 * node.p50_us as f64 >= wait_us);
+        let (node, which, us) = match always {
+            Some(node) => (node.node, "median", node.p50_us),
+            None => {
+                let node = syncs.iter().max_by_key(|node| node.max_us)?;
+                let longest_us = node.max_us as f64;
+                let is_shared = 2e3 * self.longest_sync_ms >= longest_us;
+                if is_shared || !(0.5 * longest_us..=2.0 * longest_us).contains(&wait_us) {
+                    return None;
+                }
+                (node.node, "longest", node.max_us)
+            }
+        };
+        Some((
+            Cause::NodeDisk,
+            format!("the {which} sync of n{node} took {}; {}", time(us as f64 / 1e3), self.probes(during)),
+        ))
+    }
+
+    /// Other programs kept the processors busy, although no timer was very late.
+    fn contention(&self, during: (f64, f64)) -> Finding {
+        let pressure = self.highest(MachineMetric::CpuPressurePercent, during)?;
+        let own = self.also("the run's own share", MachineMetric::OwnCpuPercent, during);
+        (pressure >= CONTENDED_PERCENT)
+            .then(|| (Cause::MachineCpu, format!("CPU pressure {pressure:.0} %{own}")))
+    }
+
+    /// The scenario has slowed down a disk.
+    fn slowed_disk(&self, (from_s, to_s): (f64, f64)) -> Finding {
+        let disk =
+            self.run.scenario.cluster.slow_disk.filter(|disk| disk.sync.as_secs_f64() <= to_s - from_s)?;
+        let delay = time(disk.sync.as_secs_f64() * 1e3);
+        Some((Cause::NodeDisk, format!("cluster.slow_disk adds {delay} to each sync of n{}", disk.node)))
+    }
+
+    /// What the probes measured.
+    fn probes(&self, (from_s, to_s): (f64, f64)) -> String {
+        // Only the longest measurement of each quarter of a second is recorded.
+        let highest = |metric| self.highest(metric, (from_s - 0.25, to_s + 0.25)).map(time);
+        match highest(MachineMetric::SyncMs).zip(highest(MachineMetric::TimerLateMs)) {
+            Some((sync, timer)) => {
+                format!("the probe's syncs took at most {sync}, and its timer was at most {timer} late")
+            }
+            None => "the machine was not measured".to_owned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_run::{
+        LogLine,
+        synthetic::{
+            leader,
+            machine::{always, plan, plan_with_fault, stall},
+        },
+    };
+    use loadgen_record::StageSample;
+
+    use super::*;
+    use crate::failover::analyse;
+
+    const OUTAGE: [(f64, f64); 1] = [(10.0, 10.3)];
+
+    /// The cause of the only long wait of a run, after a change.
+    fn cause(mut run: RunDirectory, change: impl FnOnce(&mut RunDirectory)) -> Cause {
+        change(&mut run);
+        let waits = find(&run, &analyse(&run), &run.stalls());
+        let [wait] = &waits[..] else { panic!("{waits:#?}") };
+        assert!((300.0..350.0).contains(&wait.longest_ms) && wait.operations > 30, "{wait:#?}");
+        wait.cause
+    }
+
+    #[test]
+    fn every_cause_is_told_by_its_evidence() {
+        let run = plan(&OUTAGE).run();
+        let after = |change: fn(&mut RunDirectory)| cause(run.clone(), change);
+        assert_eq!(after(|_| {}), Cause::Unexplained);
+        assert_eq!(after(|run| stall(run, MachineMetric::SyncMs, &[(4.0, 4.3)])), Cause::Unexplained);
+        assert_eq!(after(|run| stall(run, MachineMetric::SyncMs, &OUTAGE)), Cause::MachineDisk);
+        assert_eq!(after(|run| stall(run, MachineMetric::TimerLateMs, &OUTAGE)), Cause::MachineCpu);
+        assert_eq!(after(|run| always(run, MachineMetric::OwnCpuPercent, 99.0)), Cause::MachineCpu);
+        assert_eq!(after(|run| always(run, MachineMetric::CpuPressurePercent, 90.0)), Cause::MachineCpu);
+        assert_eq!(after(|run| run.events.push(leader(10.29, 1, 2))), Cause::Election);
+        let snapshot = |run: &mut RunDirectory| {
+            run.quotes.push(LogLine { at_s: 10.3, node: 2, text: "INFO a snapshot was made".to_owned() });
+        };
+        assert_eq!(after(snapshot), Cause::Snapshot);
+        let slow_sync = |run: &mut RunDirectory| {
+            let stage = "sync".to_owned();
+            run.stages.push(StageSample {
+                node: 2,
+                stage,
+                count: 9,
+                p50_us: 300,
+                p99_us: 900,
+                max_us: 290_000,
+            });
+        };
+        assert_eq!(after(slow_sync), Cause::NodeDisk);
+        let late = |run: &mut RunDirectory| {
+            run.history.operations.iter_mut().for_each(|o| *o = o.at(o.done_ns(), o.done_ns()));
+        };
+        assert_eq!(after(late), Cause::Generator);
+        assert_eq!(cause(plan_with_fault(&OUTAGE).run(), |_| {}), Cause::Fault);
+    }
+}

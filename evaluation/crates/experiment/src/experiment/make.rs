@@ -1,0 +1,160 @@
+//! Makes every file that is derived from the runs of an experiment.
+
+use std::path::Path;
+
+use evaluation_analysis::verdict::Verdict;
+use evaluation_report::{
+    self as report, Folder,
+    ci::{Outcome, Suite},
+    figure, write_figures,
+};
+use indicatif::ProgressBar;
+use loadgen_console as say;
+
+use super::{
+    index::{self, Index},
+    measure::Measured,
+    page,
+    report::Made,
+    table,
+};
+use crate::gate::unlike;
+
+/// Names of the files.
+mod file {
+    /// The report for people.
+    pub(super) const HTML: &str = "experiment.html";
+    /// The table for CI summaries.
+    pub(super) const MARKDOWN: &str = "experiment.md";
+    /// The figures of each combination.
+    pub(super) const FIGURES: &str = "experiment.csv";
+    /// The results of each combination under each load.
+    pub(super) const LOAD: &str = "load.csv";
+    /// The figures of each run.
+    pub(super) const RUNS: &str = "runs.csv";
+    /// The outage after each fault.
+    pub(super) const OUTAGES: &str = "outages.csv";
+    /// The sealing tasks of each node over time.
+    pub(super) const TASKS: &str = "tasks.csv";
+}
+
+/// Makes the report of every run of an experiment, and one of all together.
+///
+/// # Errors
+/// When a run cannot be read or written, or when not all were played by one program on one machine.
+pub fn make(folder: &Path) -> anyhow::Result<Made> {
+    let index = Index::read(folder)?;
+    let recorded: Vec<_> = index.runs.iter().filter_map(|run| Some((run, run.path(folder)?))).collect();
+    anyhow::ensure!(!recorded.is_empty(), "{}: no run is recorded yet", folder.display());
+    let progress =
+        if say::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(recorded.len() as u64) };
+    let mut measured = Vec::with_capacity(recorded.len());
+    for (run, path) in &recorded {
+        for place in [&index::runs(folder), path] {
+            anyhow::ensure!(
+                !place.is_symlink(),
+                "{} is a link: nothing is written through it",
+                place.display()
+            );
+        }
+        let made = report::make(path)?;
+        measured.push(Measured::of(run.combination, run.settings.clone(), path, &made));
+        progress.inc(1);
+    }
+    progress.finish_and_clear();
+    if let Some(first) = measured.first() {
+        let differences = |run: &Measured| {
+            Some(unlike(&first.circumstances, &run.circumstances)).filter(|found| !found.is_empty())
+        };
+        if let Some(differences) = measured.iter().find_map(differences) {
+            anyhow::bail!("these runs cannot be compared: {}", differences.join("; "));
+        }
+    }
+    let missing = index.runs.len() - recorded.len();
+    let any = |verdict| measured.iter().any(|run| run.verdict == verdict);
+    let verdict = match (any(Verdict::Fail), missing > 0 || any(Verdict::Inconclusive)) {
+        (true, _) => Verdict::Fail,
+        (false, true) => Verdict::Inconclusive,
+        (false, false) => Verdict::Pass,
+    };
+    let made = Made {
+        html: folder.join(file::HTML),
+        verdict,
+        suites: suites(&index.name, &measured, missing),
+        name: index.name,
+        rows: table::rows(&measured),
+        measured,
+        missing,
+    };
+    write(&made, folder)?;
+    Ok(made)
+}
+
+/// A suite for each run, named by its combination and its repetition, and one for the runs that are missing.
+fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
+    let mut runs: Vec<&Measured> = measured.iter().collect();
+    // The sort is stable, so the repetitions stay in order.
+    runs.sort_by_key(|run| run.combination);
+    let combinations = runs.chunk_by(|one, next| one.combination == next.combination);
+    let suites =
+        combinations.flat_map(|runs| runs.iter().zip(1..)).map(|(run, number): (&&Measured, u32)| {
+            let settings: String =
+                run.settings.iter().map(|(key, value)| format!("{key}={value}, ")).collect();
+            Suite { name: format!("{name} [{settings}run {number}]"), ..run.suite.clone() }
+        });
+    let verdict = Outcome::Undecided(format!("{missing} runs are not played yet"));
+    suites.chain((missing > 0).then(|| Suite { name: name.to_owned(), verdict, cases: Vec::new() })).collect()
+}
+
+fn write(made: &Made, path: &Path) -> anyhow::Result<()> {
+    let lines: Vec<_> = made.rows.iter().map(|row| row.line.clone()).collect();
+    let figures = figure::experiment(&lines, made.caveat())?;
+    let folder = Folder::open(path)?;
+    write_figures(&folder, &figures)?;
+    folder.put(file::FIGURES, made.figures()?.as_bytes())?;
+    folder.put(file::LOAD, made.load()?.as_bytes())?;
+    folder.put(file::RUNS, made.runs()?.as_bytes())?;
+    folder.put(file::OUTAGES, made.outages()?.as_bytes())?;
+    folder.put(file::TASKS, made.tasks()?.as_bytes())?;
+    folder.put(file::MARKDOWN, page::markdown(made).as_bytes())?;
+    folder.put(file::HTML, page::html(made, &figures, path).as_bytes())?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeMap, path::PathBuf};
+
+    use evaluation_analysis::assessment::assess;
+    use evaluation_run::synthetic::SyntheticRun;
+    use loadgen_scenario::Arrival;
+
+    use super::*;
+
+    #[test]
+    fn an_experiment_in_a_closed_loop_says_so_in_every_figure_and_beside_every_table() {
+        let mut run = SyntheticRun::many_kills(20).run();
+        run.scenario.load.arrival = Arrival::Closed;
+        let one = report::Made { assessment: assess(&run), run, html: PathBuf::new() };
+        let measured = vec![Measured::of(0, BTreeMap::new(), Path::new("run"), &one)];
+        let made = Made {
+            html: PathBuf::new(),
+            verdict: Verdict::Pass,
+            suites: Vec::new(),
+            name: "closed".to_owned(),
+            rows: table::rows(&measured),
+            measured,
+            missing: 0,
+        };
+        let lines: Vec<_> = made.rows.iter().map(|row| row.line.clone()).collect();
+        let figures = figure::experiment(&lines, made.caveat()).unwrap();
+        assert!(!figures.is_empty());
+        assert_eq!(made.outages().unwrap().lines().count(), 1 + 20, "a head and twenty kills");
+        for figure in &figures {
+            assert!(figure.caption.contains("closed loop"), "{}: {}", figure.name, figure.caption);
+        }
+        for text in [made.text(), page::markdown(&made), page::html(&made, &[], Path::new("."))] {
+            assert!(text.contains("closed loop"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Experiments: scenarios that stand for many runs. An experiment is a folder of ordinary run directories with an index,
+//! and one report about all of them.
+
+mod index;
+mod make;
+mod measure;
+mod page;
+mod report;
+mod table;
+
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::{Duration, Instant, SystemTime},
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use loadgen_console as say;
+use loadgen_run::{
+    RunOptions, WatchOptions,
+    cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, play},
+    make_folder,
+};
+use loadgen_scenario::Experiment;
+
+use self::index::Index;
+pub use self::{make::make, report::Made};
+use evaluation_analysis::verdict::Verdict;
+use evaluation_report::ci;
+use evaluation_run::foreign_text;
+
+/// The command line of `evaluation resume`.
+#[derive(Debug, Args)]
+pub struct ResumeArgs {
+    /// The folder of the experiment.
+    experiment: PathBuf,
+    #[command(flatten)]
+    watch: WatchArgs,
+    /// Keep the data folders of the nodes.
+    #[arg(long)]
+    keep_data: bool,
+    /// Print the figures of all combinations as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Write the verdicts, checks and limits of all runs as JUnit XML.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+}
+
+impl ResumeArgs {
+    /// The JUnit file that is asked for.
+    pub fn junit(&self) -> Option<&Path> {
+        self.junit.as_deref()
+    }
+}
+
+/// How the runs are played.
+struct Playing {
+    watch: WatchOptions,
+    keep_data: bool,
+    reseed: Option<Reseed>,
+}
+
+/// Whether a folder is that of an experiment.
+pub fn is_experiment(folder: &Path) -> bool {
+    Index::is_in(folder)
+}
+
+/// Plays all runs that a scenario stands for, and makes the report.
+///
+/// # Errors
+/// When a run cannot be played, or the report not be made.
+pub fn begin(
+    args: RunArgs,
+    experiment: &Experiment,
+    reseed: Option<Reseed>,
+    json: bool,
+    junit: Option<&Path>,
+) -> anyhow::Result<ExitCode> {
+    anyhow::ensure!(args.nodes.is_none(), "--nodes: every run of an experiment starts a cluster of its own");
+    // Reject what cannot be played now, and not after an hour of runs.
+    for combination in &experiment.combinations {
+        combination.scenario.clone().settle()?;
+    }
+    ci::ensure_writable(junit)?;
+    let index = Index::plan(args.name(), &program()?, experiment)?;
+    let folder = make_folder(&args.output, &index.name, SystemTime::now())?;
+    index.write(&folder)?;
+    let file = args.file().map(Path::to_owned);
+    let playing = Playing { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    finish(&folder, index, &playing, json, |made| Ok(ci::tell(&made.suites, junit, file.as_deref())?))
+}
+
+/// Plays the runs of an experiment that are missing, and makes the report.
+///
+/// # Errors
+/// When a run cannot be played, another program has played the others, or the report cannot be made.
+pub fn resume(args: ResumeArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
+    let index = Index::read(&args.experiment)?;
+    let junit = args.junit.as_deref();
+    ci::ensure_writable(junit)?;
+    let playing = Playing { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    finish(&args.experiment, index, &playing, args.json, |made| Ok(ci::tell(&made.suites, junit, None)?))
+}
+
+/// Makes the report of an experiment, as far as its runs are recorded.
+///
+/// # Errors
+/// When it cannot be made.
+pub fn report(folder: &Path, json: bool, junit: Option<&Path>) -> anyhow::Result<ExitCode> {
+    show(folder, json, |made| Ok(ci::tell(&made.suites, junit, None)?))
+}
+
+fn program() -> anyhow::Result<PathBuf> {
+    std::env::current_exe().context("cannot find this executable")
+}
+
+fn finish(
+    folder: &Path,
+    mut index: Index,
+    playing: &Playing,
+    json: bool,
+    tell: impl FnOnce(&Made) -> anyhow::Result<()>,
+) -> anyhow::Result<ExitCode> {
+    let name = foreign_text::line(&folder.display().to_string());
+    let unfinished =
+        || format!("the experiment is not complete, and `evaluation resume {name}` continues it");
+    if !play_missing(folder, &mut index, playing).with_context(unfinished)? {
+        say::aside(unfinished());
+        return Ok(Verdict::Inconclusive.into());
+    }
+    end_on_signals(format!("no report was made; `evaluation report {name}` makes it"));
+    show(folder, json, tell)
+}
+
+fn show(
+    folder: &Path,
+    json: bool,
+    tell: impl FnOnce(&Made) -> anyhow::Result<()>,
+) -> anyhow::Result<ExitCode> {
+    let made = make(folder)?;
+    tell(&made)?;
+    let text = if json { made.json() } else { made.text() };
+    say::print(&text).with_context(|| format!("the report is {}", made.html.display()))?;
+    Ok(made.verdict.into())
+}
+
+/// Plays what is missing. Returns whether all runs are recorded now; otherwise, the user has stopped.
+fn play_missing(folder: &Path, index: &mut Index, playing: &Playing) -> anyhow::Result<bool> {
+    let (program, count) = (program()?, index.runs.len());
+    let mut pace = Pace::default();
+    let lengths = index.runs.iter().map(|run| anyhow::Ok(run.scenario()?.load.length()));
+    let lengths = lengths.collect::<anyhow::Result<Vec<Duration>>>()?;
+    for place in 0..count {
+        if !index.runs[place].is_missing() {
+            continue;
+        }
+        // The program may have been built anew since the last run.
+        index.ensure_same(&program)?;
+        let missing = (place..count).filter(|place| index.runs[*place].is_missing());
+        let left = pace.left(missing.map(|place| lengths[place]).sum());
+        let settings = foreign_text::line(&table::name(&index.runs[place].settings));
+        let left = humantime::format_duration(left);
+        say::remark(format_args!("run {} of {count}: {settings}; about {left} left", place + 1));
+        let options = RunOptions {
+            scenario: index.runs[place].scenario()?,
+            name: index.name.clone(),
+            out: index::runs(folder),
+            nodes: None,
+            program: program.clone(),
+            keep_data: playing.keep_data,
+            latencies: true,
+            watch: playing.watch.clone(),
+        };
+        let began = Instant::now();
+        match play(options, playing.reseed) {
+            Ok(recorded) if !recorded.stopped => index.runs[place].record(&recorded.folder)?,
+            Ok(_) | Err(Failure::Interrupted) => return Ok(false),
+            Err(Failure::Unusable(error)) => return Err(error),
+        }
+        pace.add(lengths[place], began.elapsed());
+        index.write(folder)?;
+    }
+    Ok(true)
+}
+
+/// How long runs take, compared with their loads.
+#[derive(Debug, Default)]
+struct Pace {
+    load: Duration,
+    taken: Duration,
+}
+
+impl Pace {
+    fn add(&mut self, load: Duration, taken: Duration) {
+        self.load += load;
+        self.taken += taken;
+    }
+
+    /// How long runs with this total load will take, in whole seconds.
+    fn left(&self, load: Duration) -> Duration {
+        let factor =
+            if self.load.is_zero() { 1.0 } else { self.taken.as_secs_f64() / self.load.as_secs_f64() };
+        Duration::from_secs((load.as_secs_f64() * factor).ceil() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_left_follows_the_runs_that_were_played() {
+        let mut pace = Pace::default();
+        assert_eq!(pace.left(Duration::from_secs(60)), Duration::from_secs(60));
+        pace.add(Duration::from_secs(10), Duration::from_secs(15));
+        assert_eq!(pace.left(Duration::from_secs(60)), Duration::from_secs(90));
+    }
+}

@@ -1,0 +1,234 @@
+//! The report of an experiment, as text, JSON and tables.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use evaluation_analysis::verdict::Verdict;
+use evaluation_report::{
+    ci::{Outcome, Suite},
+    figure::NodeTasks,
+    terminal,
+};
+use evaluation_run::foreign_text::{self, cell, line};
+
+use super::{
+    measure::Measured,
+    table::{self, Row},
+};
+
+/// The report of an experiment.
+#[derive(Debug)]
+pub struct Made {
+    /// The report for people.
+    pub html: PathBuf,
+    /// The worst verdict about a run; inconclusive at best if runs are missing.
+    pub verdict: Verdict,
+    /// The checks and limits of every run.
+    pub suites: Vec<Suite>,
+    pub(super) name: String,
+    pub(super) measured: Vec<Measured>,
+    pub(super) rows: Vec<Row>,
+    /// How many runs are still to be played.
+    pub(super) missing: usize,
+}
+
+impl Made {
+    /// `policies: 6 combinations, 18 runs`.
+    pub(super) fn title(&self) -> String {
+        let count = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
+        let (combinations, runs) = (self.rows.len(), self.measured.len());
+        format!("{}: {}, {}", self.name, count(combinations, "combination"), count(runs, "run"))
+    }
+
+    /// A caveat about latencies, if those of any run are easily misunderstood.
+    pub(super) fn caveat(&self) -> Option<&'static str> {
+        self.measured.iter().find_map(|run| run.caveat)
+    }
+
+    /// Why the runs do not pass, most serious first: the name of each such run, and its first reason.
+    pub(super) fn reasons(&self) -> Vec<String> {
+        let mut reasons: Vec<(bool, String)> = Vec::new();
+        for Suite { name, verdict, .. } in &self.suites {
+            if let Outcome::Failed(why) | Outcome::Undecided(why) = verdict {
+                let first = why.lines().next().unwrap_or_default();
+                reasons.push((matches!(verdict, Outcome::Undecided(_)), format!("{name}: {first}")));
+            }
+        }
+        reasons.sort_by_key(|(is_undecided, _)| *is_undecided);
+        reasons.into_iter().map(|(_, reason)| reason).collect()
+    }
+
+    /// The title, after the first reason why the runs do not pass.
+    pub(super) fn headline(&self) -> String {
+        match &self.reasons()[..] {
+            [] => self.title(),
+            [reason] => format!("{reason}; {}", self.title()),
+            [reason, others @ ..] => format!("{reason}; {} more do not pass; {}", others.len(), self.title()),
+        }
+    }
+
+    /// Notes that readers need before they read the figures.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let missing = (self.missing > 0).then(|| format!("{} runs are not played yet", self.missing));
+        let incomplete = self.measured.iter().filter_map(|run| {
+            Some(format!("{} is not complete, and does not count: {}", run.name, run.interrupted.as_ref()?))
+        });
+        missing.into_iter().chain(incomplete).chain(self.caveat().map(str::to_owned)).collect()
+    }
+
+    /// The report as text for a terminal.
+    pub(super) fn text(&self) -> String {
+        let columns = table::columns(&self.rows);
+        let head = ["combination".to_owned(), "runs".to_owned()].into_iter();
+        let mut cells: Vec<Vec<String>> = vec![head.chain(columns.iter().map(ToString::to_string)).collect()];
+        cells.extend(self.rows.iter().map(|row| {
+            let values = columns.iter().map(|quantity| row.value(quantity));
+            [row.line.label.clone(), row.runs.to_string()].into_iter().chain(values).collect()
+        }));
+        let warnings: String =
+            self.warnings().iter().map(|warning| format!("  - {}\n", line(warning))).collect();
+        let verdict = self.verdict.name();
+        let html = line(&self.html.display().to_string());
+        format!(
+            "{verdict}: {}\n{warnings}\n{}\n\nreport: {html}\n",
+            line(&self.headline()),
+            terminal::table(&cells)
+        )
+    }
+
+    /// The report as JSON for scripts.
+    pub(super) fn json(&self) -> String {
+        let combinations = self.rows.iter().map(|row| {
+            let figures = row.values.iter().map(|(quantity, value)| {
+                let bounds = value.interval.bounds;
+                serde_json::json!({
+                    "figure": quantity.to_string(),
+                    "unit": quantity.unit(),
+                    "value": value.interval.value,
+                    "low": bounds.map(|bounds| bounds.0),
+                    "high": bounds.map(|bounds| bounds.1),
+                    "runs": value.runs,
+                })
+            });
+            let figures: Vec<_> = figures.collect();
+            serde_json::json!({ "name": row.line.label, "runs": row.runs, "figures": figures })
+        });
+        let told = serde_json::json!({
+            "format": 1,
+            "experiment": self.name,
+            "verdict": self.verdict.name(),
+            "reasons": self.reasons(),
+            "html": self.html.to_string_lossy(),
+            "missing": self.missing,
+            "combinations": combinations.collect::<Vec<_>>(),
+        });
+        foreign_text::json(&format!("{told:#}\n"))
+    }
+
+    pub(super) fn figures(&self) -> anyhow::Result<String> {
+        let head = ["combination", "figure", "unit", "value", "low", "high", "runs"];
+        let rows = self.rows.iter().flat_map(|row| {
+            row.values.iter().map(move |(quantity, value)| {
+                let (low, high) = value.interval.bounds.unzip();
+                let [middle, low, high] = [Some(value.interval.value), low, high].map(digits);
+                let (name, unit) = (cell(&row.line.label), quantity.unit().to_owned());
+                [name, cell(&quantity.to_string()), unit, middle, low, high, value.runs.to_string()]
+            })
+        });
+        csv(head, rows)
+    }
+
+    pub(super) fn load(&self) -> anyhow::Result<String> {
+        let head = [
+            "combination",
+            "offered",
+            "answered",
+            "low",
+            "high",
+            "p50_ms",
+            "p99_ms",
+            "p50_low_ms",
+            "p50_high_ms",
+            "p99_low_ms",
+            "p99_high_ms",
+        ];
+        let rows = self.rows.iter().flat_map(|row| {
+            row.line.points.iter().map(move |point| {
+                let (low, high) = point.answered.bounds.unzip();
+                let latency =
+                    [point.p50_ms, point.p99_ms].map(|latency| latency.map(|interval| interval.value));
+                let [p50, p99] = latency.map(digits);
+                let [offered, answered, low, high] =
+                    [Some(point.offered), Some(point.answered.value), low, high].map(digits);
+                let [[p50_low, p50_high], [p99_low, p99_high]] =
+                    [point.p50_ms, point.p99_ms].map(|latency| {
+                        let (low, high) = latency.and_then(|interval| interval.bounds).unzip();
+                        [low, high].map(digits)
+                    });
+                [
+                    cell(&row.line.label),
+                    offered,
+                    answered,
+                    low,
+                    high,
+                    p50,
+                    p99,
+                    p50_low,
+                    p50_high,
+                    p99_low,
+                    p99_high,
+                ]
+            })
+        });
+        csv(head, rows)
+    }
+
+    pub(super) fn runs(&self) -> anyhow::Result<String> {
+        let rows = self.measured.iter().flat_map(|run| {
+            run.values.iter().map(move |(quantity, value)| {
+                let (name, unit) = (cell(&table::name(&run.settings)), quantity.unit().to_owned());
+                [cell(&run.name), name, cell(&quantity.to_string()), unit, digits(Some(*value))]
+            })
+        });
+        csv(["run", "combination", "figure", "unit", "value"], rows)
+    }
+
+    pub(super) fn outages(&self) -> anyhow::Result<String> {
+        let rows = self.measured.iter().flat_map(|run| {
+            run.outages.iter().flat_map(move |(fault, outages)| {
+                outages.iter().map(move |outage| {
+                    let name = cell(&table::name(&run.settings));
+                    [cell(&run.name), name, cell(fault), digits(Some(*outage))]
+                })
+            })
+        });
+        csv(["run", "combination", "fault", "unavailable_ms"], rows)
+    }
+
+    pub(super) fn tasks(&self) -> anyhow::Result<String> {
+        let rows = self.rows.iter().flat_map(|row| {
+            row.line.tasks.iter().flat_map(move |NodeTasks { node, tasks }| {
+                tasks.iter().map(move |(at_s, tasks)| {
+                    [cell(&row.line.label), node.to_string(), digits(Some(*at_s)), digits(Some(*tasks))]
+                })
+            })
+        });
+        csv(["combination", "node", "at_s", "tasks"], rows)
+    }
+}
+
+fn csv<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> anyhow::Result<String> {
+    let mut writer = ::csv::Writer::from_writer(Vec::new());
+    writer.write_record(head)?;
+    for row in rows {
+        writer.write_record(row)?;
+    }
+    let bytes = writer.into_inner().map_err(|error| error.into_error())?;
+    String::from_utf8(bytes).context("a table is not UTF-8")
+}
+
+/// A number with six decimal places; empty if it is missing or infinite.
+fn digits(value: Option<f64>) -> String {
+    let value = value.filter(|value| value.is_finite());
+    value.map_or_else(String::new, |value| ((value * 1e6).round() / 1e6).to_string())
+}

@@ -1,0 +1,166 @@
+//! The result of a run: one number for each metric.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
+
+use evaluation_analysis::{
+    assessment::{Assessment, Tally},
+    limit::LimitReport,
+};
+use evaluation_check::{CheckReport, CheckResult};
+use evaluation_run::RunDirectory;
+use loadgen_scenario::{Driver, Implied, OutcomeKind};
+
+use super::{Metric, alike};
+use crate::overlay::Facts;
+
+/// The median of an operation is compared if this many were answered.
+const MIN_ANSWERS: usize = 100;
+/// Shorter outages count as this long, ms.
+const SHORTEST_MS: f64 = 0.1;
+
+/// The numbers of one run.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Numbers {
+    /// The run directory.
+    pub run: PathBuf,
+    /// The scenario's name.
+    pub scenario: String,
+    /// The source of its programs, if known.
+    pub commit: Option<String>,
+    /// When it began, RFC 3339, UTC.
+    pub started: String,
+    /// What must be the same in runs that are compared.
+    pub facts: Facts,
+    /// The metrics of which a run has one value.
+    pub values: BTreeMap<Metric, f64>,
+    /// *unavailable* after each fault, by type, ms.
+    pub outages: BTreeMap<String, Vec<f64>>,
+    /// How many leaders were elected during the load.
+    pub elections: u64,
+    /// Checks that found a violation, in words.
+    pub violations: Vec<String>,
+    /// Why the run does not show everything, in words that are the same for all runs: checks of the scenario that could
+    /// not be made,
+    /// and a load generator that was late.
+    pub blind: BTreeSet<String>,
+    /// Every limit of the scenario, written or implied, and whether the run broke it.
+    pub limits: BTreeMap<String, bool>,
+    /// Why the run is not complete, if it is not.
+    pub interrupted: Option<String>,
+    /// A caveat about its latencies, if they are easily misunderstood.
+    pub caveat: Option<&'static str>,
+}
+
+impl Numbers {
+    /// The numbers of an assessed run.
+    pub fn of(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Self {
+        let violations = assessment.checks.iter().filter_map(|check| match &check.result {
+            CheckResult::Fail { violations, .. } => Some(format!("{}: {violations}", check.check.name())),
+            _ => None,
+        });
+        let is_unmade =
+            |check: &&CheckReport| check.required && matches!(check.result, CheckResult::Inconclusive { .. });
+        let unmade = assessment.checks.iter().filter(is_unmade);
+        let unmade = unmade.map(|check| format!("check {} could not be made", check.check.name()));
+        let late = is_late(assessment).then(|| "the load generator was late".to_owned());
+        let is_unseen = |limit: &&LimitReport| limit.implied == Some(Implied::Recovered) && limit.undecided;
+        let unseen = assessment.limits.iter().filter(is_unseen).filter(|_| late.is_none());
+        let unseen = unseen.map(|limit| format!("limit {:?} could not be decided", limit.text));
+        let terms: BTreeSet<u64> = run.events.iter().filter_map(|event| event.term).collect();
+        let outages = assessment.kinds.iter().map(|kind| {
+            let outages = kind.unavailable.sorted().iter().map(|ms| ms.max(SHORTEST_MS)).collect();
+            (kind.kind.clone(), outages)
+        });
+        Self {
+            run: path.to_owned(),
+            scenario: run.manifest.scenario.clone(),
+            commit: run.manifest.commit.clone(),
+            started: run.manifest.started.clone(),
+            facts: alike::facts(&run.scenario, &run.manifest),
+            values: values(run, assessment),
+            outages: outages.collect(),
+            // The first leader was there before the load.
+            elections: terms.len().saturating_sub(1) as u64,
+            violations: violations.collect(),
+            blind: unmade.chain(unseen).chain(late.clone()).collect(),
+            limits: limits(assessment),
+            interrupted: run.manifest.interrupted.clone(),
+            caveat: assessment.caveat,
+        }
+    }
+
+    /// Whether time was simulated, so that the results do not depend on this machine.
+    pub fn is_simulated(&self) -> bool {
+        self.facts.get(alike::DRIVER).is_some_and(|driver| driver == Driver::Simulated.name())
+    }
+}
+
+/// Whether the load generator was late. Then it has measured itself.
+fn is_late(assessment: &Assessment) -> bool {
+    assessment.limits.iter().any(|limit| limit.implied == Some(Implied::InTime) && !limit.holds)
+}
+
+/// Which limits were broken.
+fn limits(assessment: &Assessment) -> BTreeMap<String, bool> {
+    assessment.limits.iter().map(|limit| (limit.text.clone(), !limit.holds && !limit.undecided)).collect()
+}
+
+fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> {
+    let phases = run.phases();
+    let measured = Tally::of(run.after_warmup());
+    let answered = measured.ok as f64;
+    let mut values = BTreeMap::new();
+    let measured_s: f64 = (phases.stages().into_iter())
+        .filter(|(from_s, _)| !phases.is_warmup(*from_s))
+        .map(|(from_s, to_s)| to_s - from_s)
+        .sum();
+    if measured_s > 0.0 {
+        values.insert(Metric::Goodput, answered / measured_s);
+    }
+    if measured.offered > 0 {
+        values.insert(Metric::Answered, 100.0 * answered / measured.offered as f64);
+    }
+    values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
+    for kind in assessment.by_operation.keys() {
+        let latencies = Tally::of(run.after_warmup().filter(|o| o.kind == *kind)).latencies;
+        if latencies.count() >= MIN_ANSWERS {
+            values.extend(latencies.quantile_ms(0.5).map(|ms| (Metric::Median(*kind), ms)));
+        }
+    }
+    if answered > 0.0 && !run.nodes.is_empty() {
+        // A row describes the second before it.
+        let during = |at_s: f64| at_s > 0.5 && at_s < run.end_s() + 0.5 && !phases.is_warmup(at_s - 0.5);
+        let percent: f64 =
+            run.nodes.iter().filter(|row| during(row.at_s)).map(|row| f64::from(row.cpu_percent)).sum();
+        let cpu = percent * 10.0 / answered;
+        let mut memory: BTreeMap<u64, u64> = BTreeMap::new();
+        for row in &run.nodes {
+            let largest = memory.entry(row.node).or_default();
+            *largest = row.memory_bytes.max(*largest);
+        }
+        let memory = memory.values().sum::<u64>() as f64 / 1e6;
+        // Simulated nodes use neither.
+        let used =
+            [(Metric::Processor, cpu), (Metric::Memory, memory)].into_iter().filter(|used| used.1 > 0.0);
+        values.extend(used);
+    }
+    // A node counts from 0 again after a restart.
+    if run.scenario.faults.is_empty() {
+        let all = run.history.operations.iter().filter(|o| o.outcome == OutcomeKind::Ok).count() as f64;
+        let of_stage = |stage: &str| -> u64 { run.of_stage(stage).iter().map(|sample| sample.count).sum() };
+        for (metric, count) in [
+            (Metric::Entries, of_stage("propose")),
+            (Metric::Messages, of_stage("replicate")),
+            (Metric::Syncs, of_stage("sync")),
+            (Metric::Bytes, run.manifest.cluster_bytes.unwrap_or(0)),
+        ] {
+            if count > 0 && all > 0.0 {
+                values.insert(metric, count as f64 / all);
+            }
+        }
+    }
+    values
+}

@@ -1,0 +1,161 @@
+//! Recorded runs, as pairs.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use evaluation_analysis::assessment::assess;
+use evaluation_run::{RunDirectory, RunDirectoryError};
+use loadgen_record::{Manifest, file, foreign};
+use loadgen_scenario::Scenario;
+
+use super::{
+    Numbers,
+    alike::{facts, unlike, without_seed},
+};
+use crate::overlay::Facts;
+
+/// Maximum number of runs in a folder. Nobody compares more.
+const MAX_RUNS: usize = 1000;
+/// Maximum size of a scenario, bytes. It is a page of text.
+const MAX_SCENARIO: u64 = 1 << 20;
+
+/// Runs that cannot be compared.
+#[derive(Debug, thiserror::Error)]
+pub enum SetError {
+    /// A folder cannot be listed.
+    #[error("{path}: {source}")]
+    List {
+        /// The folder with the runs.
+        path: PathBuf,
+        /// The error of the system.
+        source: io::Error,
+    },
+    /// There is nothing to compare.
+    #[error("{0} is not a run directory, and contains none")]
+    Empty(PathBuf),
+    /// The folder has too many runs.
+    #[error("{path} has more than {MAX_RUNS} runs")]
+    TooMany {
+        /// The folder with the runs.
+        path: PathBuf,
+    },
+    /// A run cannot be read.
+    #[error(transparent)]
+    Run(#[from] RunDirectoryError),
+}
+
+/// The run directories at a path: the path itself, or those in it.
+///
+/// # Errors
+/// If there are none, or the folder cannot be listed.
+pub fn run_folders(path: &Path) -> Result<Vec<PathBuf>, SetError> {
+    let is_run = |path: &Path| path.join(file::MANIFEST).is_file();
+    if is_run(path) {
+        return Ok(vec![path.to_owned()]);
+    }
+    let error = |source| SetError::List { path: path.to_owned(), source };
+    let mut found = Vec::new();
+    for entry in fs::read_dir(path).map_err(error)? {
+        let entry = entry.map_err(error)?.path();
+        if is_run(&entry) {
+            found.push(entry);
+        }
+    }
+    found.sort();
+    if found.is_empty() { Err(SetError::Empty(path.to_owned())) } else { Ok(found) }
+}
+
+/// The folders at a path that a run began and did not finish, and that [`run_folders`] therefore leaves out.
+pub(crate) fn unfinished(path: &Path) -> Vec<PathBuf> {
+    let folders = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    let is_begun = |run: &Path| [file::SCENARIO, file::HISTORY].iter().any(|name| run.join(name).is_file());
+    let mut found: Vec<PathBuf> =
+        folders.filter(|run| is_begun(run) && !run.join(file::MANIFEST).is_file()).collect();
+    found.sort();
+    found
+}
+
+/// The facts about a run, without its recordings. This is fast, however long the run was.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn identify(path: &Path) -> Result<(Manifest, Facts), SetError> {
+    let manifest = Manifest::read(&path.join(file::MANIFEST)).map_err(RunDirectoryError::from)?;
+    let scenario = path.join(file::SCENARIO);
+    let text = foreign::read_text(&scenario, MAX_SCENARIO).map_err(RunDirectoryError::from)?;
+    let scenario = Scenario::parse(&text, &scenario.display().to_string());
+    let scenario = scenario.map_err(|error| RunDirectoryError::Scenario(error.to_string()))?;
+    let facts = facts(&scenario, &manifest);
+    Ok((manifest, facts))
+}
+
+/// Reads a run and computes its numbers.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
+    let run = RunDirectory::open(path)?;
+    Ok(Numbers::of(path, &run, &assess(&run)))
+}
+
+/// Reads all runs that a path stands for, in the order in which they were played.
+///
+/// # Errors
+/// When there are none, or too many, or one cannot be read.
+pub fn read_set(path: &Path) -> Result<Vec<Numbers>, SetError> {
+    let folders = run_folders(path)?;
+    if folders.len() > MAX_RUNS {
+        return Err(SetError::TooMany { path: path.to_owned() });
+    }
+    let mut runs = folders.iter().map(|run| read_run(run)).collect::<Result<Vec<_>, _>>()?;
+    runs.sort_by(|a, b| a.started.cmp(&b.started));
+    Ok(runs)
+}
+
+/// The runs of a base and those of a head.
+#[derive(Debug, Clone)]
+pub struct Sides {
+    /// Pairs of the n-th run of each side.
+    pub pairs: Vec<[Numbers; 2]>,
+    /// The number of runs without a counterpart.
+    pub alone: usize,
+    /// Those of them that are the head's.
+    pub unpaired_heads: Vec<Numbers>,
+}
+
+impl Sides {
+    /// Pairs runs in the order in which they were played.
+    pub fn of(base: Vec<Numbers>, mut head: Vec<Numbers>) -> Self {
+        let alone = base.len().abs_diff(head.len());
+        let unpaired_heads = head.split_off(base.len().min(head.len()));
+        let pairs = base.into_iter().zip(head).map(|(base, head)| [base, head]).collect();
+        Self { pairs, alone, unpaired_heads }
+    }
+}
+
+/// How runs differ that must not: the two of a pair in anything, and different pairs in what does not depend on the
+/// seed.
+pub(super) fn differences(pairs: &[[Numbers; 2]]) -> Vec<String> {
+    let Some([first, _]) = pairs.first() else { return Vec::new() };
+    let first = without_seed(&first.facts);
+    let of_pair = |[base, head]: &[Numbers; 2]| {
+        let mut found = unlike(&base.facts, &head.facts);
+        if found.is_empty() {
+            found = unlike(&first, &without_seed(&base.facts));
+        }
+        found
+    };
+    pairs.iter().map(of_pair).find(|found| !found.is_empty()).unwrap_or_default()
+}
+
+/// Whether base and head took turns, so that no three consecutive runs are of the same side. Otherwise, a machine that
+/// slows down
+/// looks like a slower program.
+pub fn is_alternating(pairs: &[[Numbers; 2]]) -> bool {
+    let mut runs: Vec<(&str, usize)> =
+        pairs.iter().flat_map(|pair| [0, 1].map(|side| (pair[side].started.as_str(), side))).collect();
+    runs.sort_unstable();
+    runs.windows(3).all(|three| three.iter().any(|run| run.1 != three[0].1))
+}

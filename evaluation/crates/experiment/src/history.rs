@@ -1,0 +1,216 @@
+//! The numbers of runs over time, as a table for tools that detect changes, such as Apache Otava.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
+
+use evaluation_report::{Folder, ReportError};
+use evaluation_run::foreign_text::cell;
+use loadgen_record::{RecordError, foreign, statistics::Distribution};
+use ring::digest::{Context, SHA256};
+
+use crate::{
+    gate::{Metric, Numbers, SetError, identify, read_run, run_folders},
+    overlay::Facts,
+};
+
+/// Maximum size of a table, bytes.
+const MAX_BYTES: u64 = 64 << 20;
+/// The columns before the metrics.
+const ABOUT: [&str; 3] = ["time", "run", "commit"];
+
+/// A history that cannot be continued.
+#[derive(Debug, thiserror::Error)]
+pub enum HistoryTableError {
+    /// A run cannot be read.
+    #[error(transparent)]
+    Run(#[from] SetError),
+    /// A table cannot be read.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// A table has unexpected content.
+    #[error("{path}: {reason}")]
+    Table {
+        /// The table that cannot be used.
+        path: PathBuf,
+        /// Why it is invalid.
+        reason: String,
+    },
+    /// A table cannot be written.
+    #[error(transparent)]
+    Write(#[from] ReportError),
+}
+
+/// Adds the results of all complete new runs in `folder` to tables in the same folder. Runs that can be compared with one
+/// another share a table. Returns the tables.
+///
+/// # Errors
+/// When a run or a table cannot be read, or a table not be written.
+pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
+    // For each table, when the runs began and where they are.
+    let mut tables: BTreeMap<String, Vec<(String, PathBuf)>> = BTreeMap::new();
+    for run in run_folders(folder)? {
+        let (manifest, facts) = identify(&run)?;
+        if manifest.interrupted.is_none() {
+            let table = tables.entry(file_name(&manifest.scenario, &facts)).or_default();
+            table.push((manifest.started, run));
+        }
+    }
+    let mut paths = Vec::new();
+    for (name, mut runs) in tables {
+        runs.sort();
+        let path = folder.join(&name);
+        let known = if path.exists() { foreign::read_text(&path, MAX_BYTES)? } else { String::new() };
+        let wrong = |reason| HistoryTableError::Table { path: path.clone(), reason };
+        let mut table = Table::read(known).map_err(wrong)?;
+        // Computing the numbers of a run takes a while, so skip those that are there already.
+        for (_, run) in runs.iter().filter(|(_, run)| !table.names.contains(&name_of(run))) {
+            table.rows.push(read_run(run)?);
+        }
+        if !table.rows.is_empty() {
+            let text = table.extended().map_err(wrong)?;
+            Folder::open(folder)?.put(&name, text.as_bytes())?;
+        }
+        paths.push(path);
+    }
+    Ok(paths)
+}
+
+/// `history-leader-kill-1f0a93c2.csv`. The number stands for scenario, driver and machine.
+fn file_name(scenario: &str, facts: &Facts) -> String {
+    let plain = |c: char| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '-' };
+    let scenario: String = scenario.chars().take(100).map(plain).collect();
+    let mut hash = Context::new(&SHA256);
+    for (name, value) in facts {
+        hash.update(format!("{name}={value}\n").as_bytes());
+    }
+    let number: String = hash.finish().as_ref()[..4].iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("history-{scenario}-{number}.csv")
+}
+
+/// The name of a run in a table.
+fn name_of(run: &Path) -> String {
+    cell(&run.file_name().unwrap_or_default().to_string_lossy())
+}
+
+/// A table, and the rows to add.
+#[derive(Debug)]
+struct Table {
+    text: String,
+    head: Vec<String>,
+    /// The runs that are in it.
+    names: BTreeSet<String>,
+    /// The rows of further runs.
+    rows: Vec<Numbers>,
+}
+
+impl Table {
+    fn read(text: String) -> Result<Self, String> {
+        let mut reader = csv::Reader::from_reader(text.as_bytes());
+        let head: Vec<String> =
+            reader.headers().map_err(|e| e.to_string())?.iter().map(str::to_owned).collect();
+        if !head.is_empty() && !head.iter().take(ABOUT.len()).eq(ABOUT.iter()) {
+            return Err(format!("the first columns are not {}", ABOUT.join(", ")));
+        }
+        let mut names = BTreeSet::new();
+        for row in reader.records() {
+            names.extend(row.map_err(|e| e.to_string())?.get(1).map(str::to_owned));
+        }
+        Ok(Self { text, head, names, rows: Vec::new() })
+    }
+
+    /// Its text with the further runs. The first run decides which metrics there are; one that a later run lacks is not a
+    /// number.
+    fn extended(mut self) -> Result<String, String> {
+        let mut writer = csv::Writer::from_writer(self.text.into_bytes());
+        for run in &self.rows {
+            let numbers = numbers(run);
+            if self.head.is_empty() {
+                let metrics = numbers.iter().map(|(metric, _)| metric.to_string());
+                self.head = ABOUT.into_iter().map(str::to_owned).chain(metrics).collect();
+                writer.write_record(&self.head).map_err(|e| e.to_string())?;
+            }
+            let value = |column: &String| {
+                let found = numbers.iter().find(|(metric, _)| metric.to_string() == *column);
+                found.map_or_else(|| "nan".to_owned(), |(_, value)| format!("{value:.6}"))
+            };
+            let commit = run.commit.as_deref().unwrap_or("unknown");
+            let about = [cell(&run.started), name_of(&run.run), cell(commit)];
+            let row = about.into_iter().chain(self.head.iter().skip(ABOUT.len()).map(value));
+            writer.write_record(row).map_err(|e| e.to_string())?;
+        }
+        let table = writer.into_inner().map_err(|e| e.to_string())?;
+        String::from_utf8(table).map_err(|e| e.to_string())
+    }
+}
+
+/// All values that a run has one of, and the quantiles of its outages.
+fn numbers(run: &Numbers) -> Vec<(Metric, f64)> {
+    let values = run.values.iter().map(|(metric, value)| (metric.clone(), *value));
+    let outages = run.outages.iter().flat_map(|(kind, outages)| {
+        let outages: Distribution = outages.iter().copied().collect();
+        let both = [(Metric::Outage(kind.clone()), 0.5), (Metric::LongOutage(kind.clone()), 0.99)];
+        both.map(|(metric, q)| outages.quantile(q).map(|ms| (metric, ms)))
+    });
+    values.chain(outages.flatten()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_run::{
+        RunDirectory,
+        synthetic::{self, SyntheticRun},
+    };
+
+    use super::*;
+
+    /// Adds a run to a folder, and gives its tables.
+    fn add(folder: &Path, name: &str, change: impl FnOnce(&mut RunDirectory)) -> Vec<PathBuf> {
+        let (mut run, records) = SyntheticRun::leader_kill().run_and_records();
+        run.manifest.scenario = "leader-kill".to_owned();
+        change(&mut run);
+        std::fs::create_dir(folder.join(name)).unwrap();
+        synthetic::write(&folder.join(name), &run, &records);
+        append(folder).unwrap()
+    }
+
+    #[test]
+    fn a_run_is_appended_once_and_below_the_same_metrics() {
+        let folder = tempfile::tempdir().unwrap();
+        let add = |name: &str, started: &str| {
+            let tables = add(folder.path(), name, |run| run.manifest.started = started.to_owned());
+            let [table] = &tables[..] else { panic!("{tables:?}") };
+            let name = table.file_name().unwrap().to_str().unwrap();
+            assert!(name.starts_with("history-leader-kill-") && name.len() == 32, "{name}");
+            std::fs::read_to_string(table).unwrap()
+        };
+        let one = add("one", "2026-11-21T01:55:36Z");
+        // What is in the table is not read again.
+        std::fs::remove_file(folder.path().join("one/history.bin")).unwrap();
+        let two = add("two", "2026-11-22T01:55:36Z");
+        assert!(one.starts_with("time,run,commit,goodput,answered,p99,"), "{one}");
+        assert!(one.lines().next().unwrap().contains(",kill.unavailable.p50,"), "{one}");
+        assert!(two.starts_with(&one) && two.lines().count() == 3, "{two}");
+        assert!(two.lines().last().unwrap().starts_with("2026-11-22T01:55:36Z,two,fcd257a,"), "{two}");
+    }
+
+    #[test]
+    fn runs_that_may_not_be_compared_have_tables_of_their_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let rate = |run: &mut RunDirectory| run.scenario.load.stages[1].rate_from = 900.0;
+        let driver = |run: &mut RunDirectory| run.manifest.driver = "docker".to_owned();
+        let cut_short = |run: &mut RunDirectory| run.manifest.interrupted = Some("Ctrl-C".to_owned());
+        assert_eq!(add(folder.path(), "one", |_| {}).len(), 1);
+        assert_eq!(add(folder.path(), "faster", rate).len(), 2);
+        assert_eq!(add(folder.path(), "contained", driver).len(), 3);
+        assert_eq!(add(folder.path(), "again", |_| {}).len(), 3);
+        assert_eq!(add(folder.path(), "half", cut_short).len(), 3);
+    }
+
+    #[test]
+    fn a_table_of_somebody_else_is_left_alone() {
+        let refused = Table::read("a,b\n1,2\n".to_owned()).unwrap_err();
+        assert_eq!(refused, "the first columns are not time, run, commit");
+    }
+}

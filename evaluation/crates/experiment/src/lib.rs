@@ -1,0 +1,10 @@
+//! Commands that make several runs, or compare them.
+
+pub mod experiment;
+pub mod gate;
+pub mod history;
+#[cfg(feature = "mutants")]
+pub mod mutants;
+pub mod overlay;
+pub mod regress;
+pub mod simulate;

@@ -1,0 +1,198 @@
+//! Tables with the result for each bug.
+
+use evaluation_report::{
+    markdown::{code, plain, row, table},
+    terminal,
+};
+use evaluation_run::foreign_text::cell;
+use veil_types::mutant::Mutant;
+
+use super::{Fate, Finding, Row, Scene, Witness};
+
+/// Maximum length of an example on a terminal, characters.
+const SHOWN: usize = 100;
+
+/// Lists the bugs, with the scenario and a description of each.
+pub(super) fn list(mutants: &[Mutant]) -> String {
+    let line = |mutant: &Mutant| {
+        let scene = Scene::of(*mutant)
+            .map_or_else(|| fate(&Fate::not_played(*mutant)), |scene| scene.name().to_owned());
+        [mutant.name(), &invariant(mutant.invariant()), &scene, mutant.broken()].map(str::to_owned)
+    };
+    let head = ["mutant", "breaks", "scenario", "what is broken"].map(str::to_owned);
+    let rows: Vec<_> = std::iter::once(head).chain(mutants.iter().map(line)).collect();
+    terminal::table(&rows) + "\n"
+}
+
+fn invariant(number: Option<u8>) -> String {
+    number.map_or_else(|| "–".to_owned(), |number| number.to_string())
+}
+
+/// A short description of the result for a bug.
+pub(super) fn fate(fate: &Fate) -> String {
+    match fate {
+        Fate::Found { findings } => all(findings),
+        Fate::Noticed { findings } => format!("no check, but {}", all(findings)),
+        Fate::Survived => "survived".to_owned(),
+        Fate::Inconclusive { reason } => format!("inconclusive: {reason}"),
+        Fate::NotPlayed { needs } => format!("needs {needs}"),
+    }
+}
+
+fn all(findings: &[Finding]) -> String {
+    findings.iter().map(finding).collect::<Vec<_>>().join(", ")
+}
+
+fn finding(Finding { witness, by, violations, .. }: &Finding) -> String {
+    match witness {
+        Witness::Check => format!("{by} ({violations})"),
+        Witness::Limit => format!("the limit {by}"),
+        Witness::Node => format!("a {by}"),
+        Witness::Worlds => format!("in {by}"),
+    }
+}
+
+fn example(fate: &Fate) -> &str {
+    match fate {
+        Fate::Found { findings } | Fate::Noticed { findings } => {
+            findings.first().map_or("", |finding| &finding.example)
+        }
+        _ => "",
+    }
+}
+
+/// For a terminal: the examples are cut short.
+pub(super) fn terminal(rows: &[Row]) -> String {
+    let line = |row: &Row| {
+        let example = example(&row.fate).chars().take(SHOWN).collect();
+        let scenario = row.scenario.unwrap_or_default().to_owned();
+        [row.mutant.to_owned(), scenario, fate(&row.fate), format!("{} s", row.seconds), example]
+    };
+    let head = ["mutant", "scenario", "found by", "took", "first example"].map(str::to_owned);
+    let lines: Vec<_> = std::iter::once(head).chain(rows.iter().map(line)).collect();
+    terminal::table(&lines) + "\n"
+}
+
+/// `mutants.md`.
+pub(super) fn markdown(rows: &[Row]) -> String {
+    let mut out = String::new();
+    let head = ["mutant", "what is broken", "invariant", "scenario", "found by", "first example", "s"];
+    table(&mut out, &head, head.len());
+    for line in rows {
+        let name = match line.fate {
+            Fate::Survived => "**survived**".to_owned(),
+            Fate::Noticed { .. } => format!("**survived**: {}", plain(&fate(&line.fate))),
+            _ => plain(&fate(&line.fate)),
+        };
+        let scenario = plain(line.scenario.unwrap_or_default());
+        let (invariant, seconds) = (invariant(line.invariant), line.seconds.to_string());
+        let example = plain(example(&line.fate));
+        row(&mut out, &[plain(line.mutant), plain(line.broken), invariant, scenario, name, example, seconds]);
+    }
+    out
+}
+
+/// `worlds.md`: for each bug, the number of simulated worlds that found it, in the format of `docs/evidence.md`.
+pub(super) fn worlds(rows: &[Row], count: u64) -> String {
+    let mut out = String::new();
+    let head =
+        ["planted bug", "breaks invariant", "first found by", "broken worlds", "found by a check", "took"];
+    table(&mut out, &head, 3);
+    for line in rows {
+        let findings = match &line.fate {
+            Fate::Found { findings } | Fate::Noticed { findings } => findings.as_slice(),
+            Fate::Survived => &[],
+            // There were no worlds.
+            Fate::Inconclusive { .. } | Fate::NotPlayed { .. } => continue,
+        };
+        let worlds = findings.iter().find(|finding| finding.witness == Witness::Worlds);
+        let first = findings.iter().filter(|finding| finding.witness != Witness::Worlds);
+        let first = first.map(|finding| code(&finding.by)).collect::<Vec<_>>().join(", ");
+        row(
+            &mut out,
+            &[
+                format!("`{}`: {}", line.mutant, plain(line.broken)),
+                invariant(line.invariant),
+                worlds
+                    .map_or_else(|| "–".to_owned(), |worlds| format!("{first}, {}", plain(&worlds.example))),
+                worlds.map_or_else(|| format!("0 of {count} worlds"), |worlds| worlds.by.clone()),
+                worlds.map_or(0, |worlds| worlds.violations).to_string(),
+                format!("{} s", line.seconds),
+            ],
+        );
+    }
+    out
+}
+
+/// `mutants.csv`: one row for each finding, and one for each bug without any.
+pub(super) fn csv(rows: &[Row]) -> String {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    let head = [
+        "mutant",
+        "invariant",
+        "scenario",
+        "seconds",
+        "fate",
+        "witness",
+        "found_by",
+        "violations",
+        "example",
+    ];
+    // Writing to memory cannot fail, and every row is as long as the header.
+    let _ = writer.write_record(head);
+    for row in rows {
+        let (invariant, seconds) = (invariant(row.invariant), row.seconds.to_string());
+        let known = [row.mutant, &invariant, row.scenario.unwrap_or_default(), &seconds];
+        let (fate, findings) = match &row.fate {
+            Fate::Found { findings } => ("found", findings.as_slice()),
+            Fate::Noticed { findings } => ("noticed", findings.as_slice()),
+            Fate::Survived => ("survived", [].as_slice()),
+            Fate::Inconclusive { .. } => ("inconclusive", [].as_slice()),
+            Fate::NotPlayed { .. } => ("not played", [].as_slice()),
+        };
+        let mut write = |witness: &str, by: &str, violations: &str, example: &str| {
+            let _ = writer.write_record(known.into_iter().chain([fate, witness, by, violations, example]));
+        };
+        for Finding { witness, by, violations, example } in findings {
+            write(witness.name(), &cell(by), &violations.to_string(), &cell(example));
+        }
+        if findings.is_empty() {
+            write("", "", "", "");
+        }
+    }
+    String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bug_has_a_line_with_the_worlds_that_it_has_broken() {
+        let finding = |witness, by: &str, violations, example: &str| Finding {
+            witness,
+            by: by.to_owned(),
+            violations,
+            example: example.to_owned(),
+        };
+        let findings = vec![
+            finding(Witness::Check, "quota", 2, "one"),
+            finding(Witness::Worlds, "3 of 40 worlds", 2, "seed 7"),
+        ];
+        let row = |mutant, fate| Row::new(mutant, Some(Scene::PowerCuts), fate, 21);
+        let rows = [
+            row(Mutant::UnsyncedLog, Fate::Found { findings }),
+            row(Mutant::UnsyncedVote, Fate::Survived),
+            row(Mutant::SlowSeal, Fate::not_played(Mutant::SlowSeal)),
+        ];
+        let text = worlds(&rows, 40);
+        let lines: Vec<_> = text.lines().skip(2).collect();
+        assert_eq!(
+            lines,
+            [
+                "| `UnsyncedLog`: the log is written and never synced | 1 | `quota`, seed 7 | 3 of 40 worlds | 2 | 21 s |",
+                "| `UnsyncedVote`: votes are written and not synced | 4 | – | 0 of 40 worlds | 0 | 21 s |",
+            ]
+        );
+    }
+}

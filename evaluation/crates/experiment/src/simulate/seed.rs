@@ -1,0 +1,262 @@
+//! One simulated world, from its start to the verdict.
+
+use std::{
+    fs, io,
+    os::unix::process::parent_id,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use evaluation_check::{self as check, CheckResult};
+use evaluation_run::{RunDirectory, foreign_text};
+use loadgen_console as say;
+use loadgen_run::{
+    RunOptions, WatchOptions,
+    cli::{Reseed, simulate},
+};
+use loadgen_scenario::{Driver, Scenario};
+use serde::{Deserialize, Serialize};
+
+/// The command line of the hidden subcommand that plays one seed.
+#[derive(Debug, Args)]
+pub struct SeedArgs {
+    /// The scenario file.
+    scenario: PathBuf,
+    /// The seed to play.
+    seed: u64,
+    /// The folder for the recordings. It is removed at the end.
+    out: PathBuf,
+    /// The process that has started this one. This one ends with it.
+    #[arg(long, value_name = "PID")]
+    parent: Option<u32>,
+}
+
+/// The result of a seed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Played {
+    /// The seed that was played.
+    pub seed: u64,
+    /// BLAKE3 of the history, which is the same each time.
+    pub history: String,
+    /// How many operations there were.
+    pub operations: usize,
+    /// The number of faults that were scheduled.
+    pub faults: usize,
+    /// The broken invariants; empty if there are none.
+    pub findings: Vec<Finding>,
+    /// The checks that could not examine everything.
+    pub undecided: Vec<String>,
+}
+
+impl Played {
+    /// Adds a finding if the same seed gave another history or verdict when it was played again. The examples of a check may
+    /// differ, because it runs outside the simulated world.
+    pub(super) fn compare(&mut self, again: &Self) {
+        let result = |played: &Self| (played.history.clone(), played.findings.is_empty());
+        if result(self) != result(again) {
+            let said = "the same seed gave another history or verdict when it was played again";
+            self.findings.push(Finding::of_run(said.to_owned()));
+        }
+    }
+
+    /// Whether something was found.
+    pub(super) fn is_broken(&self) -> bool {
+        !self.findings.is_empty()
+    }
+
+    /// Whether a check that found something in `other` has found something here, too. If only the run failed there, it has
+    /// to fail here with the same words.
+    pub(super) fn is_broken_like(&self, other: &Self) -> bool {
+        let mut checks = other.findings.iter().filter(|finding| !finding.is_of_run()).peekable();
+        if checks.peek().is_some() {
+            return checks.any(|check| self.findings.iter().any(|finding| finding.by == check.by));
+        }
+        let first = other.findings.first();
+        first.is_some_and(|first| self.findings.iter().any(|finding| finding.begins_like(first)))
+    }
+
+    /// A line for each finding.
+    pub(super) fn in_words(&self) -> String {
+        let line = |Finding { by, violations, example }: &Finding| {
+            format!("seed {}: {by} ({violations}): {}\n", self.seed, foreign_text::line(example))
+        };
+        self.findings.iter().map(line).collect()
+    }
+
+    /// A seed that has not ended within this real time.
+    pub(super) fn hung(seed: u64, limit: Duration) -> Self {
+        Self::nothing(seed, format!("{HANGS}: it has not ended after {}", humantime::format_duration(limit)))
+    }
+
+    /// Whether it would never end if it were played again.
+    pub(super) fn hangs(&self) -> bool {
+        self.findings.iter().any(|finding| finding.is_of_run() && finding.example.starts_with(HANGS))
+    }
+
+    /// A seed that could not be played for this reason.
+    pub(super) fn nothing(seed: u64, reason: String) -> Self {
+        let findings = vec![Finding::of_run(reason)];
+        Self { seed, history: String::new(), operations: 0, faults: 0, findings, undecided: Vec::new() }
+    }
+}
+
+/// Used instead of the name of a check.
+const OF_RUN: &str = "run";
+const HANGS: &str = "the world hangs";
+
+/// Something that is wrong.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// The check that found it, or `run`, if the run could not be carried out as planned.
+    pub by: String,
+    /// The number of violations.
+    pub violations: u64,
+    /// The first violation, in words.
+    pub example: String,
+}
+
+impl Finding {
+    /// Says that a run was not carried out as planned. In a simulated world, only the cluster can be the reason.
+    fn of_run(example: String) -> Self {
+        Self { by: OF_RUN.to_owned(), violations: 1, example }
+    }
+
+    /// Whether no check found this.
+    pub fn is_of_run(&self) -> bool {
+        self.by == OF_RUN
+    }
+
+    /// Whether both examples begin with the same words. Numbers do not count: those of faults and nodes change when a fault
+    /// is removed. Nor does what follows a semicolon, which is another failure.
+    fn begins_like(&self, other: &Self) -> bool {
+        let words = |finding: &Self| -> String {
+            finding.example.chars().take_while(|c| *c != ';').filter(|c| c.is_alphabetic()).collect()
+        };
+        self.by == other.by && words(self) == words(other)
+    }
+}
+
+/// Plays a seed, and prints [`Played`] as a line of JSON.
+///
+/// # Errors
+/// If the scenario cannot be read, this machine has no room for the recordings, or the result cannot be printed.
+pub fn play(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
+    // A world that hangs would otherwise keep a processor busy for ever.
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    anyhow::ensure!(
+        args.parent.is_none_or(|parent| parent == parent_id()),
+        "nobody waits for this seed any more"
+    );
+    let mut scenario = Scenario { seed: args.seed, ..Scenario::load(&args.scenario)? };
+    scenario.cluster.driver = Driver::Simulated;
+    let played = judge(scenario, &args.out, reseed);
+    let can_write = if played.is_broken() { try_to_write(&args.out) } else { Ok(()) };
+    // Whoever made the folder removes it in the end, too.
+    let _ = fs::remove_dir_all(&args.out);
+    can_write.with_context(|| args.out.display().to_string())?;
+    say::print(&(serde_json::to_string(&played)? + "\n"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if the real disk is full. That breaks a run in many ways, none of which is the fault of its world.
+fn try_to_write(folder: &Path) -> io::Result<()> {
+    fs::write(folder.join("room"), vec![1; 1 << 20])
+}
+
+fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> Played {
+    let seed = scenario.seed;
+    let options = RunOptions {
+        scenario,
+        name: "seed".to_owned(),
+        out: out.to_owned(),
+        nodes: None,
+        program: PathBuf::new(),
+        keep_data: false,
+        // No check reads them.
+        latencies: false,
+        watch: WatchOptions::default(),
+    };
+    let run = simulate(options, reseed).and_then(|folder| Ok(RunDirectory::open(&folder)?));
+    match run {
+        Ok(run) => examine(&run),
+        Err(error) => Played::nothing(seed, say::sentence(&error)),
+    }
+}
+
+fn examine(run: &RunDirectory) -> Played {
+    let (mut findings, mut undecided) = (Vec::new(), Vec::new());
+    for report in check::run_all(run) {
+        let by = report.check.name().to_owned();
+        match report.result {
+            CheckResult::Fail { violations, examples } => {
+                findings.push(Finding {
+                    by,
+                    violations,
+                    example: examples.into_iter().next().unwrap_or_default(),
+                });
+            }
+            CheckResult::Inconclusive { .. } if report.required => undecided.push(by),
+            CheckResult::Pass | CheckResult::Inconclusive { .. } => {}
+        }
+    }
+    let silent = run.readback.iter().flat_map(|readback| &readback.silent);
+    let silent =
+        silent.map(|(node, why)| Finding::of_run(format!("n{node} does not answer at the end: {why}")));
+    findings.extend(run.manifest.interrupted.clone().map(Finding::of_run).into_iter().chain(silent));
+    Played {
+        seed: run.scenario.seed,
+        history: run
+            .manifest
+            .history
+            .as_ref()
+            .map(|history| history.whole.blake3.clone())
+            .unwrap_or_default(),
+        operations: run.history.operations.len(),
+        faults: run.scenario.faults.len(),
+        findings,
+        undecided,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn played(history: &str) -> Played {
+        Played { history: history.to_owned(), findings: Vec::new(), ..Played::nothing(7, String::new()) }
+    }
+
+    #[test]
+    fn fewer_faults_have_to_break_the_same_check() {
+        let broken = |by: &[&str]| {
+            let finding = |by: &&str| Finding { by: (*by).to_owned(), violations: 1, example: String::new() };
+            Played { findings: by.iter().map(finding).collect(), ..played("aa") }
+        };
+        let original = broken(&["quota", OF_RUN]);
+        assert!(broken(&["inbox", "quota"]).is_broken_like(&original));
+        assert!(!broken(&["inbox", OF_RUN]).is_broken_like(&original));
+        assert!(!broken(&[]).is_broken_like(&broken(&[OF_RUN])));
+    }
+
+    #[test]
+    fn fewer_faults_have_to_make_the_run_fail_in_the_same_way() {
+        let failed = |reason: &str| Played::nothing(7, reason.to_owned());
+        let original = failed("fault 3: n2 does not start; fault 4: there was no leader");
+        assert!(failed("fault 0: n1 does not start").is_broken_like(&original));
+        assert!(!failed("fault 0: there was no leader").is_broken_like(&original));
+        assert!(!Played::hung(7, Duration::from_secs(300)).is_broken_like(&original));
+    }
+
+    #[test]
+    fn a_seed_that_does_not_repeat_itself_is_broken() {
+        let mut first = played("aa");
+        first.compare(&played("aa"));
+        assert_eq!(first, played("aa"));
+        first.compare(&played("ab"));
+        assert!(first.findings.iter().any(Finding::is_of_run), "{first:?}");
+    }
+}

@@ -1,0 +1,109 @@
+//! Goodput against offered load: how many of the operations that were due in a second were answered. Only drawn for
+//! loads with several rates.
+
+use evaluation_analysis::{assessment::Assessment, failover::disturbed};
+use evaluation_run::RunDirectory;
+use loadgen_record::quantity::thousands;
+
+use super::{
+    Sketch,
+    drawing::{Anchor, Drawing},
+    palette,
+    plot::{self, LEFT, Mark, Plot, RIGHT},
+    scale::{Scale, linear_ticks, nice},
+};
+
+const HEIGHT: f64 = 300.0;
+/// The minimum number of different rates after the warm-up.
+const MIN_RATES: usize = 3;
+/// Rates count as different if their ratio is at least this.
+const APART: f64 = 1.1;
+/// The maximum number of points. In long runs, each point covers several seconds.
+const MAX_POINTS: f64 = 1000.0;
+
+/// One stretch of time after the warm-up, a second each.
+struct Point {
+    scheduled: f64,
+    offered: f64,
+    answered: f64,
+    /// A fault disturbed it.
+    disturbed: bool,
+}
+
+pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
+    let points = points(run, assessment);
+    let mut rates: Vec<f64> = points.iter().map(|point| point.scheduled).collect();
+    rates.sort_unstable_by(f64::total_cmp);
+    rates.dedup_by(|next, kept| *next < *kept * APART);
+    // In a closed loop nothing is offered by itself.
+    if rates.len() < MIN_RATES || points.iter().all(|point| point.offered == 0.0) {
+        return Vec::new();
+    }
+    let best = points.iter().max_by(|a, b| a.answered.total_cmp(&b.answered));
+    let most = best.map_or_else(String::new, |best| {
+        let [answered, offered] = [best.answered, best.offered].map(|rate| thousands(rate as u64));
+        format!(" At most {answered} a second were answered, of {offered} offered.")
+    });
+    let caption = format!("How many operations were answered at each offered rate.{most}");
+    vec![Sketch::new("goodput", caption, draw(&points))]
+}
+
+fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
+    let end_s = run.end_s();
+    let width_s = (end_s / MAX_POINTS).ceil().max(1.0);
+    // Only whole stretches have a rate.
+    let mut counts = vec![(0u64, 0u64); (end_s / width_s + 1e-9) as usize];
+    for operation in run.measured() {
+        if let Some((offered, answered)) = counts.get_mut((operation.due_s() / width_s) as usize) {
+            *offered += 1;
+            *answered += u64::from(operation.latency_ns().is_some());
+        }
+    }
+    let (phases, disturbed) = (run.phases(), disturbed(&assessment.failovers));
+    let point = |(place, (offered, answered)): (usize, (u64, u64))| {
+        let (from, to) = (place as f64 * width_s, (place + 1) as f64 * width_s);
+        Some(Point {
+            scheduled: phases.measured_rate(f64::midpoint(from, to))?,
+            offered: offered as f64 / width_s,
+            answered: answered as f64 / width_s,
+            disturbed: disturbed.iter().any(|stretch| stretch.0 < to && from < stretch.1),
+        })
+    };
+    counts.into_iter().enumerate().filter_map(point).collect()
+}
+
+fn draw(points: &[Point]) -> Drawing {
+    let mut drawing = Drawing::new();
+    drawing.head("Goodput against offered load", (LEFT, 28.0), 15.0);
+    let mut legend =
+        vec![(Mark::Dashes, palette::OFFERED, "all answered"), (Mark::Dot, palette::P50, "a second")];
+    if points.iter().any(|point| point.disturbed) {
+        legend.push((Mark::Dot, palette::FAULT, "a second that a fault disturbed"));
+    }
+    plot::heading(&mut drawing, 56.0, "Answered of what was due in each second", &legend);
+    let top = 70.0;
+    let highest = points.iter().map(|point| point.offered).fold(10.0, f64::max);
+    let step = nice(highest / 5.0);
+    let ceiling = (highest / step).ceil() * step;
+    let plot = Plot {
+        x: Scale::linear((0.0, ceiling), (LEFT, RIGHT)),
+        y: Scale::linear((0.0, ceiling), (top + HEIGHT, top)),
+    };
+    plot.linear_grid(&mut drawing, 5, |rate| thousands(rate as u64));
+    drawing.dashes(&[plot.at(0.0, 0.0), plot.at(ceiling, ceiling)], (6.0, 3.5), 1.5, palette::OFFERED);
+    for point in points {
+        let ink = if point.disturbed { palette::FAULT } else { palette::P50 };
+        drawing.dot(plot.at(point.offered, point.answered), 2.5, ink.thin(0.7));
+    }
+    plot.frame(&mut drawing);
+    let bottom = top + HEIGHT;
+    for tick in linear_ticks((0.0, ceiling), 10) {
+        let at = plot.x.at(tick);
+        drawing.line(vec![(at, bottom), (at, bottom + 5.0)], 1.0, palette::FRAME);
+        drawing.say(thousands(tick as u64), (at, bottom + 19.0), Anchor::Middle, palette::QUIET);
+    }
+    let middle = (LEFT + RIGHT) / 2.0;
+    drawing.say("operations offered a second", (middle, bottom + 38.0), Anchor::Middle, palette::QUIET);
+    drawing.height = bottom + 50.0;
+    drawing
+}

@@ -1,0 +1,121 @@
+//! Latency over time: a heat map of all operations, and quantiles as lines over it.
+
+use evaluation_analysis::{
+    assessment::Assessment,
+    heat_map::{HeatMap, edge_ms},
+    quantile_line::QuantileLine,
+    series::BUCKET_S,
+};
+use evaluation_run::RunDirectory;
+use loadgen_record::quantity::duration;
+
+use super::{
+    drawing::Drawing,
+    palette::{self, Ink},
+    plot::{self, Mark, Plot},
+    scale::Scale,
+};
+
+const HEIGHT: f64 = 230.0;
+/// Maximum number of columns of a heat map. Each is a few pixels wide.
+const MAX_COLUMNS: usize = 360;
+/// The height of the marks for unanswered operations.
+const MARKS: f64 = 7.0;
+
+/// Draws the panel, with its heading at `y`. Returns its lower edge.
+pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
+    let end_s = x.values().1;
+    let lines = [("p99", 0.99, palette::P99), ("p50", 0.5, palette::MEDIAN)].map(|(name, q, ink)| {
+        let line = QuantileLine::of(run.measured(), q, end_s);
+        let label = line.as_ref().map(|line| format!("{name} of each {}", duration(line.width_s * 1e3)));
+        (line, label, ink)
+    });
+    let map = map(run, end_s);
+    let mut legend: Vec<(Mark, Ink, &str)> = Vec::new();
+    if map.columns.iter().any(|column| column.unanswered > 0) {
+        legend.push((Mark::Fill, palette::FAULT, "not answered"));
+    }
+    legend.extend(lines.iter().filter_map(|(_, label, ink)| Some((Mark::Line, *ink, label.as_deref()?))));
+    plot::heading(
+        drawing,
+        y,
+        "Latency, when operations were due: the more, the stronger the colour",
+        &legend,
+    );
+
+    let top = y + 14.0 + MARKS;
+    let (low, high) = map.used_rows().map_or((1.0, 10.0), |(low, high)| (edge_ms(low), edge_ms(high)));
+    let plot = Plot { x, y: Scale::logarithmic((low, high.max(low * 10.0)), (top + HEIGHT, top)) };
+    plot.logarithmic_grid(drawing, duration);
+    plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
+    cells(drawing, &plot, &map);
+    marks(drawing, &plot, &map);
+    for (line, _, ink) in &lines {
+        if let Some(line) = line {
+            quantile_line(drawing, &plot, line, 4.0, palette::PAPER);
+            quantile_line(drawing, &plot, line, 1.8, *ink);
+        }
+    }
+    plot.frame(drawing);
+    top + HEIGHT
+}
+
+fn map(run: &RunDirectory, end_s: f64) -> HeatMap {
+    let buckets = (end_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
+    let joined = buckets.div_ceil(MAX_COLUMNS);
+    let mut map = HeatMap::new(buckets.div_ceil(joined), joined as f64 * BUCKET_S);
+    run.measured().for_each(|operation| map.add(operation));
+    map
+}
+
+/// Draws all cells that contain operations. Neighbours of the same colour become one shape.
+fn cells(drawing: &mut Drawing, plot: &Plot, map: &HeatMap) {
+    let Some((low, high)) = map.used_rows() else { return };
+    let most = map.columns.iter().flat_map(|column| column.answered).max().unwrap_or(1);
+    for row in low..high {
+        let (bottom, top) = (plot.y.at(edge_ms(row)), plot.y.at(edge_ms(row + 1)));
+        let inks = map.columns.iter().map(|column| palette::heat(column.answered[row].into(), most.into()));
+        runs(inks, |from, to, ink| {
+            let [left, right] = [from, to].map(|column| plot.x.at(column as f64 * map.width_s));
+            drawing.rect(left, top, right, bottom, ink);
+        });
+    }
+}
+
+/// Draws marks above the panel where operations were due that were not answered.
+fn marks(drawing: &mut Drawing, plot: &Plot, map: &HeatMap) {
+    let (top, _) = plot.edges();
+    let inks = map.columns.iter().map(|column| (column.unanswered > 0).then_some(palette::FAULT));
+    runs(inks, |from, to, ink| {
+        let [left, right] = [from, to].map(|column| plot.x.at(column as f64 * map.width_s));
+        drawing.rect(left, top - MARKS, right.max(left + 1.5), top - 1.0, ink);
+    });
+}
+
+/// Calls `draw` with the start, end and colour of every run of equal colours.
+fn runs(inks: impl Iterator<Item = Option<Ink>>, mut draw: impl FnMut(usize, usize, Ink)) {
+    let mut current: Option<(usize, Ink)> = None;
+    for (place, ink) in inks.chain([None]).enumerate() {
+        match current {
+            Some((_, same)) if ink == Some(same) => {}
+            _ => {
+                if let Some((from, before)) = current {
+                    draw(from, place, before);
+                }
+                current = ink.map(|ink| (place, ink));
+            }
+        }
+    }
+}
+
+/// Draws a quantile over time, with gaps where too few operations were answered.
+pub fn quantile_line(drawing: &mut Drawing, plot: &Plot, line: &QuantileLine, width: f64, ink: Ink) {
+    let mut piece: Vec<(f64, f64)> = Vec::new();
+    for (at_s, ms) in line.points() {
+        match ms {
+            Some(ms) => piece.push(plot.at(at_s, ms)),
+            None => drawing.piece(&mut piece, width, ink),
+        }
+    }
+    drawing.piece(&mut piece, width, ink);
+}

@@ -1,0 +1,160 @@
+//! Figures, one file each. Each becomes a [`Drawing`], which is painted as PNG and as SVG.
+
+mod closeup;
+mod columns;
+mod drawing;
+mod ecdf;
+mod experiment;
+mod font;
+mod goodput;
+mod lane;
+mod latency;
+mod machine;
+mod nodes;
+mod overlay;
+mod paint;
+mod palette;
+mod percentiles;
+mod plot;
+mod quota;
+mod scale;
+mod stages;
+mod strip;
+pub(crate) mod tenure;
+pub(crate) mod theme;
+mod timeline;
+
+pub use drawing::Drawing;
+pub use ecdf::LEAST as LEAST_FOR_ECDF;
+pub use experiment::{Line, LoadPoint, NodeTasks};
+pub use overlay::Trace;
+pub use paint::PaintError;
+
+use evaluation_analysis::assessment::Assessment;
+use evaluation_run::{RunDirectory, parallel};
+
+/// The height of a line of text under a drawing, pixels.
+const CAVEAT_HEIGHT: f64 = 24.0;
+
+/// A painted figure.
+#[derive(Debug, Clone)]
+pub struct Figure {
+    /// Its file name, without ending.
+    pub name: String,
+    /// A description for readers who cannot see it.
+    pub caption: String,
+    /// The shapes that were painted.
+    pub drawing: Drawing,
+    /// The figure as a PNG file.
+    pub png: Vec<u8>,
+    /// The figure as SVG.
+    pub svg: String,
+}
+
+/// A figure that is yet to be painted.
+struct Sketch {
+    name: String,
+    caption: String,
+    drawing: Drawing,
+}
+
+impl Sketch {
+    fn new(name: impl Into<String>, caption: impl Into<String>, drawing: Drawing) -> Self {
+        Self { name: name.into(), caption: caption.into(), drawing }
+    }
+
+    /// The same figure with a caveat, under the drawing and in the caption.
+    fn with_caveat(mut self, caveat: Option<&str>) -> Self {
+        if let Some(caveat) = caveat {
+            self.drawing.height += CAVEAT_HEIGHT;
+            let at = (drawing::WIDTH / 2.0, self.drawing.height - CAVEAT_HEIGHT / 2.0);
+            self.drawing.say(caveat, at, drawing::Anchor::Middle, palette::TEXT);
+            self.caption += &format!(" Measured in a {caveat}.");
+        }
+        self
+    }
+}
+
+/// The figures that a module draws for a run: one, one for each of several faults, or none if there is nothing to show.
+type Draw = fn(&RunDirectory, &Assessment) -> Vec<Sketch>;
+
+/// All figures of a report, in their order.
+const FIGURES: &[Draw] = &[
+    ecdf::sketch,
+    timeline::sketch,
+    closeup::sketch,
+    percentiles::sketch,
+    goodput::sketch,
+    nodes::sketch,
+    quota::sketch,
+    stages::sketch,
+];
+
+/// Draws and paints every figure of a run.
+///
+/// # Errors
+/// When one cannot be painted.
+pub fn all(run: &RunDirectory, assessment: &Assessment) -> Result<Vec<Figure>, PaintError> {
+    let painted = parallel::map(FIGURES, |draw| {
+        let sketches = draw(run, assessment).into_iter();
+        paint_all(sketches.map(|sketch| sketch.with_caveat(assessment.caveat)))
+    });
+    let painted: Vec<Vec<Figure>> = painted.into_iter().collect::<Result<_, _>>()?;
+    Ok(painted.into_iter().flatten().collect())
+}
+
+/// Draws and paints the figures that compare several runs: their timelines, their percentiles and, if there are many
+/// faults, the
+/// distribution of their figures.
+///
+/// # Errors
+/// If one cannot be painted.
+pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintError> {
+    let mut sketches = vec![
+        Sketch::new(
+            "overlay-timeline",
+            "Answers a second, latency and any faults of every run on one time axis.",
+            overlay::timeline(title, traces),
+        ),
+        Sketch::new(
+            "overlay-percentiles",
+            "Latency by percentile, one line per run.",
+            overlay::percentiles(traces),
+        ),
+    ];
+    if let Some(drawing) = overlay::ecdf(traces) {
+        let caption = "The share of faults of one type that took at most that long, one line per run.";
+        sketches.push(Sketch::new("overlay-ecdf", caption, drawing));
+    }
+    let caveat = traces.iter().find_map(|trace| trace.run.scenario.load.arrival.caveat());
+    paint_all(sketches.into_iter().map(|sketch| sketch.with_caveat(caveat)))
+}
+
+/// Draws and paints the figures that compare the combinations of an experiment, up to [`MAX_TRACES`]. If there is a
+/// `caveat`,
+/// every figure has it.
+///
+/// # Errors
+/// If one cannot be painted.
+pub fn experiment(lines: &[Line], caveat: Option<&str>) -> Result<Vec<Figure>, PaintError> {
+    let sketches = experiment::sketches(&lines[..lines.len().min(MAX_TRACES)]);
+    paint_all(sketches.into_iter().map(|sketch| sketch.with_caveat(caveat)))
+}
+
+/// The maximum number of runs that can be distinguished by colour.
+pub const MAX_TRACES: usize = palette::RUNS.len();
+
+/// The colour of a run in figures that compare several runs, as CSS.
+pub fn trace_colour(place: usize) -> String {
+    theme::css(palette::run(place))
+}
+
+fn paint_all(sketches: impl IntoIterator<Item = Sketch>) -> Result<Vec<Figure>, PaintError> {
+    let paint = |Sketch { name, caption, drawing }: Sketch| {
+        Ok(Figure { png: paint::png(&drawing)?, svg: paint::svg(&drawing)?, name, caption, drawing })
+    };
+    sketches.into_iter().map(paint).collect()
+}
+
+#[cfg(test)]
+mod tests;

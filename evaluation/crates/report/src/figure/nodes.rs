@@ -1,0 +1,134 @@
+//! The state of the nodes, second by second: processor time, memory, how far they were behind, sealing tasks.
+
+use evaluation_analysis::{assessment::Assessment, failover::Failover};
+use evaluation_run::RunDirectory;
+use loadgen_record::{
+    NodeSample,
+    quantity::{bytes, thousands},
+};
+
+use super::{
+    Sketch,
+    columns::MAX_COLUMNS,
+    drawing::Drawing,
+    palette::{self, Ink},
+    plot::{self, LEFT, Mark, Plot, RIGHT},
+    scale::{Scale, nice},
+};
+
+const HEIGHT: f64 = 110.0;
+/// Samples further apart than this are not joined, s: the node did not answer in between.
+pub(super) const GAP_S: f64 = 1.6;
+
+/// The definition of a panel.
+struct Panel {
+    title: &'static str,
+    /// Computes the value from a sample, and from the number of log entries by which the node lagged behind.
+    value: fn(&NodeSample, u64) -> f64,
+    /// The lowest possible upper end of its axis.
+    least: f64,
+    unit: &'static str,
+}
+
+const PANELS: [Panel; 4] = [
+    Panel {
+        title: "Processor time, in percent of one core",
+        value: |sample, _| f64::from(sample.cpu_percent),
+        least: 10.0,
+        unit: " %",
+    },
+    Panel {
+        title: "Memory",
+        value: |sample, _| sample.memory_bytes as f64 / f64::from(1 << 20),
+        least: 10.0,
+        unit: " MiB",
+    },
+    Panel {
+        title: "Replication lag: log entries behind the furthest node",
+        value: |_, behind| behind as f64,
+        least: 10.0,
+        unit: "",
+    },
+    Panel {
+        title: "Sealing tasks, at work and waiting",
+        value: |sample, _| f64::from(sample.tasks_active) + f64::from(sample.tasks_queued),
+        least: 4.0,
+        unit: "",
+    },
+];
+
+pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
+    let samples: Vec<(&NodeSample, u64)> =
+        run.nodes.iter().zip(run.entries_behind()).filter(|(sample, _)| sample.at_s >= 0.0).collect();
+    if samples.is_empty() {
+        return Vec::new();
+    }
+    vec![Sketch::new("nodes", caption(run, &samples), draw(run, &samples, &assessment.failovers))]
+}
+
+/// The highest values of each node, for those who do not see the figure.
+fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
+    let of_node = |id: u64| {
+        let own = || samples.iter().filter(move |(sample, _)| sample.node == id);
+        let cpu = own().map(|(sample, _)| sample.cpu_percent).fold(0.0, f32::max);
+        let memory = own().map(|(sample, _)| sample.memory_bytes).max()?;
+        let behind = own().map(|(_, behind)| *behind).max()?;
+        let (memory, behind) = (bytes(memory), thousands(behind));
+        Some(format!("n{id} {cpu:.0} % of a core, {memory}, a lag of {behind}"))
+    };
+    let nodes: Vec<String> = run.node_ids().into_iter().filter_map(of_node).collect();
+    format!(
+        "Processor time, memory and replication lag (log entries) of every node. At most: {}.",
+        nodes.join("; ")
+    )
+}
+
+fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failover]) -> Drawing {
+    let mut drawing = Drawing::new();
+    let ids = run.node_ids();
+    let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
+    let legend: Vec<(Mark, Ink, &str)> = names
+        .iter()
+        .enumerate()
+        .map(|(place, name)| (Mark::Line, palette::node(place), name.as_str()))
+        .collect();
+    let last = samples.iter().map(|(sample, _)| sample.at_s).fold(run.end_s(), f64::max);
+    let x = Scale::linear((0.0, last), (LEFT, RIGHT));
+    drawing.head("Nodes", (LEFT, 28.0), 15.0);
+    let mut y = 56.0;
+    for Panel { title, value, least, unit } in PANELS {
+        let value = |(sample, behind): &(&NodeSample, u64)| value(sample, *behind);
+        let highest = samples.iter().map(value).fold(0.0, f64::max);
+        // All values are zero or missing.
+        if highest == 0.0 {
+            continue;
+        }
+        plot::heading(&mut drawing, y, title, &legend);
+        let top = y + 14.0;
+        let step = nice(highest.max(least) / 4.0);
+        let ceiling = (highest.max(least) / step).ceil() * step;
+        let plot = Plot { x, y: Scale::linear((0.0, ceiling), (top + HEIGHT, top)) };
+        plot.linear_grid(&mut drawing, 4, |v| format!("{}{unit}", thousands(v as u64)));
+        plot::shade(&mut drawing, &plot, &run.phases().warmups(), failovers);
+        for (place, id) in ids.iter().enumerate() {
+            let own = samples.iter().filter(|(sample, _)| sample.node == *id);
+            let own: Vec<(f64, f64)> = own.map(|seen| (seen.0.at_s, value(seen))).collect();
+            // Of this many consecutive samples, only the highest one is drawn. Nobody could tell them apart, and the
+            // page would be larger.
+            let joined = own.len().div_ceil(MAX_COLUMNS).max(1);
+            for piece in own.chunk_by(|one, next| next.0 - one.0 <= GAP_S) {
+                let highest =
+                    piece.chunks(joined).filter_map(|some| some.iter().max_by(|a, b| a.1.total_cmp(&b.1)));
+                let mut points: Vec<(f64, f64)> =
+                    highest.map(|&(at_s, value)| plot.at(at_s, value)).collect();
+                drawing.piece(&mut points, 1.8, palette::node(place));
+            }
+        }
+        plot.frame(&mut drawing);
+        y = top + HEIGHT + 40.0;
+    }
+    let bottom = y - 40.0;
+    plot::time_axis(&mut drawing, &x, bottom, "seconds since the load began");
+    drawing.height = bottom + 50.0;
+    drawing
+}

@@ -1,0 +1,271 @@
+//! What happened when: operations per second, latency, the machine, faults and leaders on one time axis.
+//!
+//! Operations are counted in the tenth of a second in which they ended (or were due, if they were shed), so an outage
+//! appears as
+//! a gap. In long runs, the intervals are longer. Latency is shown at the time at which an operation was *due*: how
+//! long a user
+//! waited who sent a request at that time.
+
+use std::collections::BTreeSet;
+
+use evaluation_analysis::{
+    assessment::Assessment,
+    failover::{Failover, Unavailable, node_list, words},
+    series::BUCKET_S,
+};
+use evaluation_run::RunDirectory;
+use loadgen_record::{
+    EventKind, FIRST_PEER, process_name,
+    quantity::{thousands, time},
+};
+use loadgen_scenario::OutcomeKind;
+
+use super::{
+    Sketch,
+    columns::{Column, columns},
+    drawing::{Anchor, Drawing, Shape, Text},
+    lane::{self, Bar, LANE, Look},
+    latency, machine,
+    palette::{self, Ink},
+    plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
+    scale::{Scale, nice},
+    strip::{Note, Strip},
+    tenure,
+};
+
+const RATES: f64 = 210.0;
+/// Bursts above this multiple of the scheduled rate are cut off, with their height as a label.
+const BURST: f64 = 1.75;
+/// If there are more faults, only this many outages get a bracket: the longest.
+const BRACKETS: usize = 8;
+
+pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
+    let latencies = &assessment.total.latencies;
+    let told = |q| latencies.quantile_ms(q).map_or_else(|| "–".to_owned(), time);
+    let caption = format!(
+        "Operations a second, latency, and any faults and leaders on one time axis. {} operations were offered and \
+         {} answered, half of them within {} and 99 % within {}.",
+        thousands(assessment.total.offered),
+        thousands(assessment.total.ok),
+        told(0.5),
+        told(0.99),
+    );
+    vec![Sketch::new("timeline", caption, draw(run, assessment))]
+}
+
+fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
+    let mut drawing = Drawing::new();
+    let end_s = assessment.series.len() as f64 * BUCKET_S;
+    let x = Scale::linear((0.0, end_s), (LEFT, RIGHT));
+
+    drawing.head(&run.manifest.name, (LEFT, 28.0), 17.0);
+    let mut y = 62.0;
+    y = rates(&mut drawing, run, assessment, x, y);
+    y = latency::panel(&mut drawing, run, assessment, x, y + 44.0);
+    y = machine::lane(&mut drawing, run, assessment, x, y);
+    y = lanes(&mut drawing, run, x, y, &assessment.failovers);
+    plot::time_axis(&mut drawing, &x, y, "seconds since the load began");
+    drawing.height = y + 50.0;
+    drawing
+}
+
+fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
+    let columns = columns(&assessment.series);
+    let legend: Vec<(Mark, Ink, &str)> = std::iter::once((Mark::Dashes, palette::OFFERED, "scheduled"))
+        .chain(OutcomeKind::ALL.map(|kind| (Mark::Fill, palette::outcome(kind), kind.name())))
+        .collect();
+    let named = longest(&assessment.failovers);
+    let outage = |fault: &&Failover| outages(fault).next().is_some();
+    let heading = match named.len() < assessment.failovers.iter().filter(outage).count() {
+        true => format!("Operations a second, when they ended, and the {BRACKETS} longest outages"),
+        false => "Operations a second, when they ended".to_owned(),
+    };
+    plot::heading(drawing, y, &heading, &legend);
+
+    let notes: Vec<Note> = named.iter().flat_map(|fault| outages(fault)).map(unavailable_note).collect();
+    let strip = Strip::place(&notes, &x);
+    let top = y + 12.0 + strip.height();
+
+    let corners = run.phases().rate_corners(x.values().1);
+    let ceiling = ceiling(&corners, columns.iter().map(Column::total));
+    let plot = Plot { x, y: Scale::linear((0.0, ceiling), (top + RATES, top)) };
+    plot.linear_grid(drawing, 5, |v| thousands(v as u64));
+    plot::shade(drawing, &plot, &run.phases().warmups(), &assessment.failovers);
+    stack(drawing, &plot, &columns);
+    let line: Vec<(f64, f64)> = corners.iter().map(|&(at, rate)| plot.at(at, rate)).collect();
+    drawing.dashes(&line, (6.0, 3.5), 1.5, palette::OFFERED);
+    bursts(drawing, &plot, columns.iter().map(|column| (column.from_s, column.total(), palette::TEXT)));
+    name_warmups(drawing, &plot, &run.phases().warmups());
+    plot.frame(drawing);
+    strip.draw(drawing, y + 9.0, &plot);
+    top + RATES
+}
+
+/// The faults with the longest outages, as many as can be named, in order of time.
+fn longest(failovers: &[Failover]) -> Vec<&Failover> {
+    let mut longest: Vec<&Failover> =
+        failovers.iter().filter(|fault| outages(fault).next().is_some()).collect();
+    let length = |fault: &Failover| outages(fault).map(Unavailable::figure_ms).fold(0.0, f64::max);
+    longest.sort_by(|a, b| length(b).total_cmp(&length(a)));
+    longest.truncate(BRACKETS);
+    longest.sort_by(|a, b| a.injected_s.total_cmp(&b.injected_s));
+    longest
+}
+
+/// The outages of a fault that are distinguishable from noise.
+fn outages(fault: &Failover) -> impl Iterator<Item = &Unavailable> {
+    fault.stretches().filter(|stretch| stretch.is_distinguishable() == Some(true))
+}
+
+/// Labels each warm-up, if there is enough space.
+pub fn name_warmups(drawing: &mut Drawing, plot: &Plot, warmups: &[(f64, f64)]) {
+    let (top, _) = plot.edges();
+    for &(from, to) in warmups {
+        let (from, to) = (plot.x.at(from), plot.x.at(to));
+        let label = note("warm-up", ((from + to) / 2.0, top + 15.0), Anchor::Middle, palette::QUIET);
+        let (left, right) = label.extent();
+        if right - left < to - from {
+            drawing.text(label);
+        }
+    }
+}
+
+/// The upper end of an axis of rates: a round number above the scheduled rate, and above the measured one unless that
+/// was a burst.
+pub fn ceiling(corners: &[(f64, f64)], rates: impl Iterator<Item = f64>) -> f64 {
+    let scheduled = corners.iter().map(|c| c.1).fold(0.0, f64::max);
+    // In a closed loop nothing is scheduled.
+    let most = if scheduled > 0.0 { scheduled * BURST } else { f64::INFINITY };
+    let ceiling = rates.fold(0.0, f64::max).min(most).max(scheduled * 1.1).max(10.0);
+    let step = nice(ceiling / 5.0);
+    (ceiling / step).ceil() * step
+}
+
+/// Describes a stretch in which operations waited and none was answered.
+pub fn unavailable_note(unavailable: &Unavailable) -> Note {
+    Note {
+        from: unavailable.stretch.from_s,
+        to: unavailable.stretch.to_s,
+        text: format!("{} unavailable", words::unavailable(unavailable)),
+        bracket: true,
+        ink: palette::FAULT_TEXT,
+    }
+}
+
+fn note(text: &str, (x, y): (f64, f64), anchor: Anchor, ink: Ink) -> Text {
+    Text { text: text.to_owned(), x, y, size: 12.0, bold: false, anchor, ink }
+}
+
+/// Stacks the four outcomes. Each continuous range with an outcome becomes a polygon.
+fn stack(drawing: &mut Drawing, plot: &Plot, columns: &[Column]) {
+    let mut base = vec![0.0; columns.len()];
+    for kind in OutcomeKind::ALL {
+        let rates: Vec<f64> = columns.iter().map(|column| column.rate(kind)).collect();
+        let mut i = 0;
+        while i < rates.len() {
+            if rates[i] == 0.0 {
+                i += 1;
+                continue;
+            }
+            let (mut upper, mut lower) = (Vec::new(), Vec::new());
+            while i < rates.len() && rates[i] > 0.0 {
+                let (left, right) = (columns[i].from_s, columns[i].to_s());
+                let high = base[i] + rates[i];
+                upper.extend([plot.at(left, high), plot.at(right, high)]);
+                lower.extend([plot.at(left, base[i]), plot.at(right, base[i])]);
+                base[i] = high;
+                i += 1;
+            }
+            upper.extend(lower.into_iter().rev());
+            drawing.shapes.push(Shape::Polygon(upper, palette::outcome(kind)));
+        }
+    }
+}
+
+/// Labels the bursts that do not fit with their height; of neighbours, only the highest.
+pub fn bursts(drawing: &mut Drawing, plot: &Plot, rates: impl Iterator<Item = (f64, f64, Ink)>) {
+    let (_, ceiling) = plot.y.values();
+    let (top, _) = plot.edges();
+    let mut cut: Vec<(f64, f64, Ink)> = rates.filter(|(_, rate, _)| *rate > ceiling).collect();
+    cut.sort_by(|a, b| b.1.total_cmp(&a.1));
+    let mut taken: Vec<(f64, f64)> = Vec::new();
+    for (from_s, rate, ink) in cut {
+        let at = plot.x.at(from_s + BUCKET_S);
+        let words = format!("\u{2191} {}/s", thousands(rate as u64));
+        let mut label = note(&words, (at + 6.0, top + 15.0), Anchor::Start, ink);
+        if label.extent().1 > RIGHT {
+            label.x = plot.x.at(from_s) - 6.0;
+            label.anchor = Anchor::End;
+        }
+        let (left, right) = label.extent();
+        if taken.iter().all(|&(a, b)| right + 8.0 < a || b + 8.0 < left) {
+            taken.push((left, right));
+            drawing.rect(left - 1.0, top + 4.0, right + 1.0, top + 19.0, palette::PAPER.thin(0.85));
+            drawing.text(label);
+        }
+    }
+}
+
+/// A lane for each node with its faults, if there are any, and one with the leaders. Nothing if there are neither.
+fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers: &[Failover]) -> f64 {
+    let is_led = run.events.iter().any(|event| event.event == EventKind::Leader && event.term.is_some());
+    let title = match (failovers.is_empty(), is_led) {
+        (false, _) => "Nodes: faults until healed; who led",
+        (true, true) => "Who led",
+        (true, false) => return y,
+    };
+    let y = y + 44.0;
+    plot::heading(drawing, y, title, &[]);
+    let ids = run.node_ids();
+    let nodes: &[u64] = if failovers.is_empty() { &[] } else { &ids };
+    // After the nodes come the peers and database servers that a fault affected.
+    let affected = failovers.iter().flat_map(|fault| fault.nodes.iter().copied());
+    let peers: BTreeSet<u64> = affected.filter(|id| *id >= FIRST_PEER && !ids.contains(id)).collect();
+    let top = y + 12.0;
+    let bottom = top + (nodes.len() + peers.len() + 1) as f64 * LANE;
+    let plot = Plot { x, y: Scale::linear((0.0, 1.0), (bottom, top)) };
+    plot::shade(drawing, &plot, &run.phases().warmups(), failovers);
+    for (place, id) in nodes.iter().chain(&peers).enumerate() {
+        let top = top + place as f64 * LANE;
+        let bar = |fault| {
+            let words = match lane::lasted(fault) {
+                Some(length) => format!("{} · {length}", fault.kind),
+                None => format!("{}, never healed", fault.kind),
+            };
+            let wordings = if failovers.len() > MANY_FAULTS { vec![] } else { vec![words] };
+            Bar { fault, wordings }
+        };
+        let bars: Vec<Bar<'_>> = failovers.iter().filter(|f| f.nodes.contains(id)).map(bar).collect();
+        let look = Look { line: palette::node(place), bar: palette::FAULT, beside: palette::FAULT_TEXT };
+        lane::draw(drawing, top, &process_name(*id), look, &x, &bars);
+    }
+    tenures(drawing, run, &ids, &plot, bottom - LANE);
+    drawing.line(vec![(LEFT, bottom), (RIGHT, bottom)], 1.0, palette::FRAME);
+    bottom
+}
+
+/// Who led, from when to when.
+fn tenures(drawing: &mut Drawing, run: &RunDirectory, ids: &[u64], plot: &Plot, lane: f64) {
+    let middle = lane + LANE / 2.0;
+    drawing.say("leader", (LEFT - 8.0, middle + 4.0), Anchor::End, palette::QUIET);
+    let (_, end_s) = plot.x.values();
+    for (i, event) in run.events.iter().enumerate() {
+        let (EventKind::Leader, Some(term)) = (event.event, event.term) else {
+            continue;
+        };
+        let to = tenure::end(event.node, &run.events[i + 1..]).unwrap_or(end_s);
+        if to <= 0.0 {
+            continue;
+        }
+        let (left, right) = (plot.x.at(event.completed_s), plot.x.at(to));
+        let place = ids.iter().position(|id| *id == event.node).unwrap_or(0);
+        drawing.rect(left, lane + 3.0, right.max(left + 2.0), lane + LANE - 3.0, palette::node(place));
+        let words = format!("{} · term {term}", node_list(&[event.node]));
+        let mut label = note(&words, ((left + right) / 2.0, middle + 4.0), Anchor::Middle, palette::PAPER);
+        label.bold = true;
+        let (begin, end) = label.extent();
+        if begin > left + 3.0 && end < right - 3.0 {
+            drawing.text(label);
+        }
+    }
+}

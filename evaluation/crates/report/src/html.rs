@@ -1,0 +1,285 @@
+//! `report.html`: one file that opens offline and reads from top to bottom.
+
+mod checks;
+mod environment;
+mod failover;
+
+use evaluation_analysis::{
+    assessment::{Assessment, Tally},
+    failover::Failover,
+    limit::LimitReport,
+    waits::LONG_MS,
+};
+use evaluation_run::RunDirectory;
+use loadgen_record::{EventKind, process_name, quantity::thousands};
+use maud::{Markup, html};
+
+use self::{checks::checks, environment::environment, failover::failovers};
+use crate::{
+    explorer,
+    figure::Figure,
+    page::{anchor, heading, inline, mark, page},
+    stages,
+    tables::{self, Table},
+    words,
+};
+
+/// Longer lists of events are folded.
+const MANY_EVENTS: usize = 40;
+/// How many of the longest waits are listed, and of the most frequent errors.
+const WAITS: usize = 10;
+const ERRORS: usize = 30;
+
+/// Renders the report.
+pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -> String {
+    let name = &run.manifest.name;
+    let title = format!("{}: {name}", assessment.judgement.verdict.name());
+    let (near, others): (Vec<&Figure>, _) =
+        figures.iter().partition(|figure| fault_of(figure, assessment).is_some());
+    let mut sections = vec![
+        ("Failover", failovers(run, assessment, &near)),
+        ("Limits", limits(assessment)),
+        ("Longest waits", waits(assessment)),
+        ("Errors", list(&tables::errors(assessment, ERRORS), "Errors", crate::file::ERRORS)),
+        ("Checks", checks(assessment)),
+        ("Operations", operations(assessment)),
+        ("Stages of a write", stages(run)),
+        ("Figures", html! { @for figure in others { (inline(figure)) } }),
+        ("Events", events(run)),
+        ("What ran where", environment(run)),
+        ("Scenario", scenario(run)),
+        ("Files of this run", files()),
+    ];
+    sections.retain(|(_, content)| !content.0.is_empty());
+    let body = html! {
+        h1 { (name) }
+        p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
+        (verdict(assessment))
+        (tiles(assessment))
+        nav.contents aria-label="Contents" { ul {
+            @for (title, _) in &sections { li { a href={ "#" (anchor(title)) } { (title) } } }
+        } }
+        (explorer::render(run, assessment))
+        @for (title, content) in &sections { (heading(title)) (content) }
+    };
+    page(&title, &body, Some(explorer::SCRIPT))
+}
+
+/// The index of the fault of which a figure is a close-up.
+fn fault_of(figure: &Figure, assessment: &Assessment) -> Option<usize> {
+    let place: usize = figure.name.strip_prefix("fault-")?.parse().ok()?;
+    (place < assessment.failovers.len()).then_some(place)
+}
+
+fn verdict(assessment: &Assessment) -> Markup {
+    let judgement = &assessment.judgement;
+    let name = judgement.verdict.name();
+    html! {
+        div class={ "verdict " (name) } {
+            b { (name) }
+            p { (words::headline(assessment)) "." }
+            @if let [_, others @ ..] = &judgement.reasons[..] {
+                @if !others.is_empty() { ul { @for reason in others { li { (reason) } } } }
+                p { (words::story(assessment)) "." }
+            }
+        }
+        @if let Some(stalls) = words::stalls(assessment) { p { "Note: " (stalls) "." } }
+    }
+}
+
+/// A table, unless it is empty. All its rows are in `file`.
+fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Markup {
+    html! {
+        @if !rows.is_empty() {
+            div.wide tabindex="0" role="group" aria-label=(label) { table {
+                thead { tr { @for name in *columns { th scope="col" { (name) } } } }
+                tbody { @for cells in rows { tr {
+                    @for (place, cell) in cells.iter().enumerate() {
+                        @if place + 1 == cells.len() { td.text { (cell) } } @else { td.short { (cell) } }
+                    }
+                } } }
+            } }
+            @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
+        }
+    }
+}
+
+fn waits(assessment: &Assessment) -> Markup {
+    html! {
+        @if assessment.waits.is_empty() {
+            p { "No operation waited " (words::time(LONG_MS)) " or longer." }
+        } @else {
+            p { "Waits of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
+            (list(&tables::waits(assessment, WAITS), "Longest waits", crate::file::WAITS))
+            p.quiet { "Waits that overlap are one row. The cause is that of the longest of them." }
+        }
+    }
+}
+
+fn tiles(assessment: &Assessment) -> Markup {
+    let total = &assessment.total;
+    let part = |n: u64| match total.offered {
+        0 => "–".to_owned(),
+        offered => format!("{:.3} %", (n as f64 / offered as f64 * 1e5).floor() / 1e3),
+    };
+    let held = assessment.limits.iter().filter(|l| l.holds).count();
+    let mut tiles = vec![
+        (part(total.ok), format!("of {} operations answered", thousands(total.offered))),
+        (
+            total.latencies.quantile_ms(0.99).map_or_else(|| "–".to_owned(), words::time),
+            "p99 of the whole load".to_owned(),
+        ),
+        (thousands(total.failed + total.unknown + total.shed), "failed, unknown or shed".to_owned()),
+    ];
+    if !assessment.limits.is_empty() {
+        tiles.push((format!("{held} of {}", assessment.limits.len()), "limits hold".to_owned()));
+    }
+    let stretches = assessment.failovers.iter().map(Failover::worst_stretch);
+    let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
+    if let Some(worst) = worst {
+        let who = worst.operation.map_or("waiting user", |kind| kind.name());
+        let so = if worst.is_distinguishable() == Some(false) { ": within noise" } else { ", at worst" };
+        tiles.insert(0, (words::unavailable(worst), format!("without an answer for any {who}{so}")));
+    }
+    html! {
+        div.tiles { @for (value, what) in &tiles { div.tile { b { (value) } span { (what) } } } }
+    }
+}
+
+/// Folds long content.
+fn folded(long: bool, summary: &str, content: &Markup) -> Markup {
+    html! {
+        @if long { details { summary { (summary) } (content) } } @else { (content) }
+    }
+}
+
+fn limits(assessment: &Assessment) -> Markup {
+    html! {
+        @if assessment.limits.is_empty() {
+            p { "The scenario sets none." }
+        } @else {
+            div.wide tabindex="0" role="group" aria-label="Limits" { table {
+                thead { tr {
+                    th scope="col" { "limit" } th scope="col" { "measured" } th scope="col" { "holds" }
+                    th.n scope="col" { "samples" }
+                } }
+                tbody { @for limit in &assessment.limits { tr {
+                    th scope="row" {
+                        @match limit.implied {
+                            None => code { (limit.text) },
+                            Some(_) => { (limit.text) br; span.quiet { "implied" } }
+                        }
+                    }
+                    td { (limit.shown) }
+                    td { (limit_mark(limit)) }
+                    td.n { (thousands(limit.samples)) }
+                } } }
+            } }
+            p.quiet {
+                "The warm-up is left out. " code { "@ steady" } " also leaves out what was due between a fault and the "
+                "recovery from its healing, and " code { "@ unstalled" } " the times in which the machine itself stalled. "
+                "An operation that timed out counts with at least its timeout. A limit without samples does not hold. Implied limits hold for every run "
+                "whose scenario does not leave them out."
+            }
+        }
+    }
+}
+
+fn limit_mark(limit: &LimitReport) -> Markup {
+    let (class, word) = words::holds(limit);
+    mark(class, word)
+}
+
+fn operations(assessment: &Assessment) -> Markup {
+    let row = |name: &str, tally: &Tally, class: &str| {
+        html! {
+            tr class=(class) {
+                th scope="row" { (name) }
+                @for count in [tally.offered, tally.ok, tally.failed, tally.unknown, tally.shed] {
+                    td.n { (thousands(count)) }
+                }
+                @for (_, quantile) in words::QUANTILES {
+                    td.n { (words::latency(tally.latencies.quantile_ms(quantile))) }
+                }
+            }
+        }
+    };
+    html! {
+        div.wide tabindex="0" role="group" aria-label="Operations" { table {
+            thead { tr {
+                th scope="col" { "operation" }
+                @for name in ["offered", "ok", "failed", "unknown", "shed"] { th.n scope="col" { (name) } }
+                @for (name, _) in words::QUANTILES { th.n scope="col" { (name) ", ms" } }
+            } }
+            tbody {
+                (row("all", &assessment.total, "all"))
+                @for (kind, tally) in &assessment.by_operation { (row(kind.name(), tally, "")) }
+            }
+        } }
+        p.quiet {
+            @if let Some(sent) = words::send_error(&assessment.total) { (sent) ". " }
+            "This includes the warm-up. Latency is measured from when an operation was due to its answer, however late "
+            "it was sent; quantiles are exact. Unknown operations got no answer in time, and may have taken effect. They "
+            "have no latency, and are only counted. Shed ones were due while too many were in flight, and were never sent."
+        }
+    }
+}
+
+/// The stages of writes, if the nodes have reported them.
+fn stages(run: &RunDirectory) -> Markup {
+    let rows = stages::rows(run);
+    html! {
+        @if !rows.is_empty() {
+            div.wide tabindex="0" role="group" aria-label="Stages of a write" { table {
+                thead { tr { @for (place, name) in stages::COLUMNS.into_iter().enumerate() {
+                    th.n[place > 1] scope="col" { (name) }
+                } } }
+                tbody { @for cells in &rows { tr {
+                    @for (place, cell) in cells.iter().enumerate() { td.n[place > 1] { (cell) } }
+                } } }
+            } }
+            p.quiet {
+                b { "client" } ": the whole write, as users saw it after the warm-up. Each node has measured the stages since "
+                "it was last started, while it led. Their quantiles do not add up to those of the whole."
+            }
+        }
+    }
+}
+
+fn events(run: &RunDirectory) -> Markup {
+    html! {
+        (folded(run.events.len() > MANY_EVENTS, &format!("All {} events", run.events.len()), &html! {
+        div.wide tabindex="0" role="group" aria-label="Events" { table {
+            thead { tr {
+                th.n scope="col" { "requested" } th.n scope="col" { "happened" }
+                th scope="col" { "node" } th scope="col" { "what" }
+            } }
+            tbody { @for event in &run.events { tr {
+                td.n { (format!("{:.3} s", event.invoked_s)) }
+                td.n { (format!("{:.3} s", event.completed_s)) }
+                td { (process_name(event.node)) }
+                td { @match (event.event, event.term) {
+                    (EventKind::Leader, Some(term)) => { "leads term " (term) }
+                    (EventKind::Leader, None) => { "leads" }
+                    (EventKind::Fault, _) => { (event.detail) }
+                    (EventKind::Heal, _) => { (event.detail) " healed" }
+                } }
+            } } }
+        } }
+        }))
+        p.quiet { "Seconds since the load began. Negative values are before that." }
+    }
+}
+
+fn scenario(run: &RunDirectory) -> Markup {
+    html! {
+        p.quiet { "As it ran, with all defaults." }
+        pre.wrapped { (run.scenario_text) }
+    }
+}
+
+fn files() -> Markup {
+    html! {
+        dl { @for (name, what) in crate::files() { dt { code { (name) } } dd { (what) } } }
+    }
+}

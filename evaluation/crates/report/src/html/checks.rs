@@ -1,0 +1,54 @@
+//! What the checks found.
+
+use evaluation_analysis::assessment::Assessment;
+use evaluation_check::{self as check, CheckResult};
+use loadgen_record::quantity::thousands;
+use loadgen_scenario::HistoryCheck;
+use maud::{Markup, html};
+
+use crate::{page::mark, words};
+
+/// Which invariants a check looks at: `invariants 2, 3`.
+fn invariants(check: HistoryCheck) -> String {
+    let numbers: Vec<String> = check::invariants(check).iter().map(u8::to_string).collect();
+    format!("{} {}", if numbers.len() == 1 { "invariant" } else { "invariants" }, numbers.join(", "))
+}
+
+pub(super) fn checks(assessment: &Assessment) -> Markup {
+    html! {
+        div.wide tabindex="0" role="group" aria-label="Checks" { table {
+            thead { tr {
+                th scope="col" { "check" } th scope="col" { "result" } th.n scope="col" { "examined" }
+                th scope="col" { "what it promises" }
+            } }
+            tbody { @for report in &assessment.checks { tr {
+                th scope="row" { code { (report.check.name()) } @if !report.required { br; span.quiet { "not required" } } }
+                td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, report.status())) }
+                td.n { (thousands(report.operations)) }
+                td.text {
+                    (check::promise(report.check)) " (" (invariants(report.check)) ")"
+                    @if let Some(effort) = &report.effort { br; span.quiet { (effort) } }
+                }
+            } } }
+        } }
+        @for report in &assessment.checks {
+            @if let CheckResult::Fail { violations, examples } = &report.result {
+                h3 { (report.check.name()) ": " (words::violations(*violations)) }
+                @if *violations > examples.len() as u64 { p.quiet { "The first " (examples.len()) ":" } }
+                ul.examples { @for example in examples { li { (counter_example(example)) } } }
+            }
+        }
+        @for (reason, checks) in words::inconclusive(&assessment.checks) {
+            h3 { "Inconclusive: " (checks.join(", ")) }
+            ul.examples { li { (reason) } }
+        }
+    }
+}
+
+/// A sentence, and under it the drawing, if there is one.
+fn counter_example(example: &str) -> Markup {
+    match example.split_once('\n') {
+        None => html! { (example) },
+        Some((sentence, drawing)) => html! { (sentence) pre tabindex="0" { (drawing) } },
+    }
+}

@@ -1,0 +1,178 @@
+//! The report: all files that are derived from a run directory, written next to the recordings. One file for each
+//! format.
+
+pub mod ci;
+mod csv;
+#[doc(hidden)]
+pub mod environment;
+mod explorer;
+pub mod figure;
+mod folder;
+mod html;
+#[doc(hidden)]
+pub mod markdown;
+#[doc(hidden)]
+pub mod page;
+mod stages;
+mod style;
+pub mod summary;
+mod tables;
+pub mod terminal;
+#[doc(hidden)]
+pub mod words;
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use evaluation_analysis::assessment::{Assessment, assess};
+use evaluation_run::{RunDirectory, RunDirectoryError};
+#[doc(hidden)]
+pub use folder::{Folder, check_writable};
+use loadgen_record::file as recorded;
+
+use self::figure::{Figure, PaintError};
+
+/// Names of the derived files.
+pub mod file {
+    /// The report for people.
+    pub const HTML: &str = "report.html";
+    /// The report for CI summaries.
+    pub const MARKDOWN: &str = "report.md";
+    /// The report for scripts.
+    pub const SUMMARY: &str = "summary.json";
+    /// The four figures of every fault.
+    pub const FAILOVER: &str = "failover.csv";
+    /// Tenths of a second.
+    pub const TIMESERIES: &str = "timeseries.csv";
+    /// The long waits with their causes.
+    pub const WAITS: &str = "waits.csv";
+    /// The errors by operation and message.
+    pub const ERRORS: &str = "errors.csv";
+    /// PNG and SVG of every figure.
+    pub const FIGURES: &str = "figures";
+}
+
+/// All files of a run directory, with a description.
+pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let (derived, recorded) = FILES.split_at(5);
+    let tables = [
+        (file::WAITS, "the long waits, with their causes and the evidence"),
+        (file::ERRORS, "why operations were not answered, by operation and message"),
+    ];
+    let machine =
+        (recorded::MACHINE, "the probe's syncs and timers, and the kernel's pressure; not of simulated runs");
+    derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([machine])
+}
+
+/// The first fifteen of the [`files`]. The length is part of its type, so it does not grow.
+pub const FILES: [(&str, &str); 15] = [
+    (file::HTML, "this report: one file that needs nothing else"),
+    (file::MARKDOWN, "the same in short, for CI summaries"),
+    (file::SUMMARY, "verdict, counts, latencies, faults, checks and limits, for scripts"),
+    (file::FAILOVER, "the failover figures, one row per fault"),
+    (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per tenth of a second"),
+    ("figures/", "every figure as PNG and SVG"),
+    (recorded::SCENARIO, "the scenario as it ran, with all defaults"),
+    (recorded::MANIFEST, "what ran where: versions, machine, seed, nodes"),
+    (recorded::HISTORY, "every operation: when it was due, sent and ended, with request and answer"),
+    (recorded::LATENCY, "the same latencies as an HdrHistogram interval log, for other tools"),
+    (recorded::EVENTS, "faults, heals and leaders: when they were requested, and when they had happened"),
+    (recorded::NODES, "processor time, memory, tasks and log position, one row per node and second"),
+    (recorded::STAGES, "how long each stage of a write took, one row per node and stage"),
+    (recorded::READBACK, "what every node held after the last heal; the checks compare it with the history"),
+    ("nodes/", "configuration and log of each node that the run started"),
+];
+
+/// A report that cannot be made.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    /// The run directory cannot be read.
+    #[error(transparent)]
+    Run(#[from] RunDirectoryError),
+    /// A figure cannot be painted.
+    #[error(transparent)]
+    Figure(#[from] PaintError),
+    /// A folder that is to be written is a link.
+    #[error("{path} is a link: nothing is written through it")]
+    Link {
+        /// The path that is a link.
+        path: PathBuf,
+    },
+    /// A file cannot be written.
+    #[error("{path}: {source}")]
+    Write {
+        /// The file that was to be written.
+        path: PathBuf,
+        /// The error of the system.
+        source: io::Error,
+    },
+}
+
+/// A report that was made.
+#[derive(Debug, Clone)]
+pub struct Made {
+    /// The run, as read.
+    pub run: RunDirectory,
+    /// The results that it shows.
+    pub assessment: Assessment,
+    /// The report for people.
+    pub html: PathBuf,
+}
+
+/// Reads the run directory at `path`, assesses it, and writes every derived file into it.
+///
+/// # Errors
+/// When the directory cannot be read or written, or a figure cannot be painted.
+pub fn make(path: &Path) -> Result<Made, ReportError> {
+    check_writable(path)?;
+    let run = RunDirectory::open(path)?;
+    let assessment = assess(&run);
+    write(path, &run, &assessment)?;
+    Ok(Made { run, assessment, html: path.join(file::HTML) })
+}
+
+/// Writes all derived files of an assessed run into `path`. Figures of an earlier report are replaced. Nothing is
+/// written through
+/// a link, and readers see each file either complete or as it was before.
+///
+/// # Errors
+/// If a file cannot be written or a figure cannot be painted.
+pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result<(), ReportError> {
+    let figures = figure::all(run, assessment)?;
+    let folder = Folder::open(path)?;
+    write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
+    folder.put(file::FAILOVER, csv::failover(&assessment.failovers).as_bytes())?;
+    folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
+    folder.put(file::WAITS, csv::waits(&assessment.waits).as_bytes())?;
+    folder.put(file::ERRORS, csv::errors(&assessment.errors).as_bytes())?;
+    let summary = summary::Summary::of(run, assessment);
+    folder.put(file::SUMMARY, summary.to_json().as_bytes())?;
+    folder.put(file::MARKDOWN, markdown::render(run, assessment).as_bytes())?;
+    folder.put(file::HTML, html::render(run, assessment, &figures).as_bytes())
+}
+
+/// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.
+#[doc(hidden)]
+pub fn write_figures(folder: &Folder, figures: &[Figure]) -> Result<Folder, ReportError> {
+    let folder = folder.inner(file::FIGURES)?;
+    for figure in figures {
+        folder.put(&format!("{}.png", figure.name), &figure.png)?;
+        folder.put(&format!("{}.svg", figure.name), figure.svg.as_bytes())?;
+    }
+    Ok(folder)
+}
+
+fn is_figure(name: &Path) -> bool {
+    name.extension().is_some_and(|ending| ending == "png" || ending == "svg")
+}
+
+fn is_among(name: &Path, figures: &[Figure]) -> bool {
+    figures.iter().any(|figure| name.file_stem().is_some_and(|stem| stem == figure.name.as_str()))
+}
+
+#[cfg(test)]
+mod scale;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,60 @@
+//! The common parts of all pages: head, headings, tables, figures and marks.
+
+use evaluation_run::foreign_text;
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use crate::{figure::Figure, style};
+
+/// A complete page that works offline, and also without its `script`.
+pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta http-equiv="Content-Security-Policy" content=(style::policy(script));
+                title { (title) }
+                style { (PreEscaped(style::sheet())) }
+            }
+            body {
+                main { (body) }
+                @if let Some(script) = script { script { (PreEscaped(script)) } }
+            }
+        }
+    };
+    foreign_text::lines(&page.into_string())
+}
+
+/// A heading that links can lead to: `What ran where` is `#what-ran-where`.
+pub fn heading(text: &str) -> Markup {
+    html! { h2 id=(anchor(text)) { (text) } }
+}
+
+/// The anchor of a heading.
+pub fn anchor(heading: &str) -> String {
+    heading.to_lowercase().replace(' ', "-")
+}
+
+/// A figure as part of the page.
+pub fn inline(figure: &Figure) -> Markup {
+    // HTML needs no namespace, and this file should not contain any address.
+    let svg = figure.svg.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
+    html! {
+        figure id={ "figure-" (figure.name) } {
+            div.picture tabindex="0" role="img" aria-label=(figure.caption) { (PreEscaped(svg)) }
+            figcaption { (figure.caption) }
+        }
+    }
+}
+
+/// A word with a symbol, so that its meaning does not depend on colour.
+pub fn mark(class: &str, word: &str) -> Markup {
+    let sign = match class {
+        "pass" => "✓",
+        "fail" => "✗",
+        "idle" => "–",
+        _ => "?",
+    };
+    html! { span class={ "mark " (class) } { (sign) " " (word) } }
+}

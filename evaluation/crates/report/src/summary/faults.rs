@@ -1,0 +1,233 @@
+//! The faults in `summary.json`: one by one, and grouped by kind.
+
+use std::collections::BTreeMap;
+
+use evaluation_analysis::failover::{Elect, Failover, Gap, KindFigures, Recover, Unavailable};
+use loadgen_record::statistics::Distribution;
+use serde::Serialize;
+
+use super::rounded;
+
+/// A fault with its figures.
+#[derive(Debug, Clone, Serialize)]
+pub struct Fault {
+    /// The index in the scenario's list of faults.
+    pub index: usize,
+    /// The type of the fault, as in the scenario.
+    pub kind: String,
+    /// The target, as in the scenario.
+    pub target: String,
+    /// The nodes that it affected.
+    pub nodes: Vec<u64>,
+    /// Whether the leader was among them.
+    #[serde(rename = "struck_leader")]
+    pub affected_leader: bool,
+    /// When it had happened.
+    pub injected_at_s: f64,
+    /// When it was healed.
+    pub healed_at_s: Option<f64>,
+    /// To a leader of a higher term.
+    pub elect_ms: Option<f64>,
+    /// The longest outage at the fault.
+    pub unavailable: Outage,
+    /// The longest outage after that, until it had settled.
+    pub healing: Option<Outage>,
+    /// Whether one of them is distinguishable from noise.
+    pub distinguishable: Option<bool>,
+    /// *unavailable* of each operation.
+    pub unavailable_by_operation: BTreeMap<&'static str, Outage>,
+    /// The longest gap between two answers, with or without requests in it.
+    pub longest_gap_ms: f64,
+    /// Whether its end was not observed. Then it is at least this long.
+    pub longest_gap_open_ended: bool,
+    /// The mean time between answers before the fault.
+    pub mean_gap_ms: Option<f64>,
+    /// To the first good second.
+    pub recover_ms: Option<f64>,
+    /// Whether there was no time to observe it.
+    pub recover_undecided: bool,
+    /// Operations not answered in time.
+    pub lost_work: u64,
+    /// From the healing until its nodes had everything that the cluster had then.
+    pub caught_up_ms: Option<f64>,
+}
+
+/// An outage, with the noise to compare it with.
+#[derive(Debug, Clone, Serialize)]
+pub struct Outage {
+    /// The lower bound: from the first operation that was due and had to wait.
+    pub at_least_ms: f64,
+    /// The upper bound: from answer to answer; `null` if its end was not observed.
+    pub at_most_ms: Option<f64>,
+    /// Whether its end was not observed.
+    pub open_ended: bool,
+    /// The last answer before it.
+    pub last_answer_s: f64,
+    /// When the first operation was due that had to wait.
+    pub from_s: f64,
+    /// Until when somebody waited.
+    pub to_s: f64,
+    /// The next answer.
+    pub next_answer_s: f64,
+    /// The longest outages in intervals of the same length without a fault.
+    pub noise: Option<Noise>,
+    /// Whether it is longer than noise.
+    pub distinguishable: Option<bool>,
+    /// The kind of operation that was not answered; `null` if no operation of any kind was.
+    pub operation: Option<&'static str>,
+}
+
+/// The longest outages in earlier intervals without a fault.
+#[derive(Debug, Clone, Serialize)]
+pub struct Noise {
+    /// The lower bound in the last interval before the fault.
+    pub at_least_ms: f64,
+    /// The upper bound of the same.
+    pub at_most_ms: Option<f64>,
+    /// The lower bound of the longest of all.
+    pub worst_at_least_ms: f64,
+    /// The upper bound of the same.
+    pub worst_at_most_ms: Option<f64>,
+    /// The number of intervals.
+    pub times: usize,
+    /// The length of each interval.
+    pub length_s: f64,
+}
+
+/// All faults of one kind.
+#[derive(Debug, Clone, Serialize)]
+pub struct Kind {
+    /// The type of the fault, as in the scenario.
+    pub kind: String,
+    /// How many there were.
+    pub n: usize,
+    /// To a leader of a higher term, of those that affected the leader.
+    pub elect_ms: OverFaults,
+    /// For how many of them an outage is distinguishable from noise.
+    pub distinguishable: usize,
+    /// For how many there was nothing to compare with.
+    pub not_compared: usize,
+    /// The lower bound of the longest outage at the fault.
+    pub unavailable_at_least_ms: OverFaults,
+    /// The upper bound of the same.
+    pub unavailable_at_most_ms: OverFaults,
+    /// The lower bound in the last comparable interval before each of them.
+    pub noise_at_least_ms: OverFaults,
+    /// The lower bound of the longest outage at the healing.
+    pub healing_at_least_ms: OverFaults,
+    /// The longest gap between two answers, with or without requests in it.
+    pub longest_gap_ms: OverFaults,
+    /// To the first good second.
+    pub recover_ms: OverFaults,
+    /// For how many of them that is undecided.
+    pub recover_undecided: usize,
+}
+
+/// The distribution of a figure over faults. Values are `null` if there are none, or if they did not end.
+#[derive(Debug, Clone, Serialize)]
+pub struct OverFaults {
+    /// How many faults have the figure.
+    pub n: usize,
+    /// For how many of these it did not end. They count as worse than all others.
+    pub endless: usize,
+    /// The median, ms.
+    pub p50: Option<f64>,
+    /// The 90th percentile, ms.
+    pub p90: Option<f64>,
+    /// The 99th percentile, ms.
+    pub p99: Option<f64>,
+    /// The highest value, ms.
+    pub max: Option<f64>,
+}
+
+impl Fault {
+    pub(super) fn of(fault: &Failover) -> Self {
+        Self {
+            index: fault.index,
+            kind: fault.kind.clone(),
+            target: fault.target.clone(),
+            nodes: fault.nodes.clone(),
+            affected_leader: fault.elect != Elect::NotLeader,
+            injected_at_s: rounded(fault.injected_s),
+            healed_at_s: fault.healed_s.map(rounded),
+            elect_ms: fault.elect.ms().map(rounded),
+            unavailable: Outage::of(&fault.unavailable),
+            healing: fault.healing.as_ref().map(Outage::of),
+            distinguishable: fault.is_distinguishable(),
+            unavailable_by_operation: fault
+                .unavailable_by_operation
+                .iter()
+                .map(|(kind, u)| (kind.name(), Outage::of(u)))
+                .collect(),
+            longest_gap_ms: rounded(Gap::ms(&fault.longest_gap)),
+            longest_gap_open_ended: fault.longest_gap.open_ended,
+            mean_gap_ms: fault.mean_gap_ms.map(rounded),
+            recover_ms: fault.recover.ms().map(rounded),
+            recover_undecided: matches!(fault.recover, Recover::Undecided { .. }),
+            lost_work: fault.lost_work,
+            caught_up_ms: fault.caught_up_ms.map(rounded),
+        }
+    }
+}
+
+impl Outage {
+    fn of(unavailable: &Unavailable) -> Self {
+        let stretch = &unavailable.stretch;
+        Self {
+            at_least_ms: rounded(stretch.at_least_ms()),
+            at_most_ms: stretch.at_most_ms().map(rounded),
+            open_ended: stretch.open_ended,
+            last_answer_s: to_the_microsecond(stretch.last_answer_s),
+            from_s: to_the_microsecond(stretch.from_s),
+            to_s: to_the_microsecond(stretch.to_s),
+            next_answer_s: to_the_microsecond(stretch.next_answer_s),
+            noise: unavailable.noise.map(|noise| Noise {
+                at_least_ms: rounded(noise.latest.at_least_ms()),
+                at_most_ms: noise.latest.at_most_ms().map(rounded),
+                worst_at_least_ms: rounded(noise.worst.at_least_ms()),
+                worst_at_most_ms: noise.worst.at_most_ms().map(rounded),
+                times: noise.times,
+                length_s: rounded(noise.length_s),
+            }),
+            distinguishable: unavailable.is_distinguishable(),
+            operation: unavailable.operation.map(|kind| kind.name()),
+        }
+    }
+}
+
+impl Kind {
+    pub(super) fn of(kind: &KindFigures) -> Self {
+        Self {
+            kind: kind.kind.clone(),
+            n: kind.faults,
+            elect_ms: OverFaults::of(&kind.elect),
+            distinguishable: kind.distinguishable,
+            not_compared: kind.unknown,
+            unavailable_at_least_ms: OverFaults::of(&kind.unavailable),
+            unavailable_at_most_ms: OverFaults::of(&kind.unavailable_at_most),
+            noise_at_least_ms: OverFaults::of(&kind.noise),
+            healing_at_least_ms: OverFaults::of(&kind.healing),
+            longest_gap_ms: OverFaults::of(&kind.longest_gap),
+            recover_ms: OverFaults::of(&kind.recover),
+            recover_undecided: kind.recover_undecided,
+        }
+    }
+}
+
+impl OverFaults {
+    fn of(values: &Distribution) -> Self {
+        let quantile = |q| values.quantile(q).filter(|value| value.is_finite()).map(rounded);
+        Self {
+            n: values.count(),
+            endless: values.endless(),
+            p50: quantile(0.5),
+            p90: quantile(0.9),
+            p99: quantile(0.99),
+            max: quantile(1.0),
+        }
+    }
+}
+
+fn to_the_microsecond(seconds: f64) -> f64 {
+    (seconds * 1e6).round() / 1e6
+}

@@ -1,0 +1,68 @@
+//! The long waits and the errors as tables of text, the same in every format.
+
+use std::collections::BTreeMap;
+
+use evaluation_analysis::{assessment::Assessment, waits::Wait};
+use evaluation_run::ErrorCount;
+use loadgen_record::quantity::thousands;
+
+use crate::words::time;
+
+/// A table with a header.
+pub struct Table {
+    /// The names of the columns.
+    pub columns: &'static [&'static str],
+    /// The cells, row by row.
+    pub rows: Vec<Vec<String>>,
+    /// How many rows are left out.
+    pub more: usize,
+}
+
+impl Table {
+    fn of<T>(columns: &'static [&'static str], all: &[T], most: usize, row: fn(&T) -> Vec<String>) -> Self {
+        Self { columns, rows: all.iter().take(most).map(row).collect(), more: all.len().saturating_sub(most) }
+    }
+}
+
+/// The longest waits, at most so many.
+pub fn waits(assessment: &Assessment, most: usize) -> Table {
+    Table::of(
+        &["longest wait", "at", "operations", "cause", "evidence"],
+        &assessment.waits,
+        most,
+        |wait: &Wait| {
+            vec![
+                format!("{} ({})", time(wait.longest_ms), wait.operation.name()),
+                format!("{:.3} s", wait.from_s),
+                thousands(wait.operations),
+                wait.cause.words().to_owned(),
+                wait.evidence.clone(),
+            ]
+        },
+    )
+}
+
+/// How many long waits had each cause, the most frequent first: `the machine's disk 12, a fault 1`.
+pub fn causes(assessment: &Assessment) -> String {
+    let mut counts = BTreeMap::new();
+    assessment.waits.iter().for_each(|wait| *counts.entry(wait.cause).or_insert(0) += 1);
+    let mut counts: Vec<_> = counts.into_iter().collect();
+    counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    let counts = counts.into_iter().map(|(cause, count)| format!("{} {}", cause.words(), thousands(count)));
+    counts.collect::<Vec<_>>().join(", ")
+}
+
+/// The most frequent errors, at most so many.
+pub fn errors(assessment: &Assessment, most: usize) -> Table {
+    let columns = &["operation", "outcome", "count", "first", "last", "error, for instance"];
+    Table::of(columns, &assessment.errors, most, |error: &ErrorCount| {
+        vec![
+            error.operation.name().to_owned(),
+            error.outcome.name().to_owned(),
+            thousands(error.count),
+            format!("{:.3} s", error.first_s),
+            format!("{:.3} s", error.last_s),
+            error.example.clone(),
+        ]
+    })
+}

@@ -1,0 +1,79 @@
+//! Counts the operations that were not answered, by kind and message.
+
+use std::collections::BTreeMap;
+
+use loadgen_record::{Operation, Outcome, interval};
+use loadgen_scenario::{OperationKind, OutcomeKind};
+
+/// The maximum number of different errors. Further ones are counted together, by operation and outcome.
+const MAX_ERRORS: usize = 200;
+/// The maximum length of an example, characters.
+const MAX_EXAMPLE: usize = 400;
+
+/// The operations of one kind that ended with the same error.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct ErrorCount {
+    /// The kind of the operations.
+    pub operation: OperationKind,
+    /// How they ended.
+    pub outcome: OutcomeKind,
+    /// The error, without the nodes, times and numbers in which they differ.
+    pub message: String,
+    /// One of the errors, word for word.
+    pub example: String,
+    /// How many there were.
+    pub count: u64,
+    /// When the first of them ended, s.
+    pub first_s: f64,
+    /// When the last of them ended, s.
+    pub last_s: f64,
+}
+
+/// Errors that are being counted.
+#[derive(Debug, Default)]
+pub(crate) struct Errors(BTreeMap<(OperationKind, usize, String), ErrorCount>);
+
+impl Errors {
+    /// Counts an operation that has ended, unless it was answered.
+    pub(crate) fn end(&mut self, operation: &Operation, outcome: &Outcome) {
+        let Some(message) = interval::reason(outcome) else { return };
+        self.add(operation, message, || match outcome {
+            Outcome::Failed(why) | Outcome::Unknown(why) => why.chars().take(MAX_EXAMPLE).collect(),
+            Outcome::Refused(refusal) => refusal.to_string().chars().take(MAX_EXAMPLE).collect(),
+            Outcome::Ok(_) => String::new(),
+        });
+    }
+
+    /// Counts an operation that has no outcome of its own.
+    pub(crate) fn note(&mut self, operation: &Operation, message: &str) {
+        self.add(operation, message.to_owned(), || message.to_owned());
+    }
+
+    fn add(&mut self, operation: &Operation, message: String, example: impl FnOnce() -> String) {
+        let mut key = (operation.kind, operation.outcome as usize, message);
+        if self.0.len() >= MAX_ERRORS && !self.0.contains_key(&key) {
+            key.2 = "other errors".to_owned();
+        }
+        let at_s = operation.done_s().unwrap_or(operation.due_s());
+        let error = self.0.entry(key).or_insert_with_key(|(_, _, message)| ErrorCount {
+            operation: operation.kind,
+            outcome: operation.outcome,
+            message: message.clone(),
+            example: example(),
+            count: 0,
+            first_s: at_s,
+            last_s: at_s,
+        });
+        error.count += 1;
+        error.first_s = error.first_s.min(at_s);
+        error.last_s = error.last_s.max(at_s);
+    }
+
+    /// The most frequent first.
+    pub(crate) fn finish(self) -> Vec<ErrorCount> {
+        let mut errors: Vec<ErrorCount> = self.0.into_values().collect();
+        errors.sort_by_key(|error| std::cmp::Reverse(error.count));
+        errors
+    }
+}

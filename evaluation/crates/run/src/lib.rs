@@ -1,0 +1,323 @@
+//! The run directory, as types that are indexed once.
+
+#[doc(hidden)]
+mod answer;
+mod behind;
+#[doc(hidden)]
+mod call;
+mod errors;
+#[doc(hidden)]
+mod exchange;
+pub mod foreign_text;
+mod history;
+mod listings;
+mod log;
+#[doc(hidden)]
+pub mod parallel;
+mod phases;
+mod quotes;
+mod reading;
+mod sample;
+mod sort;
+#[cfg(any(test, feature = "synthetic"))]
+#[doc(hidden)]
+pub mod synthetic;
+mod whole;
+#[doc(hidden)]
+mod words;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+};
+
+use loadgen_record::{
+    self as record, Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
+    file, foreign,
+    limit::{Recordings, Stalls},
+};
+use loadgen_scenario::Scenario;
+
+#[doc(hidden)]
+pub use answer::{Reply, Shown};
+#[doc(hidden)]
+pub use call::Call;
+pub use errors::ErrorCount;
+#[doc(hidden)]
+pub use exchange::{Exchange, Exchanges};
+pub use history::{History, HistoryError};
+pub use listings::{Line, Listing, Listings};
+pub use loadgen_record::Operation;
+pub use log::{LogTail, NodeLog};
+pub use phases::Phases;
+pub use quotes::{LogLine, is_around};
+pub use sample::Sample;
+
+/// Maximum size of a scenario, bytes. It is a page of text.
+const MAX_SCENARIO: u64 = 1 << 20;
+
+/// A run directory that cannot be evaluated.
+#[derive(Debug, thiserror::Error)]
+pub enum RunDirectoryError {
+    /// The path is not a run directory at all.
+    #[error("{path} is not a run directory: {file} is missing")]
+    NotARun {
+        /// What was given.
+        path: PathBuf,
+        /// The file that every run directory has.
+        file: &'static str,
+    },
+    /// The run was killed, or failed, before it recorded a load.
+    #[error(
+        "{path}: {} is missing: the run did not finish. It was killed, or could not start; see the logs in nodes/",
+        file::MANIFEST
+    )]
+    Unfinished {
+        /// What was given.
+        path: PathBuf,
+    },
+    /// The run has not ended yet.
+    #[error("{path} is still being written: the run goes on, and is judged when it has ended")]
+    StillRunning {
+        /// What was given.
+        path: PathBuf,
+    },
+    /// One of its files cannot be read or is invalid.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// The scenario cannot be read. The reason contains the file and the line.
+    #[error("{0}")]
+    Scenario(String),
+    /// The history contradicts itself.
+    #[error("{path}: {source}")]
+    History {
+        /// The history file.
+        path: PathBuf,
+        /// What is wrong with it.
+        source: HistoryError,
+    },
+}
+
+/// Everything one run recorded.
+#[derive(Debug, Clone)]
+pub struct RunDirectory {
+    /// What was to happen.
+    pub scenario: Scenario,
+    /// The text of the scenario in the directory, for people.
+    pub scenario_text: String,
+    /// The manifest, which describes the run.
+    pub manifest: Manifest,
+    /// All operations with their requests and answers.
+    pub history: History,
+    /// Faults, healings and leaders, in order of completion.
+    pub events: Vec<Event>,
+    /// The measurements of each node, one per second; may be empty.
+    pub nodes: Vec<NodeSample>,
+    /// How long writes spent in each stage on each node; empty if the nodes have not reported it.
+    pub stages: Vec<StageSample>,
+    /// What the run measured of its machine; empty if time was simulated.
+    pub machine: Vec<MachineSample>,
+    /// The final directory of every node; `None` if the run ended before it was read.
+    pub readback: Option<Readback>,
+    /// What is missing in the history, in words; `None` if it is complete.
+    pub history_flaw: Option<String>,
+    /// The logs that the manifest lists, by node.
+    pub logs: BTreeMap<u64, NodeLog>,
+    /// What the nodes logged around faults and about snapshots, in order of time.
+    pub quotes: Vec<LogLine>,
+}
+
+impl RunDirectory {
+    /// Reads the run directory at `path`.
+    ///
+    /// `nodes.csv`, `machine.csv`, `stages.csv` and `readback.bin` may be missing: the figures and checks that need them
+    /// say so. A run that was killed is read as far as it got.
+    ///
+    /// # Errors
+    /// When `path` is no run directory, or one of its files is damaged.
+    pub fn open(path: &Path) -> Result<Self, RunDirectoryError> {
+        let has = |name: &str| is_there(&path.join(name));
+        let mut required = [file::SCENARIO, file::MANIFEST, file::HISTORY, file::EVENTS].into_iter();
+        if let Some(file) = required.find(|name| !has(name)) {
+            let path = path.to_owned();
+            if loadgen_record::is_running(&path) {
+                return Err(RunDirectoryError::StillRunning { path });
+            }
+            if file != file::MANIFEST {
+                return Err(RunDirectoryError::NotARun { path, file });
+            }
+            if !has(file::UNFINISHED) {
+                return Err(RunDirectoryError::Unfinished { path });
+            }
+        }
+        let (scenario, scenario_text) = load_scenario(&path.join(file::SCENARIO))?;
+        let mut run = Self::read_records(path, scenario)?;
+        run.scenario_text = scenario_text;
+        Ok(run)
+    }
+
+    /// Reads everything except the scenario.
+    fn read_records(path: &Path, scenario: Scenario) -> Result<Self, RunDirectoryError> {
+        let is_finished = is_there(&path.join(file::MANIFEST));
+        let manifest =
+            Manifest::read(&path.join(if is_finished { file::MANIFEST } else { file::UNFINISHED }))?;
+        let events = if_present(&path.join(file::EVENTS), record::read_events)?.unwrap_or_default();
+        let machine =
+            if_present(&path.join(file::MACHINE), record::read_machine_samples)?.unwrap_or_default();
+        let nodes = if_present(&path.join(file::NODES), record::read_node_samples)?.unwrap_or_default();
+        let stages = if_present(&path.join(file::STAGES), record::read_stage_samples)?.unwrap_or_default();
+        let readback = if_present(&path.join(file::READBACK), Readback::read)?;
+
+        let (history, history_flaw) = if is_finished {
+            let (history, counted) =
+                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
+            (history, whole::flaw(&counted, &manifest))
+        } else {
+            (
+                reading::read_unfinished(path, manifest.generators)?,
+                Some("the last records were not written".to_owned()),
+            )
+        };
+        let logs = log::read_all(path, &manifest);
+        let quotes = quotes::read(path, &manifest, &events);
+        Ok(Self {
+            logs,
+            quotes,
+            history_flaw,
+            stages,
+            machine,
+            ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
+        })
+    }
+
+    /// Combines the parts of a run, as if it had been read.
+    pub fn from_parts(
+        scenario: Scenario,
+        manifest: Manifest,
+        history: History,
+        mut events: Vec<Event>,
+        nodes: Vec<NodeSample>,
+        readback: Option<Readback>,
+    ) -> Self {
+        events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
+        Self {
+            scenario,
+            scenario_text: String::new(),
+            manifest,
+            history,
+            events,
+            nodes,
+            stages: Vec::new(),
+            machine: Vec::new(),
+            readback,
+            history_flaw: None,
+            logs: BTreeMap::new(),
+            quotes: Vec::new(),
+        }
+    }
+
+    /// The operations of the load, in order of their due times, without those that prepare the run.
+    pub fn load(&self) -> &[Operation] {
+        let all = &self.history.operations;
+        &all[all.partition_point(Operation::is_setup)..]
+    }
+
+    /// The same, as an iterator.
+    pub fn measured(&self) -> impl Iterator<Item = &Operation> + Clone {
+        self.load().iter()
+    }
+
+    /// Those of them that were due outside of warm-up.
+    pub fn after_warmup(&self) -> impl Iterator<Item = &Operation> + Clone {
+        let phases = self.phases();
+        self.measured().filter(move |o| !phases.is_warmup(o.due_s()))
+    }
+
+    /// The stages, with their beginnings and ends.
+    pub fn phases(&self) -> Phases {
+        Phases::of(&self.scenario.load.stages)
+    }
+
+    /// When the load ended, s: with the last stage or, if the run was ended early, with the last operation that was
+    /// due. There were no
+    /// requests after that, so a lack of answers is not an outage.
+    pub fn end_s(&self) -> f64 {
+        let planned_s = self.phases().end_s();
+        match self.manifest.interrupted {
+            None => planned_s,
+            Some(_) => self.load().last().map_or(0.0, Operation::due_s).min(planned_s),
+        }
+    }
+
+    /// The times in which the machine itself stalled.
+    pub fn stalls(&self) -> Stalls {
+        let Self { scenario, manifest, machine, nodes, events, .. } = self;
+        Stalls::of(Recordings {
+            scenario,
+            manifest,
+            machine,
+            nodes,
+            events,
+            operations: self.load(),
+            end_s: self.end_s(),
+        })
+    }
+
+    /// The stages of a write that nodes have reported, in their order. Unknown ones come last.
+    pub fn stage_names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = Vec::new();
+        for sample in &self.stages {
+            if !names.contains(&sample.stage.as_str()) {
+                names.push(&sample.stage);
+            }
+        }
+        // The sort is stable, so unknown stages keep their order.
+        names.sort_by_key(|name| STAGES.iter().position(|known| known == name).unwrap_or(STAGES.len()));
+        names
+    }
+
+    /// The measurements of a stage that writes went through, by node.
+    pub fn of_stage(&self, stage: &str) -> Vec<&StageSample> {
+        let told = self.stages.iter().filter(|sample| sample.stage == stage && sample.count > 0);
+        let mut told: Vec<&StageSample> = told.collect();
+        told.sort_by_key(|sample| sample.node);
+        told
+    }
+
+    /// How many log entries each node lacked compared with the furthest one, for each of the samples in `nodes`.
+    pub fn entries_behind(&self) -> Vec<u64> {
+        behind::entries_behind(&self.nodes)
+    }
+
+    /// The numbers of all nodes, sorted.
+    pub fn node_ids(&self) -> Vec<u64> {
+        let mut ids: Vec<u64> = self.manifest.nodes.iter().map(|n| n.id).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        ids
+    }
+}
+
+fn if_present<T>(
+    path: &Path,
+    read: impl FnOnce(&Path) -> Result<T, RecordError>,
+) -> Result<Option<T>, RunDirectoryError> {
+    if is_there(path) { Ok(Some(read(path)?)) } else { Ok(None) }
+}
+
+/// Whether anything has this name, even a broken link.
+fn is_there(path: &Path) -> bool {
+    !path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
+/// Reads and validates the scenario. Also returns its text.
+fn load_scenario(path: &Path) -> Result<(Scenario, String), RunDirectoryError> {
+    let text = foreign::read_text(path, MAX_SCENARIO)?;
+    let name = path.display().to_string();
+    let scenario = Scenario::parse(&text, &name).map_err(|e| RunDirectoryError::Scenario(e.to_string()))?;
+    Ok((scenario, text))
+}
+
+#[cfg(test)]
+mod tests;

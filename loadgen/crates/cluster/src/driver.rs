@@ -1,0 +1,211 @@
+//! The capabilities of drivers: control of nodes, of the links between them, and of their disks and clocks. Processes,
+//! containers and sockets are not mentioned here.
+
+use std::{collections::BTreeMap, fmt, future::ready, path::PathBuf, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use veil_env::{
+    disk::DiskTrouble,
+    network::{Network, Tcp},
+};
+use veil_types::{Member, NodeId};
+
+use crate::{
+    Containers, DriverError, NodeLimits,
+    access::NodeAccess,
+    error::LocalError,
+    link::{DirectedLink, Shape},
+    pool::Launcher,
+};
+
+/// An action of a driver. It completes when the effect has occurred.
+pub type DriverFuture<'a, T = ()> = BoxFuture<'a, Result<T, DriverError>>;
+
+/// Starts, ends and slows nodes.
+pub trait NodeControl {
+    /// Ends a node as abruptly as a power cut would. Fails if it is already down, or has ended by itself.
+    fn kill(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Asks a node to end, and waits until it has. Fails if it is already down.
+    fn stop(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Starts a stopped node with its existing storage, and waits until it listens.
+    fn restart(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Pauses a node.
+    fn pause(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Resumes a paused node.
+    fn resume(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Removes all data of a node that is down. It will not found a cluster when it is started.
+    fn wipe(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Limits a node to a share of one processor. `None` restores its original limit.
+    fn throttle(&self, node: NodeId, share: Option<f64>) -> DriverFuture<'_>;
+}
+
+/// Cuts, slows and tests links.
+pub trait LinkControl {
+    /// Changes the properties of these links.
+    fn change_links<'a>(
+        &'a self,
+        links: &'a [DirectedLink],
+        change: &'a (dyn Fn(&mut Shape) + Sync),
+    ) -> DriverFuture<'a>;
+
+    /// The current properties of a link, as set by [`LinkControl::change_links`].
+    fn shape(&self, link: DirectedLink) -> Shape;
+
+    /// How long it currently takes to connect from one node to the cluster port of another, until that node says hello;
+    /// `None` if it fails.
+    fn comes_through(&self, from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>>;
+}
+
+/// Fills the disks of nodes.
+pub trait DiskControl: Sync {
+    /// Fills up a node's disk.
+    fn fill(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Frees the space again. If the node has ended in the meantime, it is restarted.
+    fn free(&self, node: NodeId) -> DriverFuture<'_>;
+}
+
+/// Sets the clocks of nodes.
+pub trait ClockControl: Sync {
+    /// Makes the clocks of a node wrong, or [right](WrongClock::RIGHT) again.
+    fn set_clock(&self, node: NodeId, clock: WrongClock) -> DriverFuture<'_>;
+}
+
+/// Breaks machines in ways that go beyond ending a process.
+pub trait MachineControl: Sync {
+    /// Cuts the power of a node's machine. Unlike [`NodeControl::kill`], this closes no connections, so the other sides
+    /// do not notice. [`NodeControl::restart`] restores the power.
+    fn cut_power(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Makes writes to a node's disk hang or fail. `None` heals the disk.
+    fn disturb_disk(&self, node: NodeId, trouble: Option<DiskTrouble>) -> DriverFuture<'_>;
+
+    /// Flips a bit in a node's data.
+    fn flip_bit(&self, node: NodeId) -> DriverFuture<'_>;
+
+    /// Starts a node that is down, as [`NodeControl::restart`] does. Returns whether the node accepts its data. If not,
+    /// it stays down.
+    fn try_restart(&self, node: NodeId) -> DriverFuture<'_, bool>;
+}
+
+/// An error of a node's clocks.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct WrongClock {
+    /// How far the time of day is ahead, milliseconds.
+    pub off_ms: i64,
+    /// How fast time passes; 1 is correct.
+    pub rate: f64,
+    /// Whether the time of day stands still, while timers go on.
+    pub stopped: bool,
+}
+
+impl WrongClock {
+    /// A correct clock: this heals a wrong one.
+    pub const RIGHT: Self = Self { off_ms: 0, rate: 1.0, stopped: false };
+}
+
+/// The state that a node reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NodeState {
+    /// The latest term that it knows.
+    pub term: u64,
+    /// The leader of that term, if it knows one.
+    pub leader: Option<NodeId>,
+    /// The index of the last log entry that it has applied.
+    pub applied: u64,
+}
+
+/// Asks nodes of another system than Veil for their state.
+pub trait NodeStates: Send + Sync {
+    /// The state of a node, or `None` if it does not answer. Callers set the time limit.
+    fn state(&self, node: NodeId) -> BoxFuture<'_, Option<NodeState>>;
+}
+
+/// A cluster that a run has started.
+///
+/// Dropping it ends every node. Only configurations and logs remain, and the nodes' data and keys if these are kept.
+pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
+    /// All members with their addresses for other nodes, whether or not they are running.
+    fn members(&self) -> &[Member];
+
+    /// The nodes' disks, if each has one of its own.
+    fn disks(&self) -> Option<&dyn DiskControl> {
+        None
+    }
+
+    /// The nodes' clocks, if each has its own.
+    fn clocks(&self) -> Option<&dyn ClockControl> {
+        None
+    }
+
+    /// The nodes' machines, if each has one that can be broken.
+    fn machines(&self) -> Option<&dyn MachineControl> {
+        None
+    }
+
+    /// How load generators reach the nodes from outside.
+    fn access(&self) -> NodeAccess;
+
+    /// The network that carries bytes to the nodes from outside, below TLS and routes.
+    fn transport(&self) -> Arc<dyn Network> {
+        Arc::new(Tcp::default())
+    }
+
+    /// The network over which the run itself reaches the nodes.
+    ///
+    /// # Errors
+    /// When the certificates of the cluster cannot be used.
+    fn network(&self) -> Result<Arc<dyn Network>, DriverError> {
+        Ok(self.access().over(self.transport()).map_err(LocalError::Tls)?)
+    }
+
+    /// A way of starting load generators inside the nodes' network, if there is a separate one. They can read these
+    /// folders under the same paths.
+    fn inside(&self, _folders: Vec<PathBuf>) -> Option<Box<dyn Launcher>> {
+        None
+    }
+
+    /// How nodes of another system than Veil are asked for their state.
+    fn states(&self) -> Option<Arc<dyn NodeStates>> {
+        None
+    }
+
+    /// Nodes that were killed because they ran out of memory, and are still down.
+    fn out_of_memory(&self) -> BoxFuture<'_, Vec<NodeId>> {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// The first panic of a task, if the nodes run in this process.
+    fn panic(&self) -> Option<String> {
+        None
+    }
+
+    /// A description of the cluster for the run directory.
+    fn describe(&self) -> Description;
+
+    /// Stops all nodes, and collects their logs.
+    fn end(&self) -> BoxFuture<'_, ()>;
+}
+
+/// The description of a cluster.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Description {
+    /// Engine, image and network, if nodes are containers.
+    pub containers: Option<Containers>,
+    /// The resource limits of each node, if there are any.
+    pub limits: Option<NodeLimits>,
+    /// How links are routed, cut and shaped, in words.
+    pub links: &'static str,
+    /// How many bytes the nodes have sent each other so far, if the driver counts them.
+    pub cluster_bytes: Option<u64>,
+    /// The names of the nodes' containers.
+    pub container_names: BTreeMap<NodeId, String>,
+    /// The version that the servers of another system report.
+    pub server_version: Option<String>,
+}

@@ -1,0 +1,155 @@
+//! The link proxy. It forwards connections of a run, and can delay, slow, disturb or cut each direction of each link
+//! separately.
+//!
+//! A silent cut is like a pulled cable: connections stay open, and nothing arrives. Data that was sent is delivered
+//! after the link is healed, as with TCP. Any other cut resets open and new connections, like a firewall that rejects
+//! packets. Within a connection, nothing is reordered or lost.
+
+mod lead;
+mod proxy;
+mod pump;
+mod shape;
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::Instant};
+use veil_types::NodeId;
+
+#[doc(hidden)]
+pub use lead::{lead, reset};
+pub use proxy::Proxy;
+#[doc(hidden)]
+pub use proxy::lead_to;
+pub use shape::{Quality, Shape};
+
+/// The minimum time after which TCP retransmits a lost packet (Linux).
+pub const RETRANSMISSION: Duration = Duration::from_millis(200);
+
+/// How much delay a slow line may make up for, because timers round up to whole milliseconds.
+const CATCH_UP: Duration = Duration::from_millis(2);
+
+/// How long a listener waits after it could not accept a connection, as when the run has too many open files.
+#[doc(hidden)]
+pub const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+
+/// A link from one node to another. The opposite direction is another link.
+pub type DirectedLink = (NodeId, NodeId);
+
+/// Everything outside the cluster: simulated users, and the run itself.
+pub const OUTSIDE: NodeId = 0;
+
+/// The shapes of all directed links between nodes.
+#[derive(Debug, Clone)]
+pub struct Links {
+    links: BTreeMap<DirectedLink, (watch::Sender<Shape>, Line)>,
+    /// The quality of each link without any fault.
+    usual: Quality,
+}
+
+impl Links {
+    /// Undisturbed links between all of these nodes.
+    pub fn between(nodes: &[NodeId]) -> Self {
+        let pairs = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
+        let links = pairs.filter(|(from, to)| from != to).map(|pair| (pair, Default::default()));
+        Self { links: links.collect(), usual: Quality::HARMLESS }
+    }
+
+    /// The same links, but with this quality even without a fault.
+    #[doc(hidden)]
+    pub fn usually(self, usual: Quality) -> Self {
+        Self { usual, ..self }
+    }
+
+    /// The lane from one node to another, for the proxies that forward connections along it. `None` if the nodes are
+    /// unknown or the same.
+    pub fn lane(&self, link: DirectedLink) -> Option<Lane> {
+        let (shape, line) = self.links.get(&link)?;
+        Some(Lane { shape: shape.subscribe(), line: line.clone(), usual: self.usual })
+    }
+
+    /// The current shape of a link. Unknown links are undisturbed.
+    pub fn shape(&self, link: DirectedLink) -> Shape {
+        self.links.get(&link).map(|(shape, _)| shape.borrow().clone()).unwrap_or_default()
+    }
+
+    /// Changes these links. There is none from a node to itself.
+    pub fn change(&self, links: &[DirectedLink], change: &dyn Fn(&mut Shape)) {
+        for (shape, _) in links.iter().filter_map(|link| self.links.get(link)) {
+            shape.send_modify(change);
+        }
+    }
+
+    /// How many bytes were sent along all links between nodes.
+    #[doc(hidden)]
+    pub fn carried(&self) -> u64 {
+        let between = self.links.iter().filter(|((from, to), _)| *from != OUTSIDE && *to != OUTSIDE);
+        between.map(|(_, (_, line))| line.carried.load(Ordering::Relaxed)).sum()
+    }
+
+    /// All links with their current shape.
+    pub fn all(&self) -> impl Iterator<Item = (DirectedLink, Shape)> {
+        self.links.iter().map(|(link, (shape, _))| (*link, shape.borrow().clone()))
+    }
+}
+
+/// The line of one directed link, which its connections share.
+#[derive(Debug, Clone, Default)]
+struct Line {
+    /// When the line has transmitted all data so far.
+    free: Arc<Mutex<Option<Instant>>>,
+    /// How many bytes were sent along it.
+    carried: Arc<AtomicU64>,
+}
+
+impl Line {
+    /// Queues data on the line. Returns when it will have been transmitted.
+    fn send(&self, bytes: usize, rate: u64) -> Instant {
+        let mut free = self.free.lock();
+        // Make up for timers that fired late.
+        let now = Instant::now();
+        let since = now.checked_sub(CATCH_UP).unwrap_or(now);
+        let begin = free.map_or(now, |free| free.max(since));
+        let done = begin + Duration::from_secs_f64(bytes as f64 / rate.max(1) as f64);
+        *free = Some(done);
+        done
+    }
+
+    fn count(&self, bytes: usize) {
+        self.carried.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+}
+
+/// One direction of a link, for use by proxies.
+#[derive(Debug, Clone)]
+pub struct Lane {
+    shape: watch::Receiver<Shape>,
+    line: Line,
+    usual: Quality,
+}
+
+impl Lane {
+    fn quality(&self) -> Quality {
+        self.shape.borrow().quality().and(&self.usual)
+    }
+
+    /// Waits until the link is not cut. Returns `false` if the links are gone, because the run is over.
+    #[doc(hidden)]
+    pub async fn passable(&mut self) -> bool {
+        self.shape.wait_for(|shape| !shape.is_cut()).await.is_ok()
+    }
+
+    /// Waits until connections are reset.
+    async fn reset(&mut self) {
+        if self.shape.wait_for(Shape::is_reset).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}

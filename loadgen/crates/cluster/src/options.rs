@@ -1,0 +1,118 @@
+//! The settings with which a driver starts a cluster.
+
+use std::{path::PathBuf, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use veil_config::{CoordinatorConfig, ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig};
+use veil_types::{Member, NodeId};
+
+use crate::NodeLimits;
+
+/// How nodes are started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "snake_case")]
+pub enum Driver {
+    /// Each node is a process of this machine.
+    Process,
+    /// Each node is a container with an address of its own.
+    Docker,
+    /// Each node is a container on one of several machines.
+    Hosts,
+    /// All nodes share a simulated world, which a seed repeats.
+    Simulated,
+}
+
+impl Driver {
+    /// Every driver, in the order in which messages list them.
+    pub const ALL: [Self; 4] = [Self::Process, Self::Docker, Self::Hosts, Self::Simulated];
+
+    /// The name used in scenarios and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Process => "process",
+            Self::Docker => "docker",
+            Self::Hosts => "hosts",
+            Self::Simulated => "simulated",
+        }
+    }
+}
+
+/// A node whose disk is slow during the whole run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SlowDisk {
+    /// The id of the node whose disk is slow.
+    pub node: u32,
+    /// How much longer each sync takes.
+    pub sync: Duration,
+}
+
+/// What faults will do to the links of a cluster, so that the driver can prepare for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LinkNeeds {
+    /// Nothing: connections are direct.
+    None,
+    /// Links are cut.
+    Cuts,
+    /// Links are slow or lose packets, and may also be cut.
+    Shapes,
+    /// Connections are broken, and links may also be slow or cut.
+    Breaks,
+}
+
+/// The cluster to start.
+#[derive(Debug, Clone)]
+pub struct StartOptions {
+    /// The number of nodes.
+    pub nodes: u32,
+    /// How many of them found the cluster, starting with the first. The others start empty, and wait until they are
+    /// added.
+    pub founders: u32,
+    /// The folder in which the folders of the nodes are created.
+    pub folder: PathBuf,
+    /// The executable; it must understand `node --config FILE` as this one does.
+    pub program: PathBuf,
+    /// The timing and storage settings of Raft.
+    pub raft: RaftConfig,
+    /// The sealing threads of each node.
+    pub sealing: SealingConfig,
+    /// What faults will do to links.
+    pub links: LinkNeeds,
+    /// Whether links use TLS instead of plain TCP. Containers need TLS, because they are not on loopback.
+    pub tls: bool,
+    /// Decides jitter, loss and resets of the link proxy.
+    pub seed: u64,
+    /// About how many operations the load will have; 0 if that is unknown. Simulated nodes space their snapshots by it.
+    pub operations: u64,
+    /// The resource limits of each node. They do not apply to processes.
+    pub limits: NodeLimits,
+    /// A node whose disk is slow, if one is.
+    pub slow_disk: Option<SlowDisk>,
+    /// Who assigns sealing tasks.
+    pub coordinator: CoordinatorConfig,
+    /// The database server on which the nodes keep their log: see [`NodeConfig::store`](veil_config::NodeConfig::store). Only
+    /// nodes that are processes can use one.
+    pub store: Option<String>,
+    /// Keep the nodes' data folders, which may be large, and the cluster's keys. Configurations and logs are always kept.
+    pub keep_data: bool,
+}
+
+/// The members in a node's configuration: a founder gets all founders, a node that joins later gets none.
+pub fn founding(members: &[Member], founders: u32, node: NodeId) -> Vec<Member> {
+    let is_founder = |id: NodeId| id <= NodeId::from(founders);
+    members.iter().filter(|member| is_founder(node) && is_founder(member.id)).cloned().collect()
+}
+
+/// The settings that make a node worse than the others.
+pub fn experiment(slow_disk: Option<SlowDisk>, node: NodeId) -> ExperimentConfig {
+    let slow = slow_disk.filter(|slow| NodeId::from(slow.node) == node);
+    ExperimentConfig { sync_delay: slow.map_or(Duration::ZERO, |slow| slow.sync) }
+}
+
+/// Removes the limits on registrations, because all simulated users come from a few addresses.
+pub fn everybody_may_register() -> LimitsConfig {
+    LimitsConfig {
+        registrations_per_minute: 0,
+        registrations_per_minute_per_address: 0,
+        ..LimitsConfig::default()
+    }
+}

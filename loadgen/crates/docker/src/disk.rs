@@ -1,0 +1,75 @@
+//! Fills, frees and copies a node's volume.
+
+use std::path::Path;
+
+use bollard::{
+    body_full, body_stream,
+    errors::Error,
+    query_parameters::{DownloadFromContainerOptionsBuilder, UploadToContainerOptionsBuilder},
+};
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use loadgen_cluster::{DriverError, error::at_path};
+
+use crate::{
+    container::{DATA, Spec},
+    engine::Engine,
+    error::failed,
+};
+
+/// The file that fills the volume.
+const BALLAST: &str = "ballast";
+/// Size of the pieces in which this file is sent, bytes. It consists of zeros.
+const PIECE: u64 = 1 << 20;
+/// The text in the engine's error if a volume is full.
+const FULL: &str = "no space left on device";
+
+/// Fills up a node's volume, which must have a limited size.
+pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError> {
+    let what = || format!("fill the volume {}", spec.name);
+    let Some(size) = spec.limits.disk_bytes else {
+        let error = "its size is not limited".to_owned();
+        return Err(failed(what())(Error::DockerStreamError { error }));
+    };
+    let zeros = Bytes::from(vec![0; PIECE as usize]);
+    let pieces = (0..size.div_ceil(PIECE)).map(move |_| zeros.clone());
+    let archive = stream::iter(std::iter::once(Bytes::from(header(size))).chain(pieces));
+    let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
+    // The file must be smaller than the volume, because existing files take space too.
+    match engine.docker.upload_to_container(&spec.keeper(), Some(into), body_stream(archive)).await {
+        Err(Error::DockerResponseServerError { message, .. }) if message.contains(FULL) => Ok(()),
+        Err(error) => Err(failed(what())(error)),
+        Ok(()) => Err(failed(what())(Error::DockerStreamError { error: "there is space left".to_owned() })),
+    }
+}
+
+/// Frees the space again.
+pub(crate) async fn free(engine: &Engine, spec: &Spec) -> Result<(), DriverError> {
+    let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
+    let empty = body_full(Bytes::from(header(0)));
+    let freed = engine.docker.upload_to_container(&spec.keeper(), Some(into), empty).await;
+    freed.map_err(failed(format!("free the volume {}", spec.name)))
+}
+
+/// The beginning of a tar archive that holds the ballast.
+fn header(size: u64) -> Vec<u8> {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(size);
+    header.set_mode(0o600);
+    // The name is short, so it fits.
+    let _ = header.set_path(BALLAST);
+    header.set_cksum();
+    header.as_bytes().to_vec()
+}
+
+/// Copies a node's data into a folder of this machine.
+pub(crate) async fn copy(engine: &Engine, spec: &Spec, to: &Path) -> Result<(), DriverError> {
+    let from = DownloadFromContainerOptionsBuilder::default().path(DATA).build();
+    let mut archive = Vec::new();
+    let mut pieces = engine.docker.download_from_container(&spec.name, Some(from));
+    while let Some(piece) = pieces.next().await {
+        archive.extend_from_slice(&piece.map_err(failed(format!("copy the volume {}", spec.name)))?);
+    }
+    let unpacked = tar::Archive::new(&archive[..]).unpack(to);
+    unpacked.map_err(at_path(to))
+}

@@ -1,0 +1,199 @@
+//! The functions of the container engine that a cluster needs.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use bollard::{
+    Docker,
+    errors::Error,
+    models::{ContainerState, ContainerStateStatusEnum},
+    query_parameters::{
+        KillContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder, RemoveContainerOptionsBuilder,
+        RemoveVolumeOptionsBuilder, WaitContainerOptionsBuilder,
+    },
+};
+use futures_util::StreamExt;
+use loadgen_cluster::{DriverError, Host};
+use tokio::process::Command;
+use veil_env::os_error::with_causes;
+
+use crate::{
+    error::{EngineError, failed},
+    secure::SecureEngine,
+    tunnel::Tunnel,
+};
+
+/// The status if an object does not exist.
+const NOT_FOUND: u16 = 404;
+/// The status if another operation on the object is in progress.
+const CONFLICT: u16 = 409;
+/// The status if an object is already in the requested state.
+const NOT_MODIFIED: u16 = 304;
+
+/// How long the engine of another host may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an engine may take to answer a ping.
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A connection to an engine that answers.
+#[derive(Debug, Clone)]
+pub(crate) struct Engine {
+    pub(crate) docker: Docker,
+    /// Its name, version and API version.
+    pub(crate) description: String,
+    /// Kept open for as long as the engine is in use.
+    _tunnel: Option<Arc<Tunnel>>,
+}
+
+impl Engine {
+    /// Finds the engine where `DOCKER_HOST` says, or at its usual socket, and agrees on a version of the
+    /// API with it.
+    pub(crate) async fn connect() -> Result<Self, DriverError> {
+        let none = |error: Error| EngineError::NoEngine { reason: error.to_string() };
+        Ok(Self::greet(Docker::connect_with_defaults()).await.map_err(none)?)
+    }
+
+    /// The engine of another host.
+    pub(crate) async fn at(host: &Host) -> Result<Self, DriverError> {
+        let Host { engine: address, certificates, .. } = host;
+        let (connected, tunnel) = if address.starts_with("ssh://") {
+            let tunnel = Tunnel::open(Command::new("ssh"), host).await?;
+            (Docker::connect_with_host(&tunnel.address()), Some(Arc::new(tunnel)))
+        } else if let Some(folder) = certificates {
+            (SecureEngine::new(address, folder)?.connect(ANSWER_TIMEOUT), None)
+        } else {
+            (Docker::connect_with_host(address), None)
+        };
+        let none = |error: Error| {
+            let (engine, reason) = (address.clone(), with_causes(&error));
+            EngineError::NoAnswer { engine, reason }
+        };
+        let connected = connected.map(|docker| docker.with_timeout(ANSWER_TIMEOUT));
+        Ok(Self { _tunnel: tunnel, ..Self::greet(connected).await.map_err(none)? })
+    }
+
+    async fn greet(connected: Result<Docker, Error>) -> Result<Self, Error> {
+        let docker = connected?.negotiate_version().await?;
+        let version = docker.version().await?;
+        let description = format!(
+            "Docker {}, API {}",
+            version.version.unwrap_or_else(|| "of unknown version".to_owned()),
+            docker.client_version()
+        );
+        Ok(Self { docker, description, _tunnel: None })
+    }
+
+    /// Whether the engine still answers. If not, its host is lost.
+    pub(crate) async fn is_there(&self) -> bool {
+        matches!(tokio::time::timeout(PING_TIMEOUT, self.docker.ping()).await, Ok(Ok(_)))
+    }
+
+    /// The state of a container; `None` if it does not exist.
+    pub(crate) async fn state(&self, container: &str) -> Result<Option<ContainerState>, DriverError> {
+        match self.docker.inspect_container(container, None).await {
+            Ok(found) => Ok(found.state),
+            Err(error) if is(&error, NOT_FOUND) => Ok(None),
+            Err(error) => Err(failed(format!("inspect {container}"))(error)),
+        }
+    }
+
+    /// Whether a container runs. This includes paused ones.
+    pub(crate) async fn is_up(&self, container: &str) -> Result<bool, DriverError> {
+        let state = self.state(container).await?;
+        Ok(state.is_some_and(|state| state.running == Some(true)))
+    }
+
+    /// Sends a signal and waits until the engine knows that the container has ended.
+    pub(crate) async fn end_with(&self, container: &str, signal: &str) -> Result<(), DriverError> {
+        let kill = KillContainerOptionsBuilder::default().signal(signal).build();
+        let killed = self.docker.kill_container(container, Some(kill)).await;
+        killed.map_err(failed(format!("send {signal} to {container}")))?;
+        let until = WaitContainerOptionsBuilder::default().condition("not-running").build();
+        let mut ended = self.docker.wait_container(container, Some(until));
+        match ended.next().await {
+            // A nonzero exit code is reported as an error.
+            None | Some(Ok(_) | Err(Error::DockerContainerWaitError { .. })) => Ok(()),
+            Some(Err(error)) => Err(failed(format!("wait for the end of {container}"))(error)),
+        }
+    }
+
+    /// Everything that a container has written to standard output and standard error.
+    pub(crate) async fn log(&self, container: &str) -> Result<Vec<u8>, DriverError> {
+        self.said(container, LogsOptionsBuilder::default().stdout(true).stderr(true).build()).await
+    }
+
+    /// The standard error of a container.
+    pub(crate) async fn complaints(&self, container: &str) -> Result<Vec<u8>, DriverError> {
+        self.said(container, LogsOptionsBuilder::default().stderr(true).build()).await
+    }
+
+    async fn said(&self, container: &str, which: LogsOptions) -> Result<Vec<u8>, DriverError> {
+        let mut said = self.docker.logs(container, Some(which));
+        let mut log = Vec::new();
+        while let Some(piece) = said.next().await {
+            log.extend_from_slice(
+                &piece.map_err(failed(format!("read the log of {container}")))?.into_bytes(),
+            );
+        }
+        Ok(log)
+    }
+
+    /// Removes a container, running or not, with its anonymous volume. Does nothing if it does not exist.
+    pub(crate) async fn remove_container(&self, container: &str) -> Result<(), DriverError> {
+        let force = RemoveContainerOptionsBuilder::default().force(true).v(true).build();
+        match self.docker.remove_container(container, Some(force)).await {
+            // An earlier removal was interrupted, and the engine continues with it.
+            Err(error) if is(&error, CONFLICT) => {
+                let until = WaitContainerOptionsBuilder::default().condition("removed").build();
+                // Any result is fine, because the container is gone then.
+                let _ = self.docker.wait_container(container, Some(until)).next().await;
+                match self.state(container).await? {
+                    None => Ok(()),
+                    Some(_) => Err(failed(format!("remove {container}"))(error)),
+                }
+            }
+            removed => gone(removed).map_err(failed(format!("remove {container}"))),
+        }
+    }
+
+    /// Removes an unused volume. Does nothing if it does not exist.
+    pub(crate) async fn remove_volume(&self, volume: &str) -> Result<(), DriverError> {
+        let force = RemoveVolumeOptionsBuilder::default().force(true).build();
+        let removed = self.docker.remove_volume(volume, Some(force)).await;
+        gone(removed).map_err(failed(format!("remove the volume {volume}")))
+    }
+
+    /// Removes an unused network. Does nothing if it does not exist.
+    pub(crate) async fn remove_network(&self, network: &str) -> Result<(), DriverError> {
+        gone(self.docker.remove_network(network).await)
+            .map_err(failed(format!("remove the network {network}")))
+    }
+}
+
+/// Why a container is down, in words.
+pub(crate) fn how_it_ended(state: &ContainerState) -> String {
+    match (state.status, state.exit_code) {
+        (Some(ContainerStateStatusEnum::CREATED), _) => "it was never started".to_owned(),
+        (_, Some(code)) if state.oom_killed == Some(true) => {
+            format!("it ended by itself: out of memory, exit code {code}")
+        }
+        (_, Some(code)) => format!("it has ended by itself: exit code {code}"),
+        (_, None) => "it is not running".to_owned(),
+    }
+}
+
+/// A filter for a label, in the form that the engine expects.
+pub(crate) fn filter(label: &str) -> HashMap<&'static str, Vec<String>> {
+    HashMap::from([("label", vec![label.to_owned()])])
+}
+
+fn is(error: &Error, status: u16) -> bool {
+    matches!(error, Error::DockerResponseServerError { status_code, .. } if *status_code == status)
+}
+
+/// Removing something that does not exist counts as a success.
+fn gone(removed: Result<(), Error>) -> Result<(), Error> {
+    match removed {
+        Err(error) if is(&error, NOT_FOUND) || is(&error, NOT_MODIFIED) => Ok(()),
+        other => other,
+    }
+}

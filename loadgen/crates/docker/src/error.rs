@@ -1,0 +1,49 @@
+//! The errors of the container engine.
+
+use std::{io, net::IpAddr, path::PathBuf};
+
+use bollard::errors::Error;
+use loadgen_cluster::DriverError;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EngineError {
+    #[error("no Docker engine answers ({reason}); start one, or run with --driver process")]
+    NoEngine { reason: String },
+    #[error("no Docker engine answers at {engine} ({reason})")]
+    NoAnswer { engine: String, reason: String },
+    #[error("ssh does not reach {engine}: {reason}")]
+    NoTunnel { engine: String, reason: String },
+    #[error("{path} cannot be used for TLS with a Docker engine: {reason}")]
+    Certificate { path: PathBuf, reason: String },
+    #[error("there are no hosts to place nodes on")]
+    NoHosts,
+    #[error("{host} cannot be reached: {source}")]
+    NoRoute { host: IpAddr, source: io::Error },
+    #[error("the watchdog at {engine} does not start: {reason}")]
+    NoWatchdog { engine: String, reason: String },
+    #[error("the engine behind this socket is not the one that has started this container")]
+    OtherEngine,
+    #[error("cannot {what}: {source}")]
+    Refused { what: String, source: Error },
+    #[error(
+        "{path} is linked dynamically, and its libraries cannot be listed: {reason}. Build it with -C target-feature=+crt-static, as .cargo/config.toml does unless RUSTFLAGS is set"
+    )]
+    Libraries { path: PathBuf, reason: String },
+    /// The engine's API takes paths as text.
+    #[error(
+        "{path}: the name is not UTF-8, and no container can be given it; use another folder, or --driver process"
+    )]
+    Unnameable { path: PathBuf },
+}
+
+impl From<EngineError> for DriverError {
+    fn from(error: EngineError) -> Self {
+        Self::new(error)
+    }
+}
+
+/// Adds to an error what could not be done, for `map_err`.
+pub(crate) fn failed(what: impl Into<String>) -> impl FnOnce(Error) -> DriverError {
+    let what = what.into();
+    move |source| EngineError::Refused { what, source }.into()
+}

@@ -1,0 +1,100 @@
+//! The secret of a cluster that a run starts.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+use loadgen_cluster::{DriverError, error::at_path};
+use veil_crypto::identity::ClusterKeys;
+use veil_env::Entropy;
+
+/// Its folder, in the folder of the nodes.
+const FOLDER: &str = "key";
+const FILE: &str = "cluster.key";
+
+/// The file with the secret, which all nodes share as long as the cluster exists. Dropping this removes the file,
+/// unless the nodes' data is kept, which is useless without it.
+#[derive(Debug)]
+pub struct ClusterKey {
+    folder: PathBuf,
+    keep: bool,
+}
+
+impl ClusterKey {
+    /// Generates a secret, and writes it beside the folders of the nodes.
+    pub fn create(nodes: &Path, keep: bool) -> Result<Self, DriverError> {
+        let folder = nodes.join(FOLDER);
+        let io = at_path(&folder);
+        fs::create_dir_all(nodes).map_err(&io)?;
+        // The folder is closed to other users. The file itself is readable, because in a container the node runs as
+        // another user.
+        DirBuilder::new().mode(0o700).create(&folder).map_err(&io)?;
+        let key = Self { folder, keep };
+        let text = Entropy::from_system().draw(ClusterKeys::generate).to_text();
+        let file = File::options().write(true).create_new(true).mode(0o444).open(key.path());
+        file.and_then(|mut file| writeln!(file, "{text}")).map_err(&io)?;
+        Ok(key)
+    }
+
+    /// The folder with the secrets of the run.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// The path of the file with the key.
+    pub fn path(&self) -> PathBuf {
+        self.folder.join(FILE)
+    }
+
+    /// The path of the file, relative to the folder of a node.
+    pub fn from_node() -> PathBuf {
+        Path::new("..").join(FOLDER).join(FILE)
+    }
+}
+
+impl Drop for ClusterKey {
+    fn drop(&mut self) {
+        if self.keep {
+            return;
+        }
+        match fs::remove_dir_all(&self.folder) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                veil_env::warn!(%error, path = %self.folder.display(), "the cluster's key is left behind");
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn a_key_is_out_of_reach_of_others_and_gone_with_its_cluster() {
+        let folder = tempfile::tempdir().unwrap();
+        let nodes = folder.path().join("nodes");
+        let key = ClusterKey::create(&nodes, false).unwrap();
+        let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        let path = key.path();
+        assert_eq!(mode(path.parent().unwrap()), 0o700);
+        assert_eq!(mode(&path) & 0o333, 0, "it can be written");
+        let text = fs::read_to_string(&path).unwrap();
+        ClusterKeys::from_text(&text).unwrap();
+        // The path also works from n1, even if that folder does not exist.
+        fs::create_dir(nodes.join("n1")).unwrap();
+        assert_eq!(fs::read_to_string(nodes.join("n1").join(ClusterKey::from_node())).unwrap(), text);
+        drop(key);
+        assert!(!path.exists());
+
+        let kept = ClusterKey::create(&nodes, true).unwrap();
+        assert_ne!(fs::read_to_string(kept.path()).unwrap(), text, "two clusters have the same key");
+        drop(kept);
+        assert!(path.exists());
+    }
+}

@@ -1,0 +1,226 @@
+//! Disturbs the machines of a simulated world, their disks and the links between them.
+
+use std::time::Duration;
+
+use loadgen_cluster::{
+    ClockControl, DiskControl, DriverError, DriverFuture, LinkControl, MachineControl, NodeControl,
+    WrongClock,
+    error::LocalError,
+    link::{DirectedLink, Shape},
+};
+use tokio::{sync::watch, time::timeout};
+use veil_env::disk::DiskTrouble;
+use veil_types::NodeId;
+
+use super::{
+    SimulatedCluster,
+    machine::{Machine, Process},
+};
+use crate::routes::says_hello;
+
+/// How long a node may take until it listens.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a node may take to end when it is asked to.
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a node may take to notice that it cannot write.
+const NOTICE_TIMEOUT: Duration = Duration::from_millis(100);
+
+fn failed(node: NodeId, reason: impl ToString) -> DriverError {
+    LocalError::Signal { node, reason: reason.to_string() }.into()
+}
+
+/// Waits until a node that is ending has ended.
+async fn until_ended(node: NodeId, mut ended: watch::Receiver<()>) -> Result<(), DriverError> {
+    let ending = timeout(STOP_TIMEOUT, async { while ended.changed().await.is_ok() {} });
+    ending.await.map_err(|_| failed(node, format_args!("it has not ended after {STOP_TIMEOUT:?}")))
+}
+
+impl SimulatedCluster {
+    /// Changes a machine between two turns.
+    async fn with<T: Send + 'static>(
+        &self,
+        node: NodeId,
+        work: impl FnOnce(&mut Machine) -> Result<T, String> + Send + 'static,
+    ) -> Result<T, DriverError> {
+        let done = self.world.between_turns(move |machines| {
+            let machine = machines.iter_mut().find(|machine| machine.id == node);
+            machine.ok_or_else(|| DriverError::from(LocalError::UnknownNode { node })).map(work)
+        });
+        done.await??.map_err(|reason| failed(node, reason))
+    }
+
+    /// Changes a running node between two turns.
+    async fn with_process<T: Send + 'static>(
+        &self,
+        node: NodeId,
+        work: impl FnOnce(&mut Process) -> T + Send + 'static,
+    ) -> Result<T, DriverError> {
+        self.with(node, |machine| Ok(work(machine.process.as_mut().ok_or("it is not running")?))).await
+    }
+
+    /// Starts a node that is down, and waits until it listens. The inner error says why it does not start.
+    async fn boot(&self, node: NodeId) -> Result<Result<(), String>, DriverError> {
+        let power_cuts = self.power_cuts.clone();
+        let starting = self.with(node, move |machine| {
+            power_cuts.end(node);
+            machine.start().map_err(|error| error.to_string())
+        });
+        let Some(listening) = starting.await? else { return Ok(Ok(())) };
+        let reason = match timeout(START_TIMEOUT, listening).await {
+            Ok(Ok(started)) => return Ok(started),
+            Ok(Err(_)) => "it has ended".to_owned(),
+            Err(_) => format!("it does not listen after {START_TIMEOUT:?}"),
+        };
+        Err(LocalError::Start { node, reason }.into())
+    }
+}
+
+impl NodeControl for SimulatedCluster {
+    fn kill(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with(node, |machine| Ok(machine.lose_power()?)))
+    }
+
+    fn stop(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(async move {
+            let terminating = self.with(node, |machine| {
+                machine.check_end()?;
+                Ok(machine.process.as_mut().ok_or("it is not running")?.terminate())
+            });
+            let ended = terminating.await?;
+            until_ended(node, ended).await?;
+            self.with(node, |machine| {
+                machine.process = None;
+                Ok(())
+            })
+            .await
+        })
+    }
+
+    fn restart(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(async move {
+            let started = self.boot(node).await?;
+            started.map_err(|reason| LocalError::Start { node, reason }.into())
+        })
+    }
+
+    fn pause(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with_process(node, |process| process.is_paused = true))
+    }
+
+    fn resume(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with_process(node, |process| process.is_paused = false))
+    }
+
+    fn wipe(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with(node, |machine| {
+            if machine.process.as_ref().is_some_and(|process| !process.has_ended()) {
+                return Err("its storage cannot be removed while it is running".to_owned());
+            }
+            machine.process = None;
+            machine.files = machine.files.wiped();
+            machine.config.bootstrap = false;
+            Ok(())
+        }))
+    }
+
+    fn throttle(&self, node: NodeId, share: Option<f64>) -> DriverFuture<'_> {
+        Box::pin(self.with_process(node, move |process| process.throttle(share)))
+    }
+}
+
+impl LinkControl for SimulatedCluster {
+    fn change_links<'a>(
+        &'a self,
+        links: &'a [DirectedLink],
+        change: &'a (dyn Fn(&mut Shape) + Sync),
+    ) -> DriverFuture<'a> {
+        Box::pin(async move {
+            self.links.change(links, change);
+            Ok(())
+        })
+    }
+
+    fn shape(&self, link: DirectedLink) -> Shape {
+        self.links.shape(link)
+    }
+
+    fn comes_through(&self, from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>> {
+        Box::pin(async move {
+            let member = self.members.iter().find(|member| member.id == to);
+            let member = member.ok_or(LocalError::UnknownNode { node: to })?;
+            Ok(says_hello(&self.network.of(from), &member.cluster).await)
+        })
+    }
+}
+
+impl ClockControl for SimulatedCluster {
+    fn set_clock(&self, node: NodeId, clock: WrongClock) -> DriverFuture<'_> {
+        Box::pin(self.with(node, move |machine| {
+            machine.clock.set(clock);
+            Ok(())
+        }))
+    }
+}
+
+impl MachineControl for SimulatedCluster {
+    fn cut_power(&self, node: NodeId) -> DriverFuture<'_> {
+        let power_cuts = self.power_cuts.clone();
+        Box::pin(self.with(node, move |machine| {
+            machine.lose_power()?;
+            // No other machine has noticed yet that its connections are gone.
+            power_cuts.begin(node);
+            Ok(())
+        }))
+    }
+
+    fn disturb_disk(&self, node: NodeId, trouble: Option<DiskTrouble>) -> DriverFuture<'_> {
+        Box::pin(self.with(node, move |machine| {
+            machine.files.disturb(trouble);
+            Ok(())
+        }))
+    }
+
+    fn flip_bit(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with(node, move |machine| {
+            let (file, at) = machine.files.flip_bit().ok_or("it has stored nothing")?;
+            veil_env::info!(node, file = %file.display(), at, "a bit was flipped");
+            Ok(())
+        }))
+    }
+
+    fn try_restart(&self, node: NodeId) -> DriverFuture<'_, bool> {
+        Box::pin(async move {
+            let started = self.boot(node).await?;
+            Ok(started.inspect_err(|reason| veil_env::info!(node, %reason, "does not start")).is_ok())
+        })
+    }
+}
+
+impl DiskControl for SimulatedCluster {
+    fn fill(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(self.with(node, |machine| {
+            machine.files.fill(true);
+            Ok(())
+        }))
+    }
+
+    fn free(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(async move {
+            let freeing = self.with(node, |machine| {
+                machine.files.fill(false);
+                Ok(machine.process.as_ref().map(Process::ended))
+            });
+            let Some(mut ended) = freeing.await? else { return Ok(()) };
+            // A node that could not write is about to end. Before that, it answers the requests that it still can.
+            if timeout(NOTICE_TIMEOUT, ended.changed()).await.is_ok() {
+                until_ended(node, ended).await?;
+            }
+            // Another fault may have killed the node in the meantime, and it must then stay down.
+            let looking = self.with(node, |machine| {
+                machine.check_end()?;
+                Ok(machine.process.take_if(|process| process.has_ended()).is_some())
+            });
+            if looking.await? { self.restart(node).await } else { Ok(()) }
+        })
+    }
+}

@@ -1,0 +1,69 @@
+//! What stalls of the machine do to the verdict about a limit. Pure.
+
+use loadgen_scenario::{Limit, Metric};
+
+use super::{LimitReport, Measured, Stalls};
+use crate::quantity::{percent, time};
+
+/// If stalls take more of the measured time, a limit that excludes them is undecided. A program that does
+/// nothing but write and sync large files stalls a disk for about 85 % of the time.
+pub const MAX_STALLED_SHARE: f64 = 0.95;
+
+/// The stalls of a run as a limit is measured without them: none, all, and also competition for the processors.
+#[derive(Debug)]
+pub struct Exclusions([Stalls; Self::COUNT]);
+
+impl Exclusions {
+    /// How many ways there are to measure a limit.
+    pub const COUNT: usize = 3;
+
+    /// What the limits of a run with these stalls are judged without.
+    pub fn of(stalls: &Stalls) -> Self {
+        Self([Stalls::default(), stalls.clone(), stalls.doubting_contention()])
+    }
+
+    /// Judges a limit. `measure` finds its value without some stalls. It also gets their number, to cache by.
+    ///
+    /// A limit with the scope `unstalled` is judged without stalls. Any other is undecided if only stalls break it. So
+    /// is a limit on latency that competition for the processors may have broken.
+    pub fn judge(
+        &self,
+        limit: &Limit,
+        ended_early: bool,
+        measure: impl Fn(usize, &Stalls) -> Measured,
+    ) -> LimitReport {
+        let report = |place: usize| measure(place, &self.0[place]).report(limit, ended_early);
+        let stalls = &self.0[1];
+        let left_out = format!("{} of machine stalls", time(stalls.excluded_s() * 1e3));
+        let mut judged = report(0);
+        if stalls.is_empty() {
+            // There is nothing to leave out.
+        } else if limit.excludes_stalls() {
+            let had_samples = judged.samples > 0;
+            judged = report(1);
+            judged.shown.push_str(&format!(", without {left_out}"));
+            if judged.holds && stalls.share() > MAX_STALLED_SHARE {
+                let (share, most) = (percent(stalls.share()), percent(MAX_STALLED_SHARE));
+                judged
+                    .shown
+                    .push_str(&format!("; that is {share} of the load, and at most {most} may be excluded"));
+                (judged.holds, judged.undecided) = (false, true);
+            }
+            judged.undecided |= judged.samples == 0 && had_samples;
+        } else if !judged.holds && judged.samples > 0 {
+            let rest = report(1);
+            if rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0)) {
+                judged.undecided = true;
+                let excuse =
+                    format!(", but only while the machine stalled: {} without {left_out}", rest.shown);
+                judged.shown.push_str(&excuse);
+            }
+        }
+        let is_latency = matches!(limit.metric, Metric::Latency { .. });
+        if is_latency && !judged.holds && !judged.undecided && stalls.has_contention() && report(2).holds {
+            judged.undecided = true;
+            judged.shown.push_str(", but other programs competed for the processors");
+        }
+        judged
+    }
+}

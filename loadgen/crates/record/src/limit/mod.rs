@@ -1,0 +1,84 @@
+//! Judges limits on operations and elections. `evaluation` judges all others in the same way, after it has analysed the
+//! faults.
+
+mod exclusions;
+mod judged;
+mod measured;
+mod population;
+mod spans;
+mod stalls;
+
+use std::collections::BTreeSet;
+
+use serde::{Serialize, Serializer};
+
+pub use self::{
+    exclusions::{Exclusions, MAX_STALLED_SHARE},
+    judged::Judged,
+    measured::{Measured, Range, decide},
+    population::Population,
+    stalls::{
+        CONTENDED_PERCENT, MIN_STALL_MS, PROBE_PERIOD, Recordings, Resource, Stall, Stalls, own_load,
+        without_majority,
+    },
+};
+use loadgen_scenario::Implied;
+
+use crate::{Event, EventKind};
+
+/// If an operation was sent later than this, the run has measured the load generator instead of the cluster, ms. On a
+/// shared machine, delays of a few hundred are normal.
+pub const LATEST_MS: f64 = 1000.0;
+
+/// A stall explains an election if it took most of this time before the new leader was seen, s.
+const ELECTION_S: f64 = 0.2;
+
+/// A limit, and whether it holds.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct LimitReport {
+    /// The limit, as written in the scenario, or in words where it is implied.
+    pub text: String,
+    /// The condition, if it is implied.
+    #[serde(serialize_with = "name")]
+    pub implied: Option<Implied>,
+    /// Whether it holds. One without samples does not.
+    pub holds: bool,
+    /// It could not be observed whether the limit holds: the run ended too early, or the limit is within the range of
+    /// the measured value. The cluster is not to blame for this.
+    pub undecided: bool,
+    /// The measured value: milliseconds for times, otherwise counts and ratios. For several faults, the worst lower
+    /// bound. `None` if there was nothing to measure, or if an outage never ended.
+    pub value: Option<f64>,
+    /// The measured value, or its absence, in words.
+    pub shown: String,
+    /// How many operations or faults the value was taken from.
+    pub samples: u64,
+}
+
+fn name<S: Serializer>(implied: &Option<Implied>, serializer: S) -> Result<S::Ok, S::Error> {
+    implied.map(Implied::name).serialize(serializer)
+}
+
+/// The number of elections, including those that the same node won again.
+pub fn elections(events: &[Event]) -> Measured {
+    unstalled_elections(events, &Stalls::default())
+}
+
+/// The same, without those that a stall of the machine explains.
+pub fn unstalled_elections(events: &[Event], stalls: &Stalls) -> Measured {
+    let leaders = events.iter().filter(|event| event.event == EventKind::Leader).enumerate();
+    // The first leader was elected before the load.
+    let leaders = leaders
+        .filter(|(place, event)| {
+            *place == 0 || !stalls.explain(event.completed_s - ELECTION_S, event.completed_s)
+        })
+        .map(|(_, event)| event);
+    let terms: BTreeSet<u64> = leaders.filter_map(|event| event.term).collect();
+    match terms.len() {
+        0 => Measured::Nothing("nobody was seen to lead".to_owned()),
+        seen => {
+            let value = seen - 1;
+            Measured::value(value as f64, value.to_string(), seen as u64)
+        }
+    }
+}

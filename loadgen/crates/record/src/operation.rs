@@ -1,0 +1,206 @@
+//! The times and the outcome of an operation, without its request and answer. There are many, so each is small.
+
+use std::{collections::BTreeMap, path::Path};
+
+use loadgen_scenario::{OperationKind, OutcomeKind};
+
+use crate::{HistoryReader, HistoryRecord, RecordError};
+
+/// One operation. Times are nanoseconds since the first stage began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Operation {
+    /// When it was due.
+    pub due_ns: i64,
+    sent: After,
+    done: After,
+    /// The kind of the operation.
+    pub kind: OperationKind,
+    /// How it ended; unknown if no end was recorded, because it may have taken effect.
+    pub outcome: OutcomeKind,
+}
+
+impl Operation {
+    /// An operation with the times at which it was sent and ended, if it was.
+    pub fn new(
+        kind: OperationKind,
+        outcome: OutcomeKind,
+        due_ns: i64,
+        sent_ns: Option<i64>,
+        done_ns: Option<i64>,
+    ) -> Self {
+        let [sent, done] = [sent_ns, done_ns].map(|at_ns| After::of(due_ns, at_ns));
+        Self { due_ns, sent, done, kind, outcome }
+    }
+
+    /// When it was sent; `None` if it was shed.
+    pub fn sent_ns(&self) -> Option<i64> {
+        self.sent.at_ns(self.due_ns)
+    }
+
+    /// When it ended; `None` if it was shed, or if the run ended first.
+    pub fn done_ns(&self) -> Option<i64> {
+        self.done.at_ns(self.due_ns)
+    }
+
+    /// The same operation, sent and ended at other times.
+    pub fn at(self, sent_ns: Option<i64>, done_ns: Option<i64>) -> Self {
+        Self::new(self.kind, self.outcome, self.due_ns, sent_ns, done_ns)
+    }
+
+    /// Whether it was part of the preparation, before the first stage.
+    pub fn is_setup(&self) -> bool {
+        self.due_ns < 0
+    }
+
+    /// When it was due, s.
+    pub fn due_s(&self) -> f64 {
+        seconds(self.due_ns)
+    }
+
+    /// When it ended, s.
+    pub fn done_s(&self) -> Option<f64> {
+        self.done_ns().map(seconds)
+    }
+
+    /// How long its user waited, counted from when it was due, even if it was sent later. Only answered operations have
+    /// a latency; others are only counted.
+    pub fn latency_ns(&self) -> Option<u64> {
+        self.wait_ns().filter(|_| self.outcome == OutcomeKind::Ok)
+    }
+
+    /// How long its user waited for an answer, a refusal or the timeout; `None` if no end was recorded.
+    pub fn wait_ns(&self) -> Option<u64> {
+        self.done_ns().map(|done| u64::try_from(done - self.due_ns).unwrap_or(0))
+    }
+
+    /// How late it was sent; `None` if it was shed.
+    pub fn send_error_ns(&self) -> Option<u64> {
+        self.sent_ns().map(|sent| u64::try_from(sent - self.due_ns).unwrap_or(0))
+    }
+}
+
+fn seconds(ns: i64) -> f64 {
+    ns as f64 / 1e9
+}
+
+/// A time relative to the due time of an operation, in nanoseconds, or never. Seven bytes are enough for a year.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct After([u8; 7]);
+
+impl After {
+    const NEVER: i64 = i64::MIN >> 8;
+
+    fn of(due_ns: i64, at_ns: Option<i64>) -> Self {
+        let after_ns = at_ns.map_or(Self::NEVER, |at_ns| {
+            at_ns.saturating_sub(due_ns).clamp(Self::NEVER + 1, -(Self::NEVER + 1))
+        });
+        let [bytes @ .., _] = after_ns.to_le_bytes();
+        Self(bytes)
+    }
+
+    fn at_ns(self, due_ns: i64) -> Option<i64> {
+        let mut bytes = [0; 8];
+        bytes[1..].copy_from_slice(&self.0);
+        // The shift restores the sign.
+        let after_ns = i64::from_le_bytes(bytes) >> 8;
+        (after_ns != Self::NEVER).then(|| due_ns.saturating_add(after_ns))
+    }
+}
+
+/// Reads the operations of a history one by one, in the order in which they ended. Those without a recorded end come last.
+#[derive(Debug)]
+pub struct Operations {
+    records: HistoryReader,
+    /// Those that have not ended, by number.
+    in_flight: BTreeMap<u64, Operation>,
+}
+
+impl Operations {
+    /// Opens the history at `path`.
+    ///
+    /// # Errors
+    /// As for [`HistoryReader::open`].
+    pub fn open(path: &Path) -> Result<Self, RecordError> {
+        Ok(Self { records: HistoryReader::open(path)?, in_flight: BTreeMap::new() })
+    }
+}
+
+impl Iterator for Operations {
+    type Item = Result<Operation, RecordError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        for record in &mut self.records {
+            match record {
+                Ok(HistoryRecord::Invoke { op, due_ns, at_ns, call }) => {
+                    let sent = Operation::new(call.kind(), OutcomeKind::Unknown, due_ns, Some(at_ns), None);
+                    self.in_flight.insert(op, sent);
+                }
+                Ok(HistoryRecord::Complete { op, at_ns, outcome }) => {
+                    if let Some(mut operation) = self.in_flight.remove(&op) {
+                        operation = operation.at(operation.sent_ns(), Some(at_ns));
+                        operation.outcome = outcome.kind();
+                        return Some(Ok(operation));
+                    }
+                }
+                Ok(HistoryRecord::Shed { due_ns, kind, .. }) => {
+                    return Some(Ok(Operation::new(kind, OutcomeKind::Shed, due_ns, None, None)));
+                }
+                Err(error) => return Some(Err(error)),
+            }
+        }
+        self.in_flight.pop_first().map(|(_, operation)| Ok(operation))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Call, HistoryWriter, MAX_TIME_NS, Outcome, Reply};
+
+    #[test]
+    fn operations_are_read_with_their_ends_and_those_without_one_are_unknown() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("history.bin");
+        let mut writer = HistoryWriter::create(&path).unwrap();
+        let invoke = |op, due_ns| {
+            let call = Call::Register { user: format!("u{op}") };
+            HistoryRecord::Invoke { op, due_ns, at_ns: due_ns + 1, call }
+        };
+        for record in [
+            invoke(1, 100),
+            invoke(2, 200),
+            HistoryRecord::Shed { op: 3, due_ns: 300, kind: OperationKind::View },
+            HistoryRecord::Complete { op: 2, at_ns: 250, outcome: Outcome::Ok(Reply::Registered) },
+        ] {
+            writer.append(&record).unwrap();
+        }
+        writer.finish().unwrap();
+        let read: Vec<_> = Operations::open(&path).unwrap().collect::<Result<_, _>>().unwrap();
+        let seen = read.iter().map(|o| (o.due_ns, o.outcome, o.latency_ns(), o.send_error_ns()));
+        let expected = [
+            (300, OutcomeKind::Shed, None, None),
+            (200, OutcomeKind::Ok, Some(50), Some(1)),
+            (100, OutcomeKind::Unknown, None, Some(1)),
+        ];
+        assert_eq!(seen.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn times_come_back_as_they_were_and_take_little_room() {
+        for due_ns in [0, -5, MAX_TIME_NS, -MAX_TIME_NS] {
+            for at_ns in
+                [0, 1, -1, 4_300_000_000, MAX_TIME_NS, -MAX_TIME_NS].map(Some).into_iter().chain([None])
+            {
+                let operation = Operation::new(
+                    OperationKind::View,
+                    OutcomeKind::Ok,
+                    due_ns,
+                    at_ns,
+                    at_ns.map(|at| at / 2),
+                );
+                assert_eq!((operation.sent_ns(), operation.done_ns()), (at_ns, at_ns.map(|at| at / 2)));
+            }
+        }
+        assert_eq!(size_of::<Operation>(), 24);
+    }
+}

@@ -1,0 +1,49 @@
+//! Tables of a run directory: CSV files with a header.
+
+use std::{collections::BTreeSet, fs::File, path::Path};
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{Bounds, RecordError, bounds::MAX_NODES, foreign};
+
+/// A row of a table.
+pub(crate) trait Row: Serialize + DeserializeOwned {
+    /// The maximum number of rows.
+    const MAX_ROWS: usize;
+    /// The maximum size of the file, bytes.
+    const MAX_BYTES: u64;
+
+    /// Checks that the values are possible.
+    fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError>;
+}
+
+pub(crate) fn write<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> {
+    let file = File::create(path).map_err(|e| RecordError::io(path, e))?;
+    let mut writer = csv::Writer::from_writer(file);
+    for row in rows {
+        writer.serialize(row).map_err(|e| RecordError::malformed(path, e))?;
+    }
+    writer.flush().map_err(|e| RecordError::io(path, e))
+}
+
+pub(crate) fn read<T: Row>(path: &Path) -> Result<Vec<T>, RecordError> {
+    let mut reader = csv::Reader::from_reader(foreign::open(path, T::MAX_BYTES)?);
+    let mut rows: Vec<T> = Vec::new();
+    for row in reader.deserialize() {
+        let row: T = row.map_err(|e| RecordError::malformed(path, e))?;
+        Bounds::of(path).count("rows", rows.len() + 1, T::MAX_ROWS)?;
+        row.check(Bounds::part(path, "row", rows.len() as u64 + 1))?;
+        rows.push(row);
+    }
+    Ok(rows)
+}
+
+/// Checks that a column does not contain more different nodes than a cluster can have.
+pub(crate) fn check_nodes(
+    path: &Path,
+    column: &str,
+    nodes: impl Iterator<Item = u64>,
+) -> Result<(), RecordError> {
+    let different: BTreeSet<u64> = nodes.collect();
+    Bounds::of(path).count(&format!("different values of {column}"), different.len(), MAX_NODES)
+}

@@ -1,0 +1,98 @@
+//! What `run` prints at the end of a run, and its exit code.
+
+use std::{os::unix::ffi::OsStrExt as _, path::Path, process::ExitCode};
+
+use anyhow::Context as _;
+use loadgen_console as say;
+use loadgen_record::{
+    Manifest, file,
+    limit::{Judged, LimitReport},
+};
+use loadgen_scenario::Scenario;
+use veil_types::in_json;
+
+use super::unusable;
+use crate::summary::Summary;
+
+/// Prints a summary of the run, whether its limits hold, and where it was recorded.
+pub(super) fn finish(folder: &Path, json: bool) -> ExitCode {
+    match tell(folder, json).with_context(|| format!("the run is recorded in {}", folder.display())) {
+        Ok(code) => code.into(),
+        Err(error) => unusable(&error),
+    }
+}
+
+/// Returns the exit code.
+fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
+    let manifest = Manifest::read(&folder.join(file::MANIFEST))?;
+    let scenario = Scenario::load(&folder.join(file::SCENARIO))?;
+    let summary = Summary::of(folder, &scenario, manifest.interrupted.is_some())?;
+    let judged = Judged::of(folder, &scenario, &manifest)?;
+    let code = exit_code(&judged, manifest.complete);
+    if json {
+        let told = serde_json::json!({
+            "folder": in_json(folder),
+            "complete": manifest.complete,
+            "interrupted": manifest.interrupted,
+            "limits": judged.limits,
+            "not_judged": judged.not_judged,
+            "summary": summary,
+        });
+        say::print(&format!("{told:#}\n"))?;
+        return Ok(code);
+    }
+    if let Some(why) = &manifest.interrupted {
+        say::remark(format_args!("the run is not complete: {why}"));
+    }
+    say::remark(summary);
+    for LimitReport { text, holds, undecided, shown, .. } in &judged.limits {
+        match (holds, undecided) {
+            (true, _) => say::remark(format_args!("limit {text:?} holds: {shown}")),
+            // These are results, which --quiet does not suppress.
+            (false, true) => say::aside(format_args!("limit {text:?} could not be decided: {shown}")),
+            (false, false) => say::aside(format_args!("limit {text:?} does not hold: {shown}")),
+        }
+    }
+    for text in &judged.not_judged {
+        say::remark(format_args!("limit {text:?} was not judged: `evaluation report` does that"));
+    }
+    // Unescaped, because scripts use it as a path.
+    say::print_bytes(&[folder.as_os_str().as_bytes(), b"\n"].concat())?;
+    Ok(code)
+}
+
+/// 1 if a limit does not hold, and 3 if the run does not show what it was meant to show.
+fn exit_code(judged: &Judged, complete: bool) -> u8 {
+    let is_undecided = judged.limits.iter().any(|limit| limit.undecided);
+    match judged.broken().next() {
+        Some(_) => 1,
+        None if complete && !is_undecided => 0,
+        None => 3,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_limit_counts_more_than_an_incomplete_run() {
+        let limit = |holds, undecided| LimitReport {
+            text: "ok_ratio >= 0.9".to_owned(),
+            implied: None,
+            holds,
+            undecided,
+            value: None,
+            shown: String::new(),
+            samples: 0,
+        };
+        let (kept, open, broken) = (limit(true, false), limit(false, true), limit(false, false));
+        let code = |limits: &[&LimitReport], complete| {
+            let limits = limits.iter().copied().cloned().collect();
+            exit_code(&Judged { limits, not_judged: vec!["fault[*].elect < 1s".to_owned()] }, complete)
+        };
+        assert_eq!([code(&[], true), code(&[&kept], true), code(&[&kept, &broken], true)], [0, 0, 1]);
+        assert_eq!([code(&[&kept, &open], true), code(&[&kept], false)], [3, 3]);
+        assert_eq!(code(&[&open, &broken], false), 1);
+    }
+}

@@ -1,0 +1,384 @@
+//! The `loadgen` program, and the parts that it shares with the `evaluation` program.
+
+mod end;
+pub mod node;
+mod scenario;
+mod shell;
+mod trust;
+
+use std::{
+    fs::File,
+    io::Write as _,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::{Args, CommandFactory as _, Parser, Subcommand};
+use tokio::sync::watch;
+use veil_env::network::address::AddressList;
+
+use self::trust::TrustArgs;
+pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
+use loadgen_console::{self as say, Verbosity, signals::Stops};
+use loadgen_drivers::{first_panic, in_a_world};
+use loadgen_record::{Manifest, file};
+use loadgen_scenario::{Driver, Scenario, ScenarioText, fault::table};
+use loadgen_workload::generator::child::{self as generate, GenerateArgs};
+
+use self::node::NodeCommand;
+use crate::{RunError, RunOptions, WatchOptions, live::Shown, run};
+
+/// How long interrupted work may take to finish.
+const ENDING: Duration = Duration::from_secs(2);
+/// Maximum length of the part of a run folder's name that comes from the scenario, bytes. A file name has at most 255,
+/// and a time and a number follow.
+const MAX_RUN_NAME: usize = 200;
+
+/// Load a Veil cluster at a fixed rate while faults are injected on a schedule, and record what happens.
+#[derive(Debug, Parser)]
+#[command(name = "loadgen", version, max_term_width = 100)]
+pub struct Cli {
+    #[command(subcommand)]
+    command: Command,
+    /// How much is said beside the result.
+    #[command(flatten)]
+    pub verbosity: Verbosity,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run a scenario and record it in a run directory.
+    ///
+    /// Starts a cluster on this machine, or loads the one given by --nodes. Judges the limits on operations and
+    /// elections; `evaluation report` judges everything. Exits with 0 if the run is complete and these limits hold, 1 if one
+    /// does not, 3 if it was ended early, did not go as the scenario says or cannot decide a limit, and 2 if it could not
+    /// begin.
+    Run {
+        #[command(flatten)]
+        run: Box<RunArgs>,
+        /// Print the summary and the run's folder as JSON on standard output.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Write a scenario with comments, to start from.
+    Init {
+        /// The file to create; - for standard output.
+        #[arg(default_value = "-")]
+        file: PathBuf,
+    },
+    /// List the faults: what each one does, and which drivers can inject it.
+    Faults {
+        /// Print JSON, with the keys that each fault has in a scenario.
+        #[arg(long)]
+        json: bool,
+    },
+    #[command(flatten)]
+    Shell(ShellCommand),
+    #[command(flatten)]
+    Node(NodeCommand),
+    Generate(GenerateArgs),
+}
+
+/// The command line of `run`.
+#[derive(Debug, Args)]
+pub struct RunArgs {
+    /// Which scenario, and how options change it.
+    #[command(flatten)]
+    pub scenario: ScenarioArgs,
+    /// The folder in which the run directory is created.
+    #[arg(short, long, alias = "out", default_value = "reports", value_name = "DIR")]
+    pub output: PathBuf,
+    /// Whether and where the run is watched.
+    #[command(flatten)]
+    pub watch: WatchArgs,
+    /// Load the cluster of these nodes instead of starting one. Separate addresses by commas. The scenario must not have
+    /// faults: --no-faults leaves them out.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "driver", help_heading = EXISTING)]
+    pub nodes: Option<AddressList>,
+    /// How the nodes of --nodes are verified.
+    #[command(flatten)]
+    pub trust: TrustArgs,
+    /// Keep the data folders of the nodes.
+    #[arg(long)]
+    pub keep_data: bool,
+}
+
+/// The help heading of the options for existing clusters.
+const EXISTING: &str = "Load an existing cluster";
+const WATCH: &str = "Watch the run";
+
+/// Whether and where a run is watched.
+#[derive(Debug, Clone, Args)]
+pub struct WatchArgs {
+    /// Print a line every ten seconds instead of the live view.
+    #[arg(long, help_heading = WATCH)]
+    no_tui: bool,
+    /// End the run as soon as a limit can no longer hold, and name it.
+    #[arg(long, help_heading = WATCH)]
+    abort_on_fail: bool,
+    /// Serve the load generator's own metrics to Prometheus during the run, at http://HOST:PORT/metrics.
+    #[arg(long, value_name = "HOST:PORT", help_heading = WATCH)]
+    prometheus: Option<String>,
+}
+
+impl WatchArgs {
+    /// The same for a run.
+    pub fn options(self) -> WatchOptions {
+        let Self { no_tui, abort_on_fail, prometheus } = self;
+        let shown = match (say::is_quiet(), no_tui) {
+            (true, _) => Shown::Not,
+            (false, true) => Shown::Lines,
+            (false, false) => Shown::Live,
+        };
+        WatchOptions { shown, prometheus, abort_on_fail }
+    }
+}
+
+/// Why a run left no run directory that can be judged.
+#[derive(Debug)]
+pub enum Failure {
+    /// Bad usage, scenario or environment: exit code 2.
+    Unusable(anyhow::Error),
+    /// Stopped by the user before there was anything to record: exit code 3.
+    Interrupted,
+}
+
+/// Makes all random numbers of the calling thread depend on a seed. Only an executable that replaces the system's
+/// random numbers can do this.
+pub type Reseed = fn(u64);
+
+impl RunArgs {
+    /// The scenario file, if there is one: neither standard input nor the default.
+    pub fn file(&self) -> Option<&Path> {
+        self.scenario.file.as_deref().filter(|file| file.as_os_str() != "-")
+    }
+
+    /// The base name of run folders: that of the scenario file or, if this is the copy in a run directory, of the
+    /// original file.
+    pub fn name(&self) -> String {
+        let Some(path) = self.file() else { return "run".to_owned() };
+        let is_copy = path.file_name().is_some_and(|name| name == file::SCENARIO);
+        let first = is_copy.then(|| Manifest::read(&path.with_file_name(file::MANIFEST)).ok()).flatten();
+        first.map_or_else(|| run_name(path), |run| run_name(Path::new(&format!("{}.toml", run.scenario))))
+    }
+}
+
+/// A run that was recorded.
+#[derive(Debug)]
+pub struct Recorded {
+    /// The run directory.
+    pub folder: PathBuf,
+    /// Whether the user ended it early.
+    pub stopped: bool,
+}
+
+/// Runs this scenario as the command line says. See [`play`].
+///
+/// # Errors
+/// When there is nothing to judge.
+pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -> Result<PathBuf, Failure> {
+    let name = args.name();
+    let RunArgs { scenario: _, output: out, watch, nodes, trust, keep_data } = args;
+    let unusable = |error: anyhow::Error| Failure::Unusable(error);
+    let nodes = nodes.map(AddressList::into_vec);
+    let nodes = nodes.map(|nodes| Ok((trust.access(&nodes)?, nodes))).transpose().map_err(unusable)?;
+    let nodes = nodes.map(|(access, nodes)| (nodes, access));
+    let program = std::env::current_exe().context("cannot find this executable").map_err(unusable)?;
+    let watch = watch.options();
+    let options = RunOptions { scenario, name, out, nodes, program, keep_data, latencies: true, watch };
+    Ok(play(options, reseed)?.folder)
+}
+
+/// Carries out a run. The first Ctrl-C ends the load and keeps the recordings, the second
+/// one ends everything at once. No process is left in either case, nor after the terminal or the session has ended.
+///
+/// Simulated clusters need `reseed`. Any signal ends them at once, and leaves an incomplete run directory.
+///
+/// # Errors
+/// When there is nothing to judge.
+pub fn play(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Failure> {
+    let unusable = |error: anyhow::Error| Failure::Unusable(error);
+    if options.scenario.cluster.driver == Driver::Simulated && options.nodes.is_none() {
+        let folder = simulate(options, reseed).map_err(unusable)?;
+        return Ok(Recorded { folder, stopped: false });
+    }
+    let runtime = runtime().map_err(unusable)?;
+    let result = runtime.block_on(async {
+        let mut stops = Stops::listen().context("cannot wait for signals").map_err(unusable)?;
+        let (sender, stop) = watch::channel(false);
+        let stopped = stop.clone();
+        let interrupts = async {
+            stops.next().await;
+            say::aside("stopping: no further operations; once more ends at once");
+            // The run notices this as long as its future is polled.
+            let _ = sender.send(true);
+            stops.next().await;
+        };
+        tokio::select! {
+            done = run(options, stop) => match done {
+                Ok(folder) => {
+                    let stopped = *stopped.borrow();
+                    Ok(Recorded { folder, stopped })
+                }
+                Err(error @ RunError::Interrupted) => {
+                    say::aside(format_args!("{error}: nothing was recorded"));
+                    Err(Failure::Interrupted)
+                }
+                Err(error) => Err(unusable(error.into())),
+            },
+            // Dropping the run kills its nodes.
+            () = interrupts => Err(Failure::Interrupted),
+        }
+    });
+    // Do not wait for work that cannot be interrupted, such as disk access.
+    runtime.shutdown_timeout(ENDING);
+    result
+}
+
+/// Carries out a run in a simulated world.
+///
+/// # Errors
+/// When it cannot be carried out there, or at all.
+pub fn simulate(mut options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
+    let reseed = reseed.context("only `evaluation run` can simulate a cluster")?;
+    if options.watch.prometheus.is_some() {
+        anyhow::bail!("--prometheus: a simulated run is over before anybody could ask");
+    }
+    // Ten simulated seconds pass in the blink of an eye.
+    options.watch.shown = Shown::Not;
+    let (_run, stop) = watch::channel(false);
+    let seed = options.scenario.seed;
+    let live = async || (run(options, stop).await, first_panic());
+    match in_a_world(seed, reseed, live).context("cannot start a thread")? {
+        (Err(error), Some(panic)) => Err(anyhow::Error::from(error).context(panic)),
+        (run, _) => Ok(run?),
+    }
+}
+
+/// The name of a run's folder: that of the scenario file, shortened and without unusual characters.
+fn run_name(scenario: &Path) -> String {
+    let stem = scenario.file_stem().unwrap_or_default().to_string_lossy();
+    let shown = stem.chars().map(|c| if c.is_control() { '-' } else { c });
+    let mut name = String::new();
+    for c in shown {
+        if name.len() + c.len_utf8() > MAX_RUN_NAME {
+            break;
+        }
+        name.push(c);
+    }
+    if name.is_empty() { "run".to_owned() } else { name }
+}
+
+/// From now on, a signal that ends a session makes this program print `what` and exit with code 3.
+pub fn end_on_signals(what: String) {
+    std::thread::spawn(move || {
+        let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
+        runtime.block_on(async {
+            let Ok(mut stops) = Stops::listen() else { return };
+            stops.next().await;
+            say::aside(what);
+            std::process::exit(3);
+        });
+    });
+}
+
+/// The tokio runtime of a run or of a load generator.
+pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .thread_name("load")
+        .enable_all()
+        .build()
+        .context("cannot start the runtime")
+}
+
+/// Runs a parsed command line.
+pub fn main(cli: Cli) -> ExitCode {
+    match cli.command {
+        Command::Node(command) => node::main(&command),
+        Command::Faults { json } => list_faults(json),
+        Command::Generate(args) => generate::main(&args),
+        Command::Init { file } => init(&file),
+        Command::Shell(command) => {
+            command.run(Cli::command()).map_or_else(|error| unusable(&error), |()| ExitCode::SUCCESS)
+        }
+        Command::Run { run, json } => match run.scenario.scenario() {
+            Ok(scenario) => match run_scenario(*run, scenario, None) {
+                Ok(folder) => end::finish(&folder, json),
+                Err(Failure::Interrupted) => ExitCode::from(3),
+                Err(Failure::Unusable(error)) => unusable(&error),
+            },
+            Err(error) => unusable(&error.into()),
+        },
+    }
+}
+
+/// Prints why it failed.
+fn unusable(error: &anyhow::Error) -> ExitCode {
+    say::error(say::sentence(error));
+    ExitCode::from(2)
+}
+
+fn init(file: &Path) -> ExitCode {
+    let scenario = ScenarioText::default();
+    let written = match file.as_os_str() == "-" {
+        true => say::print(scenario.as_str()).map_err(anyhow::Error::from),
+        false => {
+            create(file, scenario.as_str()).with_context(|| format!("{}: cannot be created", file.display()))
+        }
+    };
+    written.map_or_else(|error| unusable(&error), |()| ExitCode::SUCCESS)
+}
+
+/// Writes a new file. Fails if it exists.
+fn create(file: &Path, text: &str) -> anyhow::Result<()> {
+    let mut file = File::options().write(true).create_new(true).open(file)?;
+    Ok(file.write_all(text.as_bytes())?)
+}
+
+fn list_faults(json: bool) -> ExitCode {
+    let text = match json.then(|| serde_json::to_string_pretty(&table::table())) {
+        None => Ok(table::text()),
+        Some(text) => text.map(|text| text + "\n"),
+    };
+    let printed = text.map_err(anyhow::Error::from).and_then(|text| Ok(say::print(&text)?));
+    printed.map_or_else(|error| unusable(&error), |()| ExitCode::SUCCESS)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _};
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        run: RunArgs,
+    }
+
+    #[test]
+    fn neither_standard_input_nor_the_default_is_a_file() {
+        let file = |arguments: &[&str]| {
+            let line = Line::parse_from(["x"].iter().chain(arguments));
+            line.run.file().map(Path::to_owned)
+        };
+        assert_eq!(file(&[]), None);
+        assert_eq!(file(&["-"]), None);
+        assert_eq!(file(&["a.toml"]), Some(PathBuf::from("a.toml")));
+    }
+
+    #[test]
+    fn a_scenario_of_any_name_has_a_folder_that_can_be_made_and_read() {
+        let of = |name: &[u8]| run_name(&Path::new("some folder").join(OsStr::from_bytes(name)));
+        assert_eq!(of(b"leader-kill.toml"), "leader-kill");
+        assert_eq!(of(b"a:b, c"), "a:b, c");
+        assert_eq!(of(b"a\x1b[2J\nb.toml"), "a-[2J-b");
+        assert_eq!(of(b"\xff\xfe.toml"), "\u{fffd}\u{fffd}");
+        assert_eq!(run_name(Path::new("..")), "run");
+        let long = of("ä".repeat(125).as_bytes());
+        assert!(long.len() <= MAX_RUN_NAME && long.chars().all(|c| c == 'ä'), "{long}");
+    }
+}

@@ -1,0 +1,131 @@
+//! The hidden subcommands that make this executable a node, so that neither a run nor a container needs
+//! another program.
+
+use std::{
+    fs,
+    os::{
+        fd::AsFd as _,
+        unix::process::{CommandExt as _, parent_id},
+    },
+    path::{Path, PathBuf},
+    process::{Command, ExitCode, Stdio},
+};
+
+use anyhow::Context as _;
+use clap::{Args, Subcommand};
+use loadgen_cluster::Program;
+use loadgen_console as say;
+use loadgen_docker as docker;
+use loadgen_peer::child as peer;
+use veil_env::end_with_parent;
+use veil_node as node;
+
+/// What this executable does as a node of a cluster. `loadgen` and `evaluation` both understand it.
+#[derive(Debug, Subcommand)]
+pub enum NodeCommand {
+    /// Like `veil node`: serves until it is stopped (used in containers).
+    #[command(hide = true)]
+    Node(NodeArgs),
+    /// A node that ends with its parent, however the parent ends (used by the process driver).
+    ///
+    /// It watches its standard input, which the parent holds open, and on Linux the kernel kills it
+    /// even while it is stopped.
+    #[command(hide = true)]
+    Child(NodeArgs),
+    /// Peers of simulated users, in one process that ends with its parent (used by runs in which users fetch images).
+    #[command(hide = true)]
+    Peer(NodeArgs),
+    /// A server of another system, which ends with its parent (used by runs that drive another system than Veil).
+    #[command(hide = true)]
+    Server(NodeArgs),
+    /// Does nothing until it is stopped, and thereby keeps a volume in memory (used in containers).
+    #[command(hide = true)]
+    Hold,
+    /// Removes what a run has made on this host when the run is gone (used on other hosts).
+    #[command(hide = true)]
+    Watch(WatchArgs),
+}
+
+/// What to watch over.
+#[derive(Debug, Args)]
+pub struct WatchArgs {
+    /// The name of the run, as in the labels of its containers.
+    #[arg(long)]
+    run: String,
+}
+
+/// The node to run.
+#[derive(Debug, Args)]
+pub struct NodeArgs {
+    /// The configuration file; for a node, see docs/node-configuration.md.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+}
+
+/// Runs the command. Exit code 0 for success, 1 for failure.
+pub fn main(command: &NodeCommand) -> ExitCode {
+    let done = match command {
+        NodeCommand::Node(args) => serve(args),
+        NodeCommand::Child(args) => end_with_parent().map_err(anyhow::Error::from).and_then(|()| serve(args)),
+        NodeCommand::Peer(args) => {
+            end_with_parent().map_err(anyhow::Error::from).and_then(|()| peer::main(&args.config))
+        }
+        NodeCommand::Server(args) => become_server(&args.config),
+        NodeCommand::Hold => hold(),
+        NodeCommand::Watch(args) => watch(args),
+    };
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            say::aside(say::sentence(&error));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn serve(args: &NodeArgs) -> anyhow::Result<()> {
+    Ok(node::run(&args.config, &|addresses| {
+        if let Err(unprinted) = say::print(&format!("{addresses}\n")) {
+            // The node serves even if its address cannot be printed.
+            veil_env::warn!("{unprinted}; listening: {addresses}");
+        }
+    })?)
+}
+
+/// Turns this process into a server of another system. Returns only if that fails.
+fn become_server(config: &Path) -> anyhow::Result<()> {
+    let text = fs::read(config).with_context(|| config.display().to_string())?;
+    let Program { parent, program, arguments } = serde_json::from_slice(&text)?;
+    // This setting survives `exec`. The parent may have ended before it was made.
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    anyhow::ensure!(parent_id() == parent, "the run has ended");
+    say::print("starting\n")?;
+    // Nobody reads its standard output any more.
+    let log = std::io::stderr().as_fd().try_clone_to_owned()?;
+    let mut command = Command::new(&program);
+    // Servers take settings from the environment, too.
+    command.args(arguments).env_clear().stdin(Stdio::null()).stdout(log);
+    if let Some(path) = std::env::var_os("PATH") {
+        command.env("PATH", path);
+    }
+    Err(command.exec()).with_context(|| program.display().to_string())
+}
+
+fn watch(args: &WatchArgs) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let watched = runtime.block_on(docker::watch(&args.run, tokio::io::stdin()));
+    // The thread that reads standard input cannot be cancelled.
+    runtime.shutdown_background();
+    Ok(watched?)
+}
+
+/// Waits for a signal. The first process of a container only gets signals for which it has a handler.
+fn hold() -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    Ok(runtime.block_on(async {
+        use tokio::signal::unix::{SignalKind, signal};
+        signal(SignalKind::terminate()).map(|mut terminate| async move { terminate.recv().await })?.await;
+        Ok::<_, std::io::Error>(())
+    })?)
+}

@@ -1,0 +1,506 @@
+//! Which scenario is run, and the options that change it.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use clap::Args;
+use loadgen_console as say;
+use loadgen_scenario::{
+    Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
+    Stage,
+};
+use toml::{Table, Value};
+
+const HEADING: &str = "Change the scenario";
+/// What `veil` calls some operations, and their names in scenarios.
+const ALIASES: [(&str, &str); 2] = [("list", "discover"), ("share", "grant")];
+
+/// A scenario, and options that change it. They take precedence over the file, and the file over the defaults.
+#[derive(Debug, Args)]
+pub struct ScenarioArgs {
+    /// The scenario file, the name of a shipped scenario such as leader-kill, or - for standard input. Without one, three
+    /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, and nothing breaks.
+    #[arg(value_name = "SCENARIO")]
+    pub file: Option<PathBuf>,
+    /// Operations per second, or A..B to increase it evenly. All measured stages become one. The warm-up is not faster.
+    #[arg(long, value_name = "N", help_heading = HEADING)]
+    rate: Option<String>,
+    /// How long to measure, for instance 30s. All measured stages become one.
+    #[arg(long, value_name = "TIME", help_heading = HEADING)]
+    duration: Option<String>,
+    /// How long to warm up first, without measuring; 0s for not at all.
+    #[arg(long, value_name = "TIME", help_heading = HEADING)]
+    warmup: Option<String>,
+    /// Number of simulated users.
+    #[arg(long, value_name = "N", help_heading = HEADING)]
+    clients: Option<String>,
+    /// How often each operation is, for instance view=60,seal=10; or everything.
+    #[arg(long, value_name = "OPERATION=N,...", help_heading = HEADING)]
+    mix: Option<String>,
+    /// How arrival times are drawn: constant or poisson. Or closed: without a rate, each client sends its next
+    /// operation when the last one has ended.
+    #[arg(long, value_name = "KIND", help_heading = HEADING)]
+    arrival: Option<String>,
+    /// Have users send each request to all nodes at once and take the first valid answer, instead of asking the leader.
+    #[arg(long, help_heading = HEADING)]
+    multicast: bool,
+    /// Inject a fault, for instance kill:leader@10s+5s: kill the leader 10 s after the load begins, warm-up included, and
+    /// start it again 5 s later. Settings follow after commas: link:all@10s+5s,delay=20ms. Can be given several times.
+    #[arg(long = "fault", value_name = "FAULT[:TARGET]@TIME[+HEAL]", value_parser = parse_fault, help_heading = HEADING)]
+    faults: Vec<(String, Table)>,
+    /// Leave out the faults of the scenario, and its limits on them.
+    #[arg(long, help_heading = HEADING)]
+    no_faults: bool,
+    /// Play the scenario one time, without its `repeat` and `matrix`.
+    #[arg(long, help_heading = HEADING)]
+    once: bool,
+    /// What must hold, for instance 'view.p99 < 50ms'. Otherwise, the exit code is 1. Can be given several times.
+    #[arg(long = "limit", value_name = "LIMIT", help_heading = HEADING)]
+    limits: Vec<String>,
+    /// Set any key of the scenario, for instance load.timeout=1s. Can be given several times.
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_set, help_heading = HEADING)]
+    set: Vec<(String, String)>,
+    /// The seed of users, operations and arrival times.
+    #[arg(
+        long,
+        value_name = "N",
+        value_parser = clap::value_parser!(u64).range(..=Scenario::MAX_SEED),
+        help_heading = HEADING
+    )]
+    pub seed: Option<u64>,
+    /// What the nodes run: veil, etcd, mariadb or galera.
+    #[arg(long, value_name = "SYSTEM", help_heading = HEADING)]
+    system: Option<String>,
+    /// How nodes are started.
+    #[arg(long, value_name = "DRIVER", help_heading = HEADING)]
+    pub driver: Option<Driver>,
+    /// Number of load generators. They share the users.
+    #[arg(long, value_name = "N", help_heading = HEADING)]
+    generators: Option<u32>,
+    /// Whether load generators run on this machine, or in containers in the nodes' network.
+    #[arg(long, value_name = "ORIGIN", help_heading = HEADING)]
+    load_from: Option<Origin>,
+}
+
+impl ScenarioArgs {
+    /// Reads the scenario and changes it.
+    ///
+    /// # Errors
+    /// If the scenario, or its combination with the options, is invalid; or if it stands for several runs.
+    pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
+        self.experiment()?.only()
+    }
+
+    /// Reads and changes everything that the scenario stands for.
+    ///
+    /// # Errors
+    /// If the scenario, or its combination with the options, is invalid.
+    pub fn experiment(&self) -> Result<Experiment, ScenarioError> {
+        let text = self.file.as_deref().map_or_else(|| Ok(ScenarioText::default()), ScenarioText::open)?;
+        let written = text.scenario(&[])?;
+        let changes = self.changes(&written);
+        let experiment = text.experiment(&changes)?;
+        let mut warnings = self.overridden(&changes);
+        warnings.extend(text.overridden_axes(&changes));
+        let scenarios = experiment.combinations.iter().map(|combination| combination.scenario.ignored_keys());
+        // In a matrix, a key may be meant for some of the combinations.
+        warnings.extend(scenarios.reduce(|all, one| &all & &one).unwrap_or_default());
+        warnings.iter().for_each(|warning| say::aside(format_args!("warning: {warning}")));
+        Ok(experiment)
+    }
+
+    /// The options that later ones undo, in words.
+    fn overridden(&self, changes: &[ScenarioChange]) -> Vec<String> {
+        let mut found = Vec::new();
+        for (place, change) in changes.iter().enumerate().filter(|(_, change)| change.edit != Edit::Remove) {
+            let undoes = |later: &&ScenarioChange| {
+                matches!(later.edit, Edit::Set(_))
+                    && change.is_within(&later.key)
+                    && later.edit != change.edit
+            };
+            let later = changes[place + 1..].iter().find(undoes);
+            found.extend(
+                later.map(|later| format!("{} has no effect: {} overrides it", change.option, later.option)),
+            );
+        }
+        let mut seen = BTreeSet::new();
+        let twice = self
+            .mix
+            .iter()
+            .flat_map(|typed| weights(typed).flatten())
+            .filter(|(name, _)| !seen.insert(*name));
+        found.extend(twice.map(|(name, _)| format!("--mix has {name} twice: only the last weight counts")));
+        found
+    }
+
+    /// The changes that the options make to a scenario, compared with `written`.
+    fn changes(&self, written: &Scenario) -> Vec<ScenarioChange> {
+        let mut changes = Vec::new();
+        let mut change = |option: &str, typed: &str, key: &str, edit: Edit| {
+            let option = format!("--{option} {typed}").trim_end().to_owned();
+            changes.push(ScenarioChange { option, key: key.to_owned(), edit });
+        };
+        if self.no_faults {
+            let others = written.pass.limits.iter().filter(|limit| !limit.metric.is_about_faults());
+            let others = others.map(|limit| Value::from(limit.text.as_str())).collect();
+            change("no-faults", "", "fault", Edit::Remove);
+            change("no-faults", "", "chaos", Edit::Remove);
+            change("no-faults", "", "pass.limits", Edit::Set(Value::Array(others)));
+        }
+        if self.once {
+            change("once", "", "repeat", Edit::Remove);
+            change("once", "", "matrix", Edit::Remove);
+        }
+        for (option, key, typed) in [
+            ("clients", "load.clients", &self.clients),
+            ("arrival", "load.arrival", &self.arrival),
+            ("seed", "seed", &self.seed.map(|seed| seed.to_string())),
+            ("system", "cluster.system", &self.system),
+            ("driver", "cluster.driver", &self.driver.map(|driver| driver.name().to_owned())),
+            ("generators", "load.generators", &self.generators.map(|count| count.to_string())),
+            ("load-from", "load.from", &self.load_from.map(|from| from.name().to_owned())),
+        ] {
+            if let Some(typed) = typed {
+                change(option, typed, key, Edit::Set(value(typed)));
+            }
+        }
+        if let Some(typed) = &self.mix {
+            change("mix", typed, "load.mix", Edit::Set(mix(typed)));
+        }
+        if self.multicast {
+            change("multicast", "", "load.multicast", Edit::Set(true.into()));
+        }
+        if let Some((option, edit)) = self.stages(&written.load) {
+            change(&option, "", "load.stages", edit);
+        }
+        // A whole list is set before --fault and --limit add to it.
+        let (lists, others): (Vec<_>, Vec<_>) =
+            self.set.iter().partition(|(key, _)| matches!(key.as_str(), "fault" | "pass" | "pass.limits"));
+        for (key, typed) in lists {
+            change("set", &format!("{key}={typed}"), key, Edit::Set(value(typed)));
+        }
+        for (typed, fault) in &self.faults {
+            change("fault", typed, "fault", Edit::Add(fault.clone().into()));
+        }
+        for typed in &self.limits {
+            change("limit", typed, "pass.limits", Edit::Add(typed.as_str().into()));
+        }
+        for (key, typed) in others {
+            change("set", &format!("{key}={typed}"), key, Edit::Set(value(typed)));
+        }
+        changes
+    }
+
+    /// The stages, if an option changes them, and the options that do.
+    fn stages(&self, written: &Load) -> Option<(String, Edit)> {
+        let was_closed = written.arrival == Arrival::Closed;
+        let is_closed = self.arrival.as_ref().map_or(was_closed, |arrival| arrival == Arrival::Closed.name());
+        // Stages of a closed loop have no rate, and all others need one.
+        let arrival = self.arrival.as_ref().filter(|_| is_closed != was_closed).cloned();
+        let options = [
+            ("rate", &self.rate),
+            ("duration", &self.duration),
+            ("warmup", &self.warmup),
+            ("arrival", &arrival),
+        ];
+        let options = options.iter().filter_map(|(name, typed)| Some(format!("{name} {}", typed.as_ref()?)));
+        let options: Vec<_> = options.collect();
+        if options.is_empty() {
+            return None;
+        }
+        let (warmups, measured): (Vec<&Stage>, Vec<&Stage>) =
+            written.stages.iter().partition(|stage| stage.warmup);
+        // A scenario has a stage that is measured.
+        let first = measured.first()?;
+        let rates = |from: f64, to: f64| if from == to { Value::Float(from) } else { vec![from, to].into() };
+        let rate = self.rate.as_deref().map_or_else(|| rates(first.rate_from, first.rate_to), range);
+        // A user who asks for a low rate does not expect a higher one during the warm-up.
+        let most = if self.rate.is_some() { highest(&rate) } else { f64::INFINITY };
+        let mut stages = Vec::new();
+        let mut add = |length: Value, rate: Value, warmup: bool| {
+            let rate = (!is_closed || self.rate.is_some()).then_some(("rate", rate));
+            let entries = [("for", length), ("warmup", warmup.into())].into_iter().chain(rate);
+            stages.push(Value::Table(entries.map(|(key, value)| (key.to_owned(), value)).collect()));
+        };
+        match &self.warmup {
+            Some(typed) if is_zero(typed) => {}
+            // The warm-up runs at the rate at which the measurement begins.
+            Some(typed) => add(length(typed), rate.get(0).unwrap_or(&rate).clone(), true),
+            None => warmups.iter().for_each(|stage| {
+                add(time(stage.length), rates(stage.rate_from.min(most), stage.rate_to.min(most)), true);
+            }),
+        }
+        let one_stage = self.rate.is_some() || self.duration.is_some();
+        match &self.duration {
+            Some(typed) => add(length(typed), rate, false),
+            None if one_stage => add(time(measured.iter().map(|stage| stage.length).sum()), rate, false),
+            None => measured
+                .iter()
+                .for_each(|stage| add(time(stage.length), rates(stage.rate_from, stage.rate_to), false)),
+        }
+        Some((options.join(" --"), Edit::Set(Value::Array(stages))))
+    }
+}
+
+fn time(length: std::time::Duration) -> Value {
+    humantime::format_duration(length).to_string().into()
+}
+
+/// A duration on the command line; a plain number means seconds.
+fn length(typed: &str) -> Value {
+    match value(typed) {
+        Value::Integer(seconds) => format!("{seconds}s").into(),
+        Value::Float(seconds) => format!("{}ms", (seconds * 1e3).round()).into(),
+        other => other,
+    }
+}
+
+fn is_zero(typed: &str) -> bool {
+    typed == "0" || humantime::parse_duration(typed).is_ok_and(|length| length.is_zero())
+}
+
+/// A value as in a scenario file. If it is not valid TOML, such as 1s, it is a text.
+fn value(typed: &str) -> Value {
+    let read = format!("value = {typed}").parse::<Table>().ok().filter(|table| table.len() == 1);
+    read.and_then(|mut table| table.remove("value")).unwrap_or_else(|| typed.into())
+}
+
+/// `100`, `100/s`, or `100..500`.
+fn range(typed: &str) -> Value {
+    let rate = |typed: &str| value(typed.strip_suffix("/s").unwrap_or(typed));
+    match typed.split_once("..") {
+        Some((from, to)) => Value::Array(vec![rate(from), rate(to)]),
+        None => rate(typed),
+    }
+}
+
+/// The highest rate of a range. Infinite if the range is not a number; it is refused later.
+fn highest(range: &Value) -> f64 {
+    match range {
+        Value::Array(ends) => ends.iter().map(highest).fold(0.0, f64::max),
+        Value::Integer(rate) => *rate as f64,
+        Value::Float(rate) => *rate,
+        _ => f64::INFINITY,
+    }
+}
+
+/// `view=60,seal=10`, or the name of a mix.
+fn mix(typed: &str) -> Value {
+    let table =
+        weights(typed).map(|part| part.map(|(operation, weight)| (operation.to_owned(), value(weight))));
+    table.collect::<Option<Table>>().map_or_else(|| typed.into(), Value::Table)
+}
+
+/// The operations of a mix with their weights; `None` for a part that has no weight.
+fn weights(typed: &str) -> impl Iterator<Item = Option<(&str, &str)>> {
+    typed.split(',').map(|part| {
+        let (typed, weight) = part.split_once('=')?;
+        let typed = typed.trim();
+        let operation = ALIASES.iter().find(|(alias, _)| *alias == typed).map_or(typed, |&(_, name)| name);
+        Some((operation, weight.trim()))
+    })
+}
+
+fn parse_set(typed: &str) -> Result<(String, String), String> {
+    let (key, value) = typed.split_once('=').ok_or("expected KEY=VALUE, for instance load.timeout=1s")?;
+    Ok((key.trim().to_owned(), value.trim().to_owned()))
+}
+
+/// A fault on the command line, as typed and as a `[[fault]]`.
+fn parse_fault(typed: &str) -> Result<(String, Table), String> {
+    const EXPECTED: &str = "expected what, whom and when, for instance kill:leader@10s+5s";
+    let mut parts = typed.split(',');
+    let (what, when) = parts.next().and_then(|first| first.split_once('@')).ok_or(EXPECTED)?;
+    let (kind, target) = what.split_once(':').map_or((what, None), |(kind, target)| (kind, Some(target)));
+    let (at, heal) = when.split_once('+').map_or((when, None), |(at, heal)| (at, Some(heal)));
+    let mut fault = Table::new();
+    let given = [
+        ("do", Some(Value::from(kind))),
+        ("target", target.map(Value::from)),
+        ("at", Some(length(at))),
+        ("heal", heal.map(length)),
+    ];
+    for (key, given) in given.into_iter().filter_map(|(key, given)| Some((key, given?))) {
+        fault.insert(key.to_owned(), given);
+    }
+    for setting in parts {
+        let (key, text) = setting
+            .split_once('=')
+            .ok_or_else(|| format!("{setting:?} is not a setting; expected KEY=VALUE"))?;
+        if fault.insert(key.trim().to_owned(), value(text.trim())).is_some() {
+            return Err(format!("{} is given twice", key.trim()));
+        }
+    }
+    Ok((typed.to_owned(), fault))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use clap::Parser;
+    use loadgen_scenario::{OperationKind, Target, fault::FaultKind};
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        scenario: ScenarioArgs,
+    }
+
+    fn scenario(options: &[&str]) -> Result<Scenario, String> {
+        let line = Line::try_parse_from(["x"].iter().chain(options)).map_err(|error| error.to_string())?;
+        line.scenario.scenario().map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn one_line_asks_how_long_a_leader_is_missed() {
+        let options = ["--rate", "500", "--duration", "20s", "--fault", "kill:leader@10s+5s"];
+        let asked = scenario(&options).unwrap();
+        let [warmup, measured] = &asked.load.stages[..] else { panic!("{:?}", asked.load.stages) };
+        assert!(warmup.warmup && !measured.warmup);
+        assert_eq!((measured.length, measured.rate_from), (Duration::from_secs(20), 500.0));
+        let [fault] = &asked.faults[..] else { panic!("{:?}", asked.faults) };
+        assert_eq!((fault.kind.name(), fault.target), ("kill", Target::Leader));
+        assert_eq!((fault.at, fault.heal), (Duration::from_secs(10), Some(Duration::from_secs(5))));
+        // The recorded scenario can be run again.
+        assert_eq!(Scenario::parse(&asked.to_toml(), "again").unwrap(), asked);
+    }
+
+    #[test]
+    fn every_option_changes_what_it_says() {
+        let asked = scenario(&[
+            "--rate",
+            "100..300",
+            "--warmup",
+            "0s",
+            "--clients",
+            "9",
+            "--mix",
+            "view=2,seal=1",
+            "--arrival",
+            "poisson",
+            "--multicast",
+            "--limit",
+            "view.p95<50ms",
+            "--set",
+            "load.timeout=1s",
+            "--set",
+            "cluster.nodes=5",
+            "--seed",
+            "9223372036854775807",
+            "--fault",
+            "link:all@3s+1s,delay=20ms,loss=0.1",
+        ]);
+        let asked = asked.unwrap();
+        let load = &asked.load;
+        assert_eq!((load.stages.len(), load.stages[0].rate_from, load.stages[0].rate_to), (1, 100.0, 300.0));
+        assert_eq!((load.clients, load.arrival.name(), load.timeout), (9, "poisson", Duration::from_secs(1)));
+        assert_eq!((load.mix.values().sum::<u32>(), load.multicast), (3, true));
+        assert_eq!((asked.seed, asked.cluster.nodes), (Scenario::MAX_SEED, 5));
+        assert_eq!(asked.pass.limits.len(), 1);
+        assert_eq!(asked.faults[0].kind.name(), "link");
+        assert!(FaultKind::each().iter().all(|plain| *plain != asked.faults[0].kind), "it has settings");
+    }
+
+    #[test]
+    fn a_low_rate_is_not_exceeded_to_warm_up() {
+        let rates = |rate: &str| -> Vec<f64> {
+            let load = scenario(&["--rate", rate]).unwrap().load;
+            load.stages.iter().flat_map(|stage| [stage.rate_from, stage.rate_to]).collect()
+        };
+        assert_eq!(rates("5/s"), [5.0; 4]);
+        assert_eq!(rates("2.5..50/s"), [50.0, 50.0, 2.5, 50.0]);
+        assert_eq!(rates("500"), [100.0, 100.0, 500.0, 500.0]);
+    }
+
+    #[test]
+    fn operations_may_have_the_names_of_commands() {
+        let mix = scenario(&["--mix", "view=60,list=20, share=5"]).unwrap().load.mix;
+        let weights =
+            [OperationKind::View, OperationKind::Discover, OperationKind::Grant].map(|kind| mix[&kind]);
+        assert_eq!((weights, mix.values().sum::<u32>()), ([60, 20, 5], 85));
+    }
+
+    #[test]
+    fn a_closed_loop_has_no_rate_and_a_number_is_seconds() {
+        let closed = scenario(&["--arrival", "closed", "--duration", "10"]).unwrap();
+        assert_eq!(closed.load.arrival, Arrival::Closed);
+        assert_eq!(closed.load.length(), Duration::from_secs(15));
+        assert!(closed.load.stages.iter().all(|stage| stage.operations() == 0.0));
+        assert_eq!(Scenario::parse(&closed.to_toml(), "again").unwrap(), closed);
+        let killed = scenario(&["--fault", "kill:leader@10+2.5"]).unwrap();
+        let times = (killed.faults[0].at, killed.faults[0].heal);
+        assert_eq!(times, (Duration::from_secs(10), Some(Duration::from_millis(2_500))));
+    }
+
+    #[test]
+    fn a_scenario_without_its_faults_has_no_limits_on_them() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/leader-kill.toml");
+        assert_eq!(scenario(&[file]).unwrap().faults.len(), 1);
+        let quiet = scenario(&[file, "--no-faults"]).unwrap();
+        assert_eq!((quiet.faults.len(), quiet.chaos.is_some()), (0, false));
+        let other = scenario(&[file, "--no-faults", "--fault", "pause@3s+1s"]).unwrap();
+        assert_eq!(other.faults[0].kind.name(), "pause");
+    }
+
+    #[test]
+    fn an_option_that_has_no_effect_is_named() {
+        let overridden = |options: &[&str]| {
+            let args = Line::parse_from(["x"].iter().chain(options)).scenario;
+            args.overridden(&args.changes(&ScenarioText::default().scenario(&[]).unwrap()))
+        };
+        let clients = overridden(&["--clients", "8", "--set", "load.clients=4"]);
+        assert_eq!(clients, ["--clients 8 has no effect: --set load.clients=4 overrides it"]);
+        assert_eq!(
+            overridden(&["--mix", "list=1,discover=2"]),
+            ["--mix has discover twice: only the last weight counts"]
+        );
+        assert_eq!(overridden(&["--rate", "5", "--set", "load.stages[1].rate=6"]), [""; 0]);
+        let both = scenario(&["--limit", "shed == 0", "--set", "pass.limits=['failed == 0']"]).unwrap();
+        assert_eq!(both.pass.limits.len(), 2);
+        let twice = scenario(&["--fault", "kill:leader@5s+1s,heal=2s"]).unwrap_err();
+        assert!(twice.contains("heal is given twice"), "{twice}");
+        let ignored = scenario(&["--set", "cluster.cpus=0.5"]).unwrap().ignored_keys();
+        assert_eq!(Vec::from_iter(ignored), ["cluster.cpus has no effect with the process driver"]);
+    }
+
+    #[test]
+    fn several_runs_are_refused_where_one_is_played() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/policies.toml");
+        let said = scenario(&[file]).unwrap_err();
+        assert!(said.contains("stands for 18 runs"), "{said}");
+        assert!(scenario(&[file, "--once"]).is_ok());
+    }
+
+    #[test]
+    fn a_mistake_is_told_with_the_option() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/leader-kill.toml");
+        for (options, said) in [
+            (
+                &["--rate", "fast"][..],
+                "--rate fast: load.stages[1].rate: is a string; expected operations a second",
+            ),
+            (&["--duration", "10x"], "--duration 10x: load.stages[1].for: \"10x\" is not a duration"),
+            (
+                &["--arrival", "closed", "--rate", "5"],
+                "--arrival closed: load.stages[0].rate: given with arrival = \"closed\"",
+            ),
+            (&["--mix", "views=1"], "--mix views=1: load.mix.views: unknown key, perhaps view was meant"),
+            (&["--fault", "kil:leader@5s"], "--fault kil:leader@5s: fault[0].do: \"kil\" is unknown"),
+            (&["--fault", "kill:leader"], "expected what, whom and when, for instance kill:leader@10s+5s"),
+            (&["--limit", "p99"], "--limit p99: pass.limits[0]: has no comparison"),
+            (
+                &["--set", "load.tiemout=1s"],
+                "--set load.tiemout=1s: load.tiemout: unknown key, perhaps timeout was meant",
+            ),
+            (&["--set", "load"], "expected KEY=VALUE, for instance load.timeout=1s"),
+            (&["--seed", "9223372036854775808"], "is not in 0..=9223372036854775807"),
+            // The fault in the file would come too late.
+            (&[file, "--duration", "5s"], "with these options: fault[0].at: 15s is not before the end"),
+        ] {
+            let refused = scenario(options).unwrap_err();
+            assert!(refused.contains(said), "{options:?}: {refused}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The folder of a run.
+
+use std::{
+    fs::{self, File},
+    io::Write as _,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+use loadgen_record::file;
+use rustix::fs::{FlockOperation, flock};
+
+use crate::RunError;
+
+/// Creates a new folder `<name>-<UTC time>` in `out`. Also creates `out` if it is missing.
+///
+/// # Errors
+/// If one of them cannot be created.
+pub fn make(out: &Path, name: &str, began: SystemTime) -> Result<PathBuf, RunError> {
+    fs::create_dir_all(out).map_err(error(out))?;
+    // Absolute, because nodes get paths inside it.
+    let out = out.canonicalize().map_err(error(out))?;
+    let stamp: String = humantime::format_rfc3339_seconds(began)
+        .to_string()
+        .chars()
+        .filter(|c| c.is_ascii_digit() || *c == 'T')
+        .collect();
+    let mut number = 1;
+    loop {
+        let suffix = if number == 1 { String::new() } else { format!("-{number}") };
+        let folder = out.join(format!("{name}-{stamp}{suffix}"));
+        match fs::create_dir(&folder) {
+            Ok(()) => return Ok(folder),
+            Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => number += 1,
+            Err(e) => return Err(error(&folder)(e)),
+        }
+    }
+}
+
+/// Writes the scenario to the folder. The returned lock shows others that the run is in progress.
+pub(crate) fn begin(run: &Path, scenario: &str) -> Result<RunLock, RunError> {
+    let path = run.join(file::SCENARIO);
+    let write = || {
+        let mut file = File::options().write(true).create_new(true).open(&path)?;
+        file.write_all(scenario.as_bytes())?;
+        // Without support for locks, a run in progress looks like one that was killed.
+        let _ = flock(&file, FlockOperation::NonBlockingLockExclusive);
+        Ok(RunLock { _scenario: file })
+    };
+    write().map_err(error(&path))
+}
+
+/// Held during a run. The kernel releases it when the process ends.
+#[derive(Debug)]
+pub(crate) struct RunLock {
+    _scenario: File,
+}
+
+/// Removes the folder of a run that could not begin. If it contains more than the scenario, it is kept, because the
+/// logs of nodes may explain the reason.
+pub(crate) fn discard(run: &Path) {
+    let more = |entries: fs::ReadDir| entries.flatten().any(|entry| entry.file_name() != file::SCENARIO);
+    if fs::read_dir(run).is_ok_and(|entries| !more(entries)) {
+        // A remaining folder does no harm.
+        let _ = fs::remove_dir_all(run);
+    }
+}
+
+/// Removes the folder of a run that was cancelled before anything was recorded.
+pub(crate) fn remove(run: &Path) {
+    // A remaining folder does no harm.
+    let _ = fs::remove_dir_all(run);
+}
+
+/// Creates the folder in which a generator records.
+pub(crate) fn make_part(run: &Path, generator: &str) -> Result<PathBuf, RunError> {
+    let folder = run.join(file::PARTS).join(generator);
+    fs::create_dir_all(&folder).map_err(error(&folder))?;
+    Ok(folder)
+}
+
+/// Removes the merged recordings.
+pub(crate) fn remove_parts(run: &Path) -> Result<(), RunError> {
+    let parts = run.join(file::PARTS);
+    fs::remove_dir_all(&parts).map_err(error(&parts))
+}
+
+fn error(path: &Path) -> impl Fn(std::io::Error) -> RunError {
+    let path = path.to_owned();
+    move |source| RunError::Folder { path: path.clone(), source }
+}
+
+#[cfg(test)]
+mod tests {
+    use loadgen_record::is_running;
+
+    use super::*;
+
+    #[test]
+    fn a_run_is_running_as_long_as_somebody_carries_it_out() {
+        let run = tempfile::tempdir().unwrap();
+        assert!(!is_running(run.path()), "there is nothing");
+        let running = begin(run.path(), "version = 1").unwrap();
+        assert!(is_running(run.path()));
+        drop(running);
+        assert!(!is_running(run.path()));
+        assert!(begin(run.path(), "version = 2").is_err(), "nothing is written over");
+    }
+}

@@ -1,0 +1,307 @@
+//! One execution of a scenario, from starting the cluster to reading it back.
+//!
+//! The run starts the cluster, observes it, and injects faults. The load comes from one [`generator`](loadgen_workload::generator)
+//! within this process, or from several that a [`Launcher`] starts. Their recordings are merged, so that the run
+//! directory does not depend on their number.
+
+pub mod cli;
+mod clocks;
+mod commit;
+mod companions;
+mod error;
+mod folder;
+mod gather;
+pub mod injection;
+mod journal;
+pub mod live;
+mod loading;
+mod machine;
+mod manifest;
+pub mod observe;
+mod pool;
+mod probe;
+mod progress;
+mod readback;
+mod social;
+mod stages;
+mod stalls;
+mod start;
+mod summary;
+mod system;
+mod watching;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use tokio::{sync::watch, time::Instant};
+use veil_env::executor;
+
+use companions::start_peers;
+pub use error::RunError;
+pub use folder::make as make_folder;
+use journal::Journal;
+use loadgen_cluster::{
+    Cluster,
+    access::NodeAccess,
+    pool::{Launcher, Part},
+};
+pub use loadgen_record::is_running;
+use loadgen_record::{Event, Manifest, file, write_events, write_node_samples, write_stage_samples};
+use loadgen_scenario::{Images, Origin, Scenario, System};
+use loadgen_workload::{
+    Names,
+    generator::{InProcess, Processes, Task},
+    population,
+};
+use loading::load;
+pub use machine::describe as describe_machine;
+pub use pool::{Finished, GeneratorError, Pool, Tally};
+use probe::Probe;
+use progress::Step;
+use stalls::Stalls;
+pub use start::{Started, SystemOptions, start_cluster, start_servers};
+use system::{Running, SystemUnderTest};
+pub use watching::WatchOptions;
+
+use self::injection::Targets;
+use watching::Watching;
+
+/// The pause between set-up and the first stage, in which the generators get the order to start. In a simulated world,
+/// they get it immediately.
+fn breath() -> Duration {
+    Duration::from_millis(if executor::is_simulated() { 50 } else { 500 })
+}
+
+/// What to run, and where to record it.
+#[derive(Debug, Clone)]
+pub struct RunOptions {
+    /// The scenario to run.
+    pub scenario: Scenario,
+    /// The name of the scenario file, without folder and extension. Run folders are named after it.
+    pub name: String,
+    /// The folder in which the run directory is created.
+    pub out: PathBuf,
+    /// The addresses of an existing cluster, and how to access it. If `None`, a cluster is started.
+    pub nodes: Option<(Vec<String>, NodeAccess)>,
+    /// The executable that acts as a node, see [`cli::node`], and as a generator, see
+    /// [`loadgen_workload::generator::child`].
+    pub program: PathBuf,
+    /// Keep the nodes' data folders.
+    pub keep_data: bool,
+    /// Also record latencies in a separate file, for other tools. The history contains them anyway.
+    pub latencies: bool,
+    /// How the load is watched.
+    pub watch: WatchOptions,
+}
+
+/// Runs a scenario and records it. Returns the folder of the run.
+///
+/// `stop` ends the load early; the recordings are kept, and marked as incomplete. Dropping the future kills all nodes
+/// and generators that were started.
+///
+/// # Errors
+/// If the scenario cannot be carried out, or the run cannot be recorded. All nodes and generators that were started are
+/// then ended.
+pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result<PathBuf, RunError> {
+    options.scenario = options.scenario.settle()?;
+    if options.nodes.is_some() && !options.scenario.faults.is_empty() {
+        return Err(RunError::NotOurs);
+    }
+    if options.nodes.is_some() && options.scenario.load.from == Origin::Inside {
+        return Err(RunError::NoInside);
+    }
+    if options.nodes.is_some() && options.scenario.cluster.system != System::Veil {
+        return Err(RunError::NotVeil);
+    }
+    // The run always starts the peers of simulated users itself, and they have data, too.
+    if options.nodes.is_some() && options.keep_data && !options.scenario.load.has_peers() {
+        return Err(RunError::NothingToKeep);
+    }
+    let watching = Watching::begin(&options.name, &options.scenario, &options.watch).await?;
+    let (began, began_at) = (SystemTime::now(), Instant::now());
+    let folder = folder::make(&options.out, &options.name, began)?;
+    let scenario = &options.scenario;
+    let _running = folder::begin(&folder, &scenario.to_toml()).inspect_err(|_| folder::discard(&folder))?;
+    let mut interrupted = stop.clone();
+    let ready = tokio::select! {
+        ready = get_ready(&options, &folder) => ready,
+        _ = interrupted.wait_for(|stop| *stop) => Err(RunError::Interrupted),
+    };
+    let Ready { cluster, peers, database, system, mut pool, parts } =
+        ready.inspect_err(|error| match error {
+            RunError::Interrupted => folder::remove(&folder),
+            _ => folder::discard(&folder),
+        })?;
+
+    let ids = system.ids().await;
+    let mut manifest = manifest::unfinished(&options, &folder, began);
+    manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
+    // From here to the end of the load, this task must not wait for the disk, which may stall for longer than `breath`.
+    let start = Instant::now() + breath();
+    let observer = system.observe(start)?;
+    pool.start(start.into_std()).await?;
+    let started = began + (start - began_at);
+    manifest.load_began = Some(humantime::format_rfc3339_millis(started).to_string());
+    // Simulated time does not depend on the machine.
+    let probe = (!executor::is_simulated()).then(|| Probe::start(&folder, start.into_std()));
+    let journal = Journal::start(&folder, manifest.clone(), observer.samples(), probe)?;
+    let stalls = Stalls::watch();
+    let targets = cluster.clone().map(|nodes| Targets {
+        nodes,
+        workers: scenario.cluster.workers as usize,
+        peers: peers.clone(),
+        database: database.clone(),
+    });
+    let mut ended = load(scenario, targets, pool, (&observer, &journal), &watching, start, &stop).await;
+    let stood_still = stalls.longest();
+    // Peers log users in, so they end before the nodes are read back.
+    if let Some(peers) = peers {
+        peers.end().await;
+    }
+    if let Some(cluster) = &cluster {
+        let killed = cluster.out_of_memory().await.into_iter();
+        ended.failures.extend(killed.map(|id| format!("n{id} was killed by the kernel: out of memory")));
+    }
+
+    let step = Step::begin("reading every node back");
+    let ids = system.ids().await;
+    let readback = system.read_back(&ids).await;
+    let stages = system.stages(&ids).await;
+    drop(step);
+    // Its other tables are written again below, in order of time.
+    if let Err(error) = journal.finish() {
+        veil_env::warn!(%error, "the measurements of the machine are not complete");
+    }
+    let observed = observer.finish();
+    manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
+    drop(system);
+    // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
+    for processes in cluster.into_iter().chain(database) {
+        processes.end().await;
+        // It comes first, as it is the likely cause of other failures.
+        ended.failures.splice(..0, processes.panic());
+    }
+
+    readback.write(&folder.join(file::READBACK))?;
+    write_stage_samples(&folder.join(file::STAGES), &stages)?;
+    write_node_samples(&folder.join(file::NODES), &observed.samples)?;
+    let mut events: Vec<Event> = ended.events.into_iter().chain(observed.leaders).collect();
+    events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
+    write_events(&folder.join(file::EVENTS), &events)?;
+    let gathered = gather::gather(&folder, &parts, ended.counted, started)?;
+    ended.failures.extend(gathered.flaws);
+
+    let was_stopped = *stop.borrow();
+    let broken = watching.broken().borrow().clone();
+    let cut_short = match broken {
+        Some(limit) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer hold")),
+        None => was_stopped.then(|| "stopped by the user".to_owned()),
+    };
+    // An early end explains other failures, but not a node that does not start.
+    let (restarts, others): (Vec<String>, Vec<String>) =
+        ended.failures.into_iter().partition(|failure| failure.contains(Manifest::DOES_NOT_START));
+    let reasons = match cut_short {
+        Some(why) => [vec![why], restarts].concat(),
+        None => [others, restarts].concat(),
+    };
+    let interrupted = (!reasons.is_empty()).then(|| manifest::in_short(&reasons));
+    let manifest = Manifest {
+        complete: interrupted.is_none(),
+        interrupted,
+        history: Some(gathered.history),
+        first_request_s: manifest::first_request_s(&folder.join(file::HISTORY), start - began_at),
+        stood_still_s: Some(stood_still.as_secs_f64()),
+        clock_error_s: ended.clock_error.map(|error| error.as_secs_f64()),
+        ..manifest
+    };
+    // The manifest is written last, so that a folder with a manifest is complete.
+    manifest.write(&folder.join(file::MANIFEST))?;
+    // It is missing if the journal has failed, and is not read beside a manifest.
+    let _ = std::fs::remove_file(folder.join(file::UNFINISHED));
+    Ok(folder)
+}
+
+/// Everything that the load needs.
+struct Ready {
+    /// `None` for an existing cluster.
+    cluster: Option<Arc<dyn Cluster>>,
+    /// The peers of simulated users, if these pass on images to each other.
+    peers: Option<Arc<dyn Cluster>>,
+    /// The servers of the database with the log, if the run has started them.
+    database: Option<Arc<dyn Cluster>>,
+    system: Box<dyn SystemUnderTest>,
+    pool: Pool,
+    /// The folder in which each generator records; empty if the only one records directly in the run directory.
+    parts: Vec<PathBuf>,
+}
+
+/// Starts cluster and generators, and waits until the users are registered.
+async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunError> {
+    let RunOptions { scenario, nodes, .. } = options;
+    let step = Step::begin(if nodes.is_some() { "connecting" } else { "starting the cluster" });
+    let Running { system, cluster, database, access, transport } = system::start(options, folder).await?;
+    let addresses = system.addresses();
+    drop(step);
+    if cluster.is_some() {
+        let _step = Step::begin("letting the disk come to rest");
+        machine::flush().await;
+    }
+
+    let peers = match scenario.load.has_peers() {
+        true => Some(Arc::new(start_peers(options, folder, &addresses, &access).await?)),
+        false => None,
+    };
+
+    // Others may also use an existing cluster at any time, so each run uses new names there.
+    let names = if cluster.is_some() { Names::default() } else { Names::of_this_run() };
+    let _step = Step::begin(format!("registering {} users", population(&scenario.load)));
+    let task = |part| Task {
+        part,
+        scenario: scenario.to_toml(),
+        nodes: addresses.clone(),
+        routes: access.routes.clone().into_iter().collect(),
+        security: access.security.clone(),
+        names,
+        registrar: access.registrar.clone(),
+        libraries: peers.as_ref().map(|peers| peers.libraries().clone()),
+        latencies: options.latencies,
+    };
+    let (pool, parts) = match launcher(options, cluster.as_deref()) {
+        // The only generator runs in this process, and needs no separate folder.
+        None => {
+            let alone = vec![(task(Part::WHOLE), folder.to_owned())];
+            (Pool::assemble(&InProcess { transport }, alone).await?, Vec::new())
+        }
+        Some(launcher) => {
+            let make = |part: Part| Ok((task(part), folder::make_part(folder, &part.to_string())?));
+            let tasks =
+                Part::all(scenario.load.generators).map(make).collect::<Result<Vec<_>, RunError>>()?;
+            let parts = tasks.iter().map(|(_, folder)| folder.clone()).collect();
+            (Pool::assemble(&*launcher, tasks).await?, parts)
+        }
+    };
+    let peers = peers.map(|peers| peers as Arc<dyn Cluster>);
+    Ok(Ready { cluster, peers, database, system, pool, parts })
+}
+
+/// How the generators are started; `None` if there is only one, which runs in this process.
+fn launcher(options: &RunOptions, cluster: Option<&dyn Cluster>) -> Option<Box<dyn Launcher>> {
+    let load = &options.scenario.load;
+    match load.from {
+        // The scenario was checked: its driver supports this.
+        Origin::Inside => {
+            let folders = match &load.images {
+                Images::Folder(folder) => vec![folder.clone()],
+                Images::Photos => Vec::new(),
+            };
+            cluster.and_then(|cluster| cluster.inside(folders))
+        }
+        Origin::Outside if load.generators > 1 => {
+            Some(Box::new(Processes { program: options.program.clone() }))
+        }
+        Origin::Outside => None,
+    }
+}

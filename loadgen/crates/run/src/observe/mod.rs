@@ -1,0 +1,227 @@
+//! Observes the nodes during a run over separate connections: who leads, and the state of each node.
+
+use std::{sync::Arc, time::Duration};
+
+use loadgen_cluster::NodeStates;
+use loadgen_record::{Event, EventKind, NodeSample};
+use parking_lot::Mutex;
+use tokio::{sync::watch, task::JoinSet, time::Instant};
+use veil_client::{Client, ClientError};
+use veil_env::network::Network;
+use veil_types::{Member, NodeId};
+use veil_wire::client::{ElectionCost, Leadership, NodeStatus};
+
+/// Connections to each node.
+const CONNECTIONS: usize = 1;
+/// The pause before a node that does not answer is asked again, and between questions to nodes of other systems.
+const PAUSE: Duration = Duration::from_millis(20);
+/// How often each node is sampled.
+const SAMPLE_PERIOD: Duration = Duration::from_secs(1);
+/// If a node takes longer to answer, it has no sample for that second.
+const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// All observations of a run.
+#[derive(Debug, Default)]
+pub struct Observations {
+    /// Every leader of a term, with the time when it was first observed, in order of time.
+    pub leaders: Vec<Event>,
+    /// One sample per node and second.
+    pub samples: Vec<NodeSample>,
+}
+
+/// Observes until it is dropped or [`finish`](Self::finish)ed.
+pub struct Observer {
+    seen: Arc<Mutex<Observations>>,
+    leadership: watch::Sender<Leadership>,
+    _tasks: JoinSet<()>,
+}
+
+impl Observer {
+    /// Begins to observe the nodes at these addresses. Times are relative to `start`.
+    ///
+    /// # Errors
+    /// If `nodes` is empty.
+    pub fn begin(network: Arc<dyn Network>, nodes: &[String], start: Instant) -> Result<Self, ClientError> {
+        // A separate client, so that messages about the leadership do not wait behind pictures.
+        let client = Client::new(network, nodes.to_vec(), CONNECTIONS)?;
+        let seen = Arc::new(Mutex::new(Observations::default()));
+        let leadership = watch::Sender::new(Leadership::default());
+        let mut tasks = JoinSet::new();
+        for address in client.nodes() {
+            let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
+            tasks.spawn(watch_leader(client.clone(), address.clone(), news));
+            tasks.spawn(sample(client.clone(), address.clone(), seen.clone(), start));
+        }
+        Ok(Self { seen, leadership, _tasks: tasks })
+    }
+
+    /// Begins to observe nodes of another system, by repeatedly asking them for the leader. They have no samples.
+    pub fn of_states(states: &Arc<dyn NodeStates>, members: &[Member], start: Instant) -> Self {
+        let seen = Arc::new(Mutex::new(Observations::default()));
+        let leadership = watch::Sender::new(Leadership::default());
+        let (members, mut tasks): (Arc<[Member]>, _) = (members.into(), JoinSet::new());
+        for member in members.iter() {
+            let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
+            tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news));
+        }
+        Self { seen, leadership, _tasks: tasks }
+    }
+
+    /// The latest samples of the nodes, for the live view.
+    pub fn samples(&self) -> Samples {
+        Samples { seen: self.seen.clone(), known: 0, known_leaders: 0 }
+    }
+
+    /// The leader of the highest term that any node has reported.
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.leadership.subscribe()
+    }
+
+    /// Ends the observation, and returns the results.
+    pub fn finish(self) -> Observations {
+        let mut seen = std::mem::take(&mut *self.seen.lock());
+        seen.leaders.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
+        seen.samples.sort_by(|a, b| a.at_s.total_cmp(&b.at_s).then(a.node.cmp(&b.node)));
+        seen
+    }
+}
+
+/// The latest samples of the nodes.
+#[cfg_attr(test, derive(Default))]
+pub struct Samples {
+    seen: Arc<Mutex<Observations>>,
+    known: usize,
+    known_leaders: usize,
+}
+
+impl Samples {
+    /// The samples since the last call.
+    pub fn take(&mut self) -> Vec<NodeSample> {
+        let seen = self.seen.lock();
+        let new = seen.samples.get(self.known..).unwrap_or_default().to_vec();
+        self.known = seen.samples.len();
+        new
+    }
+
+    /// The leaders that were first seen since the last call.
+    pub(crate) fn take_leaders(&mut self) -> Vec<Event> {
+        let seen = self.seen.lock();
+        let new = seen.leaders.get(self.known_leaders..).unwrap_or_default().to_vec();
+        self.known_leaders = seen.leaders.len();
+        new
+    }
+}
+
+struct News {
+    seen: Arc<Mutex<Observations>>,
+    leadership: watch::Sender<Leadership>,
+    start: Instant,
+}
+
+impl News {
+    fn tell(&self, now: &Leadership) {
+        self.leadership.send_if_modified(|known| {
+            let newer = now.term > known.term || (now.term == known.term && known.leader.is_none());
+            if newer && now.leader.is_some() {
+                known.clone_from(now);
+            }
+            newer
+        });
+        let Some(leader) = &now.leader else { return };
+        let mut seen = self.seen.lock();
+        // Each term must have at most one leader, so a second one has to be reported.
+        let known = seen.leaders.iter().any(|event| (event.term, event.node) == (Some(now.term), leader.id));
+        if !known {
+            let at = self.start.elapsed().as_secs_f64();
+            // The observation began before the first stage, and times before that are not on the time axis.
+            seen.leaders.push(Event {
+                event: EventKind::Leader,
+                fault: None,
+                node: leader.id,
+                term: Some(now.term),
+                invoked_s: at,
+                completed_s: at,
+                detail: String::new(),
+            });
+        }
+    }
+}
+
+async fn watch_leader(client: Client, address: String, news: News) {
+    let mut seen = Leadership::default();
+    loop {
+        match client.node(&address).watch_leadership(seen.clone()).await {
+            Ok(now) => {
+                news.tell(&now);
+                seen = now;
+            }
+            Err(_) => tokio::time::sleep(PAUSE).await,
+        }
+    }
+}
+
+async fn ask_who_leads(states: Arc<dyn NodeStates>, node: NodeId, members: Arc<[Member]>, news: News) {
+    loop {
+        if let Ok(Some(state)) = tokio::time::timeout(SAMPLE_TIMEOUT, states.state(node)).await {
+            let leader = members.iter().find(|member| Some(member.id) == state.leader).cloned();
+            news.tell(&Leadership { term: state.term, leader });
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn sample(client: Client, address: String, seen: Arc<Mutex<Observations>>, start: Instant) {
+    let mut ticks = tokio::time::interval_at(start, SAMPLE_PERIOD);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+    loop {
+        ticks.tick().await;
+        let asked = Instant::now();
+        if let Ok(status) = client.node(&address).status(SAMPLE_TIMEOUT).await {
+            let (at, took) = (start.elapsed(), asked.elapsed());
+            let cost = client.node(&address).election_cost(SAMPLE_TIMEOUT).await.ok();
+            seen.lock().samples.push(row(&status, cost, at, took));
+        }
+    }
+}
+
+fn row(status: &NodeStatus, cost: Option<ElectionCost>, at: Duration, took: Duration) -> NodeSample {
+    let health = &status.health;
+    NodeSample {
+        at_s: at.as_secs_f64(),
+        node: status.node,
+        cpu_percent: health.cpu_percent,
+        memory_bytes: health.memory_bytes,
+        health_score: health.score(),
+        tasks_active: health.active,
+        tasks_queued: health.queued,
+        term: status.leadership.term,
+        leader: status.leadership.leader.as_ref().map(|leader| leader.id),
+        applied: status.applied,
+        seal_threads: Some(health.workers),
+        seal_latency_ms: Some(health.latency_ms),
+        elections_won: cost.map(|cost| cost.won),
+        election_messages: cost.map(|cost| cost.messages),
+        election_bytes: cost.map(|cost| cost.bytes),
+        machine_cpu_percent: Some(health.machine_cpu_percent),
+        machine_memory_percent: Some(health.machine_memory_percent),
+        connections: Some(health.connections),
+        answer_ms: Some(took.as_secs_f32() * 1e3),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_leader_is_told_once_and_a_second_one_of_a_term_too() {
+        let (seen, leadership) = (Arc::default(), watch::Sender::default());
+        let news = News { seen, leadership, start: Instant::now() };
+        for (term, id) in [(1, 1), (1, 1), (2, 2), (2, 3), (2, 2)] {
+            let leader = Member { id, client: String::new(), cluster: String::new() };
+            news.tell(&Leadership { term, leader: Some(leader) });
+        }
+        let told: Vec<_> = news.seen.lock().leaders.iter().map(|event| (event.term, event.node)).collect();
+        assert_eq!(told, [(Some(1), 1), (Some(2), 2), (Some(2), 3)]);
+    }
+}

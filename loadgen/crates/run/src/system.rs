@@ -1,0 +1,198 @@
+//! The system under test: how a run starts it, and asks for its state.
+
+use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc, time::Duration};
+
+use futures_util::future::LocalBoxFuture;
+use loadgen_cluster::{Cluster, LinkNeeds, NodeStates, StartOptions, access::NodeAccess};
+use loadgen_record::{Readback, StageSample};
+use loadgen_scenario::{Stage, Target};
+use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
+use tokio::time::Instant;
+use veil_client::{Client, ClientError};
+use veil_config::{RaftConfig, SealingConfig};
+use veil_env::network::{Network, Tcp};
+use veil_types::{Member, NodeId};
+
+use crate::{
+    RunError, RunOptions,
+    companions::{LogDatabase, start_database},
+    manifest,
+    observe::Observer,
+    readback, stages,
+    start::{Started, SystemOptions, start_cluster, start_servers},
+};
+
+/// How long a node may take to become a member.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The number of the node at each address.
+pub(crate) type NodeIds = BTreeMap<String, NodeId>;
+
+/// The requests that a run itself sends to the nodes, in the protocol of their system.
+pub(crate) trait SystemUnderTest: Send + Sync {
+    /// The addresses at which the nodes serve clients.
+    fn addresses(&self) -> Vec<String>;
+
+    /// Begins to observe the nodes. Times are relative to `start`.
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError>;
+
+    /// Asks which node is at which address.
+    fn ids(&self) -> LocalBoxFuture<'_, NodeIds>;
+
+    /// The final state of every node.
+    fn read_back<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Readback>;
+
+    /// How long writes spent in each stage, if the system reports it.
+    fn stages<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
+        Box::pin(ready(Vec::new()))
+    }
+}
+
+/// A system that is ready for load.
+pub(crate) struct Running {
+    pub(crate) system: Box<dyn SystemUnderTest>,
+    /// `None` for an existing cluster.
+    pub(crate) cluster: Option<Arc<dyn Cluster>>,
+    /// The servers of the database with the log, if the run has started them.
+    pub(crate) database: Option<Arc<dyn Cluster>>,
+    pub(crate) access: NodeAccess,
+    /// The network below TLS and routes.
+    pub(crate) transport: Arc<dyn Network>,
+}
+
+/// Starts the system of a scenario, or connects to an existing cluster.
+pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running, RunError> {
+    let RunOptions { scenario, program, keep_data, .. } = options;
+    let links = scenario.link_needs(|target| !matches!(target, Target::Peer | Target::Database(_)));
+    let external = start_servers(SystemOptions {
+        system: scenario.cluster.system,
+        nodes: scenario.cluster.nodes,
+        links,
+        seed: scenario.seed,
+        folder: folder.join("nodes"),
+        program: program.clone(),
+        keep_data: *keep_data,
+    });
+    let Some(started) = external.await? else { return Veil::start(options, folder, links).await };
+    let cluster = started.cluster.clone();
+    Ok(Running {
+        system: Box::new(started),
+        access: cluster.access(),
+        transport: cluster.transport(),
+        cluster: Some(cluster),
+        database: None,
+    })
+}
+
+impl SystemUnderTest for Started {
+    fn addresses(&self) -> Vec<String> {
+        client_addresses(&*self.cluster)
+    }
+
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
+        let states: Arc<dyn NodeStates> = self.store.clone();
+        Ok(Observer::of_states(&states, self.cluster.members(), start))
+    }
+
+    fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
+        Box::pin(ready(
+            self.cluster.members().iter().map(|member| (member.client.clone(), member.id)).collect(),
+        ))
+    }
+
+    fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {
+        Box::pin(readback::read_back_store(&*self.store, self.cluster.members()))
+    }
+}
+
+/// A cluster of Veil.
+struct Veil {
+    network: Arc<dyn Network>,
+    client: Client,
+    /// `None` for an existing cluster.
+    cluster: Option<Arc<dyn Cluster>>,
+}
+
+impl Veil {
+    /// Starts the nodes unless they exist, and waits for a leader.
+    async fn start(options: &RunOptions, folder: &Path, links: LinkNeeds) -> Result<Running, RunError> {
+        let RunOptions { scenario, nodes, program, keep_data, .. } = options;
+        let count = scenario.cluster.nodes;
+        let (cluster, database, addresses, access) = match nodes.clone() {
+            Some((addresses, access)) => (None, None, addresses, access),
+            None => {
+                let LogDatabase { address: store, servers } = start_database(options, folder).await?;
+                let options = StartOptions {
+                    nodes: count + scenario.cluster.workers,
+                    founders: count,
+                    folder: folder.join("nodes"),
+                    program: program.clone(),
+                    raft: RaftConfig::default(),
+                    sealing: SealingConfig {
+                        policy: scenario.cluster.policy,
+                        simulated_work: scenario.cluster.simulated_work,
+                        ..SealingConfig::default()
+                    },
+                    seed: scenario.seed,
+                    operations: scenario.load.stages.iter().map(Stage::operations).sum::<f64>() as u64,
+                    links,
+                    tls: scenario.cluster.tls,
+                    limits: scenario.cluster.limits,
+                    slow_disk: scenario.cluster.slow_disk,
+                    coordinator: scenario.cluster.coordinator,
+                    store,
+                    keep_data: *keep_data,
+                };
+                let cluster =
+                    start_cluster(scenario.cluster.driver, &scenario.cluster.hosts, options).await?;
+                (Some(cluster.clone()), servers, client_addresses(&*cluster), cluster.access())
+            }
+        };
+        let transport: Arc<dyn Network> = match &cluster {
+            Some(cluster) => cluster.transport(),
+            None => Arc::new(Tcp::default()),
+        };
+        let network = access.over(transport.clone())?;
+        let client = Client::new(network.clone(), addresses, CONNECTIONS)?;
+        wait_for_leader(&client).await?;
+        if let Some(cluster) = &cluster {
+            add_workers(&client, &cluster.members()[count as usize..]).await?;
+        }
+        let system = Box::new(Self { network, client, cluster: cluster.clone() });
+        Ok(Running { system, cluster, database, access, transport })
+    }
+}
+
+impl SystemUnderTest for Veil {
+    fn addresses(&self) -> Vec<String> {
+        self.client.nodes().to_vec()
+    }
+
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
+        Observer::begin(self.network.clone(), self.client.nodes(), start)
+    }
+
+    fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
+        Box::pin(manifest::node_ids(&self.client, self.cluster.as_deref()))
+    }
+
+    fn read_back<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {
+        Box::pin(readback::read_back(&self.client, ids))
+    }
+
+    fn stages<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
+        Box::pin(stages::ask(&self.client, ids))
+    }
+}
+
+fn client_addresses(cluster: &dyn Cluster) -> Vec<String> {
+    cluster.members().iter().map(|member| member.client.clone()).collect()
+}
+
+/// Adds nodes that were started empty as members without a vote.
+async fn add_workers(client: &Client, workers: &[Member]) -> Result<(), RunError> {
+    for worker in workers {
+        client.operator().add_learner(worker.clone()).deadline(Instant::now() + JOIN_TIMEOUT).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,58 @@
+//! The effect of a fault on one node.
+
+use futures_util::{TryFutureExt as _, future::BoxFuture};
+use loadgen_cluster::{Cluster, DriverFuture};
+use veil_types::NodeId;
+
+use super::FaultFuture;
+
+/// The effect of a fault on one node. Each method returns when its change is complete.
+pub trait Effect: Send + Sync {
+    /// Injects the fault.
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a>;
+
+    /// Heals the fault.
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a>;
+
+    /// Keeps the fault active until `until` completes. Most faults stay active by themselves.
+    fn stay<'a>(&'a self, _: &'a dyn Cluster, until: BoxFuture<'a, ()>) -> FaultFuture<'a> {
+        Box::pin(async move {
+            until.await;
+            Ok(())
+        })
+    }
+
+    /// Checks that the fault has taken effect, by trying what it should prevent. There is nothing to do if the driver
+    /// has already waited for the effect. `healthy` lists the nodes that no other fault affects.
+    fn verify<'a>(&'a self, _: &'a dyn Cluster, _healthy: Healthy<'a>) -> FaultFuture<'a> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Checks that the fault is healed, by trying what it prevented.
+    fn verify_healed<'a>(&'a self, _: &'a dyn Cluster, _healthy: Healthy<'a>) -> FaultFuture<'a> {
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// Which nodes can be expected to answer at this moment.
+pub type Healthy<'a> = &'a (dyn Fn(NodeId) -> bool + Sync);
+
+/// A method of the driver that acts on a node.
+type Call = for<'a> fn(&'a dyn Cluster, NodeId) -> DriverFuture<'a>;
+
+/// An effect that needs one call of the driver to cause it, and another one to undo it.
+pub(super) struct DriverCalls {
+    pub(super) node: NodeId,
+    pub(super) inject: Call,
+    pub(super) heal: Call,
+}
+
+impl Effect for DriverCalls {
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin((self.inject)(cluster, self.node).err_into())
+    }
+
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin((self.heal)(cluster, self.node).err_into())
+    }
+}

@@ -1,0 +1,136 @@
+//! Reads the text of a scenario from a file or standard input. This program contains the shipped ones.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::{Path, PathBuf},
+};
+
+use crate::{Experiment, Images, Scenario, ScenarioChange, ScenarioError, shipped};
+
+/// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
+const MAX_FILE: u64 = 1 << 20;
+
+/// The text of a scenario that has not been parsed yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScenarioText {
+    /// Its name in errors.
+    name: String,
+    text: String,
+    /// The folder to which paths in the scenario are relative.
+    folder: PathBuf,
+}
+
+impl Default for ScenarioText {
+    /// The default scenario. It has no faults.
+    fn default() -> Self {
+        let text = include_str!("../../../scenarios/default.toml").to_owned();
+        Self { name: "the default scenario".to_owned(), text, folder: PathBuf::new() }
+    }
+}
+
+impl ScenarioText {
+    /// Opens a file. `-` is standard input. If there is no such file, a bare name is that of a shipped scenario.
+    ///
+    /// # Errors
+    /// If it cannot be read, or is too large.
+    pub fn open(path: &Path) -> Result<Self, ScenarioError> {
+        if path.as_os_str() == "-" {
+            let text = read(io::stdin().lock(), Path::new("standard input"))?;
+            return Ok(Self { name: "standard input".to_owned(), text, folder: PathBuf::new() });
+        }
+        let is_name =
+            |name: &&str| !name.contains(['/', '.']) && (path.is_dir() || path.symlink_metadata().is_err());
+        if let Some(name) = path.to_str().filter(is_name) {
+            return Self::shipped(name);
+        }
+        let file = File::open(path).map_err(|source| cannot(path, source))?;
+        let folder = path.parent().unwrap_or(Path::new("")).to_owned();
+        Ok(Self { name: path.display().to_string(), text: read(file, path)?, folder })
+    }
+
+    fn shipped(name: &str) -> Result<Self, ScenarioError> {
+        let Some((_, text)) = shipped::ALL.iter().find(|(known, _)| *known == name) else {
+            let names: Vec<&str> = shipped::ALL.iter().map(|(name, _)| *name).collect();
+            let reason = format!("it is neither a file nor a shipped scenario: {}", names.join(", "));
+            return Err(cannot(Path::new(name), io::Error::new(io::ErrorKind::NotFound, reason)));
+        };
+        Ok(Self { name: name.to_owned(), text: (*text).to_owned(), folder: PathBuf::new() })
+    }
+
+    /// The text itself.
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    /// Reads the scenario, with some changes.
+    ///
+    /// # Errors
+    /// If the text, or the result of the changes, is not a valid scenario.
+    pub fn scenario(&self, changes: &[ScenarioChange]) -> Result<Scenario, ScenarioError> {
+        let mut scenario = Scenario::parse_changed(&self.text, &self.name, changes)?;
+        self.find_folders(&mut scenario)?;
+        Ok(scenario)
+    }
+
+    /// Reads everything that the scenario stands for, with some changes.
+    ///
+    /// # Errors
+    /// As for [`Self::scenario`], for every combination of the values in `[matrix]`.
+    pub fn experiment(&self, changes: &[ScenarioChange]) -> Result<Experiment, ScenarioError> {
+        let mut experiment = Experiment::parse(&self.text, &self.name, changes)?;
+        for combination in &mut experiment.combinations {
+            self.find_folders(&mut combination.scenario)?;
+        }
+        Ok(experiment)
+    }
+
+    /// The keys of the matrix that `changes` replace, in words.
+    #[doc(hidden)]
+    pub fn overridden_axes(&self, changes: &[ScenarioChange]) -> Vec<String> {
+        crate::experiment::overridden_axes(&self.text, changes)
+    }
+
+    /// Makes the paths of folders absolute, which are relative to the file.
+    fn find_folders(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+        let certificates = scenario.cluster.hosts.iter_mut().filter_map(|host| host.certificates.as_mut());
+        let images = match &mut scenario.load.images {
+            Images::Folder(images) => Some(images),
+            Images::Photos => None,
+        };
+        for folder in certificates.chain(images) {
+            let found = std::path::absolute(self.folder.join(&*folder));
+            let found = found.map_err(|source| cannot(folder, source))?;
+            // The scenario contains the path as text, for the load generators.
+            if found.to_str().is_none() {
+                return Err(ScenarioError::NotText { path: found });
+            }
+            *folder = found;
+        }
+        Ok(())
+    }
+}
+
+fn read(from: impl Read, path: &Path) -> Result<String, ScenarioError> {
+    let mut text = String::new();
+    from.take(MAX_FILE + 1).read_to_string(&mut text).map_err(|source| cannot(path, source))?;
+    if text.len() as u64 > MAX_FILE {
+        let reason = format!("larger than {MAX_FILE} bytes");
+        return Err(cannot(path, io::Error::new(io::ErrorKind::FileTooLarge, reason)));
+    }
+    Ok(text)
+}
+
+fn cannot(path: &Path, source: io::Error) -> ScenarioError {
+    ScenarioError::Read { path: path.to_owned(), source }
+}
+
+impl Scenario {
+    /// Reads the scenario file at `path`. A relative folder of images is one beside that file.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or is not a valid scenario.
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
+        ScenarioText::open(path)?.scenario(&[])
+    }
+}

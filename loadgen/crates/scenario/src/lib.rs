@@ -1,0 +1,119 @@
+//! Scenario files: the cluster, the load, the faults, and the criteria for a pass.
+//!
+//! [`Scenario::load`] reads a file and fills in the defaults. [`Scenario::to_toml`] writes a scenario with all
+//! defaults. Errors name the line, the key and what was expected: see [`ScenarioError`].
+
+mod change;
+mod chaos;
+mod check;
+mod database;
+mod document;
+mod error;
+mod experiment;
+pub mod fault;
+mod file;
+mod implied;
+mod limit;
+mod limit_text;
+mod load;
+mod operation;
+#[doc(hidden)]
+pub mod random;
+mod read;
+mod read_chaos;
+mod read_fault;
+mod read_hosts;
+mod read_kind;
+mod read_matrix;
+mod read_mix;
+mod read_system;
+mod schedule;
+mod settle;
+mod shipped;
+mod system;
+mod target;
+#[cfg(test)]
+mod tests;
+mod write;
+
+use std::time::Duration;
+
+pub use change::{Edit, ScenarioChange};
+pub use chaos::Chaos;
+pub use check::HistoryCheck;
+pub use database::Database;
+pub use error::ScenarioError;
+pub use experiment::{Combination, Experiment};
+pub use file::ScenarioText;
+pub use implied::Implied;
+pub use limit::{Comparison, FailoverFigure, Limit, Metric, Window};
+pub use limit_text::LimitError;
+#[doc(hidden)]
+pub use limit_text::is_time;
+pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
+pub use loadgen_cluster::{Driver, Host, NodeLimits, SlowDisk};
+pub use operation::{OperationKind, OutcomeKind};
+pub use schedule::{Fault, When};
+pub use system::{
+    EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
+};
+pub use target::Target;
+use veil_config::CoordinatorConfig;
+use veil_election::balance::PolicyName;
+
+/// A complete scenario. Defaults are filled in, and every value has been checked.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Scenario {
+    /// The seed of arrival times, users, operations and random targets.
+    pub seed: u64,
+    /// The cluster to start.
+    pub cluster: Cluster,
+    /// The load, and its operations.
+    pub load: Load,
+    /// The faults, sorted by time. `fault[0]` in a limit is the first one here.
+    pub faults: Vec<Fault>,
+    /// How to draw `faults` at random; see [`Scenario::settle`].
+    pub chaos: Option<Chaos>,
+    /// The criteria for a pass.
+    pub pass: Pass,
+}
+
+/// The cluster that a run starts.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Cluster {
+    /// The system that its nodes run.
+    pub system: System,
+    /// The number of nodes with a vote: 1, 3 or 5.
+    pub nodes: u32,
+    /// The number of further nodes without a vote. They seal images, and are numbered after the others.
+    pub workers: u32,
+    /// How nodes are started.
+    pub driver: Driver,
+    /// The hosts on which the driver `hosts` places nodes. Other drivers ignore them.
+    pub hosts: Vec<Host>,
+    /// Whether links use TLS. Plain TCP is only allowed for nodes on loopback.
+    pub tls: bool,
+    /// The resource limits of each node. They do not apply to processes.
+    pub limits: NodeLimits,
+    /// A node whose disk is slow, if one is.
+    pub slow_disk: Option<SlowDisk>,
+    /// How a node is chosen to seal an image.
+    pub policy: PolicyName,
+    /// How much longer each image occupies a sealing thread.
+    pub simulated_work: Duration,
+    /// Who assigns sealing tasks.
+    pub coordinator: CoordinatorConfig,
+    /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
+    pub store: Option<Database>,
+}
+
+/// The checks and limits that a run has to pass.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Pass {
+    /// Checks of the history, by name.
+    pub history: Vec<HistoryCheck>,
+    /// Limits on figures, such as latencies.
+    pub limits: Vec<Limit>,
+    /// The conditions that apply by default.
+    pub implied: Vec<Implied>,
+}

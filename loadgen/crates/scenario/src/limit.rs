@@ -1,0 +1,122 @@
+//! Limits on the figures of a run.
+
+use crate::{OperationKind, OutcomeKind};
+
+/// One limit: `metric comparison value [@ scope, …]`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Limit {
+    /// As written in the scenario.
+    pub text: String,
+    /// The measured value.
+    pub metric: Metric,
+    /// How it is compared.
+    pub comparison: Comparison,
+    /// The bound: milliseconds for times, a plain number for counts and ratios.
+    pub value: f64,
+    /// Which operations count.
+    pub window: Window,
+}
+
+/// The metrics for limits.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Metric {
+    /// `fault[*].unavailable`, `fault[0].elect`: a failover figure of every fault, or of one.
+    /// Each fault that has the figure must satisfy the limit.
+    Fault {
+        /// Zero-based; `None` is `*`.
+        index: Option<usize>,
+        /// The failover figure that is limited.
+        figure: FailoverFigure,
+    },
+    /// `fault[*].unavailable.p50`: a quantile of a failover figure, over all faults that have it.
+    Faults {
+        /// The failover figure that is limited.
+        figure: FailoverFigure,
+        /// 0.5, 0.9, 0.99, 0.999 or 1 (max).
+        quantile: f64,
+    },
+    /// `elections`: the number of observed leaders of a higher term, without the first leader.
+    Elections,
+    /// `distinguishable`: the number of faults whose effect can be distinguished from no fault.
+    Distinguishable,
+    /// `ok_ratio`: the share of offered operations that were answered.
+    OkRatio,
+    /// `ok`, `failed`, `unknown`, `shed`: the number of operations with this outcome.
+    Count(OutcomeKind),
+    /// `view.p99`, or `p99` for all operations together.
+    Latency {
+        /// `None` is all operations.
+        operation: Option<OperationKind>,
+        /// 0.5, 0.9, 0.99, 0.999 or 1 (max).
+        quantile: f64,
+    },
+}
+
+impl Limit {
+    /// Whether it can be judged without knowing what faults did to the service, in a scenario with this number of `faults`.
+    pub fn is_about_load(&self, faults: usize) -> bool {
+        !self.metric.is_about_faults() && (self.window == Window::Measured || faults == 0)
+    }
+}
+
+impl Metric {
+    /// Whether it is only defined if there are faults.
+    pub fn is_about_faults(self) -> bool {
+        match self {
+            Self::Fault { .. } | Self::Faults { .. } | Self::Distinguishable => true,
+            Self::Elections | Self::OkRatio | Self::Count(_) | Self::Latency { .. } => false,
+        }
+    }
+}
+
+/// The four failover figures.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailoverFigure {
+    /// The time from the fault to a leader of a higher term, ms.
+    Elect,
+    /// The longest time in which operations of one kind waited and none of them was answered, at the fault or later until
+    /// the cluster had settled, ms.
+    Unavailable,
+    /// The time from the fault to the first good second, ms.
+    Recover,
+    /// The number of operations that were offered, but not completed in time.
+    LostWork,
+}
+
+/// A comparison.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Comparison {
+    /// `<`
+    Less,
+    /// `<=`
+    AtMost,
+    /// `==`
+    Equal,
+    /// `>=`
+    AtLeast,
+    /// `>`
+    Greater,
+}
+
+impl Comparison {
+    /// Whether `left` and `right` satisfy the comparison.
+    pub fn holds(self, left: f64, right: f64) -> bool {
+        match self {
+            Self::Less => left < right,
+            Self::AtMost => left <= right,
+            Self::Equal => left == right,
+            Self::AtLeast => left >= right,
+            Self::Greater => left > right,
+        }
+    }
+}
+
+/// Which operations a limit applies to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Window {
+    /// All operations that were due outside warm-up.
+    Measured,
+    /// `@ steady`: only those that were due while no fault had an effect. A fault has one from its injection until it
+    /// is healed and the cluster has recovered.
+    Steady,
+}

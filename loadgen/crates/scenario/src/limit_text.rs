@@ -1,0 +1,341 @@
+//! Reads a limit, `metric comparison value [@ scope, …]`, and finds limits that cannot be what their author meant.
+
+use crate::{
+    Comparison, FailoverFigure, Limit, Load, Metric, OperationKind, OutcomeKind, Window,
+    document::{duration, one_of},
+};
+
+/// Why the text of a limit is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{wrong}; expected {expected}")]
+pub struct LimitError {
+    /// What is wrong with the text, in words.
+    pub wrong: String,
+    /// What would have been right.
+    pub expected: String,
+}
+
+fn error(wrong: impl Into<String>, expected: impl Into<String>) -> LimitError {
+    LimitError { wrong: wrong.into(), expected: expected.into() }
+}
+
+const SHAPE: &str = "a metric, a comparison and a value, such as \"view.p99 < 50ms @ steady\"";
+
+/// The scope without the times in which the machine stalled.
+const UNSTALLED: &str = "unstalled";
+
+const COMPARISONS: [(&str, Comparison); 5] = [
+    ("<", Comparison::Less),
+    ("<=", Comparison::AtMost),
+    ("==", Comparison::Equal),
+    (">=", Comparison::AtLeast),
+    (">", Comparison::Greater),
+];
+
+const FIGURES: [(&str, FailoverFigure); 4] = [
+    ("elect", FailoverFigure::Elect),
+    ("unavailable", FailoverFigure::Unavailable),
+    ("recover", FailoverFigure::Recover),
+    ("lost_work", FailoverFigure::LostWork),
+];
+
+const QUANTILES: [(&str, f64); 6] =
+    [("p50", 0.5), ("p90", 0.9), ("p95", 0.95), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)];
+
+fn find<T: Copy>(table: &[(&str, T)], name: &str) -> Option<T> {
+    table.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
+}
+
+/// All metrics, for error messages.
+fn metrics() -> String {
+    let figures = FIGURES.map(|(name, _)| name).join("|");
+    let quantiles = QUANTILES.map(|(name, _)| name).join("|");
+    let outcomes = OutcomeKind::ALL.map(OutcomeKind::name).join(", ");
+    let operations = OperationKind::ALL.map(OperationKind::name).join("|");
+    format!(
+        "fault[*].({figures}), fault[*].({figures}).({quantiles}), elections, distinguishable, ok_ratio, \
+         {outcomes}, ({quantiles}) or ({operations}).({quantiles})"
+    )
+}
+
+impl Limit {
+    /// Parses a limit for a scenario with this number of `faults`.
+    ///
+    /// # Errors
+    /// If the text is not a limit, or names a fault that does not exist.
+    pub fn parse(text: &str, faults: usize) -> Result<Self, LimitError> {
+        let relation = text.split('@').next().unwrap_or(text);
+        let Some(sign) = relation.find(['<', '=', '>', '!']) else {
+            return Err(error("has no comparison", SHAPE));
+        };
+        let (name, rest) = relation.split_at(sign);
+        let length = rest.find(|c| !matches!(c, '<' | '=' | '>' | '!')).unwrap_or(rest.len());
+        let (sign, value) = rest.split_at(length);
+        let comparison = find(&COMPARISONS, sign).ok_or_else(|| {
+            error(format!("{sign} is not a comparison"), one_of(&COMPARISONS.map(|(sign, _)| sign)))
+        })?;
+        let metric = metric(name.trim(), faults)?;
+        let value = value_of(metric, value.trim())?;
+        let mut window = Window::Measured;
+        for scope in scopes(text).filter(|scope| *scope != UNSTALLED) {
+            window = window_of(metric, scope)?;
+        }
+        Ok(Self { text: text.to_owned(), metric, comparison, value, window })
+    }
+
+    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
+    pub fn excludes_stalls(&self) -> bool {
+        scopes(&self.text).any(|scope| scope == UNSTALLED)
+    }
+
+    /// Checks that the limit can be meant for this load. This is no part of [`Self::parse`], so that recorded runs with
+    /// such limits can be read.
+    ///
+    /// # Errors
+    /// If it cannot. The error has the spelling that was probably intended.
+    pub fn check(&self, load: &Load) -> Result<(), LimitError> {
+        let relation = self.text.split('@').next().unwrap_or_default();
+        let is_sign = |c| matches!(c, '<' | '=' | '>');
+        let name = relation.split(is_sign).next().unwrap_or_default().trim();
+        let typed = relation.rsplit(is_sign).next().unwrap_or_default().trim();
+        let sign =
+            COMPARISONS.iter().find(|(_, known)| *known == self.comparison).map_or("", |(sign, _)| sign);
+        let refuse = |wrong: String, meant: String| Err(error(wrong, format!("perhaps \"{meant}\"")));
+        let (value, is_below) =
+            (self.value, matches!(self.comparison, Comparison::Less | Comparison::AtMost));
+        let is_in_mix = |kind: &OperationKind| load.mix.get(kind).is_some_and(|weight| *weight > 0);
+        // Longer than a latency can be, or than anybody would wait for a fault of this run.
+        let endless = match self.metric {
+            Metric::Latency { .. } => load.timeout,
+            _ => 2 * load.length().max(std::time::Duration::from_secs(60)),
+        };
+        match self.metric {
+            Metric::OkRatio if value > 1.0 => {
+                let ratio = if value <= 100.0 { round(value / 100.0) } else { 0.99 };
+                refuse(format!("a ratio is at most 1, and not {typed}"), format!("ok_ratio {sign} {ratio}"))
+            }
+            Metric::OkRatio if value == 1.0 && self.comparison == Comparison::Greater => {
+                refuse("a ratio is never above 1".to_owned(), "ok_ratio == 1".to_owned())
+            }
+            Metric::Count(outcome) if value > 0.0 && value <= 1.0 && typed.contains('.') => {
+                let meant = match (outcome, is_below) {
+                    (OutcomeKind::Ok, _) => format!("ok_ratio {sign} {value}"),
+                    (_, true) => format!("ok_ratio {} {}", sign.replace('<', ">"), round(1.0 - value)),
+                    (_, false) => format!("ok_ratio {} {}", sign.replace('>', "<"), round(1.0 - value)),
+                };
+                refuse(format!("{name} is a count, and {typed} is a share"), meant)
+            }
+            // The steps of a story are recorded as other operations.
+            Metric::Latency { operation: Some(kind), .. }
+                if !is_in_mix(&kind) && !is_in_mix(&OperationKind::Story) =>
+            {
+                let mix: Vec<&str> =
+                    load.mix.keys().filter(|kind| is_in_mix(kind)).map(|kind| kind.name()).collect();
+                let expected =
+                    format!("a limit on {}, or a weight for {} in load.mix", mix.join(" or "), kind.name());
+                Err(error(format!("{} is not in the mix", kind.name()), expected))
+            }
+            Metric::Latency { .. } if self.comparison == Comparison::Equal => {
+                refuse("a latency is never exactly equal to a time".to_owned(), format!("{name} <= {typed}"))
+            }
+            metric
+                if is_time(metric) && typed.ends_with(['m', 'M']) && value > endless.as_secs_f64() * 1e3 =>
+            {
+                let unit = if typed.ends_with('m') { "minutes" } else { "months" };
+                let number = typed.trim_end_matches(['m', 'M']).trim();
+                refuse(format!("{typed} is {number} {unit}"), format!("{name} {sign} {number}ms"))
+            }
+            metric if !is_time(metric) && metric != Metric::OkRatio && value.fract() != 0.0 => {
+                let rounds_up = matches!(self.comparison, Comparison::Less | Comparison::AtLeast);
+                let whole = if rounds_up { value.ceil() } else { value.floor() };
+                refuse(
+                    format!("{name} is a count, and {typed} is no whole number"),
+                    format!("{name} {sign} {whole}"),
+                )
+            }
+            _ if value == 0.0 && self.comparison == Comparison::Less => {
+                refuse(format!("{name} is never below 0"), format!("{name} <= {typed}"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Without the error of binary fractions.
+fn round(ratio: f64) -> f64 {
+    (ratio * 1e9).round() / 1e9
+}
+
+/// The scopes in the text of a limit.
+fn scopes(text: &str) -> impl Iterator<Item = &str> {
+    text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(str::trim)
+}
+
+/// Whether the values of a metric are times.
+pub fn is_time(metric: Metric) -> bool {
+    match metric {
+        Metric::Latency { .. } => true,
+        Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => figure != FailoverFigure::LostWork,
+        Metric::OkRatio | Metric::Count(_) | Metric::Elections | Metric::Distinguishable => false,
+    }
+}
+
+fn metric(name: &str, faults: usize) -> Result<Metric, LimitError> {
+    let unknown = || error(format!("\"{name}\" is not a metric"), metrics());
+    if let Some(rest) = name.strip_prefix("fault[") {
+        let (index, figure) = rest.split_once("].").ok_or_else(unknown)?;
+        let (figure, quantile) = match figure.split_once('.') {
+            None => (figure, None),
+            Some((figure, quantile)) => (figure, Some(find(&QUANTILES, quantile).ok_or_else(unknown)?)),
+        };
+        let figure = find(&FIGURES, figure).ok_or_else(unknown)?;
+        return match (fault_index(index, faults)?, quantile) {
+            (index, None) => Ok(Metric::Fault { index, figure }),
+            (None, Some(quantile)) => Ok(Metric::Faults { figure, quantile }),
+            (Some(_), Some(_)) => Err(error(format!("\"{name}\" is a quantile of one fault"), "fault[*]")),
+        };
+    }
+    if name == "elections" {
+        return Ok(Metric::Elections);
+    }
+    if name == "distinguishable" {
+        return match faults {
+            0 => Err(error(
+                "distinguishable needs a fault, and the scenario has none",
+                "a [[fault]], or a limit on something else",
+            )),
+            _ => Ok(Metric::Distinguishable),
+        };
+    }
+    if name == "ok_ratio" {
+        return Ok(Metric::OkRatio);
+    }
+    if let Some(outcome) = OutcomeKind::ALL.into_iter().find(|kind| kind.name() == name) {
+        return Ok(Metric::Count(outcome));
+    }
+    let (operation, quantile) = match name.split_once('.') {
+        None => (None, name),
+        Some((operation, quantile)) => {
+            let known = OperationKind::ALL.into_iter().find(|kind| kind.name() == operation);
+            (Some(known.ok_or_else(unknown)?), quantile)
+        }
+    };
+    let quantile = find(&QUANTILES, quantile).ok_or_else(unknown)?;
+    Ok(Metric::Latency { operation, quantile })
+}
+
+fn fault_index(index: &str, faults: usize) -> Result<Option<usize>, LimitError> {
+    if faults == 0 {
+        let wrong = format!("fault[{index}] needs a fault, and the scenario has none");
+        return Err(error(wrong, "a [[fault]], or a limit on something else"));
+    }
+    if index == "*" {
+        return Ok(None);
+    }
+    match index.parse::<usize>() {
+        Ok(number) if number < faults && !index.starts_with('+') => Ok(Some(number)),
+        _ => Err(error(
+            format!("there is no fault[{index}]"),
+            match faults {
+                1 => "* or 0".to_owned(),
+                _ => format!("* or a number from 0 to {}", faults - 1),
+            },
+        )),
+    }
+}
+
+/// The value of a limit: milliseconds for times, and otherwise a plain number.
+fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
+    if is_time(metric) {
+        let length = duration(text).map_err(|wrong| error(wrong, "a time with a unit such as 50ms"))?;
+        return Ok(length.as_secs_f64() * 1e3);
+    }
+    if let Some(percent) = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok()) {
+        return match metric {
+            Metric::OkRatio if (0.0..=100.0).contains(&percent) => Ok(round(percent / 100.0)),
+            Metric::OkRatio => Err(error(format!("\"{text}\" is not a share"), "from 0% to 100%")),
+            _ => Err(error(
+                format!("\"{text}\" is a share, and the metric is a count"),
+                "a whole number, or a limit such as \"ok_ratio >= 99%\"",
+            )),
+        };
+    }
+    let example = if metric == Metric::OkRatio { "0.99" } else { "0" };
+    match text.parse::<f64>() {
+        Ok(number) if number.is_finite() && number >= 0.0 => Ok(number),
+        _ => Err(error(
+            format!("\"{text}\" is not a count or ratio"),
+            format!("a number without a unit such as {example}"),
+        )),
+    }
+}
+
+fn window_of(metric: Metric, name: &str) -> Result<Window, LimitError> {
+    let of_the_whole_run = match metric {
+        Metric::Fault { .. } | Metric::Faults { .. } => Some("a figure of a fault"),
+        Metric::Elections => Some("the number of elections"),
+        Metric::Distinguishable => Some("the number of distinguishable faults"),
+        Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => None,
+    };
+    match (name, of_the_whole_run) {
+        ("steady", None) => Ok(Window::Steady),
+        ("steady", Some(what)) => {
+            Err(error(format!("\"@ {name}\" cannot be combined with {what}"), "@ unstalled, or no scope"))
+        }
+        _ => Err(error(
+            format!("\"@ {name}\" is not a scope"),
+            "@ steady, @ unstalled, both with a comma, or nothing",
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Scenario;
+
+    fn checked(text: &str) -> Result<Limit, String> {
+        let scenario =
+            "version = 1\n[load]\nstages = [{ for = \"40s\", rate = 9 }]\nmix = { view = 1, grant = 1 }";
+        let limit = Limit::parse(text, 1).map_err(|error| error.to_string())?;
+        limit.check(&Scenario::parse(scenario, "a").unwrap().load).map_err(|error| error.to_string())?;
+        Ok(limit)
+    }
+
+    #[test]
+    fn a_limit_that_cannot_be_meant_is_refused_with_what_probably_was() {
+        for (text, meant) in [
+            ("ok >= 0.99", "\"ok_ratio >= 0.99\""),
+            ("ok >= 1.0", "\"ok_ratio >= 1\""),
+            ("failed < 0.01", "\"ok_ratio > 0.99\""),
+            ("ok_ratio >= 99.9", "\"ok_ratio >= 0.999\""),
+            ("ok_ratio > 1", "\"ok_ratio == 1\""),
+            ("fault[*].lost_work <= 0.5", "\"fault[*].lost_work <= 0\""),
+            ("elections < 0", "\"elections <= 0\""),
+            ("seal.p99 < 50ms", "a limit on view or grant, or a weight for seal in load.mix"),
+            ("p99 < 500m @ steady", "\"p99 < 500ms\""),
+            ("view.max <= 5M", "\"view.max <= 5ms\""),
+            ("fault[*].unavailable <= 100m", "\"fault[*].unavailable <= 100ms\""),
+            ("p50 == 2ms", "\"p50 <= 2ms\""),
+        ] {
+            let refused = checked(text).unwrap_err();
+            assert!(refused.ends_with(meant), "{text}: {refused}");
+        }
+        for text in
+            ["ok >= 100", "ok_ratio == 1", "fault[*].recover <= 1m", "fault[*].recover == 0ms", "max < 3s"]
+        {
+            assert!(checked(text).is_ok(), "{text}");
+        }
+        assert_eq!(checked("ok_ratio >= 99.9%").unwrap().value, 0.999);
+    }
+
+    #[test]
+    fn scopes_can_be_combined() {
+        let scopes = |text| checked(text).map(|limit| (limit.window, limit.excludes_stalls()));
+        assert_eq!(scopes("p99 < 5ms"), Ok((Window::Measured, false)));
+        assert_eq!(scopes("p99 < 5ms @ steady"), Ok((Window::Steady, false)));
+        assert_eq!(scopes("p99 < 5ms @ unstalled, steady"), Ok((Window::Steady, true)));
+        assert_eq!(scopes("fault[*].unavailable < 5ms @unstalled"), Ok((Window::Measured, true)));
+        assert!(scopes("p99 < 5ms @").is_err());
+    }
+}

@@ -1,0 +1,200 @@
+//! The load: operations, users and rates.
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use crate::OperationKind;
+
+/// The load of a scenario.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Load {
+    /// The number of simulated users.
+    pub clients: u32,
+    /// The number of load generators that share the users.
+    pub generators: u32,
+    /// Where the load generators run.
+    pub from: Origin,
+    /// How gaps between operations are drawn.
+    pub arrival: Arrival,
+    /// The maximum number of operations in flight. Beyond it, operations that are due are shed.
+    pub max_in_flight: u32,
+    /// When an operation without an answer is given up, counted from its due time.
+    pub timeout: Duration,
+    /// The stages, in order.
+    pub stages: Vec<Stage>,
+    /// Relative frequency of each operation, zeros included; at least one is above zero.
+    pub mix: BTreeMap<OperationKind, u32>,
+    /// Where the photos come from.
+    pub images: Images,
+    /// Whether users ask all nodes at once, instead of only the leader.
+    pub multicast: bool,
+}
+
+impl Load {
+    /// The maximum number of load generators.
+    pub const MAX_GENERATORS: u32 = 16;
+    /// The maximum number of operations. The evaluation keeps all of them in memory.
+    pub const MAX_OPERATIONS: u64 = 50_000_000;
+
+    /// Whether this number of generators can share the load.
+    ///
+    /// # Errors
+    /// If one of them would have nothing to do.
+    pub fn can_be_split(&self, generators: u32) -> Result<(), SplitError> {
+        let refuse = |expected: String| Err(SplitError { generators, expected });
+        let (clients, most) = (self.clients, self.max_in_flight);
+        if generators == 0 || generators > Self::MAX_GENERATORS {
+            return refuse(format!("a whole number from 1 to {}", Self::MAX_GENERATORS));
+        }
+        // Each generator needs two users: one shares an image, and the other one views it.
+        if generators > 1 && generators > clients / 2 {
+            return refuse(format!("at least two of the {clients} clients for each"));
+        }
+        if generators > most {
+            return refuse(format!("at least one of the {most} of max_in_flight for each"));
+        }
+        Ok(())
+    }
+
+    /// Whether simulated users pass on images to each other, which requires peers.
+    pub fn has_peers(&self) -> bool {
+        let peers = [OperationKind::Fetch, OperationKind::Story, OperationKind::Thumbnail];
+        peers.iter().any(|kind| self.mix.get(kind).is_some_and(|weight| *weight > 0))
+    }
+
+    /// How long all stages last.
+    pub fn length(&self) -> Duration {
+        self.stages.iter().map(|stage| stage.length).sum()
+    }
+
+    /// The stage at the time `at` from the start of the first one, and how long it has lasted then; `None` if all
+    /// stages are over.
+    pub fn stage_at(&self, at: Duration) -> Option<(&Stage, Duration)> {
+        let mut into = at;
+        for stage in &self.stages {
+            match into.checked_sub(stage.length) {
+                None => return Some((stage, into)),
+                Some(beyond) => into = beyond,
+            }
+        }
+        None
+    }
+
+    /// Whether an operation that is due this many nanoseconds after the start of the first stage is measured.
+    /// Operations in warm-up stages and during the set-up are not.
+    pub fn is_measured(&self, due_ns: i64) -> bool {
+        let due = u64::try_from(due_ns).ok().map(Duration::from_nanos);
+        due.and_then(|due| self.stage_at(due)).is_some_and(|(stage, _)| !stage.warmup)
+    }
+
+    /// The rate at the time `at` from the start of the first stage, operations per second; 0 after the last one.
+    pub fn rate_at(&self, at: Duration) -> f64 {
+        (self.stage_at(at)).map_or(0.0, |(stage, into)| stage.rate_at(into))
+    }
+}
+
+/// The load cannot be split among this number of generators.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{generators} load generators are not possible; expected {expected}")]
+pub struct SplitError {
+    /// The requested number of load generators.
+    pub generators: u32,
+    /// What would have been right.
+    pub expected: String,
+}
+
+/// Where the load comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "snake_case")]
+pub enum Origin {
+    /// This machine, by way of whatever leads to the nodes.
+    Outside,
+    /// Containers in the nodes' own network.
+    Inside,
+}
+
+impl Origin {
+    /// Both places.
+    pub const ALL: [Self; 2] = [Self::Outside, Self::Inside];
+
+    /// The name used in scenarios and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Outside => "outside",
+            Self::Inside => "inside",
+        }
+    }
+}
+
+/// How gaps between operations are drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Arrival {
+    /// Exponential gaps: a Poisson process.
+    Poisson,
+    /// Equal gaps between operations, which follow the rate of the stage.
+    Constant,
+    /// None: each user sends its next operation when the last one has ended.
+    Closed,
+}
+
+impl Arrival {
+    /// All values, in the order in which messages list them.
+    pub const ALL: [Self; 3] = [Self::Poisson, Self::Constant, Self::Closed];
+
+    /// A warning about figures that were measured with this setting; `None` if there is nothing to consider.
+    pub fn caveat(self) -> Option<&'static str> {
+        match self {
+            Self::Poisson | Self::Constant => None,
+            Self::Closed => Some(
+                "closed loop: each user waits for an answer before it asks again, so latencies leave out everybody who \
+                 would have asked meanwhile (coordinated omission)",
+            ),
+        }
+    }
+
+    /// The name used in scenarios and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Poisson => "poisson",
+            Self::Constant => "constant",
+            Self::Closed => "closed",
+        }
+    }
+}
+
+/// A stage of the load.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Stage {
+    /// How long it lasts.
+    pub length: Duration,
+    /// Operations per second when it begins.
+    pub rate_from: f64,
+    /// Operations per second when it ends. In a ramp, this differs from `rate_from`.
+    pub rate_to: f64,
+    /// A warm-up stage is shown in figures and left out of limits.
+    pub warmup: bool,
+}
+
+impl Stage {
+    /// How many operations are due in it, on average: the area under its rate.
+    pub fn operations(&self) -> f64 {
+        (self.rate_from + self.rate_to) / 2.0 * self.length.as_secs_f64()
+    }
+
+    /// The rate at the time `into` the stage, operations per second.
+    pub fn rate_at(&self, into: Duration) -> f64 {
+        let part = into.as_secs_f64() / self.length.as_secs_f64();
+        self.rate_from + (self.rate_to - self.rate_from) * part
+    }
+}
+
+/// Where the photos come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Images {
+    /// The built-in set, which is drawn from a seed.
+    Photos,
+    /// PNG and JPEG files of a folder.
+    Folder(PathBuf),
+}

@@ -1,0 +1,112 @@
+//! The operations of simulated users, and their outcomes.
+
+use serde::{Deserialize, Serialize};
+
+/// The table of operations, in the order of reports. It is passed to the macro `$to`. Each row has
+///
+/// - the kind, which is also the name of the type that carries it out,
+/// - the name in scenarios, reports and files, which is also the name of its module in `loadgen-workload`,
+/// - its frequency relative to the others: the default, and that in the mix `everything`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! operations {
+    ($to:ident) => {
+        $to! {
+            /// Registers a new user.
+            Register register (5, 2);
+            /// Seals a photo and grants views to others.
+            Seal seal (10, 7);
+            /// Lists the images a user may view.
+            Discover discover (20, 10);
+            /// Opens an image, which uses one view of a grant.
+            View view (60, 22);
+            /// Sets the views a viewer has left.
+            Grant grant (5, 3);
+            /// Lists the images a user may view, and accepts a slightly outdated answer.
+            DiscoverStale discover_stale (0, 10);
+            /// Asks an owner for views.
+            Request request (0, 5);
+            /// Founds, joins, leaves and administers groups, and shares images in them. These are eight different
+            /// actions.
+            Group group (0, 20);
+            /// Reads the inbox, and acknowledges it.
+            Inbox inbox (0, 6);
+            /// Begins, uses and ends sessions, and changes keys.
+            Session session (0, 9);
+            /// Fetches a sealed image from another user's peer.
+            Fetch fetch (0, 0);
+            /// Takes the next step in the story of two users and an image.
+            Story story (0, 0);
+            /// Looks at the thumbnail of an image, which comes from its owner's peer.
+            Thumbnail thumbnail (0, 0);
+            /// Answers a request for views.
+            Approve approve (0, 5);
+            /// Takes back the views a viewer has left.
+            Revoke revoke (0, 1);
+        }
+    };
+}
+
+/// Defines [`OperationKind`] from the table of operations.
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident $name:ident ($default:literal, $everything:literal);)*) => {
+        /// The kinds of operations that simulated users perform.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        pub enum OperationKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl OperationKind {
+            /// Every kind, in the order of tables and legends.
+            pub const ALL: [Self; [$(stringify!($kind)),*].len()] = [$(Self::$kind),*];
+            /// The names of all kinds, in the same order.
+            pub const NAMES: [&'static str; Self::ALL.len()] = [$(stringify!($name)),*];
+
+            /// The name used in scenarios, tables and files.
+            pub fn name(self) -> &'static str {
+                Self::NAMES[self as usize]
+            }
+
+            /// Its default frequency relative to the others.
+            pub(crate) fn default_weight(self) -> u32 {
+                [$($default),*][self as usize]
+            }
+
+            /// Its frequency relative to the others in the mix `everything`.
+            pub(crate) fn weight_in_everything(self) -> u32 {
+                [$($everything),*][self as usize]
+            }
+        }
+    };
+}
+operations!(kinds);
+
+/// How an operation ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OutcomeKind {
+    /// It was answered. This includes refusals because no view is left.
+    Ok,
+    /// It was refused or has failed, and certainly had no effect.
+    Failed,
+    /// There was no answer in time, and it may have taken effect.
+    Unknown,
+    /// It was never sent, because too many operations were in flight.
+    Shed,
+}
+
+impl OutcomeKind {
+    /// Every kind, in the order of tables and legends.
+    pub const ALL: [Self; 4] = [Self::Ok, Self::Failed, Self::Unknown, Self::Shed];
+
+    /// The name used in tables and files.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Failed => "failed",
+            Self::Unknown => "unknown",
+            Self::Shed => "shed",
+        }
+    }
+}

@@ -1,0 +1,377 @@
+//! Reads a scenario: the file as a whole, `[cluster]`, `[load]`, `[pass]`.
+
+use std::time::Duration;
+
+use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfig};
+use veil_election::{Detection, Strategy, balance::PolicyName};
+
+use crate::{
+    Arrival, Cluster, Database, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric, NodeLimits,
+    Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
+    document::{Invalid, Item, Keys, MAX_DURATION, Section, Source},
+    read_chaos, read_fault, read_hosts, read_matrix, read_mix, read_system,
+};
+
+/// The maximum number of nodes without a vote.
+const MAX_WORKERS: u32 = 16;
+/// Maximum rate of a stage, operations per second.
+const MAX_RATE: f64 = 1e6;
+
+/// The maximum number of stages. They are searched for each operation.
+const MAX_STAGES: usize = 1000;
+/// The maximum number of limits. Each one examines the whole load.
+const MAX_LIMITS: usize = 1000;
+
+const ROOT: Keys<'static> = Keys {
+    known: &["version", "seed", "repeat", "matrix", "cluster", "load", "fault", "chaos", "pass"],
+    later: &[],
+};
+const CLUSTER: Keys<'static> = Keys {
+    known: &[
+        "system",
+        "etcd",
+        "mariadb",
+        "galera",
+        "nodes",
+        "workers",
+        "driver",
+        "hosts",
+        "tls",
+        "cpus",
+        "memory",
+        "disk",
+        "slow_disk",
+        "policy",
+        "simulated_work",
+        "coordinator",
+        "store",
+    ],
+    later: &[],
+};
+const COORDINATOR: Keys<'static> =
+    Keys { known: &["strategy", "detect", "heartbeat", "failure_timeout", "answer_timeout"], later: &[] };
+const SLOW_DISK: Keys<'static> = Keys { known: &["node", "sync"], later: &[] };
+const LOAD: Keys<'static> = Keys {
+    known: &[
+        "clients",
+        "generators",
+        "from",
+        "arrival",
+        "max_in_flight",
+        "timeout",
+        "stages",
+        "mix",
+        "images",
+        "multicast",
+    ],
+    later: &[],
+};
+const STAGE: Keys<'static> = Keys { known: &["for", "rate", "warmup"], later: &[] };
+const PASS: Keys<'static> = Keys { known: &["history", "limits", "implied"], later: &[] };
+
+impl Scenario {
+    /// The highest seed. TOML has no larger whole numbers.
+    pub const MAX_SEED: u64 = i64::MAX as u64;
+
+    /// Reads a scenario from its `text`; errors call it `file`.
+    ///
+    /// # Errors
+    /// If the text is not a valid scenario.
+    pub fn parse(text: &str, file: &str) -> Result<Self, ScenarioError> {
+        let source = Source { file, text };
+        let table = source.parse()?;
+        let root = Section::root(&source, &table, &ROOT)?;
+        root.need("version", "version = 1")?.integer_among(&[1], "1")?;
+        let seed = root.get("seed").map_or(Ok(1), |item| item.integer(0..=Self::MAX_SEED))?;
+        // This only checks `[matrix]` and `repeat`. [`Experiment`](crate::Experiment) applies them.
+        read_matrix::check(&root)?;
+        let cluster = cluster(&root.section("cluster", &CLUSTER)?)?;
+        let section = root.section("load", &LOAD)?;
+        let load = load(&section)?;
+        read_system::suits_load(cluster.system, &load, &section)?;
+        let faults = read_fault::faults(root.get("fault"), &load, &cluster)?;
+        let chaos = match root.get("chaos") {
+            Some(item) if faults.is_empty() => {
+                Some(read_chaos::chaos(&item.section(&read_chaos::CHAOS)?, load.length(), &cluster)?)
+            }
+            Some(item) => return Err(item.invalid("given with [[fault]]", "one or the other").into()),
+            None => None,
+        };
+        let faults_known = if chaos.is_some() { None } else { Some(faults.len()) };
+        let pass = pass(&root.section("pass", &PASS)?, faults_known)?;
+        Ok(Self { seed, cluster, load, faults, chaos, pass })
+    }
+}
+
+fn cluster(section: &Section) -> Result<Cluster, Invalid> {
+    let system = read_system::system(section)?;
+    let nodes = (section.get("nodes"))
+        .map_or(Ok(system.most_nodes().min(3)), |item| item.integer_among(&[1, 3, 5], "1, 3 or 5"))?;
+    let driver = section.get("driver").map_or(Ok(Driver::Process), |item| {
+        item.choice(&Driver::ALL.map(|driver| (driver.name(), driver)), &[])
+    })?;
+    read_system::suits_cluster(system, nodes, driver, section)?;
+    let workers = section.get("workers").map_or(Ok(0), |item| item.integer_u32(0..=MAX_WORKERS))?;
+    let hosts = section.get("hosts").map_or(Ok(Vec::new()), |item| read_hosts::hosts(&item))?;
+    let limits = NodeLimits {
+        cpus: section.get("cpus").map(|item| processors(&item)).transpose()?,
+        memory_bytes: section.get("memory").map(|item| item.bytes()).transpose()?,
+        disk_bytes: section.get("disk").map(|item| item.bytes()).transpose()?,
+    };
+    let tls = section.get("tls").map_or(Ok(system == System::Veil), |item| item.boolean())?;
+    let slow_disk = section.get("slow_disk").map(|item| slow_disk(&item, nodes)).transpose()?;
+    let policy = section.get("policy").map_or(Ok(PolicyName::default()), |item| {
+        item.choice(&PolicyName::ALL.map(|policy| (policy.name(), policy)), &[])
+    })?;
+    let simulated_work = section.get("simulated_work").map_or(Ok(Duration::ZERO), |item| {
+        no_longer_than(SealingConfig::MAX_SIMULATED_WORK, &item, item.duration()?)
+    })?;
+    let coordinator = section.get("coordinator").map_or(Ok(CoordinatorConfig::default()), coordinator)?;
+    let store = section.get("store").map(|item| store(&item, driver, section)).transpose()?;
+    Ok(Cluster {
+        system,
+        nodes,
+        workers,
+        driver,
+        hosts,
+        tls,
+        limits,
+        slow_disk,
+        policy,
+        simulated_work,
+        coordinator,
+        store,
+    })
+}
+
+/// A database on loopback. Only nodes that are processes on this machine can reach it.
+fn store(item: &Item, driver: Driver, cluster: &Section) -> Result<Database, Invalid> {
+    const EXPECTED: &str =
+        "\"mariadb\", \"galera\", or an address such as \"mysql://root@127.0.0.1:3306/veil\"";
+    let Some(database) = Database::parse(item.string(EXPECTED)?) else {
+        return Err(item.invalid("the address does not begin with mysql://", EXPECTED));
+    };
+    if database.has_password() {
+        let wrong = "the address has a password, which every report would show";
+        return Err(item.invalid(wrong, "the password in the environment variable MYSQL_PWD"));
+    }
+    if driver != Driver::Process {
+        let wrong = format!("\"{}\" cannot be combined with store", driver.name());
+        return Err(cluster.invalid("driver", wrong, "\"process\""));
+    }
+    match cluster.get("slow_disk") {
+        Some(slow) => Err(slow.invalid("cannot be combined with store", "no such key")),
+        None => Ok(database),
+    }
+}
+
+fn no_longer_than(most: Duration, item: &Item, length: Duration) -> Result<Duration, Invalid> {
+    if length <= most {
+        return Ok(length);
+    }
+    let wrong = format!("{} is too long", humantime::format_duration(length));
+    Err(item.invalid(wrong, format_args!("at most \"{}\"", humantime::format_duration(most))))
+}
+
+/// The name of a strategy, or a table with its timeouts.
+fn coordinator(item: Item) -> Result<CoordinatorConfig, Invalid> {
+    let strategies = Strategy::ALL.map(|strategy| (strategy.name(), strategy));
+    if item.is_string() {
+        return item.choice(&strategies, &[]).map(CoordinatorConfig::of);
+    }
+    let section = item.section(&COORDINATOR)?;
+    let strategy = section.need("strategy", "strategy = \"load_bully\" or another one")?;
+    let default = CoordinatorConfig::of(strategy.choice(&strategies, &[])?);
+    let time = |name, default| section.get(name).map_or(Ok(default), |item: Item| item.duration_above_zero());
+    let config = CoordinatorConfig {
+        strategy: default.strategy,
+        detect: (section.get("detect")).map_or(Ok(default.detect), |item| {
+            item.choice(&Detection::ALL.map(|way| (way.name(), way)), &[])
+        })?,
+        heartbeat: time("heartbeat", default.heartbeat)?,
+        failure_timeout: time("failure_timeout", default.failure_timeout)?,
+        answer_timeout: time("answer_timeout", default.answer_timeout)?,
+    };
+    match config.check() {
+        Ok(()) => Ok(config),
+        Err(ConfigError::Value { field, value, expected }) => {
+            Err(item.invalid(format_args!("{field} is {value}"), expected))
+        }
+        Err(error) => Err(item.invalid(error, "timeouts that a node takes")),
+    }
+}
+
+fn slow_disk(item: &Item, nodes: u32) -> Result<SlowDisk, Invalid> {
+    let section = item.section(&SLOW_DISK)?;
+    let node = section.need("node", "the number of a node, such as 2")?.integer_u32(1..=nodes)?;
+    let sync = section.need("sync", "how much longer each sync takes, such as \"20ms\"")?;
+    let sync = no_longer_than(ExperimentConfig::MAX_SYNC_DELAY, &sync, sync.duration_above_zero()?)?;
+    Ok(SlowDisk { node, sync })
+}
+
+fn processors(item: &Item) -> Result<f64, Invalid> {
+    const EXPECTED: &str = "a number of processors above 0 and up to 1024, such as 0.5";
+    match item.number(EXPECTED)? {
+        cpus if cpus > 0.0 && cpus <= 1024.0 => Ok(cpus),
+        cpus => Err(item.invalid(format_args!("{cpus} is not possible"), EXPECTED)),
+    }
+}
+
+fn load(section: &Section) -> Result<Load, Invalid> {
+    let arrivals = Arrival::ALL.map(|arrival| (arrival.name(), arrival));
+    let arrival =
+        (section.get("arrival")).map_or(Ok(Arrival::Poisson), |item| item.choice(&arrivals, &[]))?;
+    let count = |name, default, most| {
+        (section.get(name)).map_or(Ok(default), |item: Item| item.integer_u32(1..=most))
+    };
+    let load = Load {
+        clients: count("clients", 256, 1_000_000)?,
+        generators: count("generators", 1, Load::MAX_GENERATORS)?,
+        from: (section.get("from")).map_or(Ok(Origin::Outside), |item| {
+            item.choice(&Origin::ALL.map(|from| (from.name(), from)), &[])
+        })?,
+        arrival,
+        max_in_flight: count("max_in_flight", 4096, 1_000_000)?,
+        timeout: (section.get("timeout"))
+            .map_or(Ok(Duration::from_secs(2)), |item| item.duration_above_zero())?,
+        stages: stages(section, arrival)?,
+        mix: read_mix::mix(section)?,
+        images: section.get("images").map_or(Ok(Images::Photos), images)?,
+        multicast: section.get("multicast").map_or(Ok(false), |item| item.boolean())?,
+    };
+    if let Err(SplitError { generators, expected }) = load.can_be_split(load.generators) {
+        return Err(section.invalid("generators", format_args!("{generators} are too many"), expected));
+    }
+    if load.length() > MAX_DURATION {
+        return Err(section.invalid("stages", "together too long", "at most \"24h\""));
+    }
+    let operations: f64 = load.stages.iter().map(Stage::operations).sum();
+    if operations > Load::MAX_OPERATIONS as f64 {
+        let wrong = format!("together {operations:.0} operations");
+        let expected =
+            format!("at most {}, as all are held in memory when the run is judged", Load::MAX_OPERATIONS);
+        return Err(section.invalid("stages", wrong, expected));
+    }
+    Ok(load)
+}
+
+fn stages(section: &Section, arrival: Arrival) -> Result<Vec<Stage>, Invalid> {
+    const EXPECTED: &str = "a list of stages such as [{ for = \"40s\", rate = 400 }]";
+    let item = section.need("stages", EXPECTED)?;
+    let stages: Vec<_> =
+        (item.array(EXPECTED)?.iter().map(|item| stage(item, arrival))).collect::<Result<_, _>>()?;
+    if stages.is_empty() {
+        return Err(item.invalid("is empty", EXPECTED));
+    }
+    if stages.len() > MAX_STAGES {
+        let wrong = format!("has {} stages", stages.len());
+        return Err(item.invalid(wrong, format!("at most {MAX_STAGES}")));
+    }
+    if stages.iter().all(|stage| stage.warmup) {
+        return Err(item.invalid("is all warm-up", "a stage without warmup = true, to be measured"));
+    }
+    if arrival != Arrival::Closed && !stages.iter().any(|stage| !stage.warmup && stage.operations() > 0.0) {
+        return Err(
+            item.invalid("has no operations", "a stage without warmup = true and with a rate above 0")
+        );
+    }
+    Ok(stages)
+}
+
+fn stage(item: &Item, arrival: Arrival) -> Result<Stage, Invalid> {
+    const RATE: &str = "operations a second: a number from 0 to 1000000, or [from, to]";
+    let section = item.section(&STAGE)?;
+    let length = section.need("for", "how long the stage lasts, such as for = \"40s\"")?;
+    let rate = match (arrival, section.get("rate")) {
+        (Arrival::Closed, None) => None,
+        (Arrival::Closed, Some(rate)) => {
+            let expected = "no rate: each client sends its next operation when the last one has ended";
+            return Err(rate.invalid("given with arrival = \"closed\"", expected));
+        }
+        (Arrival::Poisson | Arrival::Constant, _) => Some(section.need("rate", RATE)?),
+    };
+    let check = |item: &Item| match item.number(RATE)? {
+        // Removes the sign of a negative zero, so that the rate is written as it was read.
+        rate if (0.0..=MAX_RATE).contains(&rate) => Ok(rate.abs()),
+        rate => Err(item.invalid(format_args!("{rate} is not possible"), RATE)),
+    };
+    let (rate_from, rate_to) = match rate {
+        None => (0.0, 0.0),
+        Some(rate) if rate.is_array() => match rate.array(RATE)?.as_slice() {
+            [from, to] => (check(from)?, check(to)?),
+            other => {
+                return Err(rate.invalid(format_args!("is an array of {}", other.len()), RATE));
+            }
+        },
+        Some(rate) => {
+            let rate = check(&rate)?;
+            (rate, rate)
+        }
+    };
+    Ok(Stage {
+        length: length.duration_above_zero()?,
+        rate_from,
+        rate_to,
+        warmup: section.get("warmup").map_or(Ok(false), |item| item.boolean())?,
+    })
+}
+
+fn images(item: Item) -> Result<Images, Invalid> {
+    const EXPECTED: &str = "\"photos\" or a folder of PNG and JPEG files such as \"./my-photos\"";
+    match item.string(EXPECTED)? {
+        "photos" => Ok(Images::Photos),
+        "" => Err(item.invalid("is empty", EXPECTED)),
+        folder => Ok(Images::Folder(folder.into())),
+    }
+}
+
+/// `faults` is the number of faults, if it is already known.
+fn pass(section: &Section, faults: Option<usize>) -> Result<Pass, Invalid> {
+    let checks = HistoryCheck::ALL.map(|check| (check.name(), check));
+    let mut history = Vec::new();
+    match section.get("history") {
+        None => history.extend(HistoryCheck::ALL),
+        Some(item) => {
+            for item in item.array("a list of checks such as [\"no_lost_ack\", \"quota\"]")? {
+                let check = item.choice(&checks, &[])?;
+                if history.contains(&check) {
+                    return Err(item.invalid("is listed twice", "each check once"));
+                }
+                history.push(check);
+            }
+        }
+    }
+    let mut limits = Vec::new();
+    if let Some(item) = section.get("limits") {
+        const EXPECTED: &str = "a limit such as \"ok_ratio >= 0.99\"";
+        let texts = item.array("a list of limits such as [\"ok_ratio >= 0.99\"]")?;
+        if texts.len() > MAX_LIMITS {
+            let wrong = format!("has {} limits", texts.len());
+            return Err(item.invalid(wrong, format!("at most {MAX_LIMITS}")));
+        }
+        for item in texts {
+            let limit = Limit::parse(item.string(EXPECTED)?, faults.unwrap_or(usize::MAX));
+            let limit = limit.map_err(|e| item.invalid(e.wrong, e.expected))?;
+            if let (Metric::Fault { index: Some(index), .. }, None) = (limit.metric, faults) {
+                let wrong = format!("which fault is fault[{index}] is not known before it is drawn");
+                return Err(item.invalid(wrong, "fault[*]"));
+            }
+            limits.push(limit);
+        }
+    }
+    let mut implied = Vec::new();
+    match section.get("implied") {
+        None => implied.extend(Implied::ALL),
+        Some(item) => {
+            let names = Implied::ALL.map(|implied| (implied.name(), implied));
+            for item in item.array("a list of what a pass takes in any case such as [\"recovered\"]")? {
+                let one = item.choice(&names, &[])?;
+                if implied.contains(&one) {
+                    return Err(item.invalid("is listed twice", "each once"));
+                }
+                implied.push(one);
+            }
+        }
+    }
+    Ok(Pass { history, limits, implied })
+}

@@ -1,0 +1,139 @@
+//! Completes a scenario once its driver and its seed are final.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use loadgen_cluster::LinkNeeds;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use crate::{Driver, Images, LimitError, Origin, Scenario, ScenarioError, System, Target, fault::FaultKind};
+
+/// A separate stream of random numbers, so that the delays of faults do not depend on anything else that the seed
+/// decides.
+const STREAM: u64 = 2;
+
+impl Scenario {
+    /// Checks that every limit can be meant, that the driver supports every fault and the origin of the load, and that
+    /// nothing leaves this machine unencrypted. Then draws the random parts of the fault schedule. `faults` of the result contains the complete
+    /// schedule, so that writing the scenario to a file and running it repeats the same faults.
+    ///
+    /// # Errors
+    /// If the driver cannot do what the scenario asks for. The error names the key.
+    pub fn settle(mut self) -> Result<Self, ScenarioError> {
+        for (index, limit) in self.pass.limits.iter().enumerate() {
+            limit.check(&self.load).map_err(|LimitError { wrong, expected }| ScenarioError::Option {
+                option: format!("limit {:?}", limit.text),
+                key: format!("pass.limits[{index}]"),
+                wrong,
+                expected,
+            })?;
+        }
+        let driver = self.cluster.driver;
+        let has_network = matches!(driver, Driver::Docker | Driver::Hosts);
+        if self.load.from == Origin::Inside && !has_network {
+            return Err(ScenarioError::NoInside { driver: driver.name() });
+        }
+        if self.load.from == Origin::Inside && self.load.has_peers() {
+            return Err(ScenarioError::NoPeersInside);
+        }
+        if !self.cluster.tls && has_network {
+            return Err(ScenarioError::NotOnLoopback { driver: driver.name() });
+        }
+        if driver == Driver::Hosts {
+            self.fits_on_hosts()?;
+        }
+        if driver == Driver::Simulated {
+            self.fits_in_one_process()?;
+        }
+        for (index, fault) in self.faults.iter().enumerate() {
+            self.available(fault.kind, || format!("fault[{index}]"))?;
+        }
+        if let Some(chaos) = self.chaos.take() {
+            for (index, kind) in chaos.faults.iter().flatten().enumerate() {
+                self.available(*kind, || format!("chaos.faults[{index}]"))?;
+            }
+            self.faults = chaos.draw(&self.cluster, self.seed);
+        }
+        self.draw_times();
+        Ok(self)
+    }
+
+    /// The keys that are set, and that the driver does not use, in words.
+    #[doc(hidden)]
+    pub fn ignored_keys(&self) -> BTreeSet<String> {
+        let (cluster, driver) = (&self.cluster, self.cluster.driver);
+        let has_containers = matches!(driver, Driver::Docker | Driver::Hosts);
+        let ignored = [
+            ("cpus", cluster.limits.cpus.is_some() && !has_containers),
+            ("memory", cluster.limits.memory_bytes.is_some() && !has_containers),
+            ("disk", cluster.limits.disk_bytes.is_some() && driver == Driver::Process),
+            ("hosts", !cluster.hosts.is_empty() && driver != Driver::Hosts),
+        ];
+        let keys = ignored.into_iter().filter(|(_, is_ignored)| *is_ignored);
+        keys.map(|(key, _)| format!("cluster.{key} has no effect with the {} driver", driver.name()))
+            .collect()
+    }
+
+    /// What the faults at some of the targets will do to links.
+    #[doc(hidden)]
+    pub fn link_needs(&self, at: impl Fn(Target) -> bool) -> LinkNeeds {
+        let faults = self.faults.iter().filter(|fault| at(fault.target));
+        faults.map(|fault| fault.kind.link_needs()).max().unwrap_or(LinkNeeds::None)
+    }
+
+    /// Checks that there are hosts, and that they meet the requirements.
+    fn fits_on_hosts(&self) -> Result<(), ScenarioError> {
+        if self.cluster.hosts.is_empty() {
+            return Err(ScenarioError::NoHosts);
+        }
+        match (self.load.from, &self.load.images) {
+            (Origin::Inside, Images::Folder(_)) => Err(ScenarioError::NoFolderThere),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that nothing needs more than the single process of a simulated world.
+    fn fits_in_one_process(&self) -> Result<(), ScenarioError> {
+        let outside = |key, what| Err(ScenarioError::NotSimulated { key, what });
+        if self.cluster.system != System::Veil {
+            return outside("cluster.system", "another system than Veil");
+        }
+        if self.cluster.store.is_some() {
+            return outside("cluster.store", "a database");
+        }
+        if self.load.generators > 1 {
+            return outside("load.generators", "more than one load generator");
+        }
+        if self.load.has_peers() {
+            return outside("load.mix", "fetch, thumbnail or story, which take peers,");
+        }
+        if let Images::Folder(_) = self.load.images {
+            return outside("load.images", "a folder of photos");
+        }
+        Ok(())
+    }
+
+    /// Draws the random delays of faults, uniformly and in whole microseconds.
+    fn draw_times(&mut self) {
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
+        rng.set_stream(STREAM);
+        for fault in &mut self.faults {
+            let most = std::mem::take(&mut fault.spread).as_micros() as u64;
+            if most > 0 {
+                fault.at += Duration::from_micros(rng.random_range(0..most));
+            }
+        }
+        self.faults.sort_by_key(|fault| fault.at);
+    }
+
+    fn available(&self, kind: FaultKind, key: impl FnOnce() -> String) -> Result<(), ScenarioError> {
+        let driver = self.cluster.driver;
+        match kind.unavailable(driver) {
+            Some(reason) => {
+                let (fault, driver) = (kind.name(), driver.name());
+                Err(ScenarioError::Unavailable { key: key(), fault, driver, reason })
+            }
+            None => Ok(()),
+        }
+    }
+}

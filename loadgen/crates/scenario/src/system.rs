@@ -1,0 +1,186 @@
+//! The system that the nodes of a cluster run.
+
+use std::time::Duration;
+
+use crate::OperationKind;
+
+/// A supported system, with its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum System {
+    /// Nodes of Veil.
+    Veil,
+    /// Servers of etcd.
+    Etcd(EtcdSettings),
+    /// MariaDB, on one server.
+    MariaDb(MariaDbSettings),
+    /// Servers of MariaDB that replicate with Galera.
+    Galera(GaleraSettings),
+}
+
+impl System {
+    /// Every system with its default settings, in the order in which messages list them.
+    pub const ALL: [Self; 4] = [
+        Self::Veil,
+        Self::Etcd(EtcdSettings::DEFAULT),
+        Self::MariaDb(MariaDbSettings::DEFAULT),
+        Self::Galera(GaleraSettings::DEFAULT),
+    ];
+
+    /// The name used in scenarios and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Veil => "veil",
+            Self::Etcd(_) => "etcd",
+            Self::MariaDb(_) => "mariadb",
+            Self::Galera(_) => "galera",
+        }
+    }
+
+    /// The maximum number of nodes.
+    pub fn most_nodes(self) -> u32 {
+        match self {
+            Self::Veil | Self::Etcd(_) => 5,
+            // A single server, without replication.
+            Self::MariaDb(_) => 1,
+            Self::Galera(_) => 3,
+        }
+    }
+
+    /// Whether simulated users can use this operation with it.
+    pub fn offers(self, operation: OperationKind) -> bool {
+        self == Self::Veil || Self::OPERATIONS.contains(&operation)
+    }
+
+    /// The operations that every system supports. They need a register and a counter for each grant.
+    pub const OPERATIONS: [OperationKind; 7] = [
+        OperationKind::Register,
+        OperationKind::Seal,
+        OperationKind::Discover,
+        OperationKind::View,
+        OperationKind::Grant,
+        OperationKind::DiscoverStale,
+        OperationKind::Revoke,
+    ];
+}
+
+/// The settings of etcd.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EtcdSettings {
+    /// How often the leader sends a heartbeat.
+    pub heartbeat: Duration,
+    /// A follower that has heard nothing for this long starts an election.
+    pub election: Duration,
+    /// How etcd answers `discover`.
+    pub read: EtcdRead,
+}
+
+impl EtcdSettings {
+    /// etcd's own defaults.
+    pub const DEFAULT: Self = Self {
+        heartbeat: Duration::from_millis(100),
+        election: Duration::from_secs(1),
+        read: EtcdRead::Linearizable,
+    };
+}
+
+/// How etcd reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EtcdRead {
+    /// The answer reflects every acknowledged write.
+    Linearizable,
+    /// Any member answers from what it has applied, which may be outdated: a known bug that the checks must find.
+    Serializable,
+}
+
+impl EtcdRead {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Linearizable, Self::Serializable];
+
+    /// The name used in scenarios.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Linearizable => "linearizable",
+            Self::Serializable => "serializable",
+        }
+    }
+}
+
+/// The settings of MariaDB.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MariaDbSettings {
+    /// How a view is taken.
+    pub update: MariaDbUpdate,
+    /// When the log is written.
+    pub flush: MariaDbFlush,
+}
+
+impl MariaDbSettings {
+    /// The settings with which MariaDB keeps its guarantees.
+    pub const DEFAULT: Self = Self { update: MariaDbUpdate::Conditional, flush: MariaDbFlush::Commit };
+}
+
+/// How a view is taken from a grant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MariaDbUpdate {
+    /// With an update that only applies if a view is left.
+    Conditional,
+    /// With an update after reading the number of views left: a known bug that the checks must find.
+    ReadThenWrite,
+}
+
+impl MariaDbUpdate {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::Conditional, Self::ReadThenWrite];
+
+    /// The name used in scenarios.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Conditional => "conditional",
+            Self::ReadThenWrite => "read_then_write",
+        }
+    }
+}
+
+/// When the log of transactions is written to disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MariaDbFlush {
+    /// Before a commit is acknowledged.
+    Commit,
+    /// Once per second: a known bug that the checks must find when the server is killed.
+    Second,
+    /// Every 45 minutes, the longest interval of MariaDB. Unlike with `Second`, it does not matter when the server is killed.
+    Rarely,
+}
+
+impl MariaDbFlush {
+    /// Every choice, the safe one first.
+    pub const ALL: [Self; 3] = [Self::Commit, Self::Second, Self::Rarely];
+
+    /// The name used in scenarios.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Commit => "commit",
+            Self::Second => "second",
+            Self::Rarely => "rarely",
+        }
+    }
+}
+
+/// The settings of Galera.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GaleraSettings {
+    /// A node that has been silent for this long is excluded from the cluster.
+    pub suspect_timeout: Duration,
+    /// Whether a node applies everything that was committed before a question, and only then answers it. Otherwise, the
+    /// answer may be outdated: a known bug that the checks must find.
+    pub sync_wait: bool,
+    /// When each node writes its log. If all nodes are killed together, this has the same effect as for a single
+    /// server.
+    pub flush: MariaDbFlush,
+}
+
+impl GaleraSettings {
+    /// Galera's own timeout, and otherwise the settings with which it keeps its guarantees.
+    pub const DEFAULT: Self =
+        Self { suspect_timeout: Duration::from_secs(5), sync_wait: true, flush: MariaDbFlush::Commit };
+}

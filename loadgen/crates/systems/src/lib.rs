@@ -1,0 +1,159 @@
+//! Systems other than Veil, under the same load and the same faults.
+//!
+//! An adapter defines how the servers of a system are started, and implements [`Store`], which translates the
+//! operations of simulated users for that system. To add one, write its module, and add it to [`System`], to
+//! [`connect`] and to [`servers`].
+
+mod client;
+mod etcd;
+#[cfg(feature = "sql")]
+mod galera;
+mod held;
+#[cfg(feature = "sql")]
+mod mariadb;
+#[doc(hidden)]
+pub mod ports;
+mod program;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use veil_directory::Refusal;
+use veil_env::network::Network;
+use veil_types::{ImageId, NodeId, UserName};
+
+pub use self::{client::StoreClient, held::Held};
+use loadgen_cluster::{DriverError, LinkNeeds, NodeStates, Server};
+use loadgen_record::{Call, Outcome};
+use loadgen_scenario::System;
+
+/// The maximum number of images of a list that are recorded.
+const LINES: usize = 64;
+
+/// A system that stores grants: a register that owners set, and a counter that views reduce. Nodes are numbered from 1,
+/// in the order of their addresses.
+pub trait Store: NodeStates {
+    /// Asks a node once to carry out an operation. `op` is the id of the request. However often it is sent, it has at
+    /// most one effect, and always gets the first answer.
+    fn attempt<'a>(
+        &'a self,
+        node: NodeId,
+        op: u64,
+        call: &'a Call,
+    ) -> BoxFuture<'a, Result<Outcome, AttemptError>>;
+
+    /// Whether any node can answer this without the leader.
+    fn answers_alone(&self, call: &Call) -> bool;
+
+    /// How many operations a load generator may carry out at a time; `None` if there is no limit. Others wait for their
+    /// turn, as in an application with a pool of connections.
+    fn most_at_once(&self) -> Option<usize> {
+        None
+    }
+
+    /// Reads the complete state of a node.
+    fn read_back(&self, node: NodeId) -> BoxFuture<'_, Result<Held, AttemptError>>;
+}
+
+/// An attempt that was not answered.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum AttemptError {
+    /// It certainly had no effect.
+    #[error("{0}")]
+    NotDone(String),
+    /// It may have taken effect, or may still do so.
+    #[error("{0}")]
+    Unknown(String),
+}
+
+impl AttemptError {
+    /// The same error for a question, which certainly has no effect.
+    fn of_question(self) -> Self {
+        match self {
+            Self::NotDone(reason) | Self::Unknown(reason) => Self::NotDone(reason),
+        }
+    }
+}
+
+/// The outcome of a view if there is no such grant.
+fn no_grant(viewer: &str, image: ImageId) -> Result<Outcome, AttemptError> {
+    let viewer: UserName =
+        viewer.parse().map_err(|_| AttemptError::NotDone(format!("{viewer:?} is no name")))?;
+    Ok(Outcome::Refused(Refusal::NoGrant { image, viewer }))
+}
+
+/// Why another system cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum SystemError {
+    /// Its server, or something that the server needs, is not installed.
+    #[error("{program} is not installed: on Debian, it is in the package {package}")]
+    Missing {
+        /// The name of the executable, or the path of a library.
+        program: &'static str,
+        /// The package that contains it.
+        package: &'static str,
+    },
+    /// This program was built without support for it.
+    #[error("this program was built without {system}: build it with --features sql")]
+    NotBuilt {
+        /// The name of the system.
+        system: &'static str,
+    },
+    /// No ports are left for its servers.
+    #[error("no {count} ports are free on this machine")]
+    NoPorts {
+        /// The number of ports that are needed.
+        count: usize,
+    },
+    /// Its servers do not start.
+    #[error(transparent)]
+    Driver(#[from] DriverError),
+}
+
+/// Connects to a system at these addresses. Returns `None` for Veil, which has its own client.
+///
+/// # Errors
+/// If this program was built without the system.
+pub fn connect(
+    system: System,
+    network: Arc<dyn Network>,
+    nodes: &[String],
+) -> Result<Option<Arc<dyn Store>>, SystemError> {
+    Ok(match system {
+        System::Veil => None,
+        System::Etcd(settings) => Some(Arc::new(etcd::Etcd::new(settings, network, nodes))),
+        #[cfg(feature = "sql")]
+        System::MariaDb(settings) => {
+            let address = nodes.first().map_or("", String::as_str);
+            Some(Arc::new(mariadb::MariaDb::new(settings.update, "", address)))
+        }
+        #[cfg(feature = "sql")]
+        System::Galera(_) => Some(Arc::new(galera::Galera::new(nodes))),
+        #[cfg(not(feature = "sql"))]
+        System::MariaDb(_) | System::Galera(_) => {
+            return Err(SystemError::NotBuilt { system: system.name() });
+        }
+    })
+}
+
+/// What makes a server answer when another one has connected; empty if it speaks first.
+pub fn greeting(system: System) -> &'static str {
+    if matches!(system, System::Etcd(_)) { etcd::GREETING } else { "" }
+}
+
+/// The servers for a cluster of this size.
+///
+/// # Errors
+/// If the server is not installed, or no ports are free.
+pub fn servers(system: System, nodes: usize, links: LinkNeeds) -> Result<Vec<Server>, SystemError> {
+    match system {
+        System::Veil => Ok(Vec::new()),
+        System::Etcd(settings) => etcd::servers(settings, nodes, links),
+        #[cfg(feature = "sql")]
+        System::MariaDb(settings) => mariadb::servers(settings),
+        #[cfg(feature = "sql")]
+        System::Galera(settings) => galera::servers(settings, nodes),
+        #[cfg(not(feature = "sql"))]
+        System::MariaDb(_) | System::Galera(_) => Err(SystemError::NotBuilt { system: system.name() }),
+    }
+}

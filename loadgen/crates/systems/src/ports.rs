@@ -1,0 +1,67 @@
+//! Finds ports for servers that do not support shared ports. So the run cannot reserve their ports while they are down.
+
+use std::{
+    net::{Ipv4Addr, TcpListener},
+    sync::atomic::{AtomicU32, Ordering},
+};
+
+use veil_types::Member;
+
+use crate::SystemError;
+
+/// The first port for servers. Systems do not use this range for outgoing connections, so the port of a server that is
+/// down stays free.
+const FIRST: u32 = 10_000;
+const COUNT: u32 = 20_000;
+
+/// How many ports this process has tried.
+static TRIED: AtomicU32 = AtomicU32::new(0);
+
+/// This number of members, numbered from 1, on free ports of this machine.
+#[doc(hidden)]
+pub fn members(count: usize) -> Result<Vec<Member>, SystemError> {
+    let addresses = addresses(2 * count)?;
+    let (clients, cluster) = addresses.split_at(count);
+    let members = (1..).zip(clients.iter().zip(cluster)).map(|(id, (client, cluster))| Member {
+        id,
+        client: client.clone(),
+        cluster: cluster.clone(),
+    });
+    Ok(members.collect())
+}
+
+/// This number of addresses with free ports of this machine.
+pub(crate) fn addresses(count: usize) -> Result<Vec<String>, SystemError> {
+    let free = (0..COUNT).map(|_| next()).filter(|port| is_free(*port)).take(count);
+    let addresses: Vec<_> = free.map(|port| format!("{}:{port}", Ipv4Addr::LOCALHOST)).collect();
+    if addresses.len() < count { Err(SystemError::NoPorts { count }) } else { Ok(addresses) }
+}
+
+/// The same port at another host.
+pub(crate) fn at(host: &str, address: &str) -> String {
+    format!("{host}:{}", address.rsplit(':').next().unwrap_or_default())
+}
+
+/// The next port to try. Each process starts at a different one.
+fn next() -> u16 {
+    let place = std::process::id().wrapping_mul(97).wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed));
+    (FIRST + place % COUNT) as u16
+}
+
+fn is_free(port: u16) -> bool {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn no_two_clusters_of_a_process_share_a_port() {
+        let members = [members(3).unwrap(), members(5).unwrap()].concat();
+        let addresses = members.iter().flat_map(|member| [&member.client, &member.cluster]);
+        assert_eq!(addresses.collect::<BTreeSet<_>>().len(), 16);
+    }
+}

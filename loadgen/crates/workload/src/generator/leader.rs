@@ -1,0 +1,76 @@
+//! Waits until a cluster can be loaded.
+
+use std::time::Duration;
+
+use loadgen_console as say;
+use veil_client::{Client, Reach};
+use veil_env::os_error::plain;
+
+/// The maximum time until the cluster has a leader.
+pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long nodes may take to answer before the user is told.
+const SOON: Duration = Duration::from_secs(1);
+
+/// Why the load cannot begin.
+#[derive(Debug, thiserror::Error)]
+pub enum SetUpError {
+    /// The cluster has no leader.
+    #[error("the cluster has no leader after {waited:?}")]
+    NobodyLeads {
+        /// How long the generator has waited.
+        waited: Duration,
+    },
+    /// No node answers at any of the addresses.
+    #[error(
+        "no node answers at {nodes} after {waited:?}{why}: is the cluster running, and are these its addresses?"
+    )]
+    NobodyAnswers {
+        /// The addresses that were tried.
+        nodes: String,
+        /// How long the generator has waited.
+        waited: Duration,
+        /// Why the last attempt failed, in parentheses, if that is known.
+        why: String,
+    },
+    /// Users cannot register or the first images cannot be sealed.
+    #[error("set-up failed: {kind}: {reason}")]
+    NotDone {
+        /// The kind of operation that failed.
+        kind: &'static str,
+        /// The last answer to it.
+        reason: String,
+    },
+}
+
+/// Waits until the cluster has a leader. Fails early if no node answers.
+///
+/// # Errors
+/// If no node answers in time, or none of them leads.
+pub async fn wait_for_leader(client: &Client) -> Result<(), SetUpError> {
+    let (mut leadership, mut reached) = (client.leadership(), client.reached());
+    let nodes = client.nodes().join(", ");
+    let known = leadership.wait_for(|now| now.leader.is_some());
+    let telling = async {
+        if tokio::time::timeout(SOON, reached.wait_for(Reach::is_reached)).await.is_err() {
+            let why = why(&client.reached().borrow());
+            say::remark(format_args!(
+                "no node answers at {nodes}{why}: trying for {LEADER_TIMEOUT:?} in all"
+            ));
+        }
+        std::future::pending::<()>().await;
+    };
+    let led = tokio::select! {
+        led = tokio::time::timeout(LEADER_TIMEOUT, known) => matches!(led, Ok(Ok(_))),
+        () = telling => false,
+    };
+    let reach = client.reached().borrow().clone();
+    match (led, reach.is_reached()) {
+        (true, _) => Ok(()),
+        (false, true) => Err(SetUpError::NobodyLeads { waited: LEADER_TIMEOUT }),
+        (false, false) => Err(SetUpError::NobodyAnswers { nodes, waited: LEADER_TIMEOUT, why: why(&reach) }),
+    }
+}
+
+fn why(reach: &Reach) -> String {
+    reach.failure().map(|why| format!(" ({})", plain(why))).unwrap_or_default()
+}

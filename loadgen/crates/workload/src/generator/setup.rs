@@ -1,0 +1,90 @@
+//! What happens before the first stage: users register and log in, and a few images are sealed.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use loadgen_cluster::pool::Part;
+use loadgen_record::{Call, HistoryRecord, Outcome};
+use loadgen_scenario::OperationKind;
+use tokio::time::Instant;
+
+use super::{leader::SetUpError, target::LoadTarget};
+use crate::{AnyOperation, Operation, Planned, Register, World};
+
+/// How long one operation may take.
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// How many operations of all generators are in flight at the same time.
+const AT_A_TIME: u32 = 32;
+
+/// An operation of the set-up, for the history.
+pub(super) struct SetUp {
+    op: u64,
+    call: Call,
+    sent: Instant,
+    ended: Instant,
+    outcome: Outcome,
+}
+
+/// Registers the users of this part and seals its first images.
+pub(super) async fn set_up(
+    target: &LoadTarget,
+    world: &World,
+    first_images: Vec<Planned>,
+    part: Part,
+) -> Result<Vec<SetUp>, SetUpError> {
+    // The id of a registration is the number of the user.
+    let registering = world.users().map(|user| (u64::from(user), Register::own(user, world)));
+    let mut done = perform(target, world, part, OperationKind::Register, registering).await?;
+    log_in(target, world, part).await?;
+    let sealing = first_images.into_iter().map(|planned| (planned.op, AnyOperation::prepare(planned, world)));
+    done.extend(perform(target, world, part, OperationKind::Seal, sealing).await?);
+    Ok(done)
+}
+
+/// Logs in every user of this part with their key. The history contains requests within sessions, but not these logins.
+async fn log_in(target: &LoadTarget, world: &World, part: Part) -> Result<(), SetUpError> {
+    let logging_in = world.users().map(|user| target.log_in(user, world));
+    let mut logged_in = stream::iter(logging_in).buffer_unordered(part.share(AT_A_TIME) as usize);
+    while let Some(done) = logged_in.next().await {
+        done?;
+    }
+    Ok(())
+}
+
+async fn perform(
+    target: &LoadTarget,
+    world: &World,
+    part: Part,
+    kind: OperationKind,
+    operations: impl Iterator<Item = (u64, impl Operation)>,
+) -> Result<Vec<SetUp>, SetUpError> {
+    let performing = operations.map(|(op, operation)| async move {
+        let (call, sent) = (operation.call(), Instant::now());
+        let done = target.perform(op, operation, world, sent + TIMEOUT).await;
+        SetUp { op, call, sent, ended: done.at, outcome: done.outcome }
+    });
+    let at_a_time = part.share(AT_A_TIME) as usize;
+    let done: Vec<SetUp> = stream::iter(performing).buffer_unordered(at_a_time).collect().await;
+    for operation in &done {
+        let reason = match &operation.outcome {
+            Outcome::Ok(_) => continue,
+            Outcome::Failed(reason) | Outcome::Unknown(reason) => reason.clone(),
+            Outcome::Refused(refusal) => refusal.to_string(),
+        };
+        return Err(SetUpError::NotDone { kind: kind.name(), reason });
+    }
+    Ok(done)
+}
+
+/// The records of the set-up for the history, sorted by time.
+pub(super) fn records(done: Vec<SetUp>, since_start: impl Fn(Instant) -> i64) -> Vec<HistoryRecord> {
+    let mut records: Vec<(i64, HistoryRecord)> = Vec::with_capacity(2 * done.len());
+    for SetUp { op, call, sent, ended, outcome } in done {
+        let (sent_ns, ended_ns) = (since_start(sent), since_start(ended));
+        records.push((sent_ns, HistoryRecord::Invoke { op, due_ns: sent_ns, at_ns: sent_ns, call }));
+        records.push((ended_ns, HistoryRecord::Complete { op, at_ns: ended_ns, outcome }));
+    }
+    // Stable, so that an operation that was sent and ended in the same nanosecond keeps its order.
+    records.sort_by_key(|(at_ns, _)| *at_ns);
+    records.into_iter().map(|(_, record)| record).collect()
+}

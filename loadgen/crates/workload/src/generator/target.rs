@@ -1,0 +1,82 @@
+//! The system that the users of a generator use: Veil, or another one under the same load.
+
+use std::{sync::Arc, time::Duration};
+
+use loadgen_record::Outcome;
+use loadgen_scenario::System;
+use loadgen_systems::{self as systems, StoreClient};
+use tokio::time::{Instant, timeout};
+use veil_client::Client;
+use veil_env::network::Network;
+
+use super::{
+    CONNECTIONS, GenerateError,
+    leader::{LEADER_TIMEOUT, SetUpError, wait_for_leader},
+};
+use crate::{Done, Operation, World, is_about_nothing};
+
+/// How long a user may take to log in.
+const LOG_IN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A client of the system under load.
+#[derive(Clone)]
+pub(super) enum LoadTarget {
+    /// Veil, which has a request for every kind of operation.
+    Veil(Client),
+    /// Another system, which gets a comparable request for each operation.
+    Other(Arc<StoreClient>),
+}
+
+impl LoadTarget {
+    /// Connects to the nodes at these addresses, and waits until they have a leader. With `multicast`, users of Veil
+    /// send each request to all nodes at once.
+    pub(super) async fn connect(
+        system: System,
+        network: Arc<dyn Network>,
+        nodes: Vec<String>,
+        multicast: bool,
+    ) -> Result<Self, GenerateError> {
+        let Some(store) = systems::connect(system, network.clone(), &nodes)? else {
+            let client = Client::new(network, nodes, CONNECTIONS)?;
+            if multicast {
+                client.multicast();
+            }
+            wait_for_leader(&client).await?;
+            return Ok(Self::Veil(client));
+        };
+        let client = StoreClient::new(store, nodes.len());
+        match timeout(LEADER_TIMEOUT, client.led()).await {
+            Ok(()) => Ok(Self::Other(Arc::new(client))),
+            Err(_) => Err(SetUpError::NobodyLeads { waited: LEADER_TIMEOUT }.into()),
+        }
+    }
+
+    /// Logs in the user with this number, if the system has sessions.
+    pub(super) async fn log_in(&self, user: u32, world: &World) -> Result<(), SetUpError> {
+        let Self::Veil(client) = self else { return Ok(()) };
+        let done = world.log_in(&world.names.user(user), client, Instant::now() + LOG_IN_TIMEOUT).await;
+        done.map_err(|error| SetUpError::NotDone { kind: "log in", reason: error.to_string() })
+    }
+
+    /// Carries out an operation. `op` is its number.
+    pub(super) async fn perform(
+        &self,
+        op: u64,
+        operation: impl Operation,
+        world: &World,
+        deadline: Instant,
+    ) -> Done {
+        let client = match self {
+            Self::Veil(client) => return operation.perform(client, world, deadline).await,
+            Self::Other(client) => client,
+        };
+        let call = operation.call();
+        let outcome = match is_about_nothing(&call) {
+            true => Outcome::Failed("there is nothing to see yet".to_owned()),
+            false => client.perform(op, &call, deadline).await,
+        };
+        let at = Instant::now();
+        world.learn(&call, &outcome);
+        Done { outcome, at }
+    }
+}

@@ -1,0 +1,198 @@
+//! A generator's work, from its task to its history.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use loadgen_cluster::{access::Routed, pool::Part};
+use loadgen_record::{Counted, LatencyLog, RecordError, file};
+use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::Instant,
+};
+use veil_client::Client;
+use veil_env::{executor, network::Network};
+
+use super::{
+    CONNECTIONS, GenerateError, Report, Task,
+    clock::instant_of,
+    closed::take_turns,
+    fire::fire,
+    recorder::{Counters, Recorder},
+    setup,
+    target::LoadTarget,
+    timer::Timer,
+};
+use crate::{AnyOperation, Operation as _, Operations, Plan, Planned, World, photos::Photos, population};
+
+/// The maximum time after the last stage in which operations can still be answered, whatever their timeout is.
+const LAST_ANSWERS: Duration = Duration::from_secs(30);
+/// In a closed loop, how long a user waits after an operation that was not answered. Otherwise, operations that fail
+/// immediately would be sent in a tight loop.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// The orders to a generator at work, and the channel for its reports.
+pub(super) struct Signals {
+    /// When the first stage begins, on the machine's clock.
+    pub start: oneshot::Receiver<u64>,
+    /// Whether to begin no further operation.
+    pub stop: watch::Receiver<bool>,
+    /// Where the generator sends its reports.
+    pub told: mpsc::UnboundedSender<Report>,
+}
+
+/// Prepares the load, waits for the start, and starts every operation of its part when it is due. Returns how much was
+/// recorded.
+pub(super) async fn carry_out(
+    task: Task,
+    transport: Arc<dyn Network>,
+    out: PathBuf,
+    counters: Arc<Counters>,
+    signals: Signals,
+) -> Result<Counted, GenerateError> {
+    let Signals { start, stop, told } = signals;
+    let Task { part, scenario, nodes, routes, security, names, registrar, libraries, latencies } = task;
+    let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
+    let scenario = Scenario::parse(&scenario, "scenario")?;
+    let system = scenario.cluster.system;
+    let (load, plan, photos) = draw(scenario, part).await?;
+    let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
+        let network = security.over(transport.clone(), Some(operator.certificate()?))?;
+        Ok(Client::new(network, nodes.clone(), CONNECTIONS)?)
+    });
+    let registrar = registrar.transpose()?;
+    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, load.multicast).await?;
+    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
+    let world = World::new(population(&load), part, names, photos).registered_by(registrar);
+    let world = Arc::new(world.with_libraries(libraries, changes_keys));
+    let before = setup::set_up(&target, &world, plan.set_up, part).await?;
+
+    // The run may be gone. The task that receives orders notices that.
+    let tell = |report| drop(told.send(report));
+    tell(Report::Ready);
+    let at_ns = start.await.map_err(|_| GenerateError::Orphaned)?;
+    let (start, late) = instant_of(at_ns)?;
+    if let Some(late) = late {
+        tell(Report::Late { by_ms: late.as_secs_f64() * 1e3 });
+    }
+    let start = Instant::from_std(start);
+    let latencies = if latencies { Some(latency_log(&out, start)?) } else { None };
+    let before = move || setup::records(before, |at| since(start, at));
+    let (recorder, writing) = Recorder::create(&out, load.clone(), latencies, before, counters)?;
+    let timer = Timer::new().map_err(GenerateError::Timer)?;
+    let generator = Generator { load: Arc::new(load), part, target, world, recorder, start };
+    match generator.load.arrival {
+        Arrival::Closed => generator.take_turns(plan.load, stop).await,
+        Arrival::Poisson | Arrival::Constant => generator.begin_all(plan.load, stop, &timer).await,
+    }
+    Ok(writing.finish().await?)
+}
+
+/// Computes everything random that does not depend on the run. This keeps a processor busy for a moment.
+async fn draw(scenario: Scenario, part: Part) -> Result<(Load, Plan, Photos), GenerateError> {
+    let drawing = executor::spawn_blocking(move || {
+        let photos = match &scenario.load.images {
+            // Work with pixels is not simulated.
+            _ if executor::is_simulated() => Photos::tiny(scenario.seed),
+            Images::Photos => Photos::built_in(scenario.seed),
+            Images::Folder(path) => Photos::from_folder(path)?,
+        };
+        let plan = Plan::draw(&scenario.load, scenario.seed, part);
+        Ok((scenario.load, plan, photos))
+    });
+    drawing.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+}
+
+/// Nanoseconds from `start` to `at`, negative before it.
+fn since(start: Instant, at: Instant) -> i64 {
+    match at.checked_duration_since(start) {
+        Some(after) => after.as_nanos() as i64,
+        None => -((start - at).as_nanos() as i64),
+    }
+}
+
+/// Creates the log of latencies of a load that begins at `start`.
+fn latency_log(out: &Path, start: Instant) -> Result<LatencyLog, RecordError> {
+    let (now, wall) = (Instant::now(), SystemTime::now());
+    // The start may be shortly before or after now.
+    let started = wall + start.saturating_duration_since(now) - now.saturating_duration_since(start);
+    LatencyLog::create(&out.join(file::LATENCY), started)
+}
+
+/// Everything that is needed to carry out an operation.
+#[derive(Clone)]
+struct Generator {
+    load: Arc<Load>,
+    part: Part,
+    target: LoadTarget,
+    world: Arc<World>,
+    recorder: Recorder,
+    start: Instant,
+}
+
+impl Generator {
+    /// Begins each operation when it is due, and waits until all have ended and the last stage is over.
+    async fn begin_all(self, operations: Operations, mut stop: watch::Receiver<bool>, timer: &Timer) {
+        let (start, end) = (self.start, self.end());
+        let begin = |planned: Planned| {
+            let generator = self.clone();
+            async move {
+                generator.perform(planned).await;
+            }
+        };
+        let shed = |planned: Planned| self.recorder.shed(planned.op, planned.due_ns as i64, planned.kind);
+        let operations = operations.map(|planned| (planned.due_ns, planned));
+        let limit = self.part.share(self.load.max_in_flight) as usize;
+        fire(operations, start, limit, stop.clone(), |at| timer.until(at), begin, shed).await;
+        // Even when there are no more operations, a fault may still be due.
+        tokio::select! {
+            () = tokio::time::sleep_until(end) => {}
+            _ = stop.wait_for(|stop| *stop) => {}
+        }
+    }
+
+    /// Has each user send one operation after the other until the last stage is over.
+    async fn take_turns(self, operations: Operations, stop: watch::Receiver<bool>) {
+        let (start, end) = (self.start, self.end());
+        let limit = self.part.share(self.load.max_in_flight) as usize;
+        let users: Vec<u32> = self.part.users(self.load.clients).take(limit).collect();
+        let most = Load::MAX_OPERATIONS / u64::from(self.load.clients);
+        let operations = Arc::new(operations);
+        let turn = move |user, number| {
+            let (generator, operations) = (self.clone(), operations.clone());
+            async move {
+                // In a closed loop, an operation is due when it is sent.
+                let due_ns = since(start, Instant::now()).unsigned_abs();
+                if generator.perform(operations.turn(user, number, due_ns)).await != OutcomeKind::Ok {
+                    tokio::time::sleep(PAUSE).await;
+                }
+            }
+        };
+        take_turns(users, (start, end), most, stop, turn).await;
+    }
+
+    /// Carries out an operation, and records it.
+    async fn perform(self, planned: Planned) -> OutcomeKind {
+        let Self { load, target, world, recorder, start, .. } = &self;
+        let operation = AnyOperation::prepare(planned, world);
+        let due_ns = planned.due_ns as i64;
+        let call = operation.call();
+        // The steps of a story are recorded as separate operations.
+        let kind = call.kind();
+        recorder.invoke(planned.op, due_ns, since(*start, Instant::now()), call);
+        let deadline = *start + Duration::from_nanos(planned.due_ns) + load.timeout;
+        let done =
+            target.perform(planned.op, operation, world, deadline.min(self.end() + LAST_ANSWERS)).await;
+        let outcome = done.outcome.kind();
+        recorder.complete(planned.op, kind, due_ns, since(*start, done.at), done.outcome);
+        outcome
+    }
+
+    /// When the last stage is over.
+    fn end(&self) -> Instant {
+        self.start + self.load.length()
+    }
+}

@@ -1,0 +1,40 @@
+//! An owner takes back the views that a viewer has left.
+
+use std::sync::atomic::Ordering;
+
+use loadgen_record::Call;
+use rand::Rng;
+use tokio::time::Instant;
+use veil_client::Client;
+use veil_directory::SetGrant;
+use veil_types::{ImageId, UserName};
+
+use crate::{Done, Operation, Planned, World, grant::Grant, hot};
+
+/// Takes back all views of a viewer.
+#[derive(Debug)]
+pub struct Revoke {
+    owner: UserName,
+    image: ImageId,
+    viewer: UserName,
+}
+
+impl Operation for Revoke {
+    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
+        let (published, index) = hot::grant_for(planned, world, rng);
+        let viewer = &published.viewers[index];
+        viewer.left.store(0, Ordering::Relaxed);
+        Self { owner: published.owner.clone(), image: published.image, viewer: viewer.user.clone() }
+    }
+
+    fn call(&self) -> Call {
+        let Self { owner, image, viewer } = self;
+        Call::Revoke { owner: owner.to_string(), image: *image, viewer: viewer.to_string() }
+    }
+
+    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+        let Self { owner, image, viewer } = self;
+        let revoking = Grant::of(SetGrant { owner, image, viewer, views: 0 });
+        revoking.perform(client, world, deadline).await
+    }
+}

@@ -1,0 +1,168 @@
+//! A call to the cluster, with its request id and deadline.
+
+use std::{
+    future::{Future, IntoFuture},
+    time::Duration,
+};
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+use veil_directory::{Query, UserRequest};
+use veil_types::RequestId;
+use veil_wire::client::{Change, Consistency, Reply, Request, Unexpected};
+
+use crate::{Client, ClientError};
+
+/// The timeout of a call if none is set.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A call to the cluster. It is sent when it is awaited.
+///
+/// The client repeats the request until the outcome is certain or the deadline has passed. All attempts carry the same
+/// request id, so the request takes effect at most once.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use veil::{client::{Client, ClientError}, types::{ImageId, UserName}};
+/// # async fn example(client: Client, ben: UserName, image: ImageId) -> Result<(), ClientError> {
+/// let request = client.request_id();
+/// let opened = client.open_view(ben.clone(), image).request(request).timeout(Duration::from_secs(1)).await;
+/// if let Err(ClientError::OutcomeUnknown { .. }) = opened {
+///     // The view may have been taken. The same request gets its answer, and takes no other.
+///     client.again().open_view(ben, image).request(request).await?;
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[must_use = "nothing is asked before it is awaited"]
+pub struct Call<'a, T> {
+    client: &'a Client,
+    request: Option<RequestId>,
+    deadline: Option<Instant>,
+    ask: Ask<'a, T>,
+}
+
+type Ask<'a, T> = Box<dyn FnOnce(Terms) -> BoxFuture<'a, Result<T, ClientError>> + Send + 'a>;
+
+/// The request id and the deadline of a call.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Terms {
+    pub request: RequestId,
+    pub deadline: Instant,
+}
+
+impl<'a, T> Call<'a, T> {
+    pub(crate) fn new<F>(client: &'a Client, ask: impl FnOnce(Terms) -> F + Send + 'a) -> Self
+    where
+        F: Future<Output = Result<T, ClientError>> + Send + 'a,
+    {
+        Self { client, request: None, deadline: None, ask: Box::new(|terms| Box::pin(ask(terms))) }
+    }
+
+    /// Sets the request id, which must not have been used for another request. By default, a new one is drawn.
+    ///
+    /// ```
+    /// # use crate::{Client, ClientError};
+    /// # async fn example(client: Client) -> Result<(), ClientError> {
+    /// let request = client.request_id();
+    /// client.keys().request(request).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn request(self, request: RequestId) -> Self {
+        Self { request: Some(request), ..self }
+    }
+
+    /// Sets the deadline. The default is [`DEFAULT_TIMEOUT`] from now.
+    ///
+    /// ```
+    /// # use crate::{Client, ClientError};
+    /// # async fn example(client: Client) -> Result<(), ClientError> {
+    /// let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(5);
+    /// client.groups(None).deadline(deadline).await?;
+    /// client.keys().deadline(deadline).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn deadline(self, deadline: Instant) -> Self {
+        Self { deadline: Some(deadline), ..self }
+    }
+
+    pub(crate) fn on(self, Terms { request, deadline }: Terms) -> Self {
+        self.request(request).deadline(deadline)
+    }
+
+    /// Sets the deadline, counted from now.
+    ///
+    /// ```
+    /// # use crate::{Client, ClientError};
+    /// # async fn example(client: Client) -> Result<(), ClientError> {
+    /// client.keys().timeout(std::time::Duration::from_secs(5)).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn timeout(self, timeout: Duration) -> Self {
+        self.deadline(Instant::now() + timeout)
+    }
+}
+
+impl<'a, T> IntoFuture for Call<'a, T> {
+    type Output = Result<T, ClientError>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self { client, request, deadline, ask } = self;
+        ask(Terms {
+            request: request.unwrap_or_else(|| client.request_id()),
+            deadline: deadline.unwrap_or_else(|| Instant::now() + DEFAULT_TIMEOUT),
+        })
+    }
+}
+
+/// A result that can be read from a reply.
+pub(crate) trait Told: TryFrom<Reply, Error = Unexpected> + 'static {}
+impl<T: TryFrom<Reply, Error = Unexpected> + 'static> Told for T {}
+
+impl Client {
+    /// Changes the directory.
+    pub(crate) fn change<C>(&self, change: C) -> Call<'_, C::Reply>
+    where
+        C: UserRequest<Reply: Told> + Into<Change>,
+    {
+        let change = change.into();
+        Call::new(self, move |Terms { request, deadline }| async move {
+            let reply = self.ask_leader(Request::Execute { request, change }, deadline).await?;
+            Ok(C::Reply::try_from(reply)?)
+        })
+    }
+
+    /// Reads from the directory.
+    pub(crate) fn read<Q>(&self, question: Q) -> Call<'_, Q::Reply>
+    where
+        Q: UserRequest<Reply: Told> + Into<Query>,
+    {
+        let query = question.into();
+        Call::new(self, move |Terms { deadline, .. }| async move {
+            let reply = match &self.stale {
+                Some(staleness) => self.read_stale(query, staleness, deadline).await?,
+                None => {
+                    let query = Request::Read { query, consistency: Consistency::Linearizable };
+                    self.ask_leader(query, deadline).await?
+                }
+            };
+            Ok(Q::Reply::try_from(reply)?)
+        })
+    }
+
+    /// Sends a request to the leader.
+    pub(crate) fn ask<T: Told>(&self, request: Request) -> Call<'_, T> {
+        Call::new(self, move |Terms { deadline, .. }| async move {
+            Ok(T::try_from(self.ask_leader(request, deadline).await?)?)
+        })
+    }
+
+    pub(crate) async fn ask_leader(&self, request: Request, deadline: Instant) -> Result<Reply, ClientError> {
+        let answer = self.inner.ask_leader(&self.asked(request), self.open, deadline).await;
+        answer.map_err(|error| self.inner.explain(error))
+    }
+}

@@ -1,0 +1,89 @@
+//! Sends a request to a second node if the first one is slow to answer.
+
+use std::{
+    future::pending,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use veil_types::mutant::{Mutant, is_planted};
+use veil_wire::client::{Asked, Change, Request};
+
+use super::{attempt::Attempted, tried::Attempts};
+use crate::Inner;
+
+/// The time after which a request is also sent to a second node.
+pub(super) const HEDGE: Duration = Duration::from_millis(100);
+/// The maximum number of requests of a client that are at two nodes at the same time. More would slow down a cluster
+/// that is already slow.
+pub(crate) const HEDGES: usize = 64;
+
+impl Inner {
+    /// Makes an attempt, and a second one at the next node if the answer takes long. The first final answer counts.
+    pub(super) async fn attempt_hedged(
+        self: &Arc<Self>,
+        attempts: &Attempts,
+        address: &str,
+        request: &Asked,
+    ) -> Attempted {
+        if self.multicast.load(Ordering::Relaxed) && is_hedged(&request.request) {
+            // Boxed, because it is rarely used and would make the future of every request larger.
+            return Box::pin(self.attempt_everywhere(attempts, request)).await;
+        }
+        let (timeout, doubled) = (attempts.time_left(), AtomicBool::new(false));
+        let mut first = pin!(self.attempt(attempts, address, request, timeout));
+        let hedge = async {
+            if !is_hedged(&request.request) {
+                return pending().await;
+            }
+            tokio::time::sleep(self.hedge_after()).await;
+            let (Ok(place), Some(other)) =
+                (self.hedges.try_acquire(), self.next_but(|other| other == address || self.is_gone(other)))
+            else {
+                return pending().await;
+            };
+            doubled.store(true, Ordering::Relaxed);
+            (place, self.attempt(attempts, &other, request, attempts.time_left()).await)
+        };
+        let mut hedge = pin!(hedge);
+        // The permit is kept while the request is at both nodes, and then until the first one answers.
+        let (_place, hedged) = tokio::select! {
+            attempted = &mut first => match attempted {
+                // The meaning depends on the result of the other attempt.
+                Attempted::Declined(error) if doubled.load(Ordering::Relaxed) => {
+                    return match tokio::time::timeout(attempts.time_left(), hedge).await {
+                        Ok((_, settled @ Attempted::Settled(_))) => settled,
+                        _ => Attempted::Declined(error),
+                    };
+                }
+                attempted => return attempted,
+            },
+            hedged = &mut hedge => hedged,
+        };
+        if is_planted(Mutant::HedgeForgets) {
+            attempts.closes();
+        }
+        match hedged {
+            settled @ Attempted::Settled(_) => settled,
+            Attempted::Declined(_) | Attempted::Again { .. } => first.await,
+        }
+    }
+
+    /// The delay before a second node is asked. It leaves the first node enough time to deny leading.
+    fn hedge_after(&self) -> Duration {
+        HEDGE.mul_f64(0.75 + f64::from(self.entropy.bits() as u8) / 512.0)
+    }
+}
+
+/// Whether a request may be sent to two nodes at the same time. Files and changes of the cluster may not: they are
+/// large or take long.
+fn is_hedged(request: &Request) -> bool {
+    match request {
+        Request::Execute { change, .. } => !matches!(change, Change::Restore(_)),
+        request => request.payload() == 0 && request.timeout_ms() == 0,
+    }
+}

@@ -1,0 +1,93 @@
+//! The attempts of a request so far, and what is certain about its outcome.
+
+use std::{
+    sync::atomic::{AtomicU32, Ordering},
+    time::Duration,
+};
+
+use tokio::time::Instant;
+use veil_wire::client::Request;
+
+use crate::ClientError;
+
+/// The first pause before a busy node is asked again. It doubles up to [`PAUSE_MAX`]. All pauses are jittered.
+pub(super) const PAUSE_MIN: Duration = Duration::from_millis(4);
+/// The longest such pause. A change of leader ends it early.
+const PAUSE_MAX: Duration = Duration::from_millis(64);
+
+/// The attempts of a request so far.
+pub(super) struct Attempts {
+    began: Instant,
+    deadline: Instant,
+    pause: Duration,
+    /// Whether a connection was lost since the last pause.
+    pub(super) lost: bool,
+    /// How often a node has named another one.
+    pub(super) redirects: u32,
+    /// Whether the request changes anything.
+    has_effect: bool,
+    /// The number of attempts that may have taken effect, or may still do so.
+    open: AtomicU32,
+    /// Why the last attempt failed.
+    pub(super) last: String,
+}
+
+impl Attempts {
+    /// `open` earlier attempts may still take effect.
+    pub(super) fn new(request: &Request, open: u32, deadline: Instant) -> Self {
+        Self {
+            began: Instant::now(),
+            deadline,
+            pause: PAUSE_MIN,
+            lost: false,
+            redirects: 0,
+            has_effect: request.has_effect(),
+            open: AtomicU32::new(open),
+            last: "no node was reached".to_owned(),
+        }
+    }
+
+    pub(super) fn time_left(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+
+    /// Notes that an attempt is sent.
+    pub(super) fn opens(&self) {
+        self.open.fetch_add(self.has_effect.into(), Ordering::Relaxed);
+    }
+
+    /// Notes that an attempt had no effect, and will have none.
+    pub(super) fn closes(&self) {
+        self.open.fetch_sub(self.has_effect.into(), Ordering::Relaxed);
+    }
+
+    pub(super) fn open(&self) -> u32 {
+        self.open.load(Ordering::Relaxed)
+    }
+
+    /// The result after one attempt was declined. The error is certain only if no other attempt is open.
+    pub(super) fn declined(mut self, error: ClientError) -> ClientError {
+        match self.open() > 0 {
+            true => {
+                self.last = error.to_string();
+                self.give_up()
+            }
+            false => error,
+        }
+    }
+
+    pub(super) fn give_up(self) -> ClientError {
+        let waited = self.began.elapsed();
+        match self.open() > 0 {
+            true => ClientError::OutcomeUnknown { waited, last: self.last },
+            false => ClientError::TimedOut { waited, last: self.last },
+        }
+    }
+
+    /// The next pause. Each one is longer than the previous one.
+    pub(super) fn next_pause(&mut self) -> Duration {
+        let pause = self.pause;
+        self.pause = (pause * 2).min(PAUSE_MAX);
+        pause
+    }
+}

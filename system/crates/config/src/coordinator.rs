@@ -1,0 +1,77 @@
+//! The section `[coordinator]`.
+
+use std::time::Duration;
+
+use humantime::format_duration;
+use serde::{Deserialize, Serialize};
+use veil_election::{Detection, ElectionTiming, Strategy};
+
+use crate::{ConfigError, settings::duration};
+
+/// Who coordinates, which means who assigns sealing tasks. All nodes of a cluster need the same strategy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct CoordinatorConfig {
+    /// How the coordinator is chosen. The other settings do not concern `raft`.
+    pub strategy: Strategy,
+    /// How nodes notice that the coordinator has failed.
+    pub detect: Detection,
+    /// The interval of the coordinator's heartbeats.
+    #[serde(with = "duration")]
+    pub heartbeat: Duration,
+    /// A node that has not heard the coordinator for this long looks for another one.
+    #[serde(with = "duration")]
+    pub failure_timeout: Duration,
+    /// How long a node waits for an answer during an election.
+    #[serde(with = "duration")]
+    pub answer_timeout: Duration,
+}
+
+impl Default for CoordinatorConfig {
+    fn default() -> Self {
+        Self::of(Strategy::default())
+    }
+}
+
+impl CoordinatorConfig {
+    /// The maximum of all durations.
+    const LONGEST: Duration = Duration::from_secs(3_600);
+
+    /// This strategy with the default timeouts.
+    pub fn of(strategy: Strategy) -> Self {
+        let ElectionTiming { heartbeat, failure_timeout, answer_timeout } = ElectionTiming::default();
+        Self { strategy, detect: Detection::default(), heartbeat, failure_timeout, answer_timeout }
+    }
+
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    #[doc(hidden)]
+    pub fn timing(&self) -> ElectionTiming {
+        let Self { heartbeat, failure_timeout, answer_timeout, .. } = *self;
+        ElectionTiming { heartbeat, failure_timeout, answer_timeout }
+    }
+
+    /// Checks the durations.
+    ///
+    /// # Errors
+    /// If one is invalid. The error names it.
+    pub fn check(&self) -> Result<(), ConfigError> {
+        let shortest = Duration::from_millis(1);
+        if self.heartbeat < shortest || self.heartbeat.saturating_mul(2) > self.failure_timeout {
+            let expected = "at least 1ms and at most half of coordinator.failure_timeout";
+            let value = format_duration(self.heartbeat);
+            return Err(ConfigError::value("coordinator.heartbeat", value, expected));
+        }
+        if self.failure_timeout > Self::LONGEST {
+            let value = format_duration(self.failure_timeout);
+            return Err(ConfigError::value("coordinator.failure_timeout", value, "at most 1h"));
+        }
+        if !(shortest..=Self::LONGEST).contains(&self.answer_timeout) {
+            let value = format_duration(self.answer_timeout);
+            return Err(ConfigError::value("coordinator.answer_timeout", value, "1ms to 1h"));
+        }
+        Ok(())
+    }
+}

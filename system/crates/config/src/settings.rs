@@ -1,0 +1,236 @@
+//! The sections of the file that have a default.
+
+use std::time::Duration;
+
+use humantime::format_duration;
+use serde::{Deserialize, Serialize};
+use veil_election::balance::PolicyName;
+use veil_wire::limits::Limits;
+
+use crate::{ConfigError, Timing};
+
+/// Timing and limits of Raft. Durations have a unit: `"30ms"`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct RaftConfig {
+    /// The interval of the leader's heartbeats.
+    #[serde(with = "duration")]
+    pub heartbeat: Duration,
+    /// The leader's lease: a follower that has heard nothing for this long gives the leader up.
+    #[serde(with = "duration")]
+    pub lease: Duration,
+    /// A snapshot is made after this many log entries.
+    pub snapshot_every: u64,
+    /// The log keeps up to this many entries for nodes that lack them. A node that lacks more gets a
+    /// snapshot.
+    pub keep_entries: u64,
+    /// The same limit in bytes.
+    pub keep_bytes: u64,
+    /// A leader with a write that has not finished for this long transfers the leadership.
+    #[serde(with = "duration")]
+    pub disk_timeout: Duration,
+}
+
+impl Default for RaftConfig {
+    fn default() -> Self {
+        let Timing { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout } =
+            Timing::default();
+        Self { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout }
+    }
+}
+
+impl RaftConfig {
+    /// The minimum of `keep_bytes`: a few segments of the log.
+    pub const MIN_KEEP_BYTES: u64 = 64 << 20;
+
+    #[doc(hidden)]
+    pub fn timing(&self) -> Timing {
+        let Self { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout } = *self;
+        Timing { heartbeat, lease, snapshot_every, keep_entries, keep_bytes, disk_timeout }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        if self.heartbeat < Duration::from_millis(1) || self.heartbeat * 4 > self.lease {
+            let expected = "at least 1ms and at most a quarter of raft.lease";
+            return Err(ConfigError::value("raft.heartbeat", format_duration(self.heartbeat), expected));
+        }
+        if self.snapshot_every < 16 {
+            return Err(ConfigError::value("raft.snapshot_every", self.snapshot_every, "16 or more"));
+        }
+        if self.keep_entries < self.snapshot_every {
+            let expected = "raft.snapshot_every or more";
+            return Err(ConfigError::value("raft.keep_entries", self.keep_entries, expected));
+        }
+        if self.keep_bytes < Self::MIN_KEEP_BYTES {
+            return Err(ConfigError::value("raft.keep_bytes", self.keep_bytes, "67108864 or more"));
+        }
+        if self.disk_timeout < Duration::from_millis(100) {
+            let value = format_duration(self.disk_timeout);
+            return Err(ConfigError::value("raft.disk_timeout", value, "100ms or more"));
+        }
+        Ok(())
+    }
+}
+
+/// The sealing threads.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct SealingConfig {
+    /// Number of images that are sealed at the same time. The default is one per processor.
+    pub threads: usize,
+    /// Number of images that may wait for a thread. Further ones are answered *busy*.
+    pub queue: usize,
+    /// Whether users may seal images on their own devices. What counts is the setting of the leader.
+    pub on_devices: bool,
+    /// How a node is chosen to seal an image. What counts is the setting of the coordinator.
+    pub policy: PolicyName,
+    /// How much longer each image occupies its thread, without using the processor. For experiments.
+    #[serde(with = "duration")]
+    pub simulated_work: Duration,
+}
+
+impl Default for SealingConfig {
+    fn default() -> Self {
+        let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        Self {
+            threads,
+            queue: 64,
+            on_devices: true,
+            policy: PolicyName::default(),
+            simulated_work: Duration::ZERO,
+        }
+    }
+}
+
+impl SealingConfig {
+    /// The maximum of `simulated_work`.
+    pub const MAX_SIMULATED_WORK: Duration = Duration::from_secs(10);
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        if !(1..=1024).contains(&self.threads) {
+            return Err(ConfigError::value("sealing.threads", self.threads, "1 to 1024"));
+        }
+        if !(1..=65_536).contains(&self.queue) {
+            return Err(ConfigError::value("sealing.queue", self.queue, "1 to 65536"));
+        }
+        if self.simulated_work > Self::MAX_SIMULATED_WORK {
+            let value = format_duration(self.simulated_work);
+            return Err(ConfigError::value("sealing.simulated_work", value, "at most 10s"));
+        }
+        Ok(())
+    }
+}
+
+/// Limits for clients, in total and per address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct LimitsConfig {
+    /// Maximum number of open connections.
+    pub connections: usize,
+    /// The same for one address.
+    pub connections_per_address: usize,
+    /// Maximum memory for requests and answers in flight, MiB.
+    pub memory_mib: usize,
+    /// The same for one address.
+    pub memory_per_address_mib: usize,
+    /// Maximum number of registrations per minute; 0 means no limit. Operators are not limited.
+    pub registrations_per_minute: u32,
+    /// The same for one address.
+    pub registrations_per_minute_per_address: u32,
+}
+
+impl Default for LimitsConfig {
+    fn default() -> Self {
+        let Limits { connections, connections_per_address, memory, memory_per_address, .. } =
+            Limits::default();
+        Self {
+            connections,
+            connections_per_address,
+            memory_mib: memory >> 20,
+            memory_per_address_mib: memory_per_address >> 20,
+            registrations_per_minute: 1_200,
+            registrations_per_minute_per_address: 60,
+        }
+    }
+}
+
+impl LimitsConfig {
+    /// The minimum memory for an address: enough to seal the largest original.
+    const MIN_MEMORY_MIB: usize = 96;
+
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The limits of the client port.
+    #[doc(hidden)]
+    pub fn of_clients(&self) -> Limits {
+        Limits {
+            connections: self.connections,
+            connections_per_address: self.connections_per_address,
+            memory: self.memory_mib << 20,
+            memory_per_address: self.memory_per_address_mib << 20,
+            ..Limits::default()
+        }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        let between = |field, value: usize, least: usize, most: usize, expected| match (least..=most)
+            .contains(&value)
+        {
+            true => Ok(()),
+            false => Err(ConfigError::value(field, value, expected)),
+        };
+        let (connections, memory) = (self.connections, self.memory_mib);
+        between("limits.connections", connections, 16, 1_000_000, "16 to 1000000")?;
+        let expected = "16 or more, and no more than limits.connections";
+        between("limits.connections_per_address", self.connections_per_address, 16, connections, expected)?;
+        between("limits.memory_mib", memory, Self::MIN_MEMORY_MIB, 1 << 20, "96 to 1048576")?;
+        let expected = "96 or more, and no more than limits.memory_mib";
+        let of_address = self.memory_per_address_mib;
+        between("limits.memory_per_address_mib", of_address, Self::MIN_MEMORY_MIB, memory, expected)
+    }
+}
+
+/// Artificial delays for experiments.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ExperimentConfig {
+    /// Delays every sync of the disk by this much.
+    #[serde(with = "duration")]
+    pub sync_delay: Duration,
+}
+
+impl ExperimentConfig {
+    /// The maximum of `sync_delay`.
+    pub const MAX_SYNC_DELAY: Duration = Duration::from_secs(10);
+
+    pub(crate) fn is_nothing(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        if self.sync_delay > Self::MAX_SYNC_DELAY {
+            let value = format_duration(self.sync_delay);
+            return Err(ConfigError::value("experiment.sync_delay", value, "at most 10s"));
+        }
+        Ok(())
+    }
+}
+
+/// Reads and writes durations as text with a unit.
+pub(crate) mod duration {
+    use std::time::Duration;
+
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&humantime::format_duration(*duration))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        humantime::parse_duration(&text)
+            .map_err(|e| D::Error::custom(format!("{text:?} is not a duration such as \"30ms\": {e}")))
+    }
+}

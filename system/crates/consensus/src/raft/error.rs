@@ -1,0 +1,88 @@
+//! Errors when Raft starts.
+
+use std::io;
+
+use veil_types::NodeId;
+
+use super::{
+    log::{Damage, LogError},
+    snapshot::SnapshotError,
+};
+
+/// Why Raft does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The log cannot be opened: another process uses it, or the system refuses. It may be intact.
+    #[error("cannot open the log: {0}")]
+    Log(io::Error),
+    /// The snapshot cannot be read because the system refuses. It may be intact.
+    #[error("cannot read the snapshot: {0}")]
+    Snapshot(io::Error),
+    /// Another version of the program wrote the log or the snapshot. Both may be intact.
+    #[error(
+        "the data folder is of another version: {reason}. Nothing in it was changed: start the version that wrote it. What \
+         it holds is moved by `veil directory dump` there and `veil directory load` here"
+    )]
+    OtherVersion {
+        /// What shows that it is another version.
+        reason: String,
+    },
+    /// Log or snapshot differ from what was written. A node that continued from there could deny what it has
+    /// acknowledged.
+    #[error(
+        "the data folder is damaged: {reason}. The node must not start from it. Rename the folder, and keep it until \
+         the cluster is healthy again. When a majority of the members run without this node, replace it: start it \
+         with an empty folder, `veil member remove {node}`, `veil member add {node}`"
+    )]
+    Damaged {
+        /// The node that owns the folder.
+        node: NodeId,
+        /// What is wrong, and where.
+        reason: String,
+    },
+    /// Raft rejects the configured timing.
+    #[error("raft timing refused: {0}")]
+    Config(String),
+    /// Raft stopped while it was starting.
+    #[error("raft stopped: {0}")]
+    Stopped(String),
+}
+
+/// Why log or snapshot cannot be opened.
+pub(super) enum OpenError {
+    Log(io::Error),
+    Snapshot(io::Error),
+    OtherVersion(String),
+    Damaged(String),
+}
+
+impl From<SnapshotError> for OpenError {
+    fn from(error: SnapshotError) -> Self {
+        match error {
+            SnapshotError::Io(error) => Self::Snapshot(error),
+            error @ SnapshotError::Version(_) => Self::OtherVersion(error.to_string()),
+            error => Self::Damaged(error.to_string()),
+        }
+    }
+}
+
+impl From<LogError> for OpenError {
+    fn from(error: LogError) -> Self {
+        match error {
+            LogError::Io(error) => Self::Log(error),
+            LogError::Damaged(format @ Damage::Format { .. }) => Self::OtherVersion(format.to_string()),
+            LogError::Damaged(damage) => Self::Damaged(damage.to_string()),
+        }
+    }
+}
+
+impl OpenError {
+    pub(super) fn of_node(self, node: NodeId) -> StartError {
+        match self {
+            Self::Log(error) => StartError::Log(error),
+            Self::Snapshot(error) => StartError::Snapshot(error),
+            Self::OtherVersion(reason) => StartError::OtherVersion { reason },
+            Self::Damaged(reason) => StartError::Damaged { node, reason },
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Sends several append requests without waiting for each answer.
+
+use std::{collections::VecDeque, time::Duration};
+
+use futures_util::{
+    FutureExt, Stream, StreamExt,
+    future::BoxFuture,
+    stream::{Fuse, FuturesOrdered},
+};
+use openraft::{
+    errors::Unreachable,
+    raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
+};
+use tokio::time::Instant;
+use veil_wire::connection::CallError;
+
+use super::{MemberLink, RpcError, failed, unexpected};
+use crate::{
+    WriteStage,
+    raft::{
+        message::{ClusterAnswer, RaftMessage},
+        types::{LogId, TypeConfig},
+    },
+};
+
+/// Time limit for a follower to write a batch of entries. Heartbeats have a shorter limit, set by Raft.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of requests in flight, so that a follower receives the next batch while it writes one.
+pub(super) const APPENDS: usize = 4;
+
+/// The result of an append request.
+pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
+
+/// Append requests, some of them in flight.
+pub(super) struct Appending<'a, S> {
+    link: &'a mut MemberLink,
+    requests: Fuse<S>,
+    /// The requests in flight, in the order in which the follower processes them.
+    asked: FuturesOrdered<BoxFuture<'static, Answered>>,
+    /// For each of them, the last entry that the follower has in common with the leader if it succeeds.
+    ends: VecDeque<Option<LogId>>,
+}
+
+/// An append request that was answered or has timed out.
+struct Answered {
+    before: Option<LogId>,
+    end: Option<LogId>,
+    /// The term of the leader that sent it.
+    term: u64,
+    /// How long it took, if it contained entries.
+    took: Option<Duration>,
+    /// The answer; `None` if it timed out.
+    answer: Option<Result<ClusterAnswer, CallError>>,
+}
+
+impl<'a, S> Appending<'a, S>
+where
+    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
+{
+    pub(super) fn new(link: &'a mut MemberLink, requests: S) -> Self {
+        Self { link, requests: requests.fuse(), asked: FuturesOrdered::new(), ends: VecDeque::new() }
+    }
+
+    /// The result of the next request.
+    pub(super) async fn next(&mut self) -> Option<Appended> {
+        loop {
+            // Requests on different connections may arrive in the wrong order, which looks like a conflict to
+            // the follower.
+            let room = if self.link.own().is_some() { APPENDS } else { 1 };
+            tokio::select! {
+                biased;
+                Some(answered) = self.asked.next() => {
+                    self.ends.pop_front();
+                    let appended = self.settle(answered);
+                    // Raft takes this result for an answer to all requests that end at or before the same
+                    // entry, and assumes that the follower was alive when the last of them was sent. If the
+                    // next request ends no later, leave the answer to that one.
+                    let next = self.ends.front();
+                    if !matches!((&appended, next), (Ok(Ok(end)), Some(next)) if next <= end) {
+                        return Some(appended);
+                    }
+                }
+                Some(request) = self.requests.next(), if self.asked.len() < room => {
+                    if let Err(error) = self.send(request).await {
+                        return Some(Err(error));
+                    }
+                }
+                else => return None,
+            }
+        }
+    }
+
+    async fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
+        let (before, brings) = (request.prev_log_id, !request.entries.is_empty());
+        let first = before.map_or(0, |log_id| log_id.index + 1);
+        if brings && first < self.link.first_kept.get() {
+            let reason = format!("entry {first} is not kept any longer: the node gets a snapshot");
+            return Err(Unreachable::from_string(reason).into());
+        }
+        if brings {
+            self.link.announce(&request);
+        }
+        let connection = match self.asked.is_empty() {
+            true => self.link.connect().await,
+            // If the connection of the earlier requests has closed, Raft has to start again.
+            false => self.link.own().cloned().ok_or_else(|| self.link.lost()),
+        };
+        let connection = connection.map_err(failed)?;
+        let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
+        let term = request.vote.leader_id.term;
+        let request = self.link.addressed(RaftMessage::Append(request));
+        // Requests ahead of this one may use up their own limits first.
+        let timeout = APPEND_TIMEOUT * (self.asked.len() as u32 + 1);
+        let sent = Instant::now();
+        let asked = async move {
+            let answer = tokio::time::timeout(timeout, connection.call(&request)).await.ok();
+            Answered { before, end, term, took: brings.then(|| sent.elapsed()), answer }
+        };
+        self.asked.push_back(asked.boxed());
+        self.ends.push_back(end);
+        Ok(())
+    }
+
+    fn settle(&mut self, Answered { before, end, term, took, answer }: Answered) -> Appended {
+        let Some(answer) = answer else { return Err(failed(self.link.lost())) };
+        self.link.silent_since = None;
+        if answer.is_ok() {
+            self.link.contacts.answered(self.link.target);
+        }
+        match self.link.understood(answer)? {
+            // A follower accepts a request completely or not at all, and nothing can conflict with the
+            // beginning of the log.
+            ClusterAnswer::Append(answer @ AppendEntriesResponse::PartialSuccess(_)) => {
+                Err(unexpected(&ClusterAnswer::Append(answer)))
+            }
+            ClusterAnswer::Append(answer @ AppendEntriesResponse::Conflict) if before.is_none() => {
+                Err(unexpected(&ClusterAnswer::Append(answer)))
+            }
+            ClusterAnswer::Append(answer) => {
+                if let Some(took) = took {
+                    self.link.stages.record(WriteStage::Replicate, took);
+                }
+                if let (AppendEntriesResponse::Success, Some(_), Some(entry)) = (&answer, took, end) {
+                    let MemberLink { contacts, target, record, .. } = &*self.link;
+                    contacts.promises.acknowledge(*target, record.disk, term, entry);
+                }
+                Ok(answer.into_stream_result(before, end))
+            }
+            answer => Err(unexpected(&answer)),
+        }
+    }
+}

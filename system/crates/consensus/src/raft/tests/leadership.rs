@@ -1,0 +1,65 @@
+//! Tests what a node publishes about the leadership.
+
+use futures_util::FutureExt as _;
+use veil_types::Member;
+
+use super::{
+    cluster::{Cluster, steady, until},
+    member_records::{node_on, only_member, record},
+    *,
+};
+use crate::BarrierError;
+
+/// Node 1, which leads alone.
+async fn sole_leader() -> Consensus {
+    let disk = DiskId::new(1, 1);
+    let consensus = node_on(disk, &Memory::default()).await;
+    let mut acting = consensus.acting.subscribe();
+    let founding =
+        ClusterRequest::Raft { to: disk, told: Default::default(), message: only_member(0, record(disk)) };
+    consensus.answer(founding, 0).await;
+    consensus.leadership().wait_for(|now| now.leader.is_some()).await.unwrap();
+    // Its tenure has begun.
+    acting.changed().await.unwrap();
+    consensus
+}
+
+/// Otherwise, requests that wait for the next leader would be woken continuously.
+#[tokio::test]
+async fn when_raft_has_stopped_no_leader_is_known_and_nobody_is_told_of_another() {
+    let consensus = sole_leader().await;
+    let mut leadership = consensus.leadership();
+    consensus.stop().await;
+    leadership.wait_for(|now| now.leader.is_none()).await.unwrap();
+    assert!(!consensus.leads());
+    assert!(leadership.changed().now_or_never().is_none());
+}
+
+#[tokio::test]
+async fn a_leader_that_has_resigned_says_at_once_that_it_does_not_lead() {
+    let consensus = sole_leader().await;
+    consensus.leader_caught_up().await.unwrap();
+    consensus.fall_silent(Acting::Resigned);
+    assert_eq!(consensus.leader_caught_up().await, Err(BarrierError::NotLeader));
+    consensus.speak();
+    consensus.leader_caught_up().await.unwrap();
+}
+
+/// Otherwise, it would count as unhealthy.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_vote_hears_the_leader() {
+    let mut cluster = Cluster::start(steady(), Duration::ZERO).await;
+    cluster.write(100).await;
+    cluster.start_node(4).await;
+    let learner = Member { id: 4, client: "c4".to_owned(), cluster: "p4".to_owned() };
+    loop {
+        let (_, leader) = cluster.leader_after(0).await;
+        let leader = &cluster.nodes[&leader].consensus;
+        match leader.add_member(learner.clone(), false, Duration::from_secs(20)).await {
+            Ok(()) => break,
+            // The leader may change all the same.
+            Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
+        }
+    }
+    until(|| cluster.nodes[&4].consensus.leader_silence()).await;
+}

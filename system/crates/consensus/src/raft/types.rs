@@ -1,0 +1,77 @@
+//! The types with which openraft is instantiated.
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+pub(super) use crate::DiskId;
+use veil_directory::{Applied, Command};
+use veil_types::{
+    Member, NodeId,
+    codec::{self, CodecError},
+};
+
+/// A member as recorded in the log: a node with a disk. A node with another disk has forgotten its votes and
+/// acknowledgements, so it is no longer this member.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct MemberRecord {
+    /// The node's number and addresses.
+    pub member: Member,
+    /// The number of its disk.
+    pub disk: DiskId,
+}
+
+/// A command as stored in the log. The leader encodes it once; every node decodes it when it is applied.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proposal(Bytes);
+
+impl Proposal {
+    /// Encodes a command.
+    ///
+    /// # Errors
+    /// If it is too large for any encoding.
+    pub fn new(command: &Command) -> Result<Self, CodecError> {
+        codec::encode(command).map(|bytes| Self(bytes.into()))
+    }
+
+    /// Size of the encoded command, bytes.
+    pub fn size(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Decodes the command.
+    ///
+    /// # Errors
+    /// If the bytes are not a command.
+    pub fn command(&self) -> Result<Command, CodecError> {
+        codec::decode(&self.0)
+    }
+}
+
+impl fmt::Display for Proposal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a command of {} bytes", self.size())
+    }
+}
+
+openraft::declare_raft_types!(
+    /// Veil's Raft: directory commands in, directory answers out, at most one leader per term.
+    pub TypeConfig:
+        D = Proposal,
+        R = Option<Applied>,
+        NodeId = NodeId,
+        Node = MemberRecord,
+        LeaderId = openraft::impls::leader_id_std::LeaderId<u64, NodeId>,
+);
+
+pub(super) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
+pub(super) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
+pub(super) type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(super) type Membership = openraft::Membership<NodeId, MemberRecord>;
+pub(super) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
+pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
+pub(super) type ServerMetrics = openraft::type_config::alias::WatchReceiverOf<
+    TypeConfig,
+    openraft::metrics::RaftServerMetrics<TypeConfig>,
+>;

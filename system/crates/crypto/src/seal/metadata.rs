@@ -1,0 +1,128 @@
+//! Removes metadata from originals: where and when a photo was taken, the camera, comments, previews.
+//!
+//! The compressed pixels are copied as they are. Besides them, only what changes how the picture looks is kept:
+//! colour profile, transparency, resolution and orientation.
+
+use bytes::Bytes;
+use image::metadata::Orientation;
+use img_parts::{
+    Error, ImageEXIF,
+    jpeg::{Jpeg, JpegSegment, markers},
+    png::Png,
+};
+use stego::{Format, recognise};
+use veil_types::Media;
+
+use super::OriginalError;
+
+/// Length of a JFIF header without a preview, bytes (ITU-T T.871, 10.1).
+const JFIF_LEN: usize = 14;
+
+/// Ancillary PNG chunks that change how the picture looks (PNG specification, third edition, 11.3). All critical
+/// chunks are kept.
+const VISIBLE_CHUNKS: [&[u8; 4]; 15] = [
+    b"tRNS", b"cHRM", b"gAMA", b"iCCP", b"sBIT", b"sRGB", b"cICP", b"mDCV", b"cLLI", b"bKGD", b"hIST",
+    b"pHYs", b"acTL", b"fcTL", b"fdAT",
+];
+
+/// A PNG or JPEG file without its metadata.
+///
+/// # Errors
+/// If the file has another format, or is damaged.
+pub fn without_metadata(file: Bytes) -> Result<Bytes, OriginalError> {
+    let damaged = |media| move |error: Error| OriginalError::Damaged { media, reason: error.to_string() };
+    match recognise(&file)? {
+        Format::Png => Ok(clean_png(Png::from_bytes(file).map_err(damaged(Media::Png))?)),
+        Format::Jpeg => clean_jpeg(Jpeg::from_bytes(file).map_err(damaged(Media::Jpeg))?),
+    }
+}
+
+fn clean_png(mut png: Png) -> Bytes {
+    let orientation = orientation_only(png.exif());
+    let is_critical = |kind: [u8; 4]| kind[0].is_ascii_uppercase();
+    png.chunks_mut().retain(|chunk| is_critical(chunk.kind()) || VISIBLE_CHUNKS.contains(&&chunk.kind()));
+    png.set_exif(orientation);
+    png.encoder().bytes()
+}
+
+fn clean_jpeg(mut jpeg: Jpeg) -> Result<Bytes, OriginalError> {
+    let orientation = orientation_only(jpeg.exif());
+    let segments = std::mem::take(jpeg.segments_mut());
+    *jpeg.segments_mut() = segments.into_iter().filter_map(visible).collect();
+    jpeg.set_exif(orientation);
+    // The last segment contains the rest of the file.
+    let rest = jpeg.segments().last().map_or(0, |last| last.len_with_entropy() - last.len());
+    let file = jpeg.encoder().bytes();
+    let (before, rest) = file.split_at(file.len() - rest);
+    let scans = scans(rest).ok_or_else(|| OriginalError::Damaged {
+        media: Media::Jpeg,
+        reason: "its end is missing".to_owned(),
+    })?;
+    Ok([before, &scans].concat().into())
+}
+
+/// The segment without metadata, if it contains anything else.
+fn visible(segment: JpegSegment) -> Option<JpegSegment> {
+    let contents = segment.contents();
+    match segment.marker() {
+        markers::APP0 if contents.starts_with(b"JFIF\0") => {
+            // Without the preview: its width and height are the last two bytes.
+            let mut header = contents.get(..JFIF_LEN)?.to_vec();
+            header[JFIF_LEN - 2..].fill(0);
+            Some(JpegSegment::new_with_contents(markers::APP0, header.into()))
+        }
+        markers::APP2 if contents.starts_with(b"ICC_PROFILE\0") => Some(segment),
+        // It says how colours are encoded (ITU-T T.872, 6.5.3).
+        markers::APP14 if contents.starts_with(b"Adobe") => Some(segment),
+        markers::APP0..=markers::APP15 | markers::COM => None,
+        _ => Some(segment),
+    }
+}
+
+/// All scans of a JPEG with the end marker, without metadata between them. Phones append previews, videos and other
+/// pictures, which have metadata of their own.
+fn scans(rest: &[u8]) -> Option<Vec<u8>> {
+    let (mut scans, mut at) = (Vec::with_capacity(rest.len()), 0);
+    loop {
+        let marker = at + rest.get(at..)?.iter().position(|&byte| byte == markers::P)?;
+        let end = match *rest.get(marker + 1)? {
+            markers::EOI => {
+                scans.extend_from_slice(&rest[at..marker + 2]);
+                return Some(scans);
+            }
+            // Filling.
+            markers::P => marker + 1,
+            // A byte 0xFF of the pixels, or a restart.
+            0 | markers::RST0..=markers::RST7 => marker + 2,
+            kind => {
+                let len = rest.get(marker + 2..marker + 4)?;
+                let end = marker + 2 + usize::from(u16::from_be_bytes([len[0], len[1]]));
+                if matches!(kind, markers::APP0..=markers::APP15 | markers::COM) {
+                    scans.extend_from_slice(&rest[at..marker]);
+                    at = end;
+                    continue;
+                }
+                // A table, or the next scan of a progressive picture.
+                end
+            }
+        };
+        scans.extend_from_slice(rest.get(at..end)?);
+        at = end;
+    }
+}
+
+/// EXIF data with the orientation alone; `None` if the picture is upright.
+fn orientation_only(exif: Option<Bytes>) -> Option<Bytes> {
+    let orientation = Orientation::from_exif_chunk(&exif?)?;
+    if orientation == Orientation::NoTransforms {
+        return None;
+    }
+    // A TIFF header, and a directory with the entry 0x0112, one SHORT (TIFF 6.0, section 2).
+    let mut tiff = b"MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0".to_vec();
+    tiff.push(orientation.to_exif());
+    tiff.extend([0; 6]);
+    Some(tiff.into())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,28 @@
+//! Seals images: encrypts an original and hides it in a cover picture, together with its permissions. Can
+//! also hide any data with a passphrase.
+//!
+//! This module is pure: it does no I/O and has no clock, and callers supply keys and salts.
+
+mod block;
+mod body;
+mod error;
+mod grants;
+mod key;
+mod metadata;
+mod original;
+mod passphrase;
+mod sealed;
+mod thumbnail;
+mod ticket;
+
+pub use block::{PermissionBlock, SignedBlock};
+pub use body::BodyHash;
+pub use error::SealError;
+pub use grants::MaskedGrants;
+pub use key::{ContentKey, Nonce};
+pub use metadata::without_metadata;
+pub use original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError};
+pub use passphrase::{Lock, MAX_HIDDEN_BYTES, SALT_LEN, check_hidden, hidden_len, hide, reveal};
+pub use sealed::{Scratch, SealedFile, Subject, check_replacement, seal_image};
+pub use thumbnail::{MAX_THUMBNAIL_BYTES, MAX_THUMBNAIL_SIDE, thumbnail};
+pub use ticket::{Ticket, TicketError};

@@ -1,0 +1,125 @@
+//! The file format of dumps.
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    DUMP_VERSION, FIRST_DUMP_VERSION, MAX_RECORDS, MAX_WEIGHT,
+    hex::Hex,
+    record::{GroupRecord, ImageRecord, InboxRecord, Record, SettingsRecord, UserRecord},
+};
+use crate::{Directory, Refusal, RegistrationPolicy};
+
+/// A dumped directory. In JSON, the fields are in this order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Backup {
+    /// The version of the format.
+    pub version: u32,
+    /// When the dump began, in milliseconds since the Unix epoch.
+    pub taken_ms: u64,
+    /// The settings of the cluster.
+    pub settings: SettingsRecord,
+    /// The registration policy, if it was ever set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registration: Option<RegistrationPolicy>,
+    /// Sorted by name.
+    pub users: Vec<UserRecord>,
+    /// Sorted by name.
+    pub groups: Vec<GroupRecord>,
+    /// Sorted by id.
+    pub images: Vec<ImageLine>,
+    /// Sorted by the names of their users.
+    pub inboxes: Vec<InboxRecord>,
+    /// Whether the directory stayed unchanged while it was read, so that all records are consistent.
+    pub consistent: bool,
+}
+
+/// An image as stored in the file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImageLine {
+    /// The record without the hash of the body.
+    #[serde(flatten)]
+    pub image: ImageRecord,
+    /// The hash of the body, if the permission blocks of the image contain it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<Hex>,
+}
+
+impl From<ImageLine> for Record {
+    fn from(ImageLine { image, body }: ImageLine) -> Self {
+        match body {
+            Some(body) => Self::Sealed(image, body),
+            None => Self::Image(image),
+        }
+    }
+}
+
+/// Why a file is not a valid dump.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// It is not JSON, or has another structure.
+    #[error("not a dump of a directory: {0}")]
+    Malformed(#[from] serde_json::Error),
+    /// It has a version that this program cannot read.
+    #[error("version is {found}, this program reads {FIRST_DUMP_VERSION} to {DUMP_VERSION}")]
+    Version {
+        /// The version of the file.
+        found: u32,
+    },
+}
+
+impl Backup {
+    /// Parses a file.
+    ///
+    /// # Errors
+    /// If it is not a dump, or of a version that this program cannot read.
+    pub fn parse(json: &[u8]) -> Result<Self, BackupError> {
+        #[derive(Deserialize)]
+        struct Head {
+            version: u32,
+        }
+        // The rest of the file may have an unknown structure.
+        let Head { version } = serde_json::from_slice(json)?;
+        if !(FIRST_DUMP_VERSION..=DUMP_VERSION).contains(&version) {
+            return Err(BackupError::Version { found: version });
+        }
+        Ok(serde_json::from_slice(json)?)
+    }
+
+    /// Checks that all records can be loaded into an empty directory, so that errors are found before the first one is
+    /// loaded.
+    ///
+    /// # Errors
+    /// The [`Refusal`] with which loading would fail.
+    pub fn rehearse(portions: &[Vec<Record>]) -> Result<(), Refusal> {
+        portions.iter().try_fold(Directory::default(), |directory, portion| {
+            directory.with(portion.clone()).map(|(after, _)| after)
+        })?;
+        Ok(())
+    }
+
+    /// Splits the records into portions that can be [restored](crate::Restore) in this order.
+    pub fn into_portions(self) -> Vec<Vec<Record>> {
+        let settings = std::iter::once(Record::Settings(self.settings));
+        let records = settings
+            .chain(self.registration.map(Record::Registration))
+            .chain(self.users.into_iter().map(Record::User))
+            .chain(self.groups.into_iter().map(Record::Group))
+            .chain(self.images.into_iter().map(Record::from))
+            .chain(self.inboxes.into_iter().map(Record::Inbox));
+        let mut portions: Vec<Vec<Record>> = Vec::new();
+        let mut weight = 0;
+        for record in records {
+            weight += record.weight();
+            match portions.last_mut() {
+                Some(last) if last.len() < MAX_RECORDS && weight <= MAX_WEIGHT => last.push(record),
+                _ => {
+                    weight = record.weight();
+                    portions.push(vec![record]);
+                }
+            }
+        }
+        portions
+    }
+}

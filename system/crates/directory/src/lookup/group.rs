@@ -1,0 +1,66 @@
+//! Groups, their members and their images.
+
+use std::ops::Bound::{Excluded, Unbounded};
+
+use veil_types::{GroupName, ImageId, UserName};
+
+use super::{PAGE_LIMIT, image::Listing, next_id};
+use crate::{Directory, Group, Membership, Role};
+
+impl Directory {
+    /// One group.
+    pub fn group(&self, group: &GroupName) -> Option<&Group> {
+        self.known_group(group).ok()
+    }
+
+    /// Lists the names of groups after `after`, in order; at most [`PAGE_LIMIT`].
+    pub fn groups(&self, after: Option<&GroupName>, limit: usize) -> Vec<GroupName> {
+        let from = after.map_or(Unbounded, |name| Excluded(name.clone()));
+        let groups = self.groups.range((from, Unbounded)).filter(|(_, group)| !group.has_ended());
+        let names = groups.map(|(name, _)| name.clone());
+        names.take(limit.min(PAGE_LIMIT)).collect()
+    }
+
+    /// Lists the groups of a user with the user's role in each, sorted by name.
+    pub fn groups_of(&self, user: &UserName) -> Vec<(GroupName, Role)> {
+        let role = |group: &GroupName| Some(self.groups.get(group)?.members.get(user)?.role);
+        self.index.groups_of(user).filter_map(|group| Some((group.clone(), role(group)?))).collect()
+    }
+
+    /// Lists the members of a group after `after`, sorted by name; at most [`PAGE_LIMIT`].
+    pub fn members(
+        &self,
+        group: &GroupName,
+        after: Option<&UserName>,
+        limit: usize,
+    ) -> Vec<(UserName, Membership)> {
+        let Some(group) = self.group(group) else { return Vec::new() };
+        let from = after.map_or(Unbounded, |name| Excluded(name.clone()));
+        let members = group.members.range((from, Unbounded));
+        members.take(limit.min(PAGE_LIMIT)).map(|(name, member)| (name.clone(), *member)).collect()
+    }
+
+    /// Lists the requests to join a group after `after`, sorted by user; at most [`PAGE_LIMIT`].
+    pub fn join_requests(
+        &self,
+        group: &GroupName,
+        after: Option<&UserName>,
+        limit: usize,
+    ) -> Vec<(UserName, u64)> {
+        let Some(group) = self.group(group) else { return Vec::new() };
+        let from = after.map_or(Unbounded, |name| Excluded(name.clone()));
+        let requests = group.requests.range((from, Unbounded));
+        requests.take(limit.min(PAGE_LIMIT)).map(|(name, request)| (name.clone(), request.asked_ms)).collect()
+    }
+
+    /// Lists the images of which a group has views left, after `after`, sorted by id; at most [`PAGE_LIMIT`]. Includes
+    /// the number of views left.
+    pub fn group_images(&self, group: &GroupName, after: Option<ImageId>, limit: usize) -> Vec<Listing> {
+        let Some(first) = next_id(after) else { return Vec::new() };
+        let images = self.index.images_of_group(group, false, first).filter_map(|id| {
+            let image = self.images.get(&id)?;
+            Some(Listing::new(id, image, Some(image.group_grants.get(group)?.left)))
+        });
+        images.take(limit.min(PAGE_LIMIT)).collect()
+    }
+}

@@ -1,0 +1,211 @@
+//! Remembers the answers to requests, so that a retry has no second effect.
+//!
+//! A request id contains the time of the request. Answers are kept for [`REQUEST_WINDOW_MS`], and older requests are
+//! refused. So it is safe to forget their answers, and each command forgets a few. It is also safe if the clock is set
+//! back: requests from periods whose answers were forgotten are refused forever, see [`Forgotten`].
+//!
+//! If there is no space for an answer, the request is refused before it has an effect. That refusal is not remembered,
+//! because it says nothing about earlier attempts. Every user has a share of the space, and the last quarter is
+//! reserved for users with few requests.
+
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+use veil_types::{RequestId, UserName, codec};
+
+use super::forgotten::Forgotten;
+use crate::{Applied, Identity, REQUEST_WINDOW_MS, Refusal};
+
+/// The maximum number of answers that one command forgets. It is more than a command adds, but few enough to be quick.
+pub const FORGET_AT_ONCE: usize = 8;
+/// The fixed size of a remembered answer, bytes: id, fingerprint, share, and its place in the tree.
+const ANSWER: u64 = 128;
+/// One user may have one part in this many of the space.
+const SHARE: u64 = 4;
+/// When only a quarter of the space is left, users with one part in this many get no more.
+const SMALL_SHARE: u64 = 1_024;
+
+pub type Fingerprint = [u8; 8];
+
+/// The share to which an answer is charged. It is a hash of the name, because names are long and there are many
+/// answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Payer([u8; 8]);
+
+impl Payer {
+    /// All unauthenticated clients together.
+    const UNAUTHENTICATED: Self = Self([0; 8]);
+    /// Operators can always continue, so that they can solve the problem.
+    const OPERATORS: Self = Self([0xff; 8]);
+
+    /// The share to which a request of `identity` is charged. Nodes also send requests for users who have `proven` who
+    /// they are.
+    pub fn of(identity: &Identity, proven: Option<&UserName>) -> Self {
+        match (identity, proven) {
+            (Identity::User(name, _), _) | (Identity::Node, Some(name)) => Self::user(name),
+            (Identity::Unauthenticated, _) => Self::UNAUTHENTICATED,
+            (Identity::Operator | Identity::Node, _) => Self::OPERATORS,
+        }
+    }
+
+    fn user(name: &UserName) -> Self {
+        let mut short = [0; 8];
+        short.copy_from_slice(&blake3::hash(name.as_str().as_bytes()).as_bytes()[..8]);
+        Self(short)
+    }
+}
+
+/// A remembered answer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Remembered {
+    fingerprint: Fingerprint,
+    payer: Payer,
+    /// Encoded, most answers take a few bytes instead of more than a hundred.
+    answer: Box<[u8]>,
+}
+
+impl Remembered {
+    fn bytes(&self) -> u64 {
+        ANSWER + self.answer.len() as u64
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Answers {
+    all: OrdMap<RequestId, Remembered>,
+    forgotten: Forgotten,
+    /// The total size in bytes. It follows from the answers, as do the shares.
+    bytes: u64,
+    shares: OrdMap<Payer, u64>,
+}
+
+impl Answers {
+    /// Refuses a request that may have been applied before, but whose answer is forgotten or soon will be.
+    pub fn check_time(&self, request: RequestId, now_ms: u64) -> Result<(), Refusal> {
+        let in_time = in_time(request, now_ms);
+        match self.contains(request) {
+            // The id is in the future, because the clock was set back.
+            true if request.unix_ms() > now_ms => Ok(()),
+            // It does not matter whether its answer has been forgotten yet.
+            true => in_time,
+            false => match self.forgotten.until(request.unix_ms()) {
+                Some(until_ms) => in_time.and(Err(Refusal::RequestForgotten { request, until_ms })),
+                None => in_time,
+            },
+        }
+    }
+
+    /// If new requests from this time are refused, returns until when.
+    pub fn refused_until(&self, ms: u64) -> Option<u64> {
+        self.forgotten.until(ms)
+    }
+
+    /// Returns the remembered answer to a request, or why there is none.
+    pub fn recall(&self, request: RequestId, fingerprint: Fingerprint) -> Applied {
+        let first = self.all.get(&request).filter(|first| first.fingerprint == fingerprint);
+        // The answer was encoded by this type, so it can be decoded.
+        let answer = first.and_then(|first| codec::decode(&first.answer).ok());
+        answer.unwrap_or(Err(Refusal::RequestReused { request }))
+    }
+
+    pub fn contains(&self, request: RequestId) -> bool {
+        self.all.contains_key(&request)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&RequestId, &Remembered)> {
+        self.all.iter()
+    }
+
+    /// The periods from which answers were forgotten, if there are any.
+    pub fn forgotten(&self) -> impl Iterator<Item = &Forgotten> {
+        std::iter::once(&self.forgotten).filter(|forgotten| **forgotten != Forgotten::default())
+    }
+
+    /// Restores the periods from which answers were forgotten.
+    pub fn set_forgotten(&mut self, forgotten: Forgotten) {
+        self.forgotten = forgotten;
+    }
+
+    pub fn count(&self) -> u64 {
+        self.all.len() as u64
+    }
+
+    /// The time of the newest request, in milliseconds since the Unix epoch.
+    pub fn newest_ms(&self) -> Option<u64> {
+        self.all.get_max().map(|(request, _)| request.unix_ms())
+    }
+
+    /// The size of all answers, in bytes.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Refuses if `payer` may not have another answer. `room` is the total space, in bytes.
+    pub fn room_for(&self, payer: Payer, room: u64) -> Result<(), Refusal> {
+        let has = self.shares.get(&payer).copied().unwrap_or_default();
+        let (value, limit) = match payer {
+            Payer::OPERATORS => return Ok(()),
+            _ if self.bytes >= room => (self.bytes, room),
+            _ if self.bytes >= crowded_from(room) => (has, room / SMALL_SHARE),
+            _ => (has, room / SHARE),
+        };
+        match value < limit {
+            true => Ok(()),
+            false => Err(Refusal::AnswersFull { value, limit }),
+        }
+    }
+
+    pub fn remember(&mut self, request: RequestId, fingerprint: Fingerprint, payer: Payer, answer: &Applied) {
+        // The answer results from an action that was decoded, and is smaller.
+        let answer = codec::encode(answer).unwrap_or_default().into_boxed_slice();
+        self.insert(request, Remembered { fingerprint, payer, answer });
+    }
+
+    pub fn insert(&mut self, request: RequestId, remembered: Remembered) {
+        let (payer, bytes) = (remembered.payer, remembered.bytes());
+        if let Some(earlier) = self.all.insert(request, remembered) {
+            self.release(&earlier);
+        }
+        self.bytes += bytes;
+        *self.shares.entry(payer).or_default() += bytes;
+    }
+
+    fn release(&mut self, forgotten: &Remembered) {
+        let bytes = forgotten.bytes();
+        // As in `Accounts::release`, only tests stop at a bug.
+        debug_assert!(self.bytes >= bytes, "an answer of {bytes} bytes was never counted");
+        self.bytes = self.bytes.saturating_sub(bytes);
+        match self.shares.get_mut(&forgotten.payer) {
+            Some(share) if *share > bytes => *share -= bytes,
+            _ => drop(self.shares.remove(&forgotten.payer)),
+        }
+    }
+
+    /// Forgets a few answers to requests that would now be refused anyway, and returns how many: the oldest ones and,
+    /// if the clock was set back, those from the future.
+    pub fn forget_out_of_time(&mut self, now_ms: u64) -> usize {
+        for forgotten in 0..FORGET_AT_ONCE {
+            let ends = [self.all.get_min(), self.all.get_max()].into_iter().flatten();
+            let out_of_time = ends.map(|(request, _)| *request).find(|id| in_time(*id, now_ms).is_err());
+            let Some(request) = out_of_time else { return forgotten };
+            if let Some(forgotten) = self.all.remove(&request) {
+                self.release(&forgotten);
+            }
+            self.forgotten.add(request.unix_ms());
+        }
+        FORGET_AT_ONCE
+    }
+}
+
+/// The size in bytes from which on only users with few answers get more. `room` is the total space.
+pub fn crowded_from(room: u64) -> u64 {
+    room / 4 * 3
+}
+
+/// Refuses a request whose id is too far from `now_ms`, in either direction.
+pub fn in_time(request: RequestId, now_ms: u64) -> Result<(), Refusal> {
+    let off_ms = request.unix_ms().abs_diff(now_ms);
+    match off_ms > REQUEST_WINDOW_MS {
+        true => Err(Refusal::RequestOutOfTime { request, off_ms }),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,212 @@
+//! The state of the directory, and changes that several commands have in common.
+
+mod answers;
+mod asks;
+mod blocks;
+mod crowd;
+mod familiar;
+mod forgotten;
+mod gather;
+mod groups;
+mod inbox;
+mod index;
+mod invitations;
+mod keepers;
+mod packed;
+mod quotas;
+mod sections;
+mod sessions;
+mod told;
+mod upkeep;
+mod usage;
+mod view_log;
+mod work;
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+
+pub use self::{
+    answers::in_time,
+    blocks::MAX_BLOCKED,
+    keepers::MAX_KEEPERS,
+    quotas::{QuotaStatus, Quotas},
+    sections::{Export, Import, ImportError},
+    upkeep::CLEARED_AT_ONCE,
+    usage::Usage,
+    work::MAX_WORK,
+};
+pub(crate) use self::{
+    answers::{Answers, Fingerprint, Payer},
+    index::Index,
+    told::Told,
+    work::Work,
+};
+#[cfg(test)]
+pub(crate) use self::{forgotten::Forgotten, sections::EarlierImage};
+use veil_crypto::identity::{FIRST_KEY, InvitationId, KeyNumber, SessionId};
+use veil_types::{GroupName, ImageId, RequestId, UserName};
+
+use crate::{
+    Ask, Group, Image, Mailbox, OpenInvitation, Posted, Refusal, RegistrationPolicy, Session, User, View,
+};
+
+/// The state of the directory. Clones are cheap because they share structure, so snapshots and hashes are made from a
+/// clone while further commands are applied.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Directory {
+    pub(crate) clock_ms: u64,
+    /// The number of the key-encryption key that wraps new content keys.
+    pub(crate) wrapping_key: KeyNumber,
+    pub(crate) users: OrdMap<UserName, User>,
+    /// Behind pointers, so that little is copied when the tree is shared with a snapshot, and the nodes of the tree
+    /// waste little space.
+    pub(crate) images: OrdMap<ImageId, Arc<Image>>,
+    pub(crate) sessions: OrdMap<SessionId, Session>,
+    pub(crate) answers: Answers,
+    pub(crate) groups: OrdMap<GroupName, Group>,
+    /// The latest views of each image, with their numbers.
+    pub(crate) views: OrdMap<(ImageId, u64), View>,
+    /// Open requests for views, by owner, image and user.
+    pub(crate) asks: OrdMap<(UserName, ImageId, UserName), Ask>,
+    pub(crate) mailboxes: OrdMap<UserName, Mailbox>,
+    /// Notices in inboxes, by user and number.
+    pub(crate) notices: OrdMap<(UserName, u64), Posted>,
+    /// `None` until quotas are set.
+    pub(crate) quotas: Option<Quotas>,
+    /// Users with those whom they have blocked.
+    pub(crate) blocked: OrdSet<(UserName, UserName)>,
+    /// `None` until a policy is set.
+    pub(crate) registration: Option<RegistrationPolicy>,
+    pub(crate) invitations: OrdMap<InvitationId, OpenInvitation>,
+    /// Owners with their keepers.
+    pub(crate) keepers: OrdSet<(UserName, UserName)>,
+    /// Groups with the members whose images the others keep.
+    pub(crate) keeper_groups: OrdSet<(GroupName, UserName)>,
+    pub(crate) index: Index,
+    /// The work of the last command.
+    pub(crate) work: Work,
+    /// The users whom the last command has notified.
+    pub(crate) told: Told,
+    /// Users with their sessions. Follows from `sessions`.
+    pub(crate) sessions_by_user: OrdSet<(UserName, SessionId)>,
+    /// Sessions, sorted by when they expire. Follows from `sessions`.
+    pub(crate) sessions_by_expiry: OrdSet<(u64, SessionId)>,
+}
+
+impl Default for Directory {
+    fn default() -> Self {
+        Self {
+            clock_ms: 0,
+            wrapping_key: FIRST_KEY,
+            users: OrdMap::new(),
+            images: OrdMap::new(),
+            sessions: OrdMap::new(),
+            answers: Answers::default(),
+            groups: OrdMap::new(),
+            views: OrdMap::new(),
+            asks: OrdMap::new(),
+            mailboxes: OrdMap::new(),
+            notices: OrdMap::new(),
+            quotas: None,
+            blocked: OrdSet::new(),
+            registration: None,
+            invitations: OrdMap::new(),
+            keepers: OrdSet::new(),
+            keeper_groups: OrdSet::new(),
+            index: Index::default(),
+            work: Work::default(),
+            told: Told::default(),
+            sessions_by_user: OrdSet::new(),
+            sessions_by_expiry: OrdSet::new(),
+        }
+    }
+}
+
+impl Directory {
+    /// Whether the directory remembers an answer to this request. A retry gets the same answer, and changes nothing.
+    pub fn has_answered(&self, request: RequestId) -> bool {
+        self.answers.contains(request)
+    }
+
+    /// The directory's clock: the latest time that a leader has written to the log, unless an operator has
+    /// [set](crate::SetClock) it since then. In milliseconds since the Unix epoch.
+    pub fn clock_ms(&self) -> u64 {
+        self.clock_ms
+    }
+
+    /// If new requests from this time are refused, returns until when, in milliseconds since the Unix epoch. This
+    /// happens after a clock that was ahead was set back.
+    pub fn refused_until(&self, now_ms: u64) -> Option<u64> {
+        self.answers.refused_until(now_ms)
+    }
+
+    /// The number of the key-encryption key that wraps new content keys.
+    pub fn wrapping_key(&self) -> KeyNumber {
+        self.wrapping_key
+    }
+
+    /// The number of records that the last command has touched; at most [`MAX_WORK`], except when operators restore
+    /// records.
+    pub fn work(&self) -> u64 {
+        self.work.done()
+    }
+
+    /// The users whom the last command has notified.
+    pub fn told(&self) -> &[UserName] {
+        self.told.users()
+    }
+
+    /// Builds the index, except what follows from the sessions.
+    fn make_index(&self) -> Index {
+        let mut index = Index::gather(&self.images, &self.views);
+        for (name, user) in &self.users {
+            index.accounts.charge(name, Usage::of_user(name, user));
+        }
+        for (name, group) in &self.groups {
+            group.members.iter().for_each(|(user, member)| index.add_member(name, user, *member));
+            group.requests.iter().for_each(|(user, request)| index.add_join(name, user, *request));
+            if group.has_ended() {
+                index.ended.insert(name.clone());
+            }
+        }
+        for (key, ask) in &self.asks {
+            index.add_ask(key, ask);
+            let (owner, image, _) = key;
+            if !self.images.contains_key(image) {
+                index.withdrawn.insert(*image, owner.clone());
+            }
+        }
+        for ((user, number), posted) in &self.notices {
+            index.add_notice(user, *number, posted);
+            if self.mailboxes.get(user).is_some_and(|mailbox| *number <= mailbox.read) {
+                index.read.insert(user.clone());
+            }
+        }
+        for (user, _) in &self.blocked {
+            index.accounts.charge(user, Usage::of_block());
+        }
+        let owners = self.keepers.iter().map(|(user, _)| user);
+        for user in owners.chain(self.keeper_groups.iter().map(|(_, user)| user)) {
+            index.accounts.charge(user, Usage::of_keepers(1));
+        }
+        for (id, invitation) in &self.invitations {
+            index.add_invitation(*id, invitation);
+        }
+        index
+    }
+
+    pub(crate) fn known_user(&self, user: &UserName) -> Result<&User, Refusal> {
+        self.users.get(user).ok_or_else(|| Refusal::UnknownUser { user: user.clone() })
+    }
+
+    /// The name of a user as stored in the directory, so that all records share one text.
+    pub(crate) fn known_name(&self, user: &UserName) -> Result<UserName, Refusal> {
+        let known = self.users.get_key_value(user).map(|(name, _)| name.clone());
+        known.ok_or_else(|| Refusal::UnknownUser { user: user.clone() })
+    }
+
+    pub(crate) fn image_mut(&mut self, image: ImageId) -> Result<&mut Image, Refusal> {
+        self.images.get_mut(&image).map(Arc::make_mut).ok_or(Refusal::UnknownImage { image })
+    }
+}

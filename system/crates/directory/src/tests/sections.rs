@@ -1,0 +1,158 @@
+//! Checks that importing an exported directory gives the same directory.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{
+    fixture::{Fixture, group},
+    *,
+};
+
+/// Collects the records of each section.
+#[derive(Default)]
+struct Kept(Vec<(u8, Vec<Vec<u8>>)>);
+
+impl Export for Kept {
+    type Error = codec::CodecError;
+
+    fn record<T: Serialize>(&mut self, section: u8, record: &T) -> Result<(), codec::CodecError> {
+        if self.0.last().is_none_or(|(last, _)| *last != section) {
+            self.0.push((section, Vec::new()));
+        }
+        self.0.last_mut().unwrap().1.push(codec::encode(record)?);
+        Ok(())
+    }
+}
+
+fn kept(directory: &Directory) -> Kept {
+    let mut kept = Kept::default();
+    directory.export(&mut kept).unwrap();
+    kept
+}
+
+/// The bytes of each section.
+pub(super) fn exported(directory: &Directory) -> Vec<(u8, Vec<u8>)> {
+    kept(directory).0.into_iter().map(|(section, records)| (section, records.concat())).collect()
+}
+
+/// Copies a directory by exporting its records, and importing `at_a_time` of them at once.
+fn copy_by(directory: &Directory, at_a_time: usize) -> Directory {
+    let mut import = Import::default();
+    for (section, records) in kept(directory).0 {
+        records.chunks(at_a_time).for_each(|some| import.take(section, &some.concat()).unwrap());
+    }
+    import.finish()
+}
+
+pub(super) fn copy(directory: &Directory) -> Directory {
+    copy_by(directory, usize::MAX)
+}
+
+/// A directory with records in every section.
+fn everything() -> Directory {
+    let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
+    let image = fixture.image("anna", &[("ben", 2)]);
+    fixture.does(open("ben", image)).unwrap();
+    fixture.create("anna", "choir").unwrap();
+    fixture.asks("carl", "choir").unwrap();
+    let (user, note) = (name("carl"), "please".to_owned());
+    fixture.does(Action::AskForViews(AskForViews { user, image, views: 3, note })).unwrap();
+    fixture.does(Action::Block(Block { user: name("ben"), blocked: name("carl") })).unwrap();
+    fixture.does(Action::SetQuotas(SetQuotas { set: vec![(Quota::ALL[0], 70)], founding: false })).unwrap();
+    let mode = Some(RegistrationMode::Invited);
+    fixture.does(SetRegistration { mode, ..SetRegistration::default() }.into()).unwrap();
+    let invitation = veil_crypto::identity::InvitationToken::from_bytes([1; 16]).id();
+    fixture.does(Invite { user: name("anna"), invitation, valid_s: None }.into()).unwrap();
+    fixture.does(SetKeepers { user: name("anna"), keepers: vec![name("ben")] }.into()).unwrap();
+    fixture.does(SetKeeperGroups { user: name("anna"), groups: vec![group("choir")] }.into()).unwrap();
+    let mut forgotten = Forgotten::default();
+    forgotten.add(NOW - 2 * REQUEST_WINDOW_MS);
+    fixture.directory.answers.set_forgotten(forgotten);
+    fixture.directory
+}
+
+#[test]
+fn every_section_is_exported_in_order_and_comes_back() {
+    let directory = everything();
+    let sections: Vec<u8> = exported(&directory).into_iter().map(|(section, _)| section).collect();
+    // Sections of earlier versions, such as the third, are no longer written.
+    assert_eq!(sections, [1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18]);
+    for at_a_time in [1, 2, 3, usize::MAX] {
+        let copy = copy_by(&directory, at_a_time);
+        assert_eq!(copy, directory, "{at_a_time} at a time");
+        assert_eq!(copy.hash().unwrap(), directory.hash().unwrap());
+    }
+}
+
+#[test]
+fn images_of_an_earlier_version_come_in_without_a_body() {
+    let mut directory = everything();
+    let without = |image: &Image| Image { body: None, ..image.clone() };
+    directory.images = directory.images.iter().map(|(id, image)| (*id, Arc::new(without(image)))).collect();
+    let mut import = Import::default();
+    let mut sections = exported(&directory);
+    let at = sections.iter().position(|(section, _)| *section == 14).unwrap();
+    let (_, images) = sections.remove(at);
+    // New fields are at the end of a record, and empty here.
+    let record = codec::encode(directory.images.iter().next().unwrap().1.as_ref()).unwrap();
+    assert_eq!((record.last(), directory.images.len()), (Some(&0), 1));
+    sections.push((3, images[..images.len() - 1].to_vec()));
+    sections.sort();
+    for (section, bytes) in sections {
+        import.take(section, &bytes).unwrap();
+    }
+    assert_eq!(import.finish(), directory);
+}
+
+#[test]
+fn sections_out_of_order_unknown_ones_and_cut_records_are_refused() {
+    let sections = exported(&everything());
+    let mut import = Import::default();
+    import.take(sections[2].0, &sections[2].1).unwrap();
+    let earlier = import.take(sections[1].0, &sections[1].1);
+    assert!(matches!(earlier, Err(ImportError::OutOfOrder { section: 2, after: 4 })), "{earlier:?}");
+    let unknown = import.take(200, &[]);
+    assert!(matches!(unknown, Err(ImportError::UnknownSection(200))), "{unknown:?}");
+    for (section, bytes) in &sections {
+        let cut = Import::default().take(*section, &bytes[..bytes.len() - 1]);
+        assert!(matches!(cut, Err(ImportError::Malformed { .. })), "section {section}: {cut:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+    #[test]
+    fn any_directory_comes_back_with_the_same_hash(
+        steps in prop::collection::vec((0u8..6, 0u32..6, 0u32..6, 0u32..4), 1..120),
+        at_a_time in 1usize..40,
+    ) {
+        let users = ["anna", "ben", "carl", "dora", "emil", "fay"];
+        let mut fixture = Fixture::of(&users);
+        let mut images = Vec::new();
+        for (what, one, other, count) in steps {
+            let (one, other) = (users[one as usize], users[other as usize]);
+            let group = format!("group-{count}");
+            let image = images.get(count as usize).copied();
+            // Some of these are refused, and the refusals are remembered.
+            let answer = match (what, image) {
+                (0, _) | (_, None) => fixture.does(record(one, &[(other, count)], 1)),
+                (1, Some(image)) => fixture.does(open(one, image)),
+                (2, Some(image)) => fixture.does(grant(one, image, other, count)),
+                (3, Some(_)) => fixture.create(one, &group),
+                (4, Some(_)) => fixture.asks(one, &group),
+                (_, Some(image)) => {
+                    let (user, note) = (name(one), String::new());
+                    fixture.does(Action::AskForViews(AskForViews { user, image, views: count, note }))
+                }
+            };
+            if let Ok(Effect::Recorded { .. }) = answer {
+                images.insert(0, ImageId(fixture.last().0));
+            }
+        }
+        let directory = fixture.directory;
+        let copy = copy_by(&directory, at_a_time);
+        prop_assert_eq!(copy.hash().unwrap(), directory.hash().unwrap());
+        prop_assert_eq!(copy, directory);
+    }
+}

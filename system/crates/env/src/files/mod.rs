@@ -1,0 +1,28 @@
+//! Writes users' files. They are either complete or do not exist, however the program ends.
+
+mod beside;
+pub mod interrupt;
+pub mod secret;
+
+use std::{io, path::Path};
+
+pub use self::beside::{Beside, Existing, Readers, folder_of};
+use veil_types::shown;
+
+/// A file that cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+#[error("{name}")]
+pub struct FileError {
+    /// The name of the file.
+    name: String,
+    /// The system's error.
+    #[source]
+    reason: io::Error,
+}
+
+impl FileError {
+    /// Turns an I/O error into this one, for use with `map_err`.
+    pub fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |reason| Self { name: shown(path), reason }
+    }
+}

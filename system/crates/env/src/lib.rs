@@ -1,0 +1,34 @@
+//! The environment of a program: clock, random numbers, network, disk and threads. Production uses the
+//! operating system; tests use pipes, memory and fixed seeds.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod clock;
+mod closed;
+mod container;
+pub mod disk;
+mod entropy;
+pub mod executor;
+#[doc(hidden)]
+pub mod files;
+mod lifeline;
+#[doc(hidden)]
+pub mod log;
+pub mod network;
+pub mod os_error;
+#[doc(hidden)]
+pub mod priority;
+#[doc(hidden)]
+pub mod process;
+#[doc(hidden)]
+pub mod terminal;
+mod variables;
+
+pub use self::{
+    clock::{Off, UnixClock, moment, replace_system_clock, system_clock},
+    closed::stdout_was_closed,
+    entropy::Entropy,
+    files::FileError,
+    lifeline::end_with_parent,
+    variables::forget_empty_variables,
+};

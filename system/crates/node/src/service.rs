@@ -1,0 +1,176 @@
+//! Answers clients. This file dispatches the requests; the files beside it carry them out.
+
+mod assembly;
+mod change;
+mod cluster;
+mod keys;
+mod leader;
+mod news;
+mod permission;
+mod presence;
+mod question;
+mod status;
+mod tasks;
+#[cfg(test)]
+mod tests;
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+pub(crate) use self::assembly::Parts;
+use veil_consensus::{DiskId, ReplicatedLog, Stages};
+use veil_directory::{Actor, Permission};
+use veil_election::balance::TaskRequest;
+use veil_types::NodeId;
+use veil_wire::{
+    alarm::Alarms,
+    client::{Answer, Asked, Reply, Request, ServiceError},
+    server::{Caller, Service},
+};
+
+use crate::{
+    admission::{Admission, Principal},
+    coordinator::Coordinator,
+    health::Health,
+    in_flight::InFlight,
+    keys::SharedKeys,
+    metrics::Metrics,
+    newcomer::Newcomers,
+    presence::Presence,
+    primary::Primary,
+    rewrap::Rewrapper,
+    sealing::Sealing,
+    size::{Beginning, LargeKind, UNAUTHENTICATED_LIMIT, memory_of_answer},
+};
+
+/// Answers clients.
+pub(crate) struct ClientService {
+    pub(crate) id: NodeId,
+    pub(crate) disk: DiskId,
+    pub(crate) consensus: Arc<dyn ReplicatedLog>,
+    pub(crate) primary: Primary,
+    pub(crate) coordinator: Coordinator,
+    pub(crate) alarms: Alarms,
+    pub(crate) stages: Stages,
+    pub(crate) keys: SharedKeys,
+    pub(crate) admission: Admission,
+    pub(crate) presence: Mutex<Presence>,
+    pub(crate) rewrapper: Rewrapper,
+    pub(crate) newcomers: Newcomers,
+    pub(crate) began: Instant,
+    pub(crate) health: Arc<Health>,
+    pub(crate) sealing: Sealing,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) in_flight: Arc<InFlight>,
+}
+
+impl Service for ClientService {
+    type Request = Asked;
+    type Answer = Answer;
+
+    async fn answer(self: Arc<Self>, caller: Caller, Asked { session, request }: Asked) -> Answer {
+        if !caller.is_known() && session.as_ref().is_some_and(|token| self.lives(token)) {
+            caller.vouch();
+        }
+        let measured = self.metrics.begin(&request);
+        let in_flight = match request {
+            // A stopping node does not wait for these requests. They are answered when it has stopped.
+            Request::WatchLeadership { .. } | Request::AwaitNews { .. } | Request::AwaitTask { .. } => {
+                Some(None)
+            }
+            _ => self.in_flight.begin().map(Some),
+        };
+        let answer = match in_flight {
+            Some(_in_flight) => self.dispatch(Principal::new(&caller, session.as_ref()), request).await,
+            None => Err(self.not_leader().await),
+        };
+        measured.end(&answer);
+        answer
+    }
+
+    async fn admit(
+        self: Arc<Self>,
+        caller: Caller,
+        beginning: Bytes,
+        length: usize,
+    ) -> Result<usize, Answer> {
+        let Beginning { session, kind } = Beginning::of(&beginning);
+        let principal = Principal::new(&caller, session.as_ref());
+        if length > UNAUTHENTICATED_LIMIT && principal.actor != Actor::Operator {
+            let permission = match kind {
+                LargeKind::Restore => &Permission::Operator,
+                LargeKind::Seal | LargeKind::Other => &Permission::AnyUser,
+            };
+            self.authorise(principal.actor, permission).await.map_err(Err)?;
+        }
+        kind.check(length).map_err(Err)?;
+        Ok(kind.memory(length))
+    }
+
+    fn weigh(&self, Asked { request, .. }: &Asked) -> usize {
+        memory_of_answer(request)
+    }
+
+    fn crowded(&self, used: usize, limit: usize) -> Option<Answer> {
+        let what = "bytes of requests and answers of your address";
+        Some(Err(ServiceError::busy(what, used as u64, limit as u64)))
+    }
+
+    fn gone(&self, caller: &Caller) {
+        self.presence.lock().lose(caller.connection, self.began.elapsed());
+    }
+}
+
+impl ClientService {
+    async fn dispatch(&self, principal: Principal, request: Request) -> Answer {
+        let (principal, actor) = (&principal, principal.actor);
+        match request {
+            Request::Status => Ok(Reply::Status(Box::new(self.status()))),
+            Request::WriteStages => Ok(Reply::WriteStages(self.stages.times())),
+            Request::WatchLeadership { seen } => Ok(Reply::Leadership(self.watch_leadership(seen).await)),
+            Request::Execute { request, change } => self.execute(principal, request, change).await,
+            Request::Read { query, consistency } => self.read(actor, query, consistency).await,
+            Request::AssignWorker { avoid } => {
+                self.ask_coordinator(actor, TaskRequest::Assign { task: None, avoid }).await
+            }
+            Request::Seal { request, image, original, time_left_ms } => {
+                self.authorise(actor, &Permission::User(&image.owner)).await?;
+                self.sealing.seal(request, actor, image, original, Duration::from_millis(time_left_ms)).await
+            }
+            Request::Members => self.members().await,
+            Request::AddMember { member, timeout_ms } => {
+                self.add_member(actor, member, true, timeout_ms).await
+            }
+            Request::AddLearner { member, timeout_ms } => {
+                self.add_member(actor, member, false, timeout_ms).await
+            }
+            Request::RemoveMember { id } => self.remove_member(actor, id).await,
+            Request::TransferLeadership { term, to } => self.transfer_leadership(actor, term, to).await,
+            Request::Keys => self.tell_keys(actor).await,
+            Request::Challenge => Ok(Reply::Challenge(self.challenge())),
+            Request::CheckKeys { in_use, keys } => self.check_keys(actor, in_use, &keys).await,
+            Request::Rewrap => self.rewrap(actor).await,
+            Request::Announce { address, offers } => self.announce(principal, address, offers).await,
+            Request::Heartbeat => self.heartbeat(principal).await,
+            Request::Leave => self.leave(principal).await,
+            Request::Online { after } => self.online(principal, after).await,
+            Request::Locate { user } => self.locate(principal, &user).await,
+            Request::Holders { image } => self.holders(principal, image).await,
+            Request::AwaitNews { after } => self.await_news(actor, after).await,
+            Request::AssignTask { task, avoid } => {
+                self.ask_coordinator(actor, TaskRequest::Assign { task: Some(task), avoid }).await
+            }
+            Request::AwaitTask { task, worker } => {
+                self.ask_coordinator(actor, TaskRequest::Await { task, worker }).await
+            }
+            Request::EndTasks { tasks } => self.ask_coordinator(actor, TaskRequest::End { tasks }).await,
+            Request::Tasks => self.ask_coordinator(actor, TaskRequest::List).await,
+            Request::Coordinator => Ok(Reply::Coordinator(self.coordinator.coordination().epoch)),
+            Request::Working => self.tell_work(actor).await,
+            Request::ElectionCost => Ok(Reply::ElectionCost(self.metrics.elections.cost())),
+        }
+    }
+}

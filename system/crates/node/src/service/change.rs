@@ -1,0 +1,131 @@
+//! Changes of the directory.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use veil_consensus::{ProposeError, WriteStage};
+use veil_crypto::{
+    identity::{InvitationId, WrappedKey},
+    seal::ContentKey,
+};
+use veil_directory::{Action, Actor, Change, Effect, InvitedRegistration, OpenView, Permission, Refusal};
+use veil_types::{ImageId, RequestId};
+use veil_wire::client::{Answer, Reply, ServiceError};
+
+use super::ClientService;
+use crate::{
+    admission::{Known, Principal},
+    failure::{done_and_not_told, not_taken, refused},
+};
+
+/// How long a change may wait for its commit before the client is told that its outcome is unknown.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl ClientService {
+    pub(super) async fn execute(&self, principal: &Principal, request: RequestId, change: Change) -> Answer {
+        let arrived = Instant::now();
+        // The primary counts wrong passwords and registrations, and appends to the log as its leader.
+        self.primary.tenure().await?;
+        if change.needs_proof() {
+            // Checked against the current state: only by the leader, after a majority has confirmed it.
+            self.confirm().await?;
+        }
+        let known = Known::of(&self.consensus.directory(), request, &change);
+        if !known.answered
+            && let Some(invitation) = invitation_of(&change)
+        {
+            // Checked before the rate limit, so that users who may not register do not use it up.
+            self.allow(request, principal.actor, &Permission::Newcomer(invitation)).await?;
+        }
+        let (actor, action) = self.admission.admit(principal, change, &known).await?;
+        if !known.answered && self.leads() {
+            // Check this first, so that commands that would be refused are not written to every disk.
+            self.allow(request, actor, &action.permission()).await?;
+        }
+        if let Action::OpenView(OpenView { image, .. }) = &action {
+            self.ensure_openable(*image).await?;
+        }
+        if self.leads() {
+            self.stages.record(WriteStage::Frame, arrived.elapsed());
+        }
+        let proposal = self.consensus.propose(request, actor, action);
+        let Ok(proposed) = tokio::time::timeout(COMMIT_TIMEOUT, proposal).await else {
+            let reason = format!("not committed within {COMMIT_TIMEOUT:?}");
+            return Err(ServiceError::OutcomeUnknown(reason));
+        };
+        let answer = match proposed {
+            Ok(answer) => answer,
+            Err(ProposeError::NotLeader) => return Err(self.not_leader().await),
+            Err(error) => return Err(not_taken(error)),
+        };
+        match answer.map_err(refused)? {
+            Effect::Registered => Ok(Reply::Registered),
+            Effect::Opened { image, key, views_left, revision } => {
+                let key = self.release(request, image, &key)?;
+                Ok(Reply::Opened { key, views_left, revision })
+            }
+            Effect::Granted { views_left, revision } => Ok(Reply::Granted { views_left, revision }),
+            Effect::LoggedIn { expires_ms } => Ok(Reply::LoggedIn { expires_ms }),
+            Effect::SessionsEnded { count } => Ok(Reply::SessionsEnded { count }),
+            Effect::Done => Ok(Reply::Done),
+            Effect::Restored { count } => Ok(Reply::Restored { count }),
+            Effect::ClockSet { was_ms, clock_ms } => Ok(Reply::ClockSet { was_ms, clock_ms }),
+            Effect::Invited { expires_ms } => Ok(Reply::Invited { expires_ms }),
+            Effect::Recorded { key, owner_key } => {
+                let key = self.release(request, ImageId(request.0), &key)?;
+                Ok(Reply::Recorded { key, owner_key })
+            }
+            // No change that clients can request has this effect.
+            Effect::Rewrapped { .. } => Err(done_and_not_told(&"the answer belongs to another change")),
+        }
+    }
+
+    /// Refuses a change that `actor` may not make.
+    async fn allow(
+        &self,
+        request: RequestId,
+        actor: Actor,
+        permission: &Permission<'_>,
+    ) -> Result<(), ServiceError> {
+        let allowed = self.authorise(actor, permission).await;
+        // Another attempt may have made the change in the meantime, which may be the reason for the refusal.
+        match self.consensus.directory().has_answered(request) {
+            true => Ok(()),
+            false => allowed.map(drop),
+        }
+    }
+
+    /// The content key that the answer to a request contains.
+    fn release(
+        &self,
+        request: RequestId,
+        image: ImageId,
+        key: &WrappedKey,
+    ) -> Result<ContentKey, ServiceError> {
+        // The answer may be a remembered one, and the owner may have withdrawn the image since.
+        if self.consensus.directory().image(image).is_none() {
+            return Err(ServiceError::Declined(Refusal::AnsweredBefore { request }));
+        }
+        self.keys.get().ring().unwrap(image, key).map_err(|error| done_and_not_told(&error))
+    }
+
+    /// Refuses a view if this node cannot release the key. Another node will lead soon, unless none can release it.
+    async fn ensure_openable(&self, image: ImageId) -> Result<(), ServiceError> {
+        // A leader that has just been elected may not know yet that the image has a new key.
+        self.within_timeout(self.consensus.leader_caught_up()).await?;
+        let Some(key) = self.consensus.directory().wrapped_key(image) else {
+            return Ok(());
+        };
+        let opened = self.keys.get().ring().unwrap(image, &key);
+        opened.map(drop).map_err(|error| ServiceError::Unconfirmed(error.to_string()))
+    }
+}
+
+/// The invitation with which a user wants to register. `None` for all other changes.
+fn invitation_of(change: &Change) -> Option<Option<InvitationId>> {
+    match change {
+        Change::Register(_) => Some(None),
+        Change::RegisterInvited(InvitedRegistration { invitation, .. }) => Some(Some(invitation.id())),
+        _ => None,
+    }
+}

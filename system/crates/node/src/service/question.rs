@@ -1,0 +1,78 @@
+//! Questions to the directory.
+
+use veil_directory::{
+    Actor, Directory, Query,
+    question::{Context, QuestionError},
+};
+use veil_env::executor;
+use veil_wire::client::{Answer, Consistency, Reply, ServiceError};
+
+use super::ClientService;
+
+impl ClientService {
+    pub(super) async fn read(&self, actor: Actor, query: Query, consistency: Consistency) -> Answer {
+        // A ticket is valid for an hour, so it must not come from a node that may have missed a revocation.
+        let confirmed = consistency == Consistency::Linearizable || matches!(query, Query::Ticket(_));
+        if confirmed {
+            self.within_timeout(self.consensus.read_barrier()).await?;
+        }
+        // Determined first, because entries that are applied in the meantime only make the answer younger.
+        let age = self.consensus.age();
+        // If the directory is up to date, sessions that it does not know do not exist.
+        let up_to_date = confirmed || self.leads();
+        let reply = match self.read_here(actor, query, up_to_date)? {
+            Answered::Now(reply) => reply,
+            // This needs a separate thread.
+            Answered::Later(query @ Query::Hash(_), copy) => {
+                let hashed = executor::spawn_blocking(move || answer(query, &copy.0, &copy.1)).await;
+                hashed.map_err(|panic| ServiceError::Internal(panic.to_string()))??
+            }
+            Answered::Later(query, copy) => answer(query, &copy.0, &copy.1)?,
+        };
+        Ok(match consistency {
+            Consistency::Linearizable => reply,
+            Consistency::Stale => {
+                let age_ms = age.map(|age| age.as_nanos().div_ceil(1_000_000) as u64);
+                Reply::Stale { age_ms, reply: Box::new(reply) }
+            }
+        })
+    }
+
+    /// Only uses the directory of this node, which may be `up_to_date`.
+    fn read_here(&self, actor: Actor, query: Query, up_to_date: bool) -> Result<Answered, ServiceError> {
+        let directory = self.consensus.directory();
+        let identity = self.identify(&directory, actor, up_to_date)?;
+        directory.authorise(&identity, &query.permission()).map_err(ServiceError::Declined)?;
+        let (applied, now_ms) = (directory.applied(), self.consensus.time().now_ms);
+        let context = Context { applied, now_ms, keys: self.keys.get() };
+        match query {
+            // These questions concern a single object. Answering them is faster than cloning the directory, and causes
+            // no copies when further entries are applied.
+            Query::Details(_)
+            | Query::Sessions(_)
+            | Query::MyGroups(_)
+            | Query::Limits(_)
+            | Query::Usage(_)
+            | Query::Ticket(_)
+            | Query::Registration(_)
+            | Query::Invitations(_)
+            | Query::Keepers(_)
+            | Query::KeeperGroups(_) => answer(query, &directory, &context).map(Answered::Now),
+            query => Ok(Answered::Later(query, Box::new((directory.clone(), context)))),
+        }
+    }
+}
+
+fn answer(query: Query, directory: &Directory, context: &Context) -> Answer {
+    query.answer(directory, context).map_err(|error| match error {
+        QuestionError::Refused(refusal) => ServiceError::Declined(refusal),
+        error => ServiceError::Internal(error.to_string()),
+    })
+}
+
+/// The answer to a question, or what is needed to answer it later.
+enum Answered {
+    Now(Reply),
+    /// The answer takes longer, and Raft must not wait for it. So it is computed from a copy of the directory.
+    Later(Query, Box<(Directory, Context)>),
+}

@@ -1,0 +1,147 @@
+//! The state that all views of a page share.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use axum::{Json, http::HeaderMap};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio_util::task::LocalPoolHandle;
+use veil_client::Client;
+use veil_crypto::identity::Fingerprint;
+use veil_peer::Event;
+use veil_types::{ImageId, UserName};
+use veil_user::{LoggedIn, QueuedChange, Submitted};
+
+use crate::{
+    access::Access,
+    news::{News, Told},
+    pictures::Pictures,
+    problem::Problem,
+    remembered::Remembered,
+    words::text,
+};
+
+/// The header with which an open page updates itself.
+const UPDATE: &str = "x-veil-update";
+
+/// How long a page waits for the cluster if the cluster does not answer the peer either.
+const BRIEF: Duration = Duration::from_secs(1);
+
+/// Number of threads for the user's work. While one of them seals a large photo, the others draw pages.
+const WORKERS: usize = 4;
+
+/// The state of a page.
+pub struct App {
+    pub access: Arc<Access>,
+    pub news: News,
+    pub pictures: Pictures,
+    /// The fingerprint of the cluster's authority, for invitations.
+    pub authority: Option<Fingerprint>,
+    /// The images of others whose thumbnails were already requested, or that have none.
+    pub asked_for: Arc<Mutex<BTreeSet<ImageId>>>,
+    remembered: Remembered,
+    me: LoggedIn,
+    workers: OnceLock<LocalPoolHandle>,
+}
+
+impl App {
+    pub fn new(me: LoggedIn, access: Arc<Access>, news: News, authority: Option<Fingerprint>) -> Self {
+        let (pictures, asked_for) = (Pictures::default(), Arc::default());
+        let (remembered, workers) = (Remembered::new(news.clone()), OnceLock::new());
+        Self { access, news, pictures, authority, asked_for, remembered, me, workers }
+    }
+
+    /// The name of the user.
+    pub fn user(&self) -> &UserName {
+        &self.me.user
+    }
+
+    /// A client in the user's session.
+    pub fn client(&self) -> Client {
+        self.me.client.clone()
+    }
+
+    /// The remembered answers of the cluster about images, for a request with these headers. Newly opened pages always
+    /// get current answers.
+    pub fn remembered(&self, head: &HeaderMap) -> Remembered {
+        if !head.contains_key(UPDATE) {
+            self.news.outdate();
+        }
+        self.remembered.clone()
+    }
+
+    /// Does work for the user on a separate thread, because it may keep a processor busy. It is completed even if the
+    /// browser does not wait for it.
+    pub async fn work<T, F>(&self, work: impl FnOnce(LoggedIn) -> F + Send + 'static) -> Result<T, Problem>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Problem>> + 'static,
+    {
+        let mut me = self.me.clone();
+        if self.news.is_away() {
+            me.timeout = me.timeout.min(BRIEF);
+        }
+        let workers = self.workers.get_or_init(|| LocalPoolHandle::new(WORKERS));
+        let done = workers.spawn_pinned(move || work(me)).await;
+        done.unwrap_or_else(|panicked| Err(Problem::broken(panicked)))
+    }
+
+    /// Does work that changes what pages show, and notifies the open ones. The answer is a sentence about what was
+    /// done.
+    pub async fn change<F>(
+        &self,
+        work: impl FnOnce(LoggedIn) -> F + Send + 'static,
+    ) -> Result<Json<Value>, Problem>
+    where
+        F: Future<Output = Result<String, Problem>> + 'static,
+    {
+        let done = self.work(work).await;
+        // After an error, too: the change may have been made although nobody has confirmed it.
+        self.news.outdate();
+        let said = done?;
+        self.news.tell(Told::Change);
+        Ok(Json(json!({ "said": said })))
+    }
+
+    /// Makes a change that can wait for the cluster. `done` says what was done.
+    pub async fn submit(&self, change: QueuedChange, done: String) -> Result<Json<Value>, Problem> {
+        let news = self.news.clone();
+        self.change(move |me| submit(me, change, done, news)).await
+    }
+}
+
+async fn submit(me: LoggedIn, change: QueuedChange, done: String, news: News) -> Result<String, Problem> {
+    // Earlier changes come first.
+    match me.submit(change, |settled| news.note(&Event::Settled(settled))).await? {
+        Submitted::Done => Ok(done),
+        Submitted::Queued => Ok(text("frame.queued").to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+    use veil_env::network::Pipes;
+    use veil_user::{Home, OnProgress, StoredSession};
+
+    use super::*;
+    use crate::{address::PageAddress, key::PageKey};
+
+    #[tokio::test]
+    async fn after_a_change_without_an_answer_pages_ask_again_whether_it_was_made() {
+        let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
+        let session = StoredSession { token: client.draw_token(), expires_ms: 0 };
+        let (home, on_progress) = (Home::new("."), OnProgress::new(drop));
+        let user = "anna".parse().unwrap();
+        let me = LoggedIn { user, home, client, session, timeout: BRIEF, on_progress };
+        let place = PageAddress { port: 1, key: PageKey::draw() };
+        let (news, asked) = (News::default(), Instant::now());
+        let app = App::new(me, Arc::new(Access::to(&place)), news.clone(), None);
+        let lost = app.change(|_| async { Err(Problem::bad("nobody has answered")) }).await;
+        assert!(lost.is_err() && news.is_outdated(asked));
+    }
+}

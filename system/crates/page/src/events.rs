@@ -1,0 +1,149 @@
+//! Informs an open page, by server-sent events, about changes, the progress of transfers, and new notices.
+
+use std::{convert::Infallible, sync::Arc, time::Duration};
+
+use axum::{
+    extract::State,
+    response::sse::{Event, Sse},
+};
+use futures_util::stream::{Stream, unfold};
+use tokio::{
+    sync::broadcast::{Receiver, error::RecvError},
+    time::{Instant, sleep, timeout_at},
+};
+use veil_client::Client;
+use veil_directory::InboxPage;
+use veil_types::UserName;
+
+use crate::{
+    app::App,
+    inbox,
+    news::{News, Told},
+};
+
+/// After this time without news, a page updates itself, because nobody informs the peer about views of others, who is
+/// online, and the state of the nodes.
+const SILENCE: Duration = Duration::from_secs(10);
+/// The pause after the cluster did not answer.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The sources of events for one open page.
+struct Following {
+    told: Receiver<Told>,
+    client: Client,
+    user: UserName,
+    known: Known,
+    news: News,
+    /// When the page next updates itself.
+    looks: Instant,
+}
+
+/// The notices that the page can know of.
+#[derive(Default)]
+struct Known {
+    /// The number of the last one.
+    last: Option<u64>,
+    /// Whether it was the last one in the inbox. Then all later ones are new.
+    all: bool,
+}
+
+pub async fn events(State(app): State<Arc<App>>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
+    let (told, news) = (app.news.listen(), app.news.clone());
+    let (client, user) = (app.client(), app.user().clone());
+    let looks = Instant::now() + SILENCE;
+    let following = Following { told, client, user, known: Known::default(), news, looks };
+    Sse::new(unfold(following, |mut following: Following| async move {
+        let event = match following.next().await {
+            Told::Change => Event::default().event("change").data("-"),
+            Told::Progress(said) => Event::default().event("progress").data(said),
+            Told::Notices(said) => Event::default().event("notices").data(said),
+            Told::Nothing => Event::default().event("silence").data("-"),
+        };
+        Some((Ok::<_, Infallible>(event), following))
+    }))
+}
+
+impl Following {
+    async fn next(&mut self) -> Told {
+        let told = timeout_at(self.looks, self.hear()).await.unwrap_or(Told::Nothing);
+        // Progress does not make a page update itself, and a transfer may take hours. So it must not delay the next
+        // update.
+        if !matches!(told, Told::Progress(_)) {
+            self.looks = Instant::now() + SILENCE;
+        }
+        told
+    }
+
+    async fn hear(&mut self) -> Told {
+        let Self { told, client, user, known, news, .. } = self;
+        tokio::select! {
+            told = told.recv() => match told {
+                Ok(told) => told,
+                // Some were missed, or the peer ends.
+                Err(RecvError::Lagged(_) | RecvError::Closed) => Told::Change,
+            },
+            told = notices(client, user, known, news) => told,
+        }
+    }
+}
+
+/// Waits for notices in the inbox.
+async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &News) -> Told {
+    loop {
+        if news.is_away() {
+            sleep(RETRY).await;
+            continue;
+        }
+        let found = match known.all {
+            true => client.await_news(known.last).await,
+            false => client.inbox(user.clone(), known.last).await,
+        };
+        let Ok(InboxPage { notices, titles, .. }) = found else {
+            sleep(RETRY).await;
+            continue;
+        };
+        let were_known = known.all;
+        match notices.last() {
+            Some((number, _)) => known.last = Some(*number),
+            None => known.all = true,
+        }
+        match (were_known, notices.is_empty()) {
+            (true, false) => {
+                let said: Vec<_> =
+                    notices.iter().map(|(_, posted)| inbox::said(&posted.notice, &titles)).collect();
+                return Told::Notices(said.join("\n"));
+            }
+            // Some may have come after the page was drawn.
+            (false, true) if known.last.is_some() => return Told::Change,
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veil_env::network::Pipes;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_page_hears_when_there_is_no_news() {
+        let (news, user) = (News::default(), "anna".parse().unwrap());
+        // Its cluster does not answer.
+        let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
+        let (told, looks) = (news.listen(), Instant::now() + SILENCE);
+        let mut following =
+            Following { told, client, user, known: Known::default(), news: news.clone(), looks };
+        assert_eq!(following.next().await, Told::Nothing);
+        news.tell(Told::Change);
+        assert_eq!(following.next().await, Told::Change);
+        // Progress does not count as news.
+        let heard = Instant::now();
+        sleep(SILENCE / 2).await;
+        let progress = Told::Progress("50 %".to_owned());
+        news.tell(progress.clone());
+        assert_eq!(following.next().await, progress);
+        assert_eq!(following.next().await, Told::Nothing);
+        assert!(heard.elapsed() < SILENCE * 3 / 2, "{:?}", heard.elapsed());
+    }
+}

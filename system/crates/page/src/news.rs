@@ -1,0 +1,124 @@
+//! Passes news of the running peer to open pages.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use parking_lot::Mutex;
+use tokio::{sync::broadcast, time::Instant};
+use veil_env::system_clock;
+use veil_peer::Event;
+
+use crate::happened::said;
+
+/// How many events of the peer a page can list.
+const LISTED: usize = 50;
+/// How many messages can wait for a slow page. A single change replaces any further ones.
+const WAITING: usize = 64;
+
+/// The news of the peer. Clones share state.
+#[derive(Clone)]
+pub struct News(Arc<Inner>);
+
+struct Inner {
+    latest: Mutex<Latest>,
+    tell: broadcast::Sender<Told>,
+}
+
+#[derive(Default)]
+struct Latest {
+    /// The last events, newest first: when, in milliseconds since the Unix epoch, and a sentence.
+    events: VecDeque<(u64, String)>,
+    is_away: bool,
+    /// Answers of the cluster from before this time may be outdated.
+    outdated: Option<Instant>,
+}
+
+/// A message to an open page.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Told {
+    /// The content of the page may have changed.
+    Change,
+    /// The progress of a transfer.
+    Progress(String),
+    /// New notices in the inbox, a line each.
+    Notices(String),
+    /// Nothing for a while.
+    Nothing,
+}
+
+impl Default for News {
+    fn default() -> Self {
+        let (latest, tell) = (Mutex::default(), broadcast::Sender::new(WAITING));
+        Self(Arc::new(Inner { latest, tell }))
+    }
+}
+
+impl News {
+    /// Records an event of the peer.
+    pub fn note(&self, event: &Event) {
+        let told = match event {
+            Event::Progress { .. } => Told::Progress(said(event)),
+            _ => {
+                let mut latest = self.0.latest.lock();
+                match event {
+                    Event::ClusterAway { .. } => latest.is_away = true,
+                    Event::ClusterBack | Event::Online { .. } => latest.is_away = false,
+                    Event::Answered { .. } | Event::Settled(_) => latest.outdated = Some(Instant::now()),
+                    _ => {}
+                }
+                latest.events.push_front((system_clock()(), said(event)));
+                latest.events.truncate(LISTED);
+                Told::Change
+            }
+        };
+        self.tell(told);
+    }
+
+    /// Sends a message to all open pages, if there are any.
+    pub(crate) fn tell(&self, told: Told) {
+        let _ = self.0.tell.send(told);
+    }
+
+    pub(crate) fn listen(&self) -> broadcast::Receiver<Told> {
+        self.0.tell.subscribe()
+    }
+
+    /// Whether the cluster does not answer the peer.
+    pub(crate) fn is_away(&self) -> bool {
+        self.0.latest.lock().is_away
+    }
+
+    /// Marks all earlier answers of the cluster as outdated, so that pages ask again.
+    pub(crate) fn outdate(&self) {
+        self.0.latest.lock().outdated = Some(Instant::now());
+    }
+
+    /// Whether an answer to a request from this time may be outdated.
+    pub(crate) fn is_outdated(&self, asked: Instant) -> bool {
+        self.0.latest.lock().outdated.is_some_and(|outdated| asked <= outdated)
+    }
+
+    pub(crate) fn events(&self) -> Vec<(u64, String)> {
+        self.0.latest.lock().events.iter().cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_hears_what_the_peer_does_and_whether_the_cluster_answers() {
+        let news = News::default();
+        news.note(&Event::ClusterAway { reason: "no answer".to_owned() });
+        assert!(news.is_away());
+        let mut open = news.listen();
+        news.note(&Event::ClusterBack);
+        assert!(!news.is_away());
+        assert_eq!(open.try_recv().unwrap(), Told::Change);
+        for _ in 0..2 * LISTED {
+            news.note(&Event::ClusterBack);
+        }
+        let events = news.events();
+        assert_eq!((events.len(), &*events[0].1), (LISTED, "The cluster answers again."));
+    }
+}

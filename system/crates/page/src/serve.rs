@@ -1,0 +1,95 @@
+//! Serves the page on this machine.
+
+use std::{convert::Infallible, io, sync::Arc, time::Duration};
+
+use axum::Router;
+use hyper::server::conn::http1;
+use hyper_util::{
+    rt::{TokioIo, TokioTimer},
+    service::TowerToHyperService,
+};
+use veil_crypto::identity::Fingerprint;
+use veil_env::network::{Listener, Network as _, Opening, Tcp};
+use veil_user::{LoggedIn, UserError};
+use veil_wire::{
+    connections::{Connections, Entering},
+    limits::Limits,
+    server::accept,
+};
+
+use crate::{access::Access, address::PageAddress, app::App, key::PageKey, news::News, routes::routes};
+
+/// Maximum number of open connections. A further one closes the oldest. A browser opens six for a page.
+const CONNECTIONS: usize = 64;
+/// How long a client may take to send the headers of a request, and how long a connection may be idle.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Why there is no page.
+#[derive(Debug, thiserror::Error)]
+pub enum PageError {
+    /// No port of this machine can be used.
+    #[error("no port can be used on this machine")]
+    Listen(#[from] io::Error),
+    /// The file with the address of the page cannot be written.
+    #[error(transparent)]
+    File(#[from] UserError),
+}
+
+/// Serves the page of a user's running peer, and calls `on_open` when it can be opened. `news` receives the events of
+/// the peer, and `authority` is the fingerprint of the cluster's authority. Never returns unless it fails.
+///
+/// # Errors
+/// If no port can be used, or the file with the address of the page cannot be written.
+pub async fn serve(
+    me: LoggedIn,
+    authority: Option<Fingerprint>,
+    news: News,
+    on_open: impl FnOnce(&PageAddress),
+) -> Result<Infallible, PageError> {
+    let listener = Tcp::default().listen("127.0.0.1:0").await?;
+    let port = listener.local_address().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    let port = port.ok_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable))?;
+    let place = PageAddress { port, key: PageKey::draw() };
+    let _announced = place.announce(&me.home, &me.user).await?;
+    let app = App::new(me, Arc::new(Access::to(&place)), news, authority);
+    on_open(&place);
+    serve_all(listener, routes(Arc::new(app))).await;
+    std::future::pending().await
+}
+
+async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
+    let limits =
+        Limits { connections: CONNECTIONS, connections_per_address: CONNECTIONS, ..Limits::default() };
+    accept(listener, Connections::within(limits), |opening, _, entering| {
+        serve_connection(opening, entering, routes.clone())
+    })
+    .await;
+}
+
+async fn serve_connection(
+    opening: Opening,
+    entering: Entering,
+    routes: Router,
+) -> Result<(), ConnectionError> {
+    let (stream, _) = opening.await?;
+    let Some(mut slot) = entering.enter() else { return Err(ConnectionError::Crowded) };
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEAD_TIMEOUT)
+        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes));
+    tokio::select! {
+        ended = connection => Ok(ended?),
+        () = slot.given_up() => Err(ConnectionError::Crowded),
+    }
+}
+
+/// Why a connection ended early.
+#[derive(Debug, thiserror::Error)]
+enum ConnectionError {
+    #[error(transparent)]
+    Opening(#[from] io::Error),
+    #[error(transparent)]
+    Broken(#[from] hyper::Error),
+    #[error("too many connections are open")]
+    Crowded,
+}

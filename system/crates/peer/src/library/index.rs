@@ -1,0 +1,96 @@
+//! Remembers the content of a library's files, so that a starting peer need not read all of them. If the index is lost
+//! or damaged, a new one is made from the files.
+
+use std::{
+    ffi::OsStr,
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
+};
+
+use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
+use serde::{Deserialize, Serialize};
+use veil_types::{ImageId, UserName, codec, shown};
+
+use super::{Item, Stamp};
+use crate::{database, transfer::SignedManifest};
+
+const NAME: &str = "index.redb";
+/// The files by path. A new format needs a new name.
+const FILES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("files 1");
+
+/// What is remembered of a file.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Entry {
+    stamp: Stamp,
+    image: ImageId,
+    owner: UserName,
+    manifest: Option<SignedManifest>,
+}
+
+/// The index. Without a database, nothing is remembered.
+pub struct Index {
+    path: PathBuf,
+    database: Option<Database>,
+}
+
+impl Index {
+    /// Opens the index in this folder. Instead of a damaged one, there is an empty one.
+    pub fn open(folder: &Path) -> Self {
+        let path = folder.join(NAME);
+        let database = database::open(&path);
+        let database = database.map_err(|error| veil_env::warn!("{}: no index: {error}", shown(&path)));
+        Self { path, database: database.ok() }
+    }
+
+    /// What was remembered. Entries that cannot be read are left out.
+    pub fn items(&self) -> Vec<Item> {
+        self.read().unwrap_or_else(|error| {
+            veil_env::warn!("{}: the index cannot be read: {error}", shown(&self.path));
+            Vec::new()
+        })
+    }
+
+    fn read(&self) -> Result<Vec<Item>, redb::Error> {
+        let Some(database) = &self.database else { return Ok(Vec::new()) };
+        let read = database.begin_read()?;
+        let files = match read.open_table(FILES) {
+            Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
+            files => files?,
+        };
+        let mut items = Vec::new();
+        for file in files.iter()? {
+            let (path, entry) = file?;
+            if let Ok(Entry { stamp, image, owner, manifest }) = codec::decode(entry.value()) {
+                let path = PathBuf::from(OsStr::from_bytes(path.value()));
+                items.push(Item { path, stamp, image, owner, manifest });
+            }
+        }
+        Ok(items)
+    }
+
+    /// Remembers these items, and forgets the files at the paths in `gone`.
+    pub fn write(&self, new: &[Item], gone: &[PathBuf]) {
+        if let Err(error) = self.try_write(new, gone) {
+            veil_env::warn!("{}: the index cannot be written: {error}", shown(&self.path));
+        }
+    }
+
+    fn try_write(&self, new: &[Item], gone: &[PathBuf]) -> Result<(), redb::Error> {
+        let Some(database) = &self.database else { return Ok(()) };
+        let write = database.begin_write()?;
+        {
+            let mut files = write.open_table(FILES)?;
+            for path in gone {
+                files.remove(path.as_os_str().as_bytes())?;
+            }
+            for Item { path, stamp, image, owner, manifest } in new {
+                let (stamp, image, owner, manifest) = (*stamp, *image, owner.clone(), *manifest);
+                let entry = codec::encode(&Entry { stamp, image, owner, manifest });
+                if let Ok(entry) = entry {
+                    files.insert(path.as_os_str().as_bytes(), entry.as_slice())?;
+                }
+            }
+        }
+        Ok(write.commit()?)
+    }
+}

@@ -1,0 +1,176 @@
+//! Finds out which sealed images are in a folder. Only files that have changed are read again.
+
+use std::{
+    collections::HashMap,
+    fs::{self, Metadata},
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+use stego::StegoError;
+use veil_crypto::seal::{SealError, SignedBlock};
+use veil_types::{ImageId, UserName};
+use veil_user::{CopyError, Reading, SealedCopy, UserError, pictures};
+
+use crate::transfer::{SignedManifest, image_in};
+
+/// How long to wait for a file that another program is changing. It is looked at again later.
+const LOCKED: Duration = Duration::from_millis(50);
+
+/// Tells whether a file has changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Stamp {
+    inode: u64,
+    bytes: u64,
+    /// Of the last change, nanoseconds since the Unix epoch.
+    changed_ns: i128,
+}
+
+/// A sealed image in a library.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Item {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// Its state when it was read.
+    pub stamp: Stamp,
+    /// The id in its permission block.
+    pub image: ImageId,
+    /// Who owns it, as the file says.
+    pub owner: UserName,
+    /// The manifest, which is needed to pass it on.
+    pub manifest: Option<SignedManifest>,
+}
+
+impl Item {
+    /// The size of the file, bytes.
+    pub fn bytes(&self) -> u64 {
+        self.stamp.bytes
+    }
+
+    /// The words of its title, as far as the name of the file tells.
+    pub fn title(&self) -> &str {
+        let name = self.path.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
+        // `veil` puts the id behind them.
+        name.strip_suffix(self.image.to_string().as_str()).unwrap_or(name).trim_end()
+    }
+
+    /// Whether the file has the name that `veil` has given it.
+    pub(crate) fn has_given_name(&self) -> bool {
+        let name = self.path.file_name().and_then(|name| name.to_str());
+        name.and_then(image_in) == Some(self.image)
+    }
+}
+
+/// What is known about the files of a folder.
+#[derive(Debug, Clone, Default)]
+pub struct Scan {
+    items: HashMap<PathBuf, Item>,
+    /// Other pictures than sealed images, so that they are not read again.
+    others: HashMap<PathBuf, Stamp>,
+}
+
+/// What has changed since the last look.
+#[derive(Debug, Default, PartialEq)]
+pub struct Changes {
+    /// Files that are new, or were changed.
+    pub new: Vec<PathBuf>,
+    /// Files that are gone, or hold no sealed image any more.
+    pub gone: Vec<PathBuf>,
+}
+
+impl Changes {
+    pub fn is_empty(&self) -> bool {
+        self.new.is_empty() && self.gone.is_empty()
+    }
+}
+
+impl Stamp {
+    /// The size of the file, bytes.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub(crate) fn of(found: &Metadata) -> Self {
+        let changed_ns = i128::from(found.mtime()) * 1_000_000_000 + i128::from(found.mtime_nsec());
+        Self { inode: found.ino(), bytes: found.len(), changed_ns }
+    }
+}
+
+impl Scan {
+    /// Continues with what was known before.
+    pub fn of(items: impl IntoIterator<Item = Item>) -> Self {
+        let items = items.into_iter().map(|item| (item.path.clone(), item)).collect();
+        Self { items, others: HashMap::new() }
+    }
+
+    pub fn items(&self) -> impl Iterator<Item = &Item> {
+        self.items.values()
+    }
+
+    pub fn get_mut(&mut self, path: &Path) -> Option<&mut Item> {
+        self.items.get_mut(path)
+    }
+
+    /// Looks at all files of the folder. `manifest_file` tells where the manifest of a fetched image is.
+    pub fn update(
+        &mut self,
+        folder: &Path,
+        manifest_file: impl Fn(ImageId) -> PathBuf,
+    ) -> Result<Changes, UserError> {
+        let found = pictures(folder)?;
+        let mut changes = Changes::default();
+        for path in &found {
+            let Ok(stamp) = fs::metadata(path).map(|found| Stamp::of(&found)) else { continue };
+            let known = self.items.get(path);
+            if known.is_some_and(|item| item.stamp == stamp) || self.others.get(path) == Some(&stamp) {
+                continue;
+            }
+            match block_of(path) {
+                Ok(block) => {
+                    let block = block.unverified();
+                    let manifest = SignedManifest::read(&manifest_file(block.image)).or_else(|| {
+                        // It does not depend on the permission block, which changes from time to time.
+                        known.filter(|item| item.image == block.image)?.manifest
+                    });
+                    let (image, owner) = (block.image, block.owner.clone());
+                    let item = Item { path: path.clone(), stamp, image, owner, manifest };
+                    self.items.insert(path.clone(), item);
+                    self.others.remove(path);
+                    changes.new.push(path.clone());
+                }
+                // It is read next time.
+                Err(CopyError::Locked { .. }) => {}
+                Err(_) => {
+                    self.others.insert(path.clone(), stamp);
+                    changes.gone.extend(self.items.remove(path).map(|item| item.path));
+                }
+            }
+        }
+        // `pictures` sorts them.
+        let is_there = |path: &Path| found.binary_search_by(|other| other.as_path().cmp(path)).is_ok();
+        self.others.retain(|path, _| is_there(path));
+        self.items.retain(|path, _| {
+            let there = is_there(path);
+            if !there {
+                changes.gone.push(path.clone());
+            }
+            there
+        });
+        Ok(changes)
+    }
+}
+
+/// Reads the permission block of a file. If a program was killed while it replaced the block, the file is repaired first.
+fn block_of(path: &Path) -> Result<SignedBlock, CopyError> {
+    // The file is closed here, before it is opened for a change.
+    match Reading::open(path, LOCKED).and_then(|copy| copy.block()) {
+        Err(CopyError::Seal(SealError::Picture(StegoError::Interrupted))) => {
+            let mut copy = SealedCopy::open(path, LOCKED)?;
+            copy.repair()?;
+            copy.present().block()
+        }
+        read => read,
+    }
+}

@@ -1,0 +1,143 @@
+//! The thumbnails of own images in a library: JPEG files, which any program shows. If there is a file with a signature
+//! beside a thumbnail, the user's peer sends it to users who may view the image.
+
+use std::{
+    fs::{self, DirBuilder},
+    io::{self, ErrorKind, Write as _},
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+};
+
+use bytes::Bytes;
+use veil_crypto::{identity::KeyPair, seal::thumbnail};
+use veil_env::{
+    FileError,
+    files::{Beside, Existing, Readers},
+};
+use veil_types::ImageId;
+use veil_user::UserError;
+
+use super::Library;
+use crate::transfer::SignedThumbnail;
+
+/// The folder for thumbnails, in the hidden folder.
+const FOLDER: &str = "thumbnails";
+
+/// Who sees the thumbnail of an own image.
+#[derive(Clone, Copy)]
+pub enum Audience<'a> {
+    /// The user alone, on this device.
+    Owner,
+    /// Whoever may view the image, without using a view. The thumbnail is signed with the user's key.
+    Viewers(&'a KeyPair),
+}
+
+impl Library {
+    fn thumbnail_file(&self, image: ImageId) -> PathBuf {
+        self.hidden().join(FOLDER).join(format!("{image}.jpg"))
+    }
+
+    fn signature_file(&self, image: ImageId) -> PathBuf {
+        self.thumbnail_file(image).with_extension("signature")
+    }
+
+    /// The file with the thumbnail of an image, own or fetched, if it is here.
+    pub fn thumbnail(&self, image: ImageId) -> Option<PathBuf> {
+        let own = Some(self.thumbnail_file(image)).filter(|path| path.is_file());
+        own.or_else(|| self.fetched_thumbnails().find(image))
+    }
+
+    /// Keeps the thumbnail of an own image, for this device only.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn keep_thumbnail(&self, image: ImageId, picture: &[u8]) -> Result<PathBuf, FileError> {
+        let folder = self.hidden().join(FOLDER);
+        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(FileError::at(&folder))?;
+        let path = self.thumbnail_file(image);
+        write(&path, picture)?;
+        Ok(path)
+    }
+
+    /// Makes the thumbnail of an own image that was just sealed, for `audience`.
+    ///
+    /// # Errors
+    /// If the original cannot be decoded, or a file cannot be written.
+    pub fn make_thumbnail(
+        &self,
+        image: ImageId,
+        original: &[u8],
+        audience: Audience<'_>,
+    ) -> Result<(), UserError> {
+        let picture = thumbnail(original)?;
+        match audience {
+            Audience::Owner => drop(self.keep_thumbnail(image, &picture)?),
+            Audience::Viewers(key) => {
+                self.show_thumbnail(image, &SignedThumbnail::sign(image, picture.into(), key))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the thumbnail of an own image, and has the user's peer show it to those who may view the image.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn show_thumbnail(&self, image: ImageId, thumbnail: &SignedThumbnail) -> Result<(), FileError> {
+        self.keep_thumbnail(image, thumbnail.unverified())?;
+        write(&self.signature_file(image), thumbnail.signature())
+    }
+
+    /// Deletes the thumbnail of an own image.
+    ///
+    /// # Errors
+    /// If a file cannot be deleted.
+    pub fn forget_thumbnail(&self, image: ImageId) -> Result<(), FileError> {
+        for path in [self.signature_file(image), self.thumbnail_file(image)] {
+            match fs::remove_file(&path) {
+                Err(error) if error.kind() != ErrorKind::NotFound => return Err(FileError::at(&path)(error)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// The thumbnail that others may see. `None` if there is none, or it cannot be read.
+    pub fn shown_thumbnail(&self, image: ImageId) -> Option<SignedThumbnail> {
+        let signature = fs::read(self.signature_file(image)).ok()?.try_into().ok()?;
+        let picture = Bytes::from(fs::read(self.thumbnail_file(image)).ok()?);
+        Some(SignedThumbnail::new(picture, signature))
+    }
+}
+
+/// Writes a file that only the user can read.
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
+    let write = || -> io::Result<()> {
+        let mut file = Beside::new(path, Readers::Owner)?;
+        file.file().write_all(bytes)?;
+        file.take_place(Existing::Replaced).map(drop)
+    };
+    write().map_err(FileError::at(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_signed_thumbnail_is_shown_to_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let (library, image) = (Library::at(folder.path()), ImageId(9));
+        assert_eq!((library.thumbnail(image), library.shown_thumbnail(image)), (None, None));
+        let path = library.keep_thumbnail(image, b"own").unwrap();
+        assert_eq!((library.thumbnail(image), library.shown_thumbnail(image)), (Some(path), None));
+        let signed = SignedThumbnail::sign(image, Bytes::from_static(b"shown"), &KeyPair::from_seed([1; 32]));
+        library.show_thumbnail(image, &signed).unwrap();
+        assert_eq!(library.shown_thumbnail(image), Some(signed));
+        library.forget_thumbnail(image).unwrap();
+        library.forget_thumbnail(image).unwrap();
+        assert_eq!((library.thumbnail(image), library.shown_thumbnail(image)), (None, None));
+        // A peer has never kept this library.
+        assert!(!library.exists());
+    }
+}

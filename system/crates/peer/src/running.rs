@@ -1,0 +1,321 @@
+//! The running peer: keeps the library, tells the cluster what is in it, serves it, and fetches what others grant.
+
+use std::{
+    collections::BTreeSet, convert::Infallible, fs, io, net::IpAddr, path::PathBuf, sync::Arc, time::Duration,
+};
+
+use futures_util::future::OptionFuture;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use veil_client::{Client, ClientError, Online};
+use veil_crypto::identity::PublicKey;
+use veil_directory::Refusal;
+use veil_env::{
+    FileError,
+    files::secret::{self, PUBLIC},
+    network::{
+        Listener, Network, Tcp,
+        iroh::{IrohListener, Relay},
+    },
+    os_error::with_causes,
+    system_clock,
+};
+use veil_types::{GroupName, ImageId, UserName};
+use veil_user::LoggedIn;
+use veil_wire::client::with_seen;
+
+use crate::{
+    Accept, Downloads, Event, Library, OnEvent, PeerError,
+    alone::Alone,
+    announced::Announced,
+    answers::Answers,
+    arrivals::Arrivals,
+    inbox::Watch,
+    keeping::Keeping,
+    lan::Lan,
+    outbox::keep_delivering,
+    own_key::OwnKey,
+    place::{self, listen_at, own_addresses},
+    serving::serve_all,
+    shelf::Shelf,
+    watched::{WatchRule, WatchedFolder},
+};
+
+/// How often the library is checked without a ring of the bell, because other programs may also add files.
+const LOOK: Duration = Duration::from_secs(2);
+/// How often the peer determines the address at which others reach it. It changes when a laptop changes networks.
+const FIND_ADDRESS: Duration = Duration::from_secs(10);
+/// How often the session is checked. It lasts for days.
+const RENEW: Duration = Duration::from_secs(3_600);
+/// How long a peer that ends tries to tell the cluster.
+const FAREWELL: Duration = Duration::from_secs(2);
+
+/// How a peer runs.
+#[derive(Debug, Clone, Default)]
+pub struct Settings {
+    /// Another folder for the library than before. It is remembered.
+    pub folder: Option<PathBuf>,
+    /// Where it listens, `HOST:PORT`. By default at a free port of the address from which the cluster is reached.
+    pub listen: Option<String>,
+    /// What is announced to others instead of the address at which it listens: up to 8 addresses, separated by commas,
+    /// best first.
+    pub address: Option<String>,
+    /// How much it sends at most to all others together, bytes per second.
+    pub limit: Option<u64>,
+    /// Whose images it fetches automatically.
+    pub accept: Accept,
+    /// Whose images it holds for others. These users have to name this one as a keeper.
+    pub keep_for: BTreeSet<UserName>,
+    /// The same, of the members of these groups.
+    pub keep_for_groups: BTreeSet<GroupName>,
+    /// Whether to find other peers on the local network, and be found there.
+    pub lan: bool,
+    /// Whether peers behind routers reach it through iroh, and the relay that helps them.
+    pub iroh: Option<Relay>,
+    /// The folder whose new photos are sealed.
+    pub watch: Option<WatchRule>,
+}
+
+/// Runs a user's peer until `end` completes.
+///
+/// # Errors
+/// If another peer of the user is running, a file or address cannot be used, or the user is logged out.
+pub async fn run(
+    me: LoggedIn,
+    settings: Settings,
+    on_event: OnEvent,
+    end: impl Future<Output = ()>,
+) -> Result<(), PeerError> {
+    let alone = Alone::with_library(&me, settings.folder.as_deref())?;
+    let library = &alone.library;
+    let key = OwnKey::new(me.home.clone(), me.user.clone());
+    // Without a key, the peer could do nothing.
+    key.read()?;
+    let cluster = cluster_key(&me, library).await?;
+    let network: Arc<dyn Network> = Arc::new(Tcp::default());
+    let shelf = Shelf::open(library.clone(), me.user.clone(), key.clone(), cluster, system_clock()).await?;
+    let watched = match settings.watch {
+        Some(rule) => Some(WatchedFolder::new(rule, me.clone(), shelf.clone(), on_event.clone()).await?),
+        None => None,
+    };
+    let nodes = me.client.nodes().to_vec();
+    let listen_at = match settings.listen {
+        Some(address) => vec![address],
+        None => {
+            let mut own = own_addresses(&nodes).await;
+            // Others on the local network cannot reach the address by which this machine reaches itself.
+            own.retain(|own| !settings.lan || !own.is_loopback());
+            listen_at(&own).iter().map(ToString::to_string).collect()
+        }
+    };
+    let listener = listen(&*network, listen_at).await?;
+    let listening = listener.local_address();
+    let lan = settings.lan.then(|| Lan::join(cluster, &listening, system_clock())).transpose()?;
+    let downloads = Downloads::new(&me, cluster, network).telling(on_event.clone()).with_lan(lan.clone());
+    let iroh = match &settings.iroh {
+        Some(relay) => Some(open_iroh(&listening, relay).await.map_err(PeerError::Iroh)?),
+        None => None,
+    };
+    let (told, at, through_iroh) = (settings.address, listening.clone(), iroh.clone());
+    let address = move |own: &[IpAddr]| {
+        let mut all = told.clone().or_else(|| place::announced(&at, own))?;
+        if let Some(more) = through_iroh.as_ref().and_then(|iroh| iroh.address(own)) {
+            all = format!("{all},{more}");
+        }
+        Some(all)
+    };
+    let mut listeners = vec![listener];
+    listeners.extend(iroh.clone().map(|iroh| Box::new(iroh) as Box<dyn Listener>));
+    let (user, folder, images) = (me.user.clone(), library.folder().to_owned(), shelf.len());
+    let say = on_event.clone();
+    let on_announced = move |address: String| {
+        // Only the cluster knows the address from which this peer connects.
+        let address = with_seen(&address, None);
+        say.call(Event::Online { user, address, listening, library: folder, images });
+    };
+    let (client, user) = (me.client.clone(), me.user.clone());
+    let keep_for = settings.keep_for.clone();
+    let arrivals = Arc::new(Arrivals::new(shelf.clone(), downloads, on_event.clone(), keep_for));
+    let (announced, knowing) = (Announced::new(on_event.clone()), arrivals.clone());
+    let offers = || announced.first_of(shelf.offers(|owner| knowing.is_stranger(owner)));
+    let keeping = Keeping {
+        client: client.clone(),
+        user: user.clone(),
+        owners: settings.keep_for,
+        groups: settings.keep_for_groups,
+        shelf: shelf.clone(),
+        arrivals: arrivals.clone(),
+    };
+    let (queue, say) = (me.queue(), on_event.clone());
+    let answers = Arc::new(Answers::new(&me, on_event.clone()));
+    let watch = Watch::new(
+        (client.clone(), user.clone()),
+        settings.accept,
+        shelf.clone(),
+        arrivals,
+        answers.clone(),
+        on_event,
+    );
+    let missing = alone.is_new.then(|| tell_missing(&client, &user, &shelf, &say));
+    let mut online = None;
+    let ended = tokio::select! {
+        () = end => Ok(()),
+        () = serve_all(listeners, shelf.clone(), key.clone(), settings.limit) => Ok(()),
+        Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key))) => Ok(()),
+        error = watch.run() => Err(error),
+        never = keeping.run() => match never {},
+        never = answers.run() => match never {},
+        never = keep_delivering(queue, &say) => match never {},
+        Some(()) = OptionFuture::from(missing) => Ok(()),
+        error = keep_looking(&shelf) => Err(error),
+        Some(()) = OptionFuture::from(watched.map(WatchedFolder::run)) => Ok(()),
+        error = stay_online(&client, &nodes, &shelf, offers, address, on_announced, &mut online) => match error {
+            ClientError::Refused(Refusal::NoSession) => Err(PeerError::LoggedOut { user }),
+            error => Err(error.into()),
+        },
+        never = keep_session(me) => match never {},
+    };
+    if let Some(lan) = lan {
+        lan.leave().await;
+    }
+    if let Some(online) = online {
+        // If this fails, the cluster notices after a few seconds.
+        let _ = online.leave().timeout(FAREWELL).await;
+    }
+    if let Some(iroh) = iroh {
+        iroh.close().await;
+    }
+    ended
+}
+
+/// Listens at the first of these addresses that can be used.
+async fn listen(network: &dyn Network, addresses: Vec<String>) -> Result<Box<dyn Listener>, PeerError> {
+    let mut failed = PeerError::Listen { address: String::new(), reason: io::ErrorKind::InvalidInput.into() };
+    for address in addresses {
+        match network.listen(&address).await {
+            Ok(listener) => return Ok(listener),
+            Err(reason) => failed = PeerError::Listen { address, reason },
+        }
+    }
+    Err(failed)
+}
+
+/// Opens an endpoint at the UDP port with the number of the TCP port.
+async fn open_iroh(listening: &str, relay: &Relay) -> io::Result<IrohListener> {
+    IrohListener::open(listening.parse().map_err(io::Error::other)?, relay).await
+}
+
+/// The key that verifies the cluster's signatures. It is remembered, so that a peer can also start while the cluster is
+/// away.
+async fn cluster_key(me: &LoggedIn, library: &Library) -> Result<PublicKey, PeerError> {
+    let path = library.cluster_file();
+    match me.client.keys().timeout(me.timeout).await {
+        Ok(keys) => {
+            let text = keys.cluster.to_string();
+            let known = fs::read_to_string(&path).is_ok_and(|known| known.trim() == text);
+            if !known {
+                secret::replace(&path, &text, PUBLIC)?;
+            }
+            Ok(keys.cluster)
+        }
+        Err(ClientError::Refused(Refusal::NoSession)) => Err(PeerError::LoggedOut { user: me.user.clone() }),
+        Err(error) => {
+            let text = fs::read_to_string(&path).map_err(FileError::at(&path));
+            let known = text.ok().and_then(|text| text.trim().parse().ok());
+            known.ok_or_else(|| error.into())
+        }
+    }
+}
+
+/// Reports how many images of the user are not in the library, because otherwise the user would not learn why viewers
+/// do not get them. Never returns.
+async fn tell_missing(client: &Client, user: &UserName, shelf: &Shelf, on_event: &OnEvent) {
+    let lines = loop {
+        match client.whole_list(user.clone()).await {
+            Ok(lines) => break lines,
+            Err(_) => sleep(LOOK).await,
+        }
+    };
+    let here = shelf.images();
+    let images = lines.iter().filter(|line| line.owner == *user && !here.contains(&line.image)).count();
+    if images > 0 {
+        on_event.call(Event::NotHere { images, library: shelf.library().folder().to_owned() });
+    }
+    std::future::pending::<()>().await;
+}
+
+/// Checks the library when the bell rings, and from time to time.
+async fn keep_looking(shelf: &Shelf) -> PeerError {
+    let bell = shelf.library().bell().map_err(|error| {
+        veil_env::warn!("new files are noticed after {LOOK:?}, not at once: {error}");
+    });
+    loop {
+        let rung = async {
+            match &bell {
+                Ok(bell) if bell.rung().await.is_ok() => {}
+                _ => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = rung => {}
+            () = sleep(LOOK) => {}
+        }
+        if let Err(error) = shelf.look().await {
+            veil_env::warn!("the library cannot be read: {}", with_causes(&error));
+            sleep(LOOK).await;
+        }
+    }
+}
+
+/// Tells the cluster where the peer is and what it has, whenever that changes. Returns if the cluster refuses.
+async fn stay_online(
+    client: &Client,
+    nodes: &[String],
+    shelf: &Shelf,
+    offers: impl Fn() -> Vec<ImageId>,
+    address: impl Fn(&[IpAddr]) -> Option<String>,
+    on_announced: impl FnOnce(String),
+    online: &mut Option<Online>,
+) -> ClientError {
+    // `None` while there is no way to the cluster.
+    let now = async || -> Option<(String, Vec<ImageId>)> {
+        let address = address(&own_addresses(nodes).await)?;
+        Some((address, offers()))
+    };
+    let mut changes = shelf.changes();
+    let (online, mut told) = loop {
+        if let Some(now) = now().await {
+            match client.go_online(now.0.clone(), now.1.clone()).await {
+                Ok(begun) => break (online.insert(begun), now),
+                Err(error @ (ClientError::Refused(_) | ClientError::Presence(_))) => return error,
+                Err(error) => veil_env::debug!("not online yet: {error}"),
+            }
+        }
+        sleep(LOOK).await;
+    };
+    on_announced(told.0.clone());
+    let mut looks = interval(FIND_ADDRESS);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            // Cannot fail: the shelf keeps the sender.
+            _ = changes.changed() => {}
+            _ = looks.tick() => {}
+            () = online.ended() => return ClientError::Refused(Refusal::NoSession),
+        }
+        if let Some(now) = now().await.filter(|now| *now != told) {
+            online.announce(now.0.clone(), now.1.clone());
+            told = now;
+        }
+    }
+}
+
+/// Renews the session in time.
+async fn keep_session(mut me: LoggedIn) -> Infallible {
+    loop {
+        sleep(RENEW).await;
+        // The disk may be full. There are days left to try it again.
+        if let Err(error) = me.renew().await {
+            veil_env::warn!("the renewed session is not stored: {}", with_causes(&error));
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Puts images that the user has just sealed into the library.
+
+use veil_client::Sealed;
+use veil_types::ImageId;
+use veil_user::{LoggedIn, UserError};
+
+use crate::{Audience, Library};
+
+/// What is kept in addition to the sealed file of an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Extras {
+    /// Who sees a thumbnail.
+    pub thumbnail: ThumbnailFor,
+    /// Whether the original is kept, too.
+    pub original: bool,
+}
+
+/// Who sees the thumbnail of an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum ThumbnailFor {
+    /// Nobody: there is none.
+    Nobody,
+    /// The owner alone, on this device, if a peer has ever run here.
+    #[default]
+    Owner,
+    /// Whoever may view the image, without using a view.
+    Viewers,
+}
+
+/// A part of an image that could not be put into the library. The image is sealed anyway.
+#[derive(Debug, thiserror::Error)]
+pub enum NotStored {
+    /// The sealed file.
+    #[error("the image is not in the library")]
+    File(#[source] UserError),
+    /// The thumbnail cannot be made or stored.
+    #[error("the image has no thumbnail")]
+    Thumbnail(#[source] UserError),
+    /// The copy of the original cannot be stored.
+    #[error("the original is not in the library")]
+    Original(#[source] UserError),
+}
+
+/// Puts an image that was just sealed into the user's library, if a peer has ever run here. Its viewers get it from there.
+/// Returns what could not be kept.
+pub fn store_sealed(
+    me: &LoggedIn,
+    Sealed { image, png }: &Sealed,
+    title: &str,
+    original: &[u8],
+    extras: Extras,
+) -> Vec<NotStored> {
+    let library = match Library::of(&me.home, &me.user) {
+        Ok(library) => library,
+        Err(error) => return vec![NotStored::File(error)],
+    };
+    let file = match library.exists() {
+        true => library.put(*image, title, png).map(drop).map_err(UserError::from),
+        false => Ok(()),
+    };
+    let thumbnail = make_thumbnail(me, &library, *image, original, extras.thumbnail);
+    let original = match extras.original {
+        true => library.keep_original(*image, title, original).map(drop),
+        false => Ok(()),
+    };
+    let problems = [
+        file.err().map(NotStored::File),
+        thumbnail.err().map(NotStored::Thumbnail),
+        original.err().map(NotStored::Original),
+    ];
+    problems.into_iter().flatten().collect()
+}
+
+fn make_thumbnail(
+    me: &LoggedIn,
+    library: &Library,
+    image: ImageId,
+    original: &[u8],
+    whose: ThumbnailFor,
+) -> Result<(), UserError> {
+    match whose {
+        ThumbnailFor::Viewers => {
+            let key = me.home.own_key(&me.user)?;
+            library.make_thumbnail(image, original, Audience::Viewers(&key))
+        }
+        ThumbnailFor::Owner if library.exists() => library.make_thumbnail(image, original, Audience::Owner),
+        ThumbnailFor::Owner | ThumbnailFor::Nobody => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{io::Cursor, sync::Arc, time::Duration};
+
+    use bytes::Bytes;
+    use image::{ImageFormat, RgbImage};
+    use veil_client::Client;
+    use veil_env::network::Pipes;
+    use veil_user::{Home, OnProgress, StoredSession};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn each_part_is_kept_if_it_can_be_whatever_becomes_of_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
+        let session = StoredSession { token: client.draw_token(), expires_ms: 0 };
+        let (home, on_progress) = (Home::new(folder.path()), OnProgress::new(drop));
+        let user = "anna".parse().unwrap();
+        let me = LoggedIn { user, home, client, session, timeout: Duration::ZERO, on_progress };
+        let library = Library::of(&me.home, &me.user).unwrap();
+        let mut photo = Cursor::new(Vec::new());
+        RgbImage::new(30, 20).write_to(&mut photo, ImageFormat::Png).unwrap();
+        let sealed = Sealed { image: ImageId(9), png: Bytes::from_static(b"sealed") };
+        let extras = Extras { original: true, ..Extras::default() };
+        let there = || {
+            let file = library.path_for(sealed.image, "Lake").exists();
+            (file, library.thumbnail(sealed.image).is_some(), library.originals().len())
+        };
+        // Without a peer, only what was explicitly requested is kept.
+        assert!(store_sealed(&me, &sealed, "Lake", photo.get_ref(), extras).is_empty());
+        assert_eq!(there(), (false, false, 1));
+        drop(library.keep(&me.user).unwrap());
+        assert!(store_sealed(&me, &sealed, "Lake", photo.get_ref(), extras).is_empty());
+        assert_eq!(there(), (true, true, 1));
+
+        let problems = store_sealed(&me, &sealed, "Sea", b"no photo", extras);
+        assert!(matches!(problems[..], [NotStored::Thumbnail(_), NotStored::Original(_)]), "{problems:?}");
+        assert!(library.path_for(sealed.image, "Sea").exists());
+    }
+}

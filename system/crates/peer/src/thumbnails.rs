@@ -1,0 +1,166 @@
+//! Fetches thumbnails from the peers of their owner.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use futures_util::{FutureExt as _, future::BoxFuture};
+use veil_client::ClientError;
+use veil_crypto::seal::{Ticket, TicketError};
+use veil_env::{FileError, network::Network};
+use veil_types::{ImageId, UserName};
+use veil_user::{LoggedIn, UserError};
+use veil_wire::client::Holder;
+
+use crate::{
+    Downloads, Library,
+    download::reach,
+    holders::who_has,
+    transfer::{BadThumbnail, Connection, SourceError, TransferRefusal},
+};
+
+/// Why thumbnails were not fetched.
+#[derive(Debug, thiserror::Error)]
+pub enum ThumbnailError {
+    /// The cluster refused a request or did not answer, or the user's key is missing.
+    #[error(transparent)]
+    User(#[from] UserError),
+    /// The cluster has sent an invalid ticket.
+    #[error(transparent)]
+    Ticket(#[from] TicketError),
+    /// The owner's peer is not online.
+    #[error("{owner}'s peer is not online")]
+    Offline {
+        /// The user whose thumbnails were wanted.
+        owner: UserName,
+    },
+    /// The owner's peer cannot be reached, or does not follow the protocol.
+    #[error(transparent)]
+    Peer(#[from] SourceError),
+    /// The owner's peer has sent something else than a thumbnail.
+    #[error(transparent)]
+    Bad(#[from] BadThumbnail),
+    /// A thumbnail cannot be written.
+    #[error(transparent)]
+    File(#[from] FileError),
+}
+
+impl From<ClientError> for ThumbnailError {
+    fn from(error: ClientError) -> Self {
+        Self::User(error.into())
+    }
+}
+
+/// Fetches the thumbnails of images of `owner` into a library. Returns the images that have one. Those that the user may
+/// not view now are left out.
+///
+/// # Errors
+/// If the owner's peer is not online, or the rest cannot be fetched.
+pub async fn fetch_thumbnails(
+    me: &LoggedIn,
+    network: Arc<dyn Network>,
+    library: &Library,
+    owner: &UserName,
+    images: &[ImageId],
+) -> Result<Vec<ImageId>, ThumbnailError> {
+    let downloads = Downloads::of(me, network).await?;
+    let mut thumbnails = Thumbnails::of(owner, &downloads);
+    let (mut fetched, mut failure) = (Vec::new(), None);
+    for &image in images {
+        match thumbnails.fetch(image).await {
+            Ok(picture) => {
+                library.fetched_thumbnails().keep(image, &picture)?;
+                fetched.push(image);
+            }
+            Err(
+                ThumbnailError::User(UserError::Client(ClientError::Refused(_)))
+                | ThumbnailError::Peer(SourceError::Refused(TransferRefusal::NotHeld)),
+            ) => {}
+            // Another device may have the others.
+            Err(error @ (ThumbnailError::Peer(_) | ThumbnailError::Bad(_))) => {
+                failure.get_or_insert(error);
+            }
+            // A device that has failed is not asked again.
+            Err(error @ ThumbnailError::Offline { .. }) if !thumbnails.connections.is_empty() => {
+                failure.get_or_insert(error);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    failure.map_or(Ok(fetched), Err)
+}
+
+/// Asks the devices of one owner for thumbnails, over one connection each.
+pub struct Thumbnails<'a> {
+    downloads: &'a Downloads,
+    owner: &'a UserName,
+    /// By address. `None` for a device that has failed, which is not asked again.
+    connections: BTreeMap<String, Option<Connection>>,
+}
+
+impl<'a> Thumbnails<'a> {
+    /// Thumbnails of images of `owner`, for the user of these downloads.
+    pub fn of(owner: &'a UserName, downloads: &'a Downloads) -> Self {
+        Self { downloads, owner, connections: BTreeMap::new() }
+    }
+
+    /// Fetches the thumbnail of an image: a small JPEG that the owner has signed. Any of the owner's devices may have it:
+    /// the one on which the photo was sealed.
+    ///
+    /// # Errors
+    /// If the user may not view the image now, none of the owner's devices is online or has a thumbnail of it, or one
+    /// sends something else.
+    pub fn fetch(&mut self, image: ImageId) -> BoxFuture<'_, Result<Bytes, ThumbnailError>> {
+        self.fetch_from_any(image).boxed()
+    }
+
+    async fn fetch_from_any(&mut self, image: ImageId) -> Result<Bytes, ThumbnailError> {
+        let Downloads { client, user, cluster, timeout, .. } = self.downloads;
+        let signed = client.ticket(user.clone(), image).timeout(*timeout).await?;
+        let ticket = Ticket::verify(&signed, cluster)?;
+        let permit = signed.into();
+        let owner = self.owner;
+        let is_owners = |holder: &Holder| holder.user == *owner;
+        let mut holders = who_has(client, image, *timeout, is_owners).await?;
+        holders.retain(is_owners);
+        let mut failure = None;
+        for holder in &holders {
+            match self.ask(holder, &ticket, &permit).await {
+                Ok(thumbnail) => return Ok(thumbnail),
+                // If one device has no thumbnail and another one does not answer, report the second error.
+                Err(error @ ThumbnailError::Peer(SourceError::Refused(TransferRefusal::NotHeld))) => {
+                    failure.get_or_insert(error);
+                }
+                Err(error) => {
+                    self.connections.insert(holder.address.clone(), None);
+                    failure = Some(error);
+                }
+            }
+        }
+        Err(failure.unwrap_or_else(|| self.offline()))
+    }
+
+    async fn ask(
+        &mut self,
+        holder: &Holder,
+        ticket: &Ticket,
+        permit: &Bytes,
+    ) -> Result<Bytes, ThumbnailError> {
+        let offline = self.offline();
+        let connection = match self.connections.entry(holder.address.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => {
+                let own = self.downloads.key.read()?;
+                new.insert(Some(reach(&*self.downloads.network, &own, holder).await?.0))
+            }
+        };
+        let thumbnail = connection.as_mut().ok_or(offline)?.thumbnail(ticket.image, permit.clone()).await?;
+        Ok(thumbnail.verify(ticket.image, &[ticket.owner_key, ticket.sealing_key])?.clone())
+    }
+
+    fn offline(&self) -> ThumbnailError {
+        ThumbnailError::Offline { owner: self.owner.clone() }
+    }
+}

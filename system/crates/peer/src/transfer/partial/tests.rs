@@ -1,0 +1,98 @@
+use veil_crypto::identity::KeyPair;
+
+use super::*;
+use crate::transfer::{Manifest, PieceHashes};
+
+const IMAGE: ImageId = ImageId(9);
+
+fn owner() -> KeyPair {
+    KeyPair::from_seed([1; 32])
+}
+
+/// Describes a file of three pieces, all the same.
+fn description() -> Description {
+    let read = |_, buffer: &mut [u8]| {
+        buffer.fill(7);
+        Ok(())
+    };
+    let hashes = PieceHashes::compute(40_000, read).unwrap();
+    let manifest = Manifest { image: IMAGE, length: 40_000, root: hashes.root() }.sign(&owner());
+    Description { manifest, hashes }
+}
+
+fn opened(folder: &Path) -> PartialFile {
+    PartialFile::open(&folder.join("photo.png"), IMAGE, &owner().public(), 2).unwrap()
+}
+
+const PIECE: &[u8] = &[7; PIECE_LEN];
+/// Length of the last piece, bytes.
+const LAST: usize = 40_000 - 2 * PIECE_LEN;
+
+#[test]
+fn a_full_disk_is_told_and_what_is_there_is_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut partial = opened(folder.path());
+    assert!(partial.describe(description()).unwrap());
+    partial.store(0, &[1], PIECE).unwrap();
+    let file = std::mem::replace(&mut partial.file, File::options().write(true).open("/dev/full").unwrap());
+    let full = partial.store(0, &[0], PIECE).unwrap_err();
+    assert!(matches!(full, StoreError::File(PartialError::Full)), "{full}");
+    assert_eq!(partial.progress(), Some((40_000 - 2 * PIECE_LEN as u64, 40_000)));
+    drop((partial, file));
+    assert_eq!(opened(folder.path()).order(0, 9).unwrap().pieces, [0..1, 2..3]);
+}
+
+#[test]
+fn each_piece_counts_once_and_late_ones_change_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let partial = opened(folder.path());
+    assert_eq!(partial.order(0, 9), Some(Order { root: None, pieces: vec![0..u32::MAX] }));
+    assert!(partial.describe(description()).unwrap());
+    partial.store(0, &[1], PIECE).unwrap();
+    partial.store(1, &[0, 1], &[7; 2 * PIECE_LEN]).unwrap();
+    assert_eq!(partial.delivered(), [PIECE_LEN as u64; 2]);
+    *partial.is_open.write() = false;
+    partial.store(0, &[2], &PIECE[..LAST]).unwrap();
+    assert_eq!(partial.order(0, 9).unwrap().pieces, [2..3]);
+}
+
+#[test]
+fn pieces_before_a_wrong_one_are_kept_in_whatever_order_they_come() {
+    // Where the wrong byte is, which piece contains it, and what is missing then.
+    let cases = [(0, 2, vec![0..3]), (LAST, 0, vec![0..2]), (LAST + PIECE_LEN, 1, vec![1..2])];
+    for (at, wrong, missing) in cases {
+        let folder = tempfile::tempdir().unwrap();
+        let partial = opened(folder.path());
+        assert!(partial.describe(description()).unwrap());
+        let mut bytes = vec![7; 40_000];
+        bytes[at] = 8;
+        let refused = partial.store(0, &[2, 0, 1], &bytes).unwrap_err();
+        assert!(matches!(refused, StoreError::WrongBytes { piece } if piece == wrong), "{refused}");
+        assert_eq!(partial.order(0, 9).unwrap().pieces, missing);
+        drop(partial);
+        assert_eq!(opened(folder.path()).order(0, 9).unwrap().pieces, missing);
+    }
+}
+
+#[test]
+fn a_signed_file_that_is_no_sealed_image_is_not_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let partial = opened(folder.path());
+    assert!(partial.describe(description()).unwrap());
+    let (_, block) = veil_user::sealed_copy::fixtures::seal(b"original", &stego::Cover::standard());
+    let refused = partial.finish(&block, None).unwrap_err();
+    assert!(matches!(refused, PartialError::NotSealed(_)), "{refused}");
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn a_link_in_the_place_of_the_partial_file_is_not_followed() {
+    let folder = tempfile::tempdir().unwrap();
+    let target = folder.path().join("target");
+    fs::write(&target, "mine").unwrap();
+    std::os::unix::fs::symlink(&target, folder.path().join("photo.png.part")).unwrap();
+    let refused =
+        PartialFile::open(&folder.path().join("photo.png"), IMAGE, &owner().public(), 1).unwrap_err();
+    assert!(matches!(refused, PartialError::Io(_)), "{refused}");
+    assert_eq!(fs::read(&target).unwrap(), b"mine");
+}

@@ -1,0 +1,190 @@
+//! Remembers which photos of a watched folder were sealed. This is recorded nowhere else, so the ledger is written
+//! before and after each one.
+//!
+//! If it is lost or damaged, everything in the folder counts as having been there before. So a photo may be missed, but
+//! never sealed twice.
+
+use std::{
+    collections::HashMap,
+    ffi::OsStr,
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
+};
+
+use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError};
+use serde::{Deserialize, Serialize};
+use veil_types::{RequestId, codec};
+
+use crate::{database, library::Stamp};
+
+const NAME: &str = "watched.redb";
+/// The folders that were ever watched. Another format gets another name, here and below.
+const FOLDERS: TableDefinition<'_, &[u8], ()> = TableDefinition::new("folders 1");
+/// The result for each file, by path.
+const FILES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("files 1");
+/// Photos by their BLAKE3 hash: the request that seals them, and whether it is done.
+const PHOTOS: TableDefinition<'_, &[u8], (u128, bool)> = TableDefinition::new("photos 1");
+
+/// The hash of a photo.
+pub type PhotoHash = [u8; 32];
+
+/// The result for a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    /// It existed before the folder was watched. It is ignored, even if it changes.
+    Before,
+    /// Its photo was sealed.
+    Sealed,
+    /// It contains nothing that can be sealed, and the user was informed.
+    LeftOut,
+}
+
+/// What is remembered of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Its state at that time.
+    pub stamp: Stamp,
+    /// What became of it.
+    pub fate: Fate,
+}
+
+/// The files of a folder that are remembered, by path.
+pub type Entries = HashMap<PathBuf, Entry>;
+
+/// A photo whose sealing was begun.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Begun {
+    /// The id under which it is sealed, also in later attempts.
+    pub request: RequestId,
+    /// Whether its file is in the library.
+    pub done: bool,
+}
+
+/// Remembers which photos were sealed, so that none is sealed twice after a restart.
+pub struct Ledger {
+    database: Database,
+}
+
+impl Ledger {
+    /// Opens the ledger in this folder. A damaged one is renamed.
+    pub fn open(folder: &Path) -> Result<Self, redb::Error> {
+        Ok(Self { database: database::open(&folder.join(NAME))? })
+    }
+
+    /// What is remembered of the files of a folder. `None` if it was never watched.
+    pub fn entries(&self, folder: &Path) -> Result<Option<Entries>, redb::Error> {
+        let read = self.database.begin_read()?;
+        let folders = match read.open_table(FOLDERS) {
+            Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+            folders => folders?,
+        };
+        if folders.get(folder.as_os_str().as_bytes())?.is_none() {
+            return Ok(None);
+        }
+        let mut entries = Entries::new();
+        for file in read.open_table(FILES)?.iter()? {
+            let (path, entry) = file?;
+            let path = Path::new(OsStr::from_bytes(path.value()));
+            if path.parent() == Some(folder) {
+                let entry = codec::decode(entry.value()).map_err(damaged)?;
+                entries.insert(path.to_owned(), entry);
+            }
+        }
+        Ok(Some(entries))
+    }
+
+    /// Remembers a folder that is watched for the first time, with the files that were there before.
+    pub fn add_folder(&self, folder: &Path, before: &Entries) -> Result<(), redb::Error> {
+        let write = self.database.begin_write()?;
+        {
+            write.open_table(FOLDERS)?.insert(folder.as_os_str().as_bytes(), ())?;
+            let mut files = write.open_table(FILES)?;
+            for (path, entry) in before {
+                files
+                    .insert(path.as_os_str().as_bytes(), codec::encode(entry).map_err(damaged)?.as_slice())?;
+            }
+        }
+        Ok(write.commit()?)
+    }
+
+    /// Remembers what became of a file.
+    pub fn note_file(&self, path: &Path, entry: Entry) -> Result<(), redb::Error> {
+        let write = self.database.begin_write()?;
+        {
+            let entry = codec::encode(&entry).map_err(damaged)?;
+            write.open_table(FILES)?.insert(path.as_os_str().as_bytes(), entry.as_slice())?;
+        }
+        Ok(write.commit()?)
+    }
+
+    /// The request that seals a photo, if there ever was one.
+    pub fn photo(&self, hash: &PhotoHash) -> Result<Option<Begun>, redb::Error> {
+        let read = self.database.begin_read()?;
+        let photos = match read.open_table(PHOTOS) {
+            Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+            photos => photos?,
+        };
+        let begun = photos.get(hash.as_slice())?.map(|begun| begun.value());
+        Ok(begun.map(|(request, done)| Begun { request: RequestId(request), done }))
+    }
+
+    /// Remembers a request that seals a photo, before it is made or when its file is in the library.
+    pub fn note_photo(&self, hash: &PhotoHash, begun: Begun) -> Result<(), redb::Error> {
+        let write = self.database.begin_write()?;
+        write.open_table(PHOTOS)?.insert(hash.as_slice(), (begun.request.0, begun.done))?;
+        Ok(write.commit()?)
+    }
+}
+
+fn damaged(error: codec::CodecError) -> redb::Error {
+    redb::Error::Corrupted(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn entry(fate: Fate) -> Entry {
+        Entry { stamp: codec::decode(&[1, 2, 4]).unwrap(), fate }
+    }
+
+    #[test]
+    fn what_was_sealed_is_known_after_a_restart() {
+        let folder = tempfile::tempdir().unwrap();
+        let (photos, file) = (Path::new("/photos"), Path::new("/photos/lake.jpg"));
+        let begun = Begun { request: RequestId(7), done: false };
+        let ledger = Ledger::open(folder.path()).unwrap();
+        assert_eq!((ledger.entries(photos).unwrap(), ledger.photo(&[1; 32]).unwrap()), (None, None));
+        let before = Entries::from([("/photos/old.jpg".into(), entry(Fate::Before))]);
+        ledger.add_folder(photos, &before).unwrap();
+        ledger.note_photo(&[1; 32], begun).unwrap();
+        ledger.note_file(file, entry(Fate::Sealed)).unwrap();
+        ledger.note_file(Path::new("/photos/other/lake.jpg"), entry(Fate::Sealed)).unwrap();
+        drop(ledger);
+        let ledger = Ledger::open(folder.path()).unwrap();
+        let mut expected = before;
+        expected.insert(file.to_owned(), entry(Fate::Sealed));
+        assert_eq!(ledger.entries(photos).unwrap(), Some(expected));
+        assert_eq!(ledger.entries(Path::new("/photos/other")).unwrap(), None);
+        assert_eq!(ledger.photo(&[1; 32]).unwrap(), Some(begun));
+        ledger.note_photo(&[1; 32], Begun { done: true, ..begun }).unwrap();
+        assert!(ledger.photo(&[1; 32]).unwrap().unwrap().done);
+    }
+
+    #[test]
+    fn a_damaged_ledger_is_put_aside() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join(NAME), vec![7; 10_000]).unwrap();
+        assert_eq!(Ledger::open(folder.path()).unwrap().entries(Path::new("/photos")).unwrap(), None);
+        assert!(folder.path().join("watched.redb.damaged").exists());
+    }
+
+    #[test]
+    fn entries_keep_their_bytes() {
+        let bytes = codec::encode(&entry(Fate::LeftOut)).unwrap();
+        assert_eq!(bytes, [1, 2, 4, 2]);
+        assert_eq!(codec::decode::<Entry>(&bytes).unwrap(), entry(Fate::LeftOut));
+    }
+}

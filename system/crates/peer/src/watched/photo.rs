@@ -1,0 +1,195 @@
+//! Reads a new file of a watched folder, and decides whether it is a photo to seal.
+
+use std::{
+    fs::{File, Metadata},
+    io::{self, Read as _},
+    os::unix::fs::OpenOptionsExt as _,
+};
+
+use bytes::Bytes;
+use rustix::fs::OFlags;
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, Original, OriginalError, SealedFile, without_metadata};
+use veil_env::os_error::with_causes;
+use veil_types::Media;
+
+use super::{
+    ledger::PhotoHash,
+    look::{Found, Kind},
+};
+use crate::library::Stamp;
+
+/// A photo that was read.
+#[derive(Debug)]
+pub struct Photo {
+    /// The content of its file.
+    pub original: Bytes,
+    /// Its hash.
+    pub hash: PhotoHash,
+}
+
+/// What a file is.
+#[derive(Debug)]
+pub enum Examined {
+    /// A photo.
+    Photo(Photo),
+    /// Nothing that can be sealed, and why.
+    Other(String),
+    /// It is being changed.
+    Changing,
+}
+
+impl Examined {
+    /// The same photo without its metadata. The hash is still that of the file.
+    pub fn without_metadata(self) -> Self {
+        match self {
+            Self::Photo(Photo { original, hash }) => match without_metadata(original) {
+                Ok(original) => Self::Photo(Photo { original, hash }),
+                Err(error) => Self::Other(with_causes(&error)),
+            },
+            other => other,
+        }
+    }
+}
+
+/// Reads a file, unless it is too large.
+///
+/// # Errors
+/// If the file cannot be read.
+pub fn examine(found: &Found) -> io::Result<Examined> {
+    let other = |reason: &str| Ok(Examined::Other(reason.to_owned()));
+    match found.kind {
+        Kind::File => {}
+        Kind::Folder => return other("it is a folder, and only photos beside it are sealed"),
+        Kind::Link => return other("it is a link"),
+        Kind::Other => return other("it is no regular file"),
+    }
+    let bytes = found.stamp.bytes();
+    if bytes > MAX_ORIGINAL_BYTES {
+        return other(&format!("it has {bytes} bytes, the limit is {MAX_ORIGINAL_BYTES}"));
+    }
+    let Some(original) = read(found)? else { return Ok(Examined::Changing) };
+    let media = match Original::check(&original) {
+        Ok(original) => original.media,
+        Err(OriginalError::Format(problem)) => return other(&format!("it is {problem}")),
+        Err(error) => return other(&with_causes(&error)),
+    };
+    if media == Media::Png {
+        // `veil seal` writes sealed images beside photos.
+        match SealedFile::read_unless_plain(&original) {
+            Ok(None) => {}
+            Ok(Some(_)) => return other("it is a sealed image"),
+            Err(error) => return other(&with_causes(&error)),
+        }
+    }
+    let hash = blake3::hash(&original).into();
+    Ok(Examined::Photo(Photo { original, hash }))
+}
+
+/// Reads the whole file. `None` if it is not the one that was found, or changes meanwhile.
+fn read(found: &Found) -> io::Result<Option<Bytes>> {
+    // Another program may have put a link or a pipe in its place.
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits() as i32;
+    let mut file = match File::options().read(true).custom_flags(flags).open(&found.path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
+    let is_same = |now: Metadata| now.is_file() && Stamp::of(&now) == found.stamp;
+    if !is_same(file.metadata()?) {
+        return Ok(None);
+    }
+    // The length was checked against the limit.
+    let mut bytes = Vec::with_capacity(found.stamp.bytes() as usize);
+    (&mut file).take(found.stamp.bytes()).read_to_end(&mut bytes)?;
+    Ok(is_same(file.metadata()?).then(|| bytes.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        fs,
+        path::{Path, PathBuf},
+    };
+
+    use img_parts::{ImageEXIF as _, png::Png};
+    use stego::Cover;
+    use veil_user::sealed_copy::fixtures::seal;
+
+    use super::*;
+    use crate::watched::look::list;
+
+    fn examined(folder: &Path) -> Vec<(PathBuf, String)> {
+        let said = |found: Found| {
+            let said = match examine(&found).unwrap() {
+                Examined::Photo(photo) => format!("photo of {} bytes", photo.original.len()),
+                Examined::Other(reason) => reason,
+                Examined::Changing => "changing".to_owned(),
+            };
+            (found.path.file_name().unwrap().into(), said)
+        };
+        list(folder).unwrap().into_iter().map(said).collect()
+    }
+
+    #[test]
+    fn only_whole_photos_are_sealed() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        let photo = at("a.png");
+        image::RgbImage::new(30, 20).save(&photo).unwrap();
+        let bytes = fs::read(&photo).unwrap();
+        fs::write(at("b.png"), &bytes[..bytes.len() - 1]).unwrap();
+        fs::create_dir(at("c.png")).unwrap();
+        std::os::unix::fs::symlink(&photo, at("d.png")).unwrap();
+        fs::write(at("e.txt"), "no photo").unwrap();
+        fs::write(at("f.png"), seal(b"original", &Cover::standard()).0).unwrap();
+        // A program has compressed it.
+        let mut picture = image::open(at("f.png")).unwrap().into_rgb8();
+        picture.iter_mut().for_each(|channel| *channel &= 0xfe);
+        picture.save(at("h.png")).unwrap();
+        File::create(at("g.png")).unwrap().set_len(MAX_ORIGINAL_BYTES + 1).unwrap();
+        let expected = [
+            ("a.png", format!("photo of {} bytes", bytes.len())),
+            ("b.png", format!("it is cut off: its {} bytes end before the PNG does", bytes.len() - 1)),
+            ("c.png", "it is a folder, and only photos beside it are sealed".to_owned()),
+            ("d.png", "it is a link".to_owned()),
+            ("e.txt", "it is neither a PNG nor a JPEG file".to_owned()),
+            ("f.png", "it is a sealed image".to_owned()),
+            ("g.png", "it has 16777217 bytes, the limit is 16777216".to_owned()),
+            (
+                "h.png",
+                "this file was re-compressed or edited since it was sealed: the hidden bits are gone"
+                    .to_owned(),
+            ),
+        ];
+        assert_eq!(examined(folder.path()), expected.map(|(name, said)| (name.into(), said)));
+    }
+
+    #[test]
+    fn without_its_metadata_a_photo_is_still_known_by_its_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let photo = folder.path().join("a.png");
+        image::RgbImage::new(30, 20).save(&photo).unwrap();
+        let plain = fs::read(&photo).unwrap();
+        let mut png = Png::from_bytes(plain.clone().into()).unwrap();
+        png.set_exif(Some(Bytes::from_static(b"59.33 N, 18.06 E")));
+        let taken = png.encoder().bytes();
+        assert!(taken.len() > plain.len());
+        fs::write(&photo, &taken).unwrap();
+        let examined = examine(&list(folder.path()).unwrap()[0]).unwrap();
+        let Examined::Photo(Photo { original, hash }) = examined.without_metadata() else {
+            panic!("it is a photo")
+        };
+        assert_eq!((original, hash), (Bytes::from(plain), blake3::hash(&taken).into()));
+    }
+
+    #[test]
+    fn a_file_that_has_changed_since_it_was_found_is_left_for_later() {
+        let folder = tempfile::tempdir().unwrap();
+        image::RgbImage::new(30, 20).save(folder.path().join("a.png")).unwrap();
+        let found = list(folder.path()).unwrap().remove(0);
+        image::RgbImage::new(90, 70).save(&found.path).unwrap();
+        assert!(matches!(examine(&found).unwrap(), Examined::Changing));
+        fs::remove_file(&found.path).unwrap();
+        std::os::unix::fs::symlink("/dev/zero", &found.path).unwrap();
+        assert!(examine(&found).is_err());
+    }
+}

@@ -1,0 +1,164 @@
+//! Backs up the directory and restores it, for operators.
+
+use std::{
+    io::{self, Write},
+    time::Duration,
+};
+
+use serde::Serialize;
+use veil_client::{Client, ClientError};
+use veil_directory::{Backup, DUMP_VERSION, DumpPlace, ImageLine, Record, Refusal, Restore};
+use veil_env::system_clock;
+
+/// What was backed up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Dumped {
+    /// Number of records.
+    pub records: u64,
+    /// Whether the directory was not changed meanwhile, so that all of them fit together.
+    pub consistent: bool,
+}
+
+/// Why the directory was not backed up.
+#[derive(Debug, thiserror::Error)]
+pub enum DumpError {
+    /// The cluster refused or did not answer.
+    #[error("{0}")]
+    Client(#[from] ClientError),
+    /// The node has answered something else.
+    #[error("the node has sent no settings")]
+    NoSettings,
+    /// The backup cannot be written.
+    #[error("{0}")]
+    Write(#[from] io::Error),
+}
+
+/// Writes the directory as a [`Backup`], page by page, with one record per line, so that it is never in memory as a whole.
+/// The cluster may take `timeout` for each page.
+///
+/// # Errors
+/// If the cluster refuses or does not answer, or `out` cannot be written.
+pub async fn dump_directory(
+    client: &Client,
+    out: &mut impl Write,
+    timeout: Duration,
+) -> Result<Dumped, DumpError> {
+    let (first, once) = client.operator().dump(DumpPlace::Settings).timeout(timeout).await?;
+    let [Record::Settings(settings), others @ ..] = &once[..] else { return Err(DumpError::NoSettings) };
+    writeln!(out, "{{\"version\":{DUMP_VERSION},\"taken_ms\":{},", system_clock()())?;
+    write!(out, "\"settings\":{}", json(settings)?)?;
+    let mut dumped = Dumped { records: 1, consistent: true };
+    for record in others {
+        // Like the settings, this exists only once.
+        write!(out, ",\n\"registration\":{}", line(record)?)?;
+        dumped.records += 1;
+    }
+    for (field, mut place) in [
+        ("users", DumpPlace::Users(None)),
+        ("groups", DumpPlace::Groups(None)),
+        ("images", DumpPlace::Images(None)),
+        ("inboxes", DumpPlace::Inboxes(None)),
+    ] {
+        write!(out, ",\n\"{field}\":[")?;
+        let mut separator = "\n";
+        loop {
+            let (applied, page) = client.operator().dump(place).timeout(timeout).await?;
+            dumped.consistent &= applied == first;
+            let Some(last) = page.last() else { break };
+            place = last.next();
+            for record in page {
+                write!(out, "{separator}{}", line(&record)?)?;
+                separator = ",\n";
+                dumped.records += 1;
+            }
+        }
+        write!(out, "]")?;
+    }
+    writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;
+    Ok(dumped)
+}
+
+/// Formats a record for the list of its kind.
+fn line(record: &Record) -> io::Result<String> {
+    match record {
+        Record::Settings(record) => json(record),
+        Record::Registration(record) => json(record),
+        Record::User(record) => json(record),
+        Record::Group(record) => json(record),
+        Record::Image(record) => json(record),
+        Record::Sealed(image, body) => json(&ImageLine { image: image.clone(), body: Some(body.clone()) }),
+        Record::Inbox(record) => json(record),
+    }
+}
+
+fn json(record: &impl Serialize) -> io::Result<String> {
+    Ok(serde_json::to_string(record)?)
+}
+
+/// What was restored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Loaded {
+    /// Number of records in the backup.
+    pub records: usize,
+    /// How many of them were not in the directory yet.
+    pub restored: u64,
+}
+
+/// Why a backup was not restored.
+#[derive(Debug, thiserror::Error)]
+pub enum LoadError {
+    /// Its records do not fit together. Nothing was changed.
+    #[error("{0}")]
+    Inconsistent(#[source] Refusal),
+    /// The cluster does not have its keys, or could not be asked for them. Nothing was changed.
+    #[error("{0}")]
+    Keys(#[source] ClientError),
+    /// The directory is not empty. Nothing was changed.
+    #[error("the directory has {what} already")]
+    NotEmpty {
+        /// What there is, such as `users`.
+        what: &'static str,
+    },
+    /// The cluster refused or did not answer. A part may be restored.
+    #[error("{0}")]
+    Client(#[from] ClientError),
+}
+
+/// Restores a backup into an empty directory, or continues a restore that was interrupted (`resume`). The cluster may take
+/// `timeout` for each step.
+///
+/// # Errors
+/// [`LoadError`] says whether anything was changed.
+pub async fn load_directory(
+    client: &Client,
+    backup: Backup,
+    resume: bool,
+    timeout: Duration,
+) -> Result<Loaded, LoadError> {
+    let in_use = backup.settings.wrapping_key;
+    let keys: Vec<_> =
+        backup.images.iter().filter_map(|line| Some((line.image.image, line.image.key()?))).collect();
+    let portions = backup.into_portions();
+    // Check everything first, because a load cannot be undone.
+    Backup::rehearse(&portions).map_err(LoadError::Inconsistent)?;
+    client.operator().check_keys(in_use, &keys).timeout(timeout).await.map_err(LoadError::Keys)?;
+    if !resume {
+        for (what, place) in [
+            ("users", DumpPlace::Users(None)),
+            ("groups", DumpPlace::Groups(None)),
+            ("images", DumpPlace::Images(None)),
+        ] {
+            let (_, page) = client.operator().dump(place).timeout(timeout).await?;
+            if !page.is_empty() {
+                return Err(LoadError::NotEmpty { what });
+            }
+        }
+    }
+    let mut loaded = Loaded { records: 0, restored: 0 };
+    for portion in portions {
+        loaded.records += portion.len();
+        let restore = Restore { records: portion };
+        loaded.restored += client.operator().restore(restore).timeout(timeout).await?;
+    }
+    Ok(loaded)
+}

@@ -1,0 +1,38 @@
+//! Creates and leaves groups. A repeated request creates a group only once.
+
+use veil_directory::{CreateGroup, LeaveGroup};
+use veil_types::{GroupName, UserName};
+
+use crate::{
+    LoggedIn, UserError,
+    pending::{Intent, forget},
+};
+
+fn intent<'a>(user: &'a UserName, group: &'a GroupName) -> Intent<'a> {
+    Intent { user, kind: "new group", content: group.as_str().as_bytes() }
+}
+
+impl LoggedIn {
+    /// Creates a group. The user is its first member and admin.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer, or the request cannot be written to a file first.
+    pub async fn create_group(&self, group: &GroupName) -> Result<(), UserError> {
+        let made = self.note(intent(&self.user, group)).await?.ask(&self.client, async |turn| {
+            let create = CreateGroup { user: self.user.clone(), group: group.clone() };
+            turn.client(&self.client).create_group(create).request(turn.request).timeout(self.timeout).await
+        });
+        made.await?.settle()
+    }
+
+    /// Leaves a group. The group ends with its last member.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer.
+    pub async fn leave_group(&self, group: &GroupName) -> Result<(), UserError> {
+        // If the group has ended, a later request must create it again.
+        forget(&self.home.pending(), intent(&self.user, group));
+        let leave = LeaveGroup { user: self.user.clone(), group: group.clone() };
+        Ok(self.client.leave_group(leave).timeout(self.timeout).await?)
+    }
+}

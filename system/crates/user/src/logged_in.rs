@@ -1,0 +1,113 @@
+//! The users of this device and their sessions.
+
+use std::{path::PathBuf, time::Duration};
+
+use veil_client::{Client, Credential, NewSession};
+use veil_directory::{MAX_DEVICE_LEN, Renew};
+use veil_env::system_clock;
+use veil_types::UserName;
+
+use crate::{
+    Home, OnProgress, StoredSession, UserError,
+    pending::{Intent, Pending},
+};
+
+/// How long an unused session is valid.
+pub const SESSION_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
+/// Time limit for renewing a session. There is enough time left to do it later.
+const RENEWAL: Duration = Duration::from_secs(2);
+
+/// What is needed to use a cluster from this device.
+#[derive(Clone)]
+pub struct Device {
+    /// The users' keys and sessions.
+    pub home: Home,
+    /// The connection to the cluster.
+    pub client: Client,
+    /// Time limit for each request.
+    pub timeout: Duration,
+    /// Receives messages for the user.
+    pub on_progress: OnProgress,
+}
+
+/// A user who is logged in on this device.
+#[derive(Clone)]
+pub struct LoggedIn {
+    /// The name of the user.
+    pub user: UserName,
+    /// The users' keys and sessions.
+    pub home: Home,
+    /// A client that makes its requests in the user's session.
+    pub client: Client,
+    /// The user's session.
+    pub session: StoredSession,
+    /// Time limit for each request.
+    pub timeout: Duration,
+    /// Receives messages for the user.
+    pub on_progress: OnProgress,
+}
+
+impl Device {
+    /// Continues the session of `user`, or of the user who logged in last. Renews it if half of its lifetime
+    /// is over.
+    ///
+    /// # Errors
+    /// If nobody is logged in, or a file cannot be read.
+    pub async fn logged_in(self, user: Option<UserName>) -> Result<LoggedIn, UserError> {
+        let Self { home, client, timeout, on_progress } = self;
+        let user = match user {
+            Some(user) => user,
+            None => home.last_user()?.ok_or(UserError::NobodyLoggedIn)?,
+        };
+        let session = home.session(&user)?;
+        let session = session.ok_or_else(|| UserError::NotLoggedIn { user: user.clone() })?;
+        let client = client.in_session(session.token.clone());
+        let mut me = LoggedIn { user, home, client, session, timeout, on_progress };
+        me.renew().await?;
+        Ok(me)
+    }
+
+    /// Logs in and stores the session, which replaces an earlier one. Returns the path of its file.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer, or the file cannot be written.
+    pub async fn log_in(&self, user: &UserName, credential: &Credential) -> Result<PathBuf, UserError> {
+        let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
+        let new = NewSession { token: self.client.draw_token(), device: name(), lifetime_ms };
+        let expires_ms = self.client.log_in(user.clone(), credential, &new).timeout(self.timeout).await?;
+        self.home.store_session(user, &StoredSession { token: new.token, expires_ms })
+    }
+}
+
+impl LoggedIn {
+    /// Renews the session if half of its lifetime is over. A program that runs for days has to call this now and then.
+    ///
+    /// # Errors
+    /// If the session cannot be stored.
+    pub async fn renew(&mut self) -> Result<(), UserError> {
+        let left_ms = self.session.expires_ms.saturating_sub(system_clock()());
+        if u128::from(left_ms) < SESSION_LIFETIME.as_millis() / 2 && left_ms > 0 {
+            let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
+            let renew = Renew { user: self.user.clone(), session: self.session.token.id(), lifetime_ms };
+            // If the session is no longer valid, the next request will show it.
+            if let Ok(expires_ms) = self.client.renew(renew).timeout(self.timeout.min(RENEWAL)).await {
+                let renewed = StoredSession { expires_ms, ..self.session.clone() };
+                // If this fails, it is renewed again the next time.
+                self.home.update_session(&self.user, &renewed)?;
+                self.session = renewed;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a request to a file before it is sent.
+    pub(crate) async fn note(&self, intent: Intent<'_>) -> Result<Pending, UserError> {
+        Pending::note(&self.home.pending(), &self.client, intent, self.timeout, &self.on_progress).await
+    }
+}
+
+/// The name of this device in the list of sessions.
+fn name() -> String {
+    let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    name.chars().filter(|c| !c.is_control()).take(MAX_DEVICE_LEN / 4).collect()
+}

@@ -1,0 +1,160 @@
+use std::sync::Arc;
+
+use veil_directory::{AskForViews, MAX_NOTE_LEN, REQUEST_WINDOW_MS, SetGrant};
+use veil_env::network::Pipes;
+use veil_types::{ImageId, UserName};
+
+use super::*;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A queue without a cluster.
+struct Scene {
+    folder: tempfile::TempDir,
+    queue: Queue,
+}
+
+type Answer = Result<(), ClientError>;
+
+impl Scene {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
+        let queue = Queue { client, folder: folder.path().join("queue/anna") };
+        Self { folder, queue }
+    }
+
+    fn add(&self, views: u32, attempt: Option<RequestId>) {
+        let (owner, viewer): (UserName, UserName) = ("anna".parse().unwrap(), "ben".parse().unwrap());
+        let grant = SetGrant { owner, image: ImageId(9), viewer, views };
+        self.queue.add(QueuedChange::Grant(grant), attempt).unwrap();
+    }
+
+    /// Delivers the queue to a cluster that gives these answers. Returns the views and the turn of each request, and
+    /// how the changes ended.
+    async fn deliver(
+        &self,
+        answers: Vec<Answer>,
+    ) -> (Vec<(u32, Turn)>, Vec<SettledAs>, Result<(), UserError>) {
+        let (mut answers, mut asked, mut ended) = (answers.into_iter(), Vec::new(), Vec::new());
+        let ask = async |change: &QueuedChange, turn: Turn| {
+            let QueuedChange::Grant(SetGrant { views, .. }) = change else { unreachable!() };
+            asked.push((*views, turn));
+            answers.next().unwrap()
+        };
+        let delivered = self.queue.deliver_by(ask, TIMEOUT, |settled| ended.push(settled.end)).await;
+        assert!(answers.next().is_none());
+        (asked, ended, delivered)
+    }
+
+    /// The recorded attempts of the changes that wait.
+    fn attempts(&self) -> Vec<Option<RequestId>> {
+        self.queue.waiting().unwrap().iter().map(|waiting| waiting.attempt).collect()
+    }
+}
+
+fn timed_out() -> Answer {
+    Err(ClientError::TimedOut { waited: TIMEOUT, last: "nobody leads".to_owned() })
+}
+
+fn outcome_unknown() -> Answer {
+    Err(ClientError::OutcomeUnknown { waited: TIMEOUT, last: "silence".to_owned() })
+}
+
+fn refused() -> Answer {
+    Err(Refusal::UnknownImage { image: ImageId(9) }.into())
+}
+
+#[tokio::test]
+async fn changes_are_done_once_and_in_their_order() {
+    let scene = Scene::new();
+    scene.add(3, None);
+    scene.add(0, None);
+    let (asked, ended, delivered) = scene.deliver(vec![timed_out()]).await;
+    assert!(delivered.is_err() && ended.is_empty() && asked.len() == 1);
+    // That attempt certainly had no effect.
+    assert_eq!(scene.attempts(), [None, None]);
+    let (asked, ended, delivered) = scene.deliver(vec![Ok(()), Ok(())]).await;
+    delivered.unwrap();
+    assert_eq!(asked.iter().map(|(views, _)| *views).collect::<Vec<_>>(), [3, 0]);
+    assert!(asked.iter().all(|(_, turn)| !turn.again));
+    assert_eq!(ended, [SettledAs::Done, SettledAs::Done]);
+    let (asked, ..) = scene.deliver(Vec::new()).await;
+    assert!(asked.is_empty());
+}
+
+#[tokio::test]
+async fn what_may_have_been_done_is_asked_for_again_under_its_id() {
+    let scene = Scene::new();
+    scene.add(3, None);
+    let (first, ..) = scene.deliver(vec![outcome_unknown()]).await;
+    let request = first[0].1.request;
+    // This is the state that a killed program leaves behind.
+    assert_eq!(scene.attempts(), [Some(request)]);
+    let (second, ended, _) = scene.deliver(vec![Ok(())]).await;
+    assert_eq!(second[0].1, Turn { request, again: true });
+    assert_eq!(ended, [SettledAs::Done]);
+}
+
+#[tokio::test]
+async fn what_was_refused_does_not_hold_up_the_rest() {
+    let scene = Scene::new();
+    scene.add(3, None);
+    scene.add(2, None);
+    let (_, ended, delivered) = scene.deliver(vec![refused(), Ok(())]).await;
+    delivered.unwrap();
+    assert_eq!(ended, [SettledAs::Refused(Refusal::UnknownImage { image: ImageId(9) }), SettledAs::Done]);
+    // A user who is logged out loses nothing.
+    scene.add(1, None);
+    let (_, ended, delivered) = scene.deliver(vec![Err(Refusal::NoSession.into())]).await;
+    assert!(delivered.is_err() && ended.is_empty());
+    assert_eq!(scene.attempts(), [None]);
+}
+
+#[tokio::test]
+async fn views_are_not_granted_a_second_time_when_nobody_remembers_the_first() {
+    let scene = Scene::new();
+    let long_ago = RequestId::new(system_clock()() - REQUEST_WINDOW_MS - 1_000, 7);
+    scene.add(3, Some(long_ago));
+    scene.add(0, Some(long_ago));
+    let (asked, ended, delivered) = scene.deliver(vec![Ok(())]).await;
+    delivered.unwrap();
+    assert_eq!(ended, [SettledAs::Unknown, SettledAs::Done]);
+    assert!(asked.len() == 1 && asked[0].0 == 0 && !asked[0].1.again);
+}
+
+#[tokio::test]
+async fn a_change_can_be_cancelled_until_it_is_done() {
+    let scene = Scene::new();
+    for views in 1..=3 {
+        scene.add(views, None);
+    }
+    assert_eq!(scene.queue.cancel(2).unwrap().unwrap().number, 2);
+    assert_eq!(scene.queue.cancel(2).unwrap(), None);
+    let (asked, ..) = scene.deliver(vec![Ok(()), Ok(())]).await;
+    assert_eq!(asked.iter().map(|(views, _)| *views).collect::<Vec<_>>(), [1, 3]);
+    // Numbers are not reused.
+    scene.add(4, None);
+    assert_eq!(scene.queue.waiting().unwrap()[0].number, 4);
+    assert!(scene.folder.path().join("queue").exists());
+}
+
+#[tokio::test]
+async fn the_queue_has_its_limit() {
+    let scene = Scene::new();
+    let fill = |content: &mut file::Content| {
+        for _ in 0..MAX_WAITING {
+            let (owner, viewer) = ("anna".parse().unwrap(), "ben".parse().unwrap());
+            let grant = SetGrant { owner, image: ImageId(9), viewer, views: 1 };
+            content.add(QueuedChange::Grant(grant), 0, None);
+        }
+    };
+    file::change(&scene.queue.folder, fill).unwrap();
+    let change = scene.queue.waiting().unwrap()[0].change.clone();
+    assert!(matches!(scene.queue.add(change, None), Err(UserError::QueueFull { .. })));
+    // A longer note would be refused by the cluster.
+    let (user, note) = ("anna".parse().unwrap(), "x".repeat(MAX_NOTE_LEN + 1));
+    let ask = AskForViews { user, image: ImageId(9), views: 1, note };
+    let refused = scene.queue.add(QueuedChange::Ask(ask), None);
+    assert!(matches!(refused, Err(UserError::Client(ClientError::Refused(_)))));
+}

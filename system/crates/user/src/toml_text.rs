@@ -1,0 +1,29 @@
+//! Reads the text files that users may edit.
+
+use std::{
+    fs::File,
+    io::{ErrorKind, Read as _},
+    path::Path,
+};
+
+use serde::de::DeserializeOwned;
+use veil_env::FileError;
+
+/// Maximum size of such a file, bytes.
+const MAX_BYTES: u64 = 1 << 20;
+
+/// Reads a TOML file. `None` if it does not exist. If its content is wrong, the inner error names the line.
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<Result<T, String>>, FileError> {
+    let mut text = String::new();
+    match File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_string(&mut text)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(FileError::at(path))?,
+    };
+    if text.len() as u64 > MAX_BYTES {
+        return Ok(Some(Err(format!("it has more than {MAX_BYTES} bytes"))));
+    }
+    Ok(Some(toml::from_str(&text).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        format!("line {}: {}", before.matches('\n').count() + 1, error.message())
+    })))
+}

@@ -1,0 +1,237 @@
+//! The client side of a connection. It can have many requests in flight.
+
+use std::{
+    any::type_name,
+    collections::HashMap,
+    io::{Cursor, ErrorKind},
+    marker::PhantomData,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use parking_lot::Mutex;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt},
+    sync::{mpsc, oneshot},
+};
+use tokio_util::codec::FramedRead;
+use veil_env::{executor, network::Network};
+use veil_types::codec::CodecError;
+
+use crate::{
+    frame::{Envelope, Link, WireError, from_frame, handshake, to_frame},
+    framing::FrameCodec,
+    outflow::write_frames,
+};
+
+/// Maximum number of requests that wait to be written. Further callers have to wait.
+const WRITE_QUEUE: usize = 1024;
+/// Callers set their own time limits.
+const FOR_EVER: Duration = Duration::from_secs(1 << 20);
+
+/// Why a request got no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum CallError {
+    /// The connection could not be opened. The request was not sent.
+    #[error("cannot reach {address}: {source}")]
+    Connect {
+        /// The node that was called.
+        address: String,
+        /// Why the connection failed.
+        source: WireError,
+    },
+    /// The request exceeds the limit of the other side. It was not sent.
+    #[error("request not sent: it is {bytes} bytes long, the limit is {limit}")]
+    TooLarge {
+        /// Its size, bytes.
+        bytes: u64,
+        /// The limit, bytes.
+        limit: u64,
+    },
+    /// The request cannot be encoded. It was not sent.
+    #[error("request not sent: cannot encode {what}")]
+    NotEncoded {
+        /// The type of the request.
+        what: &'static str,
+    },
+    /// The connection closed before the answer arrived. The request may have been carried out.
+    #[error("connection to {address} lost before the answer came")]
+    Lost {
+        /// The node that was called.
+        address: String,
+    },
+}
+
+impl CallError {
+    /// If something other than the expected node answers at the address, a description of it.
+    pub fn somebody_else(&self) -> Option<String> {
+        let Self::Connect { source, .. } = self else { return None };
+        match source {
+            WireError::Link { theirs: Link::Cluster, .. } => {
+                Some("that address is for nodes, not clients: are the two addresses swapped?".to_owned())
+            }
+            WireError::Link { theirs: Link::Client, .. } => {
+                Some("that address is for clients, not nodes: are the two addresses swapped?".to_owned())
+            }
+            WireError::NotVeil => Some("another program answers there, not a node".to_owned()),
+            WireError::Version { .. } => Some(source.to_string()),
+            WireError::Dial(error) => match error.kind() {
+                ErrorKind::PermissionDenied | ErrorKind::InvalidData => {
+                    Some(format!("no node of this cluster answers there: {error}"))
+                }
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+type Waiting<A> = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<A>>>>>;
+
+/// An open connection that sends requests of type `Q` and receives answers of type `A`. It closes when the
+/// last clone is dropped.
+#[derive(Debug)]
+pub struct Connection<Q, A> {
+    address: Arc<str>,
+    link: Link,
+    next: Arc<AtomicU64>,
+    outgoing: mpsc::Sender<Bytes>,
+    /// The requests in flight. `None` once the connection has ended.
+    waiting: Waiting<A>,
+    asks: PhantomData<fn(Q)>,
+}
+
+impl<Q, A> Clone for Connection<Q, A> {
+    fn clone(&self) -> Self {
+        Self {
+            address: self.address.clone(),
+            link: self.link,
+            next: self.next.clone(),
+            outgoing: self.outgoing.clone(),
+            waiting: self.waiting.clone(),
+            asks: PhantomData,
+        }
+    }
+}
+
+impl<Q, A> Connection<Q, A>
+where
+    Q: Serialize,
+    A: DeserializeOwned + Send + 'static,
+{
+    /// Connects to `address` and does the handshake, within `timeout`.
+    ///
+    /// # Errors
+    /// If the connection cannot be opened in time, or the other side is not the expected kind of node.
+    pub async fn open(
+        network: &dyn Network,
+        address: &str,
+        link: Link,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        let connecting =
+            async { handshake(network.dial(address).await.map_err(WireError::Dial)?, link).await };
+        let opened = match tokio::time::timeout(timeout, connecting).await {
+            Ok(opened) => opened,
+            Err(_) => Err(WireError::Silent(timeout)),
+        };
+        let frames = opened.map_err(|source| CallError::Connect { address: address.to_owned(), source })?;
+        let parts = frames.into_parts();
+        let (from, to) = tokio::io::split(parts.io);
+        // Start with what was received together with the hello.
+        let stream = FramedRead::new(Cursor::new(parts.read_buf).chain(from), parts.codec);
+        let (outgoing, queue) = mpsc::channel(WRITE_QUEUE);
+        let waiting: Waiting<A> = Arc::new(Mutex::new(Some(HashMap::new())));
+        // When the last clone is dropped, the writer ends and closes the stream. The other side then closes
+        // it, too, which ends the reader. If the stream breaks, the reader ends all requests.
+        executor::spawn(write_frames(to, queue, FOR_EVER));
+        executor::spawn(read_answers(stream, waiting.clone()));
+        Ok(Self {
+            address: address.into(),
+            link,
+            next: Arc::new(AtomicU64::new(0)),
+            outgoing,
+            waiting,
+            asks: PhantomData,
+        })
+    }
+
+    /// Sends a request and waits for its answer.
+    ///
+    /// If the future is dropped, the answer is ignored. The request may still be carried out.
+    ///
+    /// # Errors
+    /// If the request cannot be sent, or the connection closes before the answer arrives.
+    pub async fn call(&self, request: &Q) -> Result<A, CallError> {
+        let id = self.next.fetch_add(1, Ordering::Relaxed);
+        let limit = self.link.request_limit() as u64;
+        let frame = to_frame(&Envelope { id, body: request }).map_err(|error| match error {
+            CodecError::TooLarge { size, .. } => CallError::TooLarge { bytes: size as u64, limit },
+            _ => CallError::NotEncoded { what: type_name::<Q>() },
+        })?;
+        let bytes = frame.len() as u64;
+        if bytes > limit {
+            return Err(CallError::TooLarge { bytes, limit });
+        }
+        let (sender, answer) = oneshot::channel();
+        match self.waiting.lock().as_mut() {
+            Some(waiting) => waiting.insert(id, sender),
+            None => return Err(self.lost()),
+        };
+        let _forget = Forget { waiting: &self.waiting, id };
+        self.outgoing.send(frame).await.map_err(|_| self.lost())?;
+        answer.await.map_err(|_| self.lost())
+    }
+
+    /// Whether the connection has ended.
+    pub fn is_closed(&self) -> bool {
+        self.outgoing.is_closed() || self.waiting.lock().is_none()
+    }
+
+    fn lost(&self) -> CallError {
+        CallError::Lost { address: self.address.to_string() }
+    }
+}
+
+/// Removes a request from those in flight when it is dropped.
+struct Forget<'a, A> {
+    waiting: &'a Waiting<A>,
+    id: u64,
+}
+
+impl<A> Drop for Forget<'_, A> {
+    fn drop(&mut self) {
+        if let Some(waiting) = self.waiting.lock().as_mut() {
+            waiting.remove(&self.id);
+        }
+    }
+}
+
+async fn read_answers<A: DeserializeOwned>(
+    mut stream: FramedRead<impl AsyncRead + Unpin, FrameCodec>,
+    waiting: Waiting<A>,
+) {
+    while let Some(Ok(frame)) = stream.next().await {
+        match from_frame::<Envelope<A>>(&frame) {
+            Ok(Envelope { id, body }) => {
+                let asked = waiting.lock().as_mut().and_then(|waiting| waiting.remove(&id));
+                if let Some(asked) = asked {
+                    // The caller may just have given up.
+                    let _ = asked.send(body);
+                }
+            }
+            Err(error) => {
+                veil_env::warn!(%error, "answer not understood, connection dropped");
+                break;
+            }
+        }
+    }
+    // This drops the senders, so every caller learns that no answer will come.
+    waiting.lock().take();
+}

@@ -1,0 +1,184 @@
+//! Splits a stream into frames: a 4-byte big-endian length, followed by the content.
+//!
+//! A length beyond the limit of the connection is refused. Memory is only allocated as data arrives. A frame
+//! that arrives too slowly ends the connection.
+
+use std::{io, time::Duration};
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use tokio::time::Instant;
+use tokio_util::codec::{Decoder, Encoder};
+
+/// Size of the length field, bytes.
+pub const HEAD: usize = 4;
+/// Maximum amount of memory that is allocated ahead of the data, bytes.
+const AHEAD: usize = 64 << 10;
+/// How long a frame may take, in addition to the time that it needs at [`SLOWEST`].
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The minimum speed of the other side, bytes per second.
+pub(crate) const SLOWEST: f64 = 1e5;
+
+/// Splits a stream into frames of limited length.
+#[derive(Debug)]
+pub struct FrameCodec {
+    limit: usize,
+    /// When the current frame began to arrive.
+    since: Option<Instant>,
+}
+
+impl FrameCodec {
+    /// Accepts frames of up to `limit` bytes.
+    pub fn up_to(limit: usize) -> Self {
+        Self { limit, since: None }
+    }
+
+    /// Changes the maximum length of a frame, bytes.
+    pub fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
+    /// The length of the next frame, if it has arrived. Fails if it exceeds the limit.
+    pub(crate) fn length(&self, arrived: &BytesMut) -> io::Result<Option<usize>> {
+        arrived.first_chunk::<HEAD>().map(|head| self.length_in(*head)).transpose()
+    }
+
+    /// The length of the frame that begins with this field.
+    ///
+    /// # Errors
+    /// If it exceeds the limit.
+    pub fn length_in(&self, head: [u8; HEAD]) -> io::Result<usize> {
+        let length = u32::from_be_bytes(head) as usize;
+        if length > self.limit { Err(too_long(length, self.limit)) } else { Ok(length) }
+    }
+
+    /// Starts the time limit of the next frame.
+    pub(crate) fn begin(&mut self, now: Instant) {
+        self.since = Some(now);
+    }
+
+    /// Stops the time limit.
+    pub(crate) fn end(&mut self) {
+        self.since = None;
+    }
+
+    /// When the current frame began to arrive.
+    pub(crate) fn began(&self) -> Option<Instant> {
+        self.since
+    }
+}
+
+/// The length field of a frame with this many bytes. All limits are below 4 GiB.
+pub fn head_of(length: usize) -> [u8; HEAD] {
+    (length as u32).to_be_bytes()
+}
+
+/// Time limit for a frame of this length.
+pub(crate) fn arrival_timeout(length: usize) -> Duration {
+    TIMEOUT + Duration::from_secs_f64(length as f64 / SLOWEST)
+}
+
+fn too_long(length: usize, limit: usize) -> io::Error {
+    let reason = format!("a frame of {length} bytes, the limit is {limit}");
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
+
+impl Decoder for FrameCodec {
+    type Item = BytesMut;
+    type Error = io::Error;
+
+    fn decode(&mut self, arrived: &mut BytesMut) -> io::Result<Option<BytesMut>> {
+        if arrived.is_empty() {
+            return Ok(None);
+        }
+        let since = *self.since.get_or_insert_with(Instant::now);
+        let Some(length) = self.length(arrived)? else {
+            return slow(since, HEAD).map(|()| None);
+        };
+        let missing = (HEAD + length).saturating_sub(arrived.len());
+        if missing > 0 {
+            arrived.reserve(missing.min(AHEAD));
+            return slow(since, length).map(|()| None);
+        }
+        self.since = None;
+        arrived.advance(HEAD);
+        Ok(Some(arrived.split_to(length)))
+    }
+}
+
+/// Fails if a frame of this length is overdue.
+fn slow(since: Instant, length: usize) -> io::Result<()> {
+    let (waited, timeout) = (since.elapsed(), arrival_timeout(length));
+    if waited <= timeout {
+        return Ok(());
+    }
+    let reason = format!("a frame of {length} bytes has not arrived within {timeout:.0?}");
+    Err(io::Error::new(io::ErrorKind::TimedOut, reason))
+}
+
+impl Encoder<Bytes> for FrameCodec {
+    type Error = io::Error;
+
+    fn encode(&mut self, frame: Bytes, out: &mut BytesMut) -> io::Result<()> {
+        if frame.len() > self.limit {
+            return Err(too_long(frame.len(), self.limit));
+        }
+        out.reserve(HEAD + frame.len());
+        out.put_slice(&head_of(frame.len()));
+        out.extend_from_slice(&frame);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frame_is_a_length_and_its_bytes() {
+        let (mut codec, mut wire) = (FrameCodec::up_to(8), BytesMut::new());
+        codec.encode(Bytes::from_static(b"abc"), &mut wire).unwrap();
+        codec.encode(Bytes::new(), &mut wire).unwrap();
+        assert_eq!(&wire[..], b"\x00\x00\x00\x03abc\x00\x00\x00\x00");
+        let mut arrived = BytesMut::new();
+        let mut frames = Vec::new();
+        for byte in wire {
+            arrived.put_u8(byte);
+            frames.extend(codec.decode(&mut arrived).unwrap());
+        }
+        assert_eq!(frames, [&b"abc"[..], b""]);
+    }
+
+    #[test]
+    fn a_length_beyond_the_limit_is_refused_both_ways() {
+        let mut codec = FrameCodec::up_to(8);
+        let mut arrived = BytesMut::from(&b"\x00\x00\x00\x09"[..]);
+        let refused = codec.decode(&mut arrived).unwrap_err().to_string();
+        assert_eq!(refused, "a frame of 9 bytes, the limit is 8");
+        assert!(codec.encode(Bytes::from_static(&[0; 9]), &mut arrived).is_err());
+    }
+
+    #[test]
+    fn a_length_that_was_only_announced_takes_no_room() {
+        let mut codec = FrameCodec::up_to(80 << 20);
+        let mut arrived = BytesMut::from(&b"\x05\x00\x00\x00"[..]);
+        assert!(codec.decode(&mut arrived).unwrap().is_none());
+        assert!(arrived.capacity() <= 2 * AHEAD, "{} bytes for nothing", arrived.capacity());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_byte_a_second_is_too_slow() {
+        let mut codec = FrameCodec::up_to(1_000_000);
+        let mut arrived = BytesMut::from(&b"\x00\x00\x03\xe8"[..]);
+        let began = Instant::now();
+        let refused = loop {
+            match codec.decode(&mut arrived) {
+                Ok(frame) => assert!(frame.is_none()),
+                Err(refused) => break refused,
+            }
+            tokio::time::advance(Duration::from_secs(1)).await;
+            arrived.put_u8(0);
+        };
+        assert_eq!(refused.kind(), io::ErrorKind::TimedOut);
+        assert!(began.elapsed() <= TIMEOUT + Duration::from_secs(2), "{:?}", began.elapsed());
+    }
+}
