@@ -12,7 +12,22 @@ pub use evaluation_analysis::{
 pub use evaluation_check as check;
 #[cfg(feature = "mutants")]
 pub use evaluation_experiment::mutants;
-pub use evaluation_experiment::{experiment, gate, history, overlay, regress, simulate};
+pub use evaluation_experiment::{experiment, gate, history, overlay, regress};
 pub use evaluation_report::{self as report, ci, figure};
-pub use evaluation_run::{self as run, foreign_text};
+pub use evaluation_run::{self as run, escape};
 pub use loadgen_record::{quantity, statistics};
+
+#[deprecated = "use `escape`"]
+pub use self::escape as foreign_text;
+
+/// Plays a scenario in many simulated worlds, one for each seed, and looks for broken invariants.
+pub mod simulate {
+    pub use evaluation_experiment::simulate::*;
+
+    /// The released name of [`SeedResult`].
+    #[deprecated = "use `SeedResult`"]
+    pub type Played = SeedResult;
+
+    #[deprecated = "use `run_seed`"]
+    pub use self::run_seed as play;
+}

@@ -19,10 +19,10 @@ use evaluation_experiment::{
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
 };
-use evaluation_report::{self as report, Made, ci, summary::Summary, terminal};
-use evaluation_run::foreign_text;
+use evaluation_report::{Made, ci, summary::Summary, terminal};
+use evaluation_run::escape;
 use indicatif::ProgressBar;
-use loadgen_console::{self as say, Verbosity};
+use loadgen_console::{self as console, Verbosity};
 use loadgen_run::cli::{
     Failure, Reseed, RunArgs, ShellCommand, end_on_signals,
     node::{self as child, NodeCommand},
@@ -199,7 +199,7 @@ fn main() -> ExitCode {
     // First of all, so that an unknown name is reported at once.
     #[cfg(feature = "mutants")]
     veil_types::mutant::planted();
-    let arguments: Arguments = match say::parse() {
+    let arguments: Arguments = match console::parse() {
         Ok(arguments) => arguments,
         Err(code) => {
             if code != ExitCode::SUCCESS {
@@ -209,12 +209,12 @@ fn main() -> ExitCode {
             return code;
         }
     };
-    say::init(arguments.verbosity);
+    console::init(arguments.verbosity);
     let junit = arguments.command.junit().map(Path::to_owned);
     let ready = ci::ensure_writable(junit.as_deref()).map_err(anyhow::Error::from);
     ready.and_then(|()| execute(arguments.command)).unwrap_or_else(|error| {
-        let why = foreign_text::lines(&say::sentence(&error));
-        say::error(&why);
+        let why = escape::lines(&console::sentence(&error));
+        console::error(&why);
         ci::tell_error(&why, junit.as_deref());
         EXIT_UNUSABLE.into()
     })
@@ -244,7 +244,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
             }
             match run_scenario(*run, all.only()?, RESEED) {
                 Ok(folder) => {
-                    let folder_name = foreign_text::line(&folder.display().to_string());
+                    let folder_name = escape::line(&folder.display().to_string());
                     end_on_signals(format!("no report was made; `evaluation report {folder_name}` makes it"));
                     report(&folder, json, junit.as_deref(), file.as_deref())
                 }
@@ -261,7 +261,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),
         Command::Regress(args) => regress::main(*args),
         Command::Simulate(args) => simulate::main(&args),
-        Command::Seed(args) => simulate::play(&args, RESEED),
+        Command::Seed(args) => simulate::run_seed(&args, RESEED),
         Command::History { folder } => append_history(&folder),
         #[cfg(feature = "mutants")]
         Command::Mutants(mutants) => evaluation_experiment::mutants::main(&mutants),
@@ -274,19 +274,19 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
 /// Makes the report of a run directory, tells a CI of it, and prints it in short or as JSON. `about` is its scenario file, if
 /// that is known.
 fn report(run: &Path, json: bool, junit: Option<&Path>, about: Option<&Path>) -> anyhow::Result<ExitCode> {
-    let Made { run, assessment, html } = show("making the report", || report::make(run))?;
+    let Made { run, assessment, html } = show("making the report", || evaluation_report::make(run))?;
     ci::tell(&[ci::of_run(&run, &assessment)], junit, about)?;
 
     let text =
         if json { Summary::of(&run, &assessment).to_json() } else { terminal::render(&assessment, &html) };
-    say::print(&text).with_context(|| format!("the report is {}", html.display()))?;
+    console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(assessment.judgement.verdict.into())
 }
 
 /// Appends runs to their histories, and prints the files.
 fn append_history(folder: &Path) -> anyhow::Result<ExitCode> {
     for table in history::append(folder)? {
-        say::print(&format!("{}\n", foreign_text::line(&table.display().to_string())))?;
+        console::print(&format!("{}\n", escape::line(&table.display().to_string())))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -299,14 +299,14 @@ fn overlay(runs: &[PathBuf], out: Option<&Path>, json: bool) -> anyhow::Result<E
     } else {
         overlay::terminal::render(&overlay, &html)
     };
-    say::print(&text).with_context(|| format!("the overlay is {}", html.display()))?;
+    console::print(&text).with_context(|| format!("the overlay is {}", html.display()))?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Does something, and shows on a terminal that it does.
 fn show<T>(message: &'static str, work: impl FnOnce() -> T) -> T {
     // Draws itself on a terminal only.
-    let progress = if say::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
+    let progress = if console::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
     let progress = progress.with_message(message);
     progress.enable_steady_tick(Duration::from_millis(100));
     let done = work();

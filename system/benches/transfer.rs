@@ -99,9 +99,9 @@ fn folder() -> io::Result<TempDir> {
 }
 
 #[derive(Clone)]
-struct Shelf(Holding);
+struct OneFile(Holding);
 
-impl Shelf {
+impl OneFile {
     fn new(folder: &Path, file: &[u8]) -> Self {
         let path = folder.join("own.png");
         fs::write(&path, file).expect("a file is written");
@@ -109,7 +109,7 @@ impl Shelf {
     }
 }
 
-impl Holdings for Shelf {
+impl Holdings for OneFile {
     fn open<'a>(
         &'a self,
         _caller: &'a PublicKey,
@@ -137,7 +137,7 @@ fn listen(address: SocketAddr, buffers: Option<u32>) -> io::Result<TcpListener> 
     socket.listen(16)
 }
 
-async fn serve_all(listener: TcpListener, shelf: Shelf) -> io::Result<()> {
+async fn serve_all(listener: TcpListener, shelf: OneFile) -> io::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
@@ -211,7 +211,7 @@ async fn pair(folder: &Path, original: usize) -> io::Result<(Fetcher, usize)> {
     let (file, block) = sealed(original);
     let listener = listen(SocketAddr::from(([127, 0, 0, 1], 0)), None)?;
     let address = listener.local_addr()?;
-    tokio::spawn(serve_all(listener, Shelf::new(folder, &file)));
+    tokio::spawn(serve_all(listener, OneFile::new(folder, &file)));
     let fetcher = Fetcher::new(folder, block, address, None);
     fetcher.fetch().await;
     Ok((fetcher, file.len()))
@@ -347,7 +347,7 @@ fn addresses(first: SocketAddr) -> impl Iterator<Item = (SocketAddr, Option<u32>
 /// Serves the large file until it is killed.
 async fn serve_with_each(first: SocketAddr) -> io::Result<()> {
     let folder = folder()?;
-    let shelf = Shelf::new(folder.path(), &sealed(LARGE).0);
+    let shelf = OneFile::new(folder.path(), &sealed(LARGE).0);
     for (address, buffers) in addresses(first) {
         tokio::spawn(serve_all(listen(address, buffers)?, shelf.clone()));
     }

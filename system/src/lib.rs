@@ -22,13 +22,10 @@ pub mod cli;
 pub use veil_client as client;
 pub use veil_consensus as consensus;
 pub use veil_crypto::{identity, seal};
-pub use veil_directory as directory;
 pub use veil_election::{self as election, balance};
 pub use veil_env as env;
 pub use veil_node as node;
 pub use veil_page as page;
-pub use veil_peer as peer;
-pub use veil_types::codec;
 #[cfg(feature = "mutants")]
 pub use veil_types::mutant;
 pub use veil_user as user;
@@ -41,4 +38,40 @@ pub mod types {
         ClusterName, GroupName, ImageId, InvalidId, InvalidName, Media, Member, NodeId, RequestId, UserName,
         in_json,
     };
+}
+
+// The modules below add the released names of what was renamed. An enum or a function keeps its old name by `pub use`,
+// because a type alias cannot be used to import variants.
+
+/// Encodes and decodes everything that is stored or sent.
+pub mod codec {
+    pub use veil_types::codec::*;
+
+    #[deprecated = "use `untrusted`"]
+    pub use self::untrusted as foreign;
+}
+
+/// The replicated directory.
+pub mod directory {
+    pub use veil_directory::*;
+
+    #[deprecated = "use `DumpCursor`"]
+    pub use self::DumpCursor as DumpPlace;
+
+    /// The released name of [`ListCursor`].
+    #[deprecated = "use `ListCursor`"]
+    pub type ListPlace = ListCursor;
+}
+
+/// A user's peer.
+pub mod peer {
+    pub use veil_peer::*;
+
+    /// Sends sealed files from peer to peer, verified and resumable.
+    pub mod transfer {
+        pub use veil_peer::transfer::*;
+
+        #[deprecated = "use `unrelated_part`"]
+        pub use self::unrelated_part as foreign_part;
+    }
 }

@@ -3,7 +3,7 @@
 
 use clap::{Args, Command, CommandFactory as _};
 
-use super::{Cli, ClusterArgs, print::put_with};
+use super::{Cli, ClusterArgs, terminal::print::put_with};
 
 /// The heading of the options with a separate page.
 pub(super) const CONNECTION: &str = "Connection";

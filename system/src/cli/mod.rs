@@ -2,67 +2,17 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-mod account;
-mod block;
-mod capacity;
+mod args;
 mod cluster;
-mod describe;
 mod dev;
-mod directory;
-mod duration;
-mod escape;
-mod fetch;
-mod file;
-mod gallery;
-mod grant;
-mod group;
-mod health;
 mod help;
-mod hide;
-mod home;
-mod image;
-mod inbox;
-mod inspect;
-mod invite;
-mod join;
-mod keepers;
-mod leader;
-mod library;
-mod list;
-mod log;
-mod member;
-mod node;
-mod online;
-mod open;
-mod output;
-mod passphrase;
-mod password;
-mod peer;
-mod picture;
-mod print;
-mod qr;
-mod queue;
-mod rate;
-mod register;
-mod repair;
-mod request;
-mod restore;
-mod reveal;
-mod rules;
-mod seal;
-mod send;
-mod session;
-mod several;
+mod hiding;
+mod images;
+mod operator;
+mod peers;
 mod shell;
-mod show;
-mod status;
-mod target;
-mod tasks;
-mod trust;
-mod unreachable;
-mod usage;
-mod user_or_group;
-mod view;
+mod terminal;
+mod users;
 
 use std::{
     pin::{Pin, pin},
@@ -79,13 +29,27 @@ use veil_env::{
 use veil_types::ClusterName;
 
 use self::{
-    file::{ensure_apart, read_file, read_sealed},
+    args::{
+        duration,
+        file::{ensure_apart, read_file, read_sealed},
+        session::HomeArgs,
+        trust::TrustArgs,
+    },
     help::CONNECTION,
-    home::HomeArgs,
-    log::Verbosity,
-    print::{Form, Stream, Unprinted, complain, fail, say, say_json},
-    queue::Queued,
-    trust::TrustArgs,
+    hiding::{capacity, hide, reveal},
+    images::{
+        describe, grant, inbox, inspect, list,
+        queue::{self, Queued},
+        repair, request, restore, rules, seal, view,
+    },
+    operator::{directory, health, leader, member, node, status, tasks},
+    peers::{fetch, gallery, library, online, open, peer, send},
+    terminal::{
+        log::{self, Verbosity},
+        print::{self, Form, Stream, Unprinted, complain, fail, say, say_json},
+        unreachable,
+    },
+    users::{account, block, group, invite, join, keepers, register, usage},
 };
 
 /// Share images, and decide who may view them, and how often.

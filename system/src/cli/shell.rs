@@ -6,7 +6,7 @@ use anyhow::Context;
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 
-use super::{Cli, print::put_with};
+use super::{Cli, terminal::print::put_with};
 
 /// Print completions for a shell.
 ///

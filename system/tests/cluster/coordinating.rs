@@ -208,7 +208,7 @@ async fn split(cluster: &Cluster) -> [Epoch; 2] {
         if first.node != second.node && cluster.nodes[&first.node].coordination().is_own {
             return [first, second];
         }
-        cluster.wires.mend(first.node);
+        cluster.wires.heal(first.node);
     }
 }
 
@@ -266,7 +266,7 @@ async fn two_coordinators_in_a_partition_cost_duplicate_work_and_the_result_is_t
         tokio::spawn(sealed_at(cluster.network.clone(), address, seal.clone()))
     });
     let among_others = among_others.await.unwrap();
-    cluster.wires.mend(first.node);
+    cluster.wires.heal(first.node);
     let files = [apart.await.unwrap(), among_others].map(|png| SealedFile::read(&png).unwrap());
 
     // There is one image with one view, and both files hold it.

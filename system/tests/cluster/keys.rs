@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use veil::{
     alarm::Alarm,
     client::{Client, ClientError, Keys},
-    directory::{DumpPlace, EndSession, Record, Refusal, Restore},
+    directory::{DumpCursor, EndSession, Record, Refusal, Restore},
     env::Entropy,
     identity::{ClusterKeys, SessionToken},
     node::RaftConfig,
@@ -92,7 +92,7 @@ async fn keys_are_told_by_who_is_sure_that_the_session_lives_and_nobody_else() {
         |answer: &Answer| matches!(answer, Err(ServiceError::Unconfirmed(_) | ServiceError::NotLeader(_)));
     let answer = keys_of(&cluster, slow, &lost).await;
     assert!(unsure(&answer), "{answer:?}");
-    cluster.wires.mend(slow);
+    cluster.wires.heal(slow);
     loop {
         match keys_of(&cluster, slow, &lost).await {
             Err(ServiceError::Declined(Refusal::NoSession)) => break,
@@ -239,7 +239,7 @@ async fn who_lacks_a_key_lets_another_lead_and_every_view_is_shown() {
 async fn dump(client: &Client) -> Vec<Record> {
     let mut records = Vec::new();
     for first in
-        [DumpPlace::Settings, DumpPlace::Users(None), DumpPlace::Groups(None), DumpPlace::Images(None)]
+        [DumpCursor::Settings, DumpCursor::Users(None), DumpCursor::Groups(None), DumpCursor::Images(None)]
     {
         let mut place = first;
         loop {

@@ -103,7 +103,7 @@ async fn a_follower_that_lags_waits_until_it_can_tell() {
     // Enough time for a wrong answer.
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert!(!reading.is_finished(), "a node that is cut off has answered");
-    cluster.wires.mend(slow);
+    cluster.wires.heal(slow);
     assert!(reading.await.unwrap().contains(&name("anna")));
 }
 
@@ -126,7 +126,7 @@ async fn a_node_that_is_cut_off_does_not_answer_from_what_it_has() {
                 "{refused:?}"
             );
         }
-        cluster.wires.mend(id);
+        cluster.wires.heal(id);
         loop {
             if let Ok(users) = node.users().await {
                 assert!(users.contains(&name(&format!("without-{id}"))), "{users:?}");
@@ -161,7 +161,7 @@ async fn stale_reads_are_answered_by_whoever_is_cut_off_and_tell_their_age() {
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        cluster.wires.mend(id);
+        cluster.wires.heal(id);
         loop {
             let (users, age_ms) = node.stale_users().await;
             if age_ms < 1_000 {

@@ -42,21 +42,21 @@ impl Wires {
         Self { pipes, ..Self::default() }
     }
 
-    /// Holds back everything that a node sends or receives, until [`mend`](Self::mend).
+    /// Holds back everything that a node sends or receives, until [`heal`](Self::heal).
     pub fn cut_off(&self, id: u64) {
         self.cut_off.send_modify(|cut| {
             cut.insert(id);
         });
     }
 
-    /// Holds back everything that is sent to a node, until [`mend`](Self::mend).
+    /// Holds back everything that is sent to a node, until [`heal`](Self::heal).
     pub fn deafen(&self, id: u64) {
         self.deaf.send_modify(|deaf| {
             deaf.insert(id);
         });
     }
 
-    pub fn mend(&self, id: u64) {
+    pub fn heal(&self, id: u64) {
         for nodes in [&self.cut_off, &self.deaf] {
             nodes.send_modify(|nodes| {
                 nodes.remove(&id);

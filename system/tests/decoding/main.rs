@@ -7,7 +7,7 @@ use proptest::{prelude::*, test_runner::TestRunner};
 use serde::de::DeserializeOwned;
 use veil::{
     codec,
-    codec::foreign::{GROWTH, ROOM},
+    codec::untrusted::{GROWTH, ROOM},
     consensus::raft::{ClusterAnswer, ClusterRequest},
     wire::{
         client::{Answer, Asked},

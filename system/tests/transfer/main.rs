@@ -60,9 +60,9 @@ fn sealed() -> (Vec<u8>, SignedBlock) {
 }
 
 /// Gives its file to the viewer alone.
-struct Shelf(Holding);
+struct OneFile(Holding);
 
-impl Holdings for Shelf {
+impl Holdings for OneFile {
     fn open<'a>(
         &'a self,
         caller: &'a PublicKey,
@@ -104,7 +104,7 @@ async fn a_large_file_takes_little_memory_on_either_side() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        let shelf = Shelf(holding);
+        let shelf = OneFile(holding);
         while let Ok((stream, _)) = listener.accept().await {
             let (stream, caller) = accept(Box::new(stream), &owner()).await.unwrap();
             // The viewer leaves without a farewell. To panic for that would take memory, for the backtrace.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_check::{self as check, CheckReport};
+use evaluation_check::CheckReport;
 use evaluation_run::{ErrorCount, Operation, RunDirectory};
 use loadgen_record::{limit::Stalls, statistics::Latencies};
 use loadgen_scenario::{OperationKind, OutcomeKind};
@@ -119,7 +119,7 @@ impl Count {
 /// Computes all results of a run. This is a pure function without I/O.
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
-    let checks = check::run_all(run);
+    let checks = evaluation_check::run_all(run);
     let limits = limit::evaluate(run, &failovers);
     let mut counts: BTreeMap<OperationKind, Count> = BTreeMap::new();
     for operation in run.measured() {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use crate::spans::{Span, Spans};
 
 /// Maximum number of settings that may have been the last one. If there are more, nothing is said.
-const MOST: usize = 1_000;
+const MAX_SETTINGS: usize = 1_000;
 
 /// A call that set the number of views left, or may have.
 #[derive(Debug, Clone, Copy)]
@@ -114,7 +114,7 @@ impl Left {
                 least = Some(least.map_or(*counts_for, |least| least.min(*counts_for)));
             }
             looked_at += 1;
-            if looked_at == MOST {
+            if looked_at == MAX_SETTINGS {
                 return None;
             }
         }

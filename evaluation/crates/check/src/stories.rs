@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_types::ImageId;
 
 use crate::{Checker, Evidence, Examined, Violations};
@@ -41,18 +41,18 @@ impl Story {
     fn add(&mut self, exchange: Exchange<'_>) {
         let is_after = self.revoked_ns.is_some_and(|revoked_ns| revoked_ns < exchange.sent_ns);
         match (exchange.call, exchange.shown) {
-            (Call::Fetch { .. }, Shown::Done(_)) => self.fetched = true,
-            (Call::Grant { views: 0, .. }, Shown::Done(_)) => self.revoked_ns = exchange.done_ns,
-            (Call::Grant { views: 1.., .. }, Shown::Done(_)) => self.revoked_ns = None,
-            (Call::Grant { views: 1.., .. }, Shown::Unknown) => self.given_late = true,
-            (Call::View { .. }, Shown::Done(_)) => {
+            (Call::Fetch { .. }, Observed::Done(_)) => self.fetched = true,
+            (Call::Grant { views: 0, .. }, Observed::Done(_)) => self.revoked_ns = exchange.done_ns,
+            (Call::Grant { views: 1.., .. }, Observed::Done(_)) => self.revoked_ns = None,
+            (Call::Grant { views: 1.., .. }, Observed::Unknown) => self.given_late = true,
+            (Call::View { .. }, Observed::Done(_)) => {
                 self.viewed += 1;
                 if is_after {
                     self.seen_after = Some(exchange.op);
                 }
             }
-            (Call::View { .. }, Shown::UsedUp) => self.refused_after |= is_after,
-            (Call::View { .. }, Shown::Unknown) => self.unknown += 1,
+            (Call::View { .. }, Observed::UsedUp) => self.refused_after |= is_after,
+            (Call::View { .. }, Observed::Unknown) => self.unknown += 1,
             _ => {}
         }
     }
@@ -90,7 +90,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let exchanges = &evidence.history.exchanges;
     let ends = || {
         exchanges.iter().filter_map(|exchange| match (exchange.call, exchange.shown) {
-            (Call::EndStory { owner, image, viewer }, Shown::Done(Reply::Told { left, used })) => {
+            (Call::EndStory { owner, image, viewer }, Observed::Done(Reply::Told { left, used })) => {
                 Some((image, owner, viewer, left, used))
             }
             _ => None,

@@ -8,7 +8,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_types::ImageId;
 
 use crate::{
@@ -44,7 +44,7 @@ impl<'a> Known<'a> {
         let Some(span) = Span::of(&exchange) else { return };
         match exchange.call {
             Call::Seal { owner, grants, .. } => {
-                let Shown::Done(Reply::Sealed { image, .. }) = exchange.shown else { return };
+                let Observed::Done(Reply::Sealed { image, .. }) = exchange.shown else { return };
                 self.owners.insert(image, owner);
                 grants.iter().for_each(|(viewer, views)| self.set(image, viewer, views, span));
             }
@@ -101,10 +101,10 @@ impl What {
 impl<'a> Transfer<'a> {
     fn of(exchange: Exchange<'a>) -> Option<Self> {
         let (viewer, image, what, intact) = match (exchange.call, exchange.shown) {
-            (Call::Fetch { viewer, image }, Shown::Done(Reply::Fetched { intact })) => {
+            (Call::Fetch { viewer, image }, Observed::Done(Reply::Fetched { intact })) => {
                 (viewer, image, What::File, intact)
             }
-            (Call::Thumbnail { viewer, image }, Shown::Done(Reply::Thumbnail { intact })) => {
+            (Call::Thumbnail { viewer, image }, Observed::Done(Reply::Thumbnail { intact })) => {
                 (viewer, image, What::Thumbnail, Some(intact))
             }
             _ => return None,
@@ -120,7 +120,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
         // The check `refusals` judges refusals.
         let has_failed = |exchange: Exchange<'_>| {
             matches!(exchange.call, Call::Fetch { .. } | Call::Thumbnail { .. })
-                && exchange.shown == Shown::Nothing
+                && exchange.shown == Observed::Nothing
         };
         return match evidence.cut_off() {
             Some(reason) => Examined::nothing_seen(reason),

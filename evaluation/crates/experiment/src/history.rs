@@ -6,8 +6,8 @@ use std::{
 };
 
 use evaluation_report::{Folder, ReportError};
-use evaluation_run::foreign_text::cell;
-use loadgen_record::{RecordError, foreign, statistics::Distribution};
+use evaluation_run::escape::cell;
+use loadgen_record::{RecordError, statistics::Distribution, untrusted};
 use ring::digest::{Context, SHA256};
 
 use crate::{
@@ -61,7 +61,7 @@ pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
     for (name, mut runs) in tables {
         runs.sort();
         let path = folder.join(&name);
-        let known = if path.exists() { foreign::read_text(&path, MAX_BYTES)? } else { String::new() };
+        let known = if path.exists() { untrusted::read_text(&path, MAX_BYTES)? } else { String::new() };
         let wrong = |reason| HistoryTableError::Table { path: path.clone(), reason };
         let mut table = Table::read(known).map_err(wrong)?;
         // Computing the numbers of a run takes a while, so skip those that are there already.

@@ -5,7 +5,7 @@ use evaluation_analysis::{
     series::Bucket,
     waits::Wait,
 };
-use evaluation_run::{ErrorCount, foreign_text::cell};
+use evaluation_run::{ErrorCount, escape::cell};
 use loadgen_record::process_name;
 use loadgen_scenario::OperationKind;
 

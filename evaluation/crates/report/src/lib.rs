@@ -14,7 +14,6 @@ pub mod markdown;
 #[doc(hidden)]
 pub mod page;
 mod stages;
-mod style;
 pub mod summary;
 mod tables;
 pub mod terminal;

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
 use evaluation_check::CheckResult;
-use evaluation_run::{RunDirectory, foreign_text::line};
+use evaluation_run::{RunDirectory, escape::line};
 use loadgen_record::quantity::thousands;
 
 use crate::{

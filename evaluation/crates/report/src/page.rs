@@ -1,9 +1,11 @@
 //! The common parts of all pages: head, headings, tables, figures and marks.
 
-use evaluation_run::foreign_text;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use evaluation_run::escape;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use ring::digest::{SHA256, digest};
 
-use crate::{figure::Figure, style};
+use crate::figure::{Figure, theme};
 
 /// A complete page that works offline, and also without its `script`.
 pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
@@ -13,9 +15,9 @@ pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                meta http-equiv="Content-Security-Policy" content=(style::policy(script));
+                meta http-equiv="Content-Security-Policy" content=(policy(script));
                 title { (title) }
-                style { (PreEscaped(style::sheet())) }
+                style { (PreEscaped(sheet())) }
             }
             body {
                 main { (body) }
@@ -23,7 +25,7 @@ pub fn page(title: &str, body: &Markup, script: Option<&str>) -> String {
             }
         }
     };
-    foreign_text::lines(&page.into_string())
+    escape::lines(&page.into_string())
 }
 
 /// A heading that links can lead to: `What ran where` is `#what-ran-where`.
@@ -57,4 +59,22 @@ pub fn mark(class: &str, word: &str) -> Markup {
         _ => "?",
     };
     html! { span class={ "mark " (class) } { (sign) " " (word) } }
+}
+
+const CSS: &str = include_str!("style.css");
+
+/// The style sheet, with the colours of figures.
+pub fn sheet() -> String {
+    let (bright, dark, figures) = (theme::variables(false), theme::variables(true), theme::dark_rules());
+    format!(
+        "{CSS}:root {{ {bright}}}\n@media screen and (prefers-color-scheme: dark) {{\n:root {{ {dark}}}\n{figures}}}\n"
+    )
+}
+
+/// Tells browsers to load nothing, and to run nothing but `script`, if there is one.
+pub fn policy(script: Option<&str>) -> String {
+    let scripts = script.map_or_else(String::new, |script| {
+        format!("; script-src 'sha256-{}'", STANDARD.encode(digest(&SHA256, script.as_bytes())))
+    });
+    format!("default-src 'none'; style-src 'unsafe-inline'{scripts}")
 }

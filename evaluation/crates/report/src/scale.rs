@@ -6,7 +6,7 @@ use evaluation_analysis::assessment::assess;
 use evaluation_check::CheckResult;
 use evaluation_run::{
     RunDirectory,
-    synthetic::played::{self, Play},
+    synthetic::generated::{self, HistoryPlan},
 };
 
 use crate::write;
@@ -57,9 +57,9 @@ fn ten_million_operations_of_everything() {
     }
     let count = std::env::var("OPERATIONS").ok().and_then(|count| count.parse().ok()).unwrap_or(10_000_000);
     let folder = tempfile::tempdir().unwrap();
-    played::write(
+    generated::write(
         folder.path(),
-        Play {
+        HistoryPlan {
             seed: 0,
             operations: count,
             users: 5_000,

@@ -3,7 +3,7 @@
 use std::{fmt::Write, path::Path};
 
 use evaluation_analysis::assessment::Assessment;
-use evaluation_run::foreign_text::line;
+use evaluation_run::escape::line;
 use loadgen_record::quantity::thousands;
 
 use crate::{

@@ -167,7 +167,7 @@ fn the_page_needs_nothing_but_itself() {
     assert_eq!(page.matches("<script").count(), 2);
     let (_, script) = page.split_once("<script>").unwrap();
     let (script, _) = script.split_once("</script>").unwrap();
-    assert!(page.contains(&style::policy(Some(script))), "the page is not allowed to run its script");
+    assert!(page.contains(&page::policy(Some(script))), "the page is not allowed to run its script");
     assert!(page.contains(
         "n2, the leader, was killed at 15.0 s; no waiting user was answered for 353 to 354 ms; nothing acknowledged was lost"
     ));

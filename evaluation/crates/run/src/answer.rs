@@ -1,6 +1,6 @@
 //! Answers in packed form. Most of them are short; the others are stored separately.
 
-use loadgen_record::{self as record, Outcome};
+use loadgen_record::Outcome;
 use veil_directory::{Notice, Refusal};
 use veil_types::ImageId;
 
@@ -8,7 +8,7 @@ use crate::words::{Glossary, ImageNumber, Part, Words};
 
 /// What an exchange shows about the directory.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Shown<'a> {
+pub enum Observed<'a> {
     /// It was done, or the question was answered.
     Done(Reply<'a>),
     /// It was refused, and nothing has changed. The refusal shows the state of the directory.
@@ -23,7 +23,7 @@ pub enum Shown<'a> {
     Nothing,
 }
 
-/// The answer. [`record::Reply`] describes the variants.
+/// The answer. [`loadgen_record::Reply`] describes the variants.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Reply<'a> {
     Sealed {
@@ -101,7 +101,7 @@ pub(crate) enum LongAnswer {
 impl PackedAnswer {
     /// Packs an answer. Long answers are added to `others`.
     pub(crate) fn pack(outcome: Outcome, glossary: &mut Glossary, others: &mut Vec<LongAnswer>) -> Self {
-        use record::Reply;
+        use loadgen_record::Reply;
         let long = match outcome {
             Outcome::Unknown(_) => return Self::Unknown,
             Outcome::Failed(_) => return Self::Nothing,
@@ -134,20 +134,20 @@ impl PackedAnswer {
     }
 
     /// The answer, given all `long` answers.
-    pub(crate) fn show<'a>(self, words: &Words, long: &'a [LongAnswer]) -> Shown<'a> {
+    pub(crate) fn show<'a>(self, words: &Words, long: &'a [LongAnswer]) -> Observed<'a> {
         match self {
-            Self::Unknown => Shown::Unknown,
-            Self::Nothing => Shown::Nothing,
-            Self::UsedUp => Shown::UsedUp,
-            Self::NotProven => Shown::NotProven,
-            Self::Done => Shown::Done(Reply::Done),
+            Self::Unknown => Observed::Unknown,
+            Self::Nothing => Observed::Nothing,
+            Self::UsedUp => Observed::UsedUp,
+            Self::NotProven => Observed::NotProven,
+            Self::Done => Observed::Done(Reply::Done),
             Self::Sealed { image, intact } => {
-                Shown::Done(Reply::Sealed { image: ImageId::show(image, words), intact })
+                Observed::Done(Reply::Sealed { image: ImageId::show(image, words), intact })
             }
-            Self::Viewed { views_left, intact } => Shown::Done(Reply::Viewed { views_left, intact }),
-            Self::Granted { views_left } => Shown::Done(Reply::Granted { views_left }),
-            Self::Fetched { intact } => Shown::Done(Reply::Fetched { intact }),
-            Self::Thumbnail { intact } => Shown::Done(Reply::Thumbnail { intact }),
+            Self::Viewed { views_left, intact } => Observed::Done(Reply::Viewed { views_left, intact }),
+            Self::Granted { views_left } => Observed::Done(Reply::Granted { views_left }),
+            Self::Fetched { intact } => Observed::Done(Reply::Fetched { intact }),
+            Self::Thumbnail { intact } => Observed::Done(Reply::Thumbnail { intact }),
             Self::Long(place) => long[place as usize].show(),
         }
     }
@@ -172,9 +172,9 @@ impl LongAnswer {
         }
     }
 
-    fn show(&self) -> Shown<'_> {
-        Shown::Done(match self {
-            Self::Refused(refusal) => return Shown::Refused(refusal),
+    fn show(&self) -> Observed<'_> {
+        Observed::Done(match self {
+            Self::Refused(refusal) => return Observed::Refused(refusal),
             Self::Members { members, whole } => Reply::Members { members, whole: *whole },
             Self::Inbox { notices, whole, dropped } => {
                 Reply::Inbox { notices, whole: *whole, dropped: *dropped }

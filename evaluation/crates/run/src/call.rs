@@ -1,11 +1,10 @@
 //! Requests in packed form. There are many, and they repeat the same users and images.
 
-use loadgen_record as record;
 use veil_types::ImageId;
 
 use crate::words::{Glossary, Name, Part, Words};
 
-/// Makes [`PackedCall`] and [`Call`], with the variants of [`record::Call`].
+/// Makes [`PackedCall`] and [`Call`], with the variants of [`loadgen_record::Call`].
 macro_rules! packed {
     ($(
         $(#[$about:meta])*
@@ -17,17 +16,17 @@ macro_rules! packed {
             $($call { $user: Name, $($part: <$type as Part>::Packed),* },)*
         }
 
-        /// A request: the same as a [`record::Call`], without copies.
+        /// A request: the same as a [`loadgen_record::Call`], without copies.
         #[derive(Debug, Clone, Copy)]
         #[allow(dead_code, reason = "checks do not look at every part of every call")]
         pub enum Call<'a> {
-            $($call { $user: &'a str, $($part: <$type as Part>::Shown<'a>),* },)*
+            $($call { $user: &'a str, $($part: <$type as Part>::Unpacked<'a>),* },)*
         }
 
         impl PackedCall {
-            fn of(call: record::Call, glossary: &mut Glossary) -> Self {
+            fn of(call: loadgen_record::Call, glossary: &mut Glossary) -> Self {
                 match call {
-                    $(record::Call::$call { $user, $($part),* } => {
+                    $(loadgen_record::Call::$call { $user, $($part),* } => {
                         Self::$call { $user: $user.pack(glossary), $($part: $part.pack(glossary)),* }
                     })*
                 }
@@ -57,10 +56,10 @@ loadgen_record::calls!(packed);
 
 impl PackedCall {
     /// Packs a call. A revocation becomes a grant of no views, because checks need not distinguish them.
-    pub(crate) fn pack(call: record::Call, glossary: &mut Glossary) -> Self {
+    pub(crate) fn pack(call: loadgen_record::Call, glossary: &mut Glossary) -> Self {
         let call = match call {
-            record::Call::Revoke { owner, image, viewer } => {
-                record::Call::Grant { owner, image, viewer, views: 0 }
+            loadgen_record::Call::Revoke { owner, image, viewer } => {
+                loadgen_record::Call::Grant { owner, image, viewer, views: 0 }
             }
             call => call,
         };

@@ -1,11 +1,11 @@
 //! Requests with their answers, in packed form. There are many, and most of them are short.
 
-use loadgen_record::{self as record, Outcome};
+use loadgen_record::Outcome;
 
 use crate::{
-    answer::{LongAnswer, PackedAnswer, Shown},
+    answer::{LongAnswer, Observed, PackedAnswer},
     call::{Call, PackedCall},
-    sample::Sample,
+    history::Sample,
     sort::sort,
     words::{Glossary, Words},
 };
@@ -29,18 +29,18 @@ pub struct Exchange<'a> {
     /// What the user asked for.
     pub call: Call<'a>,
     /// What the answer shows about the directory.
-    pub shown: Shown<'a>,
+    pub shown: Observed<'a>,
 }
 
 impl Exchange<'_> {
     /// Whether it may have taken effect although no answer says so.
     pub fn is_unknown(&self) -> bool {
-        matches!(self.shown, Shown::Unknown)
+        matches!(self.shown, Observed::Unknown)
     }
 
     /// Whether it was done.
     pub fn is_done(&self) -> bool {
-        matches!(self.shown, Shown::Done(_))
+        matches!(self.shown, Observed::Done(_))
     }
 }
 
@@ -98,7 +98,7 @@ pub(crate) struct Packer {
 
 impl Packer {
     /// Adds a request. Returns its index, for the answer.
-    pub(crate) fn ask(&mut self, op: u64, sent_ns: i64, call: record::Call) -> usize {
+    pub(crate) fn ask(&mut self, op: u64, sent_ns: i64, call: loadgen_record::Call) -> usize {
         let call = PackedCall::pack(call, &mut self.glossary);
         self.packed.rows.push(Row { op, sent_ns, done_ns: NEVER_NS, call, answer: PackedAnswer::Unknown });
         self.packed.rows.len() - 1
@@ -151,7 +151,7 @@ mod tests {
     use crate::Reply;
 
     /// Packs calls with their answers, each sent a nanosecond after the one before.
-    fn packed(said: Vec<(record::Call, Option<Outcome>)>) -> Exchanges {
+    fn packed(said: Vec<(loadgen_record::Call, Option<Outcome>)>) -> Exchanges {
         let mut packer = Packer::default();
         for (op, (call, outcome)) in (0..).zip(said) {
             let place = packer.ask(op, op as i64, call);
@@ -166,37 +166,38 @@ mod tests {
     fn what_was_asked_and_answered_comes_back() {
         let (anna, ben, image) = ("anna".to_owned(), "ben".to_owned(), ImageId(7));
         let grants = vec![(ben.clone(), 3), ("carl".to_owned(), 0)];
-        let seal = record::Call::Seal { owner: anna.clone(), grants, digest: [9; 32] };
-        let view = || record::Call::View { viewer: ben.clone(), image };
-        let revoke = record::Call::Revoke { owner: anna, image, viewer: ben.clone() };
+        let seal = loadgen_record::Call::Seal { owner: anna.clone(), grants, digest: [9; 32] };
+        let view = || loadgen_record::Call::View { viewer: ben.clone(), image };
+        let revoke = loadgen_record::Call::Revoke { owner: anna, image, viewer: ben.clone() };
         let used_up = Refusal::QuotaUsedUp { image, viewer: "ben".parse().unwrap() };
         let exchanges = packed(vec![
-            (seal, Some(Outcome::Ok(record::Reply::Sealed { image, intact: Some(true) }))),
+            (seal, Some(Outcome::Ok(loadgen_record::Reply::Sealed { image, intact: Some(true) }))),
             (view(), Some(Outcome::Refused(used_up.clone()))),
             (view(), None),
-            (revoke, Some(Outcome::Ok(record::Reply::Granted { views_left: 0 }))),
+            (revoke, Some(Outcome::Ok(loadgen_record::Reply::Granted { views_left: 0 }))),
         ]);
         let said: Vec<Exchange<'_>> = exchanges.iter().collect();
         let Call::Seal { owner: "anna", grants, digest: [9, ..] } = said[0].call else {
             panic!("{:?}", said[0].call)
         };
         assert_eq!(grants.iter().collect::<Vec<_>>(), [("ben", 3), ("carl", 0)]);
-        assert_eq!(said[0].shown, Shown::Done(Reply::Sealed { image, intact: Some(true) }));
-        assert_eq!((said[1].shown, said[1].done_ns), (Shown::Refused(&used_up), Some(6)));
-        assert_eq!((said[2].shown, said[2].done_ns), (Shown::Unknown, None));
+        assert_eq!(said[0].shown, Observed::Done(Reply::Sealed { image, intact: Some(true) }));
+        assert_eq!((said[1].shown, said[1].done_ns), (Observed::Refused(&used_up), Some(6)));
+        assert_eq!((said[2].shown, said[2].done_ns), (Observed::Unknown, None));
         assert!(matches!(said[3].call, Call::Grant { owner: "anna", viewer: "ben", views: 0, .. }));
         assert!(size_of::<Row>() <= 56, "{}", size_of::<Row>());
     }
 
     #[test]
     fn where_replies_name_too_much_some_name_nothing() {
-        let list = || record::Call::ListMembers { user: "anna".into(), group: "chess".into() };
+        let list = || loadgen_record::Call::ListMembers { user: "anna".into(), group: "chess".into() };
         let members = vec![String::new(); MAX_NAMED / 8];
-        let named = || Some(Outcome::Ok(record::Reply::Members { members: members.clone(), whole: true }));
+        let named =
+            || Some(Outcome::Ok(loadgen_record::Reply::Members { members: members.clone(), whole: true }));
         let exchanges = packed((0..20).map(|_| (list(), named())).collect());
-        let left = exchanges
-            .iter()
-            .filter(|one| matches!(one.shown, Shown::Done(Reply::Members { members: [_, ..], whole: true })));
+        let left = exchanges.iter().filter(|one| {
+            matches!(one.shown, Observed::Done(Reply::Members { members: [_, ..], whole: true }))
+        });
         assert!((1..=8).contains(&left.count()) && exchanges.named.one_in() > 1);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use loadgen_record::{Call, HistoryRecord, Operation, Outcome, Reply};
+use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use crate::{
@@ -62,7 +62,7 @@ pub(crate) struct Join {
     /// The numbers of all operations that have begun.
     begun: Numbers,
     /// For each operation that has not ended: its index, and that of its exchange.
-    in_flight: HashMap<u64, (usize, Said)>,
+    in_flight: HashMap<u64, (usize, Stored)>,
     exchanges: exchange::Packer,
     listings: listings::Packer,
     errors: Errors,
@@ -84,7 +84,7 @@ impl Numbers {
 
 /// Where the exchange of an operation is stored.
 #[derive(Debug, Clone, Copy)]
-enum Said {
+enum Stored {
     /// The index among the exchanges.
     Exchange(usize),
     /// Among the listings, once it is answered. Contains the index of its user.
@@ -102,19 +102,19 @@ impl Join {
             HistoryRecord::Invoke { op, due_ns, at_ns, call } => {
                 let operation = Operation::new(call.kind(), OutcomeKind::Unknown, due_ns, Some(at_ns), None);
                 let place = self.begin(op, operation)?;
-                let said = match call {
+                let stored = match call {
                     Call::Discover { user } | Call::DiscoverStale { user } => {
-                        Said::Listing(self.listings.user(user))
+                        Stored::Listing(self.listings.user(user))
                     }
                     call => {
                         let sent_ns = at_ns.saturating_sub(self.clock_error_ns);
-                        Said::Exchange(self.exchanges.ask(op, sent_ns, call))
+                        Stored::Exchange(self.exchanges.ask(op, sent_ns, call))
                     }
                 };
-                self.in_flight.insert(op, (place, said));
+                self.in_flight.insert(op, (place, stored));
             }
             HistoryRecord::Complete { op, at_ns, outcome } => {
-                let (place, said) = self.in_flight.remove(&op).ok_or(HistoryError::NotInFlight(op))?;
+                let (place, stored) = self.in_flight.remove(&op).ok_or(HistoryError::NotInFlight(op))?;
                 let operation = &mut self.operations[place];
                 let sent_ns = operation.sent_ns();
                 *operation = operation.at(sent_ns, Some(at_ns));
@@ -122,9 +122,9 @@ impl Join {
                 self.errors.end(operation, &outcome);
                 let stale = operation.kind == OperationKind::DiscoverStale;
                 let done_ns = at_ns.saturating_add(self.clock_error_ns);
-                match said {
-                    Said::Exchange(exchange) => self.exchanges.answer(exchange, done_ns, outcome),
-                    Said::Listing(user) => {
+                match stored {
+                    Stored::Exchange(exchange) => self.exchanges.answer(exchange, done_ns, outcome),
+                    Stored::Listing(user) => {
                         let sent_ns = sent_ns.unwrap_or(at_ns).saturating_sub(self.clock_error_ns);
                         self.list(Asked { op, user, stale, sent_ns, done_ns }, outcome);
                     }
@@ -174,6 +174,50 @@ impl Join {
             listings: self.listings.finish(),
             errors: self.errors.finish(),
         }
+    }
+}
+
+/// What is missing in the history that was `found`, compared with what `manifest` says was recorded, in words; `None`
+/// if it is
+/// complete.
+pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
+    let Some(recorded) = &manifest.history else {
+        return Some("the version that made the run did not count its records".to_owned());
+    };
+    if let Some(missing) = recorded.missing(manifest.generators) {
+        return Some(missing);
+    }
+    if found.records != recorded.whole.records {
+        Some(format!("{} records were made, and {} are there", recorded.whole.records, found.records))
+    } else if found.blake3 != recorded.whole.blake3 {
+        Some("the records that are there are not those that were made".to_owned())
+    } else {
+        None
+    }
+}
+
+/// One in a number of operations, which is a power of two.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Sample {
+    halvings: u32,
+}
+
+impl Sample {
+    /// One in this many is kept; 1 means all.
+    pub fn one_in(self) -> u64 {
+        1 << self.halvings
+    }
+
+    /// Whether an operation is in the sample.
+    pub fn keeps(self, op: u64) -> bool {
+        // Numbers are consecutive, and the operations behind them may have a period.
+        let mixed = op.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (mixed ^ (mixed >> 32)) & (self.one_in() - 1) == 0
+    }
+
+    /// Halves the sample.
+    pub(crate) fn thin(&mut self) {
+        self.halvings = (self.halvings + 1).min(u64::BITS - 1);
     }
 }
 

@@ -6,9 +6,9 @@ mod behind;
 #[doc(hidden)]
 mod call;
 mod errors;
+pub mod escape;
 #[doc(hidden)]
 mod exchange;
-pub mod foreign_text;
 mod history;
 mod listings;
 mod log;
@@ -17,12 +17,10 @@ pub mod parallel;
 mod phases;
 mod quotes;
 mod reading;
-mod sample;
 mod sort;
 #[cfg(any(test, feature = "synthetic"))]
 #[doc(hidden)]
 pub mod synthetic;
-mod whole;
 #[doc(hidden)]
 mod words;
 
@@ -33,26 +31,26 @@ use std::{
 };
 
 use loadgen_record::{
-    self as record, Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
-    file, foreign,
+    Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file,
     limit::{Recordings, Stalls},
+    untrusted,
 };
 use loadgen_scenario::Scenario;
 
 #[doc(hidden)]
-pub use answer::{Reply, Shown};
+pub use answer::{Observed, Reply};
 #[doc(hidden)]
 pub use call::Call;
 pub use errors::ErrorCount;
 #[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
+pub use history::Sample;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
 pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use phases::Phases;
 pub use quotes::{LogLine, is_around};
-pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.
 const MAX_SCENARIO: u64 = 1 << 20;
@@ -162,17 +160,19 @@ impl RunDirectory {
         let is_finished = is_there(&path.join(file::MANIFEST));
         let manifest =
             Manifest::read(&path.join(if is_finished { file::MANIFEST } else { file::UNFINISHED }))?;
-        let events = if_present(&path.join(file::EVENTS), record::read_events)?.unwrap_or_default();
+        let events = if_present(&path.join(file::EVENTS), loadgen_record::read_events)?.unwrap_or_default();
         let machine =
-            if_present(&path.join(file::MACHINE), record::read_machine_samples)?.unwrap_or_default();
-        let nodes = if_present(&path.join(file::NODES), record::read_node_samples)?.unwrap_or_default();
-        let stages = if_present(&path.join(file::STAGES), record::read_stage_samples)?.unwrap_or_default();
+            if_present(&path.join(file::MACHINE), loadgen_record::read_machine_samples)?.unwrap_or_default();
+        let nodes =
+            if_present(&path.join(file::NODES), loadgen_record::read_node_samples)?.unwrap_or_default();
+        let stages =
+            if_present(&path.join(file::STAGES), loadgen_record::read_stage_samples)?.unwrap_or_default();
         let readback = if_present(&path.join(file::READBACK), Readback::read)?;
 
         let (history, history_flaw) = if is_finished {
             let (history, counted) =
                 reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
-            (history, whole::flaw(&counted, &manifest))
+            (history, history::flaw(&counted, &manifest))
         } else {
             (
                 reading::read_unfinished(path, manifest.generators)?,
@@ -313,7 +313,7 @@ fn is_there(path: &Path) -> bool {
 
 /// Reads and validates the scenario. Also returns its text.
 fn load_scenario(path: &Path) -> Result<(Scenario, String), RunDirectoryError> {
-    let text = foreign::read_text(path, MAX_SCENARIO)?;
+    let text = untrusted::read_text(path, MAX_SCENARIO)?;
     let name = path.display().to_string();
     let scenario = Scenario::parse(&text, &name).map_err(|e| RunDirectoryError::Scenario(e.to_string()))?;
     Ok((scenario, text))

@@ -6,7 +6,7 @@ use std::{
     path::{Component, Path},
 };
 
-use loadgen_record::{Manifest, foreign};
+use loadgen_record::{Manifest, untrusted};
 
 /// How much of the end is read, bytes.
 const TAIL_BYTES: u64 = 16 << 10;
@@ -63,7 +63,7 @@ pub(crate) fn is_plain(path: &str) -> bool {
 
 fn read_tail(folder: &Path, way: &Path) -> io::Result<LogTail> {
     // Do not follow a link, or read a pipe that never ends.
-    let mut file = foreign::open_inside(folder, way)?;
+    let mut file = untrusted::open_inside(folder, way)?;
     let bytes = file.metadata()?.len();
     let skipped = bytes.saturating_sub(TAIL_BYTES);
     file.seek(SeekFrom::Start(skipped))?;

@@ -8,9 +8,9 @@ use std::{
     time::SystemTime,
 };
 
-use loadgen_record::{Event, EventKind, Manifest, foreign};
+use loadgen_record::{Event, EventKind, Manifest, untrusted};
 
-use crate::{foreign_text, log::is_plain};
+use crate::{escape, log::is_plain};
 
 /// Lines are kept from this long before a fault or its healing until this long after it, s.
 const BEFORE_S: f64 = 0.5;
@@ -60,7 +60,7 @@ pub(crate) fn read(folder: &Path, manifest: &Manifest, events: &[Event]) -> Vec<
     for node in &manifest.nodes {
         let Some(path) = node.log.as_deref().filter(|path| is_plain(path)) else { continue };
         // The section with the end of the log says that it cannot be read.
-        let Ok(file) = foreign::open_inside(folder, Path::new(path)) else { continue };
+        let Ok(file) = untrusted::open_inside(folder, Path::new(path)) else { continue };
         let all = BufReader::new(file.take(MAX_READ)).split(b'\n').map_while(Result::ok);
         let near = all.filter_map(|line| parse(&line, node.id, began)).filter(|line| {
             // The last event that had happened by then, or was about to.
@@ -82,7 +82,7 @@ fn parse(line: &[u8], node: u64, began: SystemTime) -> Option<LogLine> {
         Ok(after) => after.as_secs_f64(),
         Err(before) => -before.duration().as_secs_f64(),
     };
-    let text: String = foreign_text::line(text.trim()).chars().take(MAX_LETTERS).collect();
+    let text: String = escape::line(text.trim()).chars().take(MAX_LETTERS).collect();
     Some(LogLine { at_s, node, text })
 }
 

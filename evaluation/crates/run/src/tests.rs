@@ -1,4 +1,4 @@
-mod shown;
+mod packing;
 
 use super::*;
 use crate::synthetic::{self, SyntheticRun};

@@ -48,11 +48,11 @@ pub trait Part {
     /// The packed form.
     type Packed: Copy;
     /// As checks see it.
-    type Shown<'a>;
+    type Unpacked<'a>;
 
     fn pack(self, glossary: &mut Glossary) -> Self::Packed;
 
-    fn show(packed: Self::Packed, words: &Words) -> Self::Shown<'_>;
+    fn show(packed: Self::Packed, words: &Words) -> Self::Unpacked<'_>;
 }
 
 /// The name of a user or a group.
@@ -61,7 +61,7 @@ pub struct Name(u32);
 
 impl Part for String {
     type Packed = Name;
-    type Shown<'a> = &'a str;
+    type Unpacked<'a> = &'a str;
 
     fn pack(self, glossary: &mut Glossary) -> Name {
         Name(glossary.names.place(self, &mut glossary.words.names))
@@ -78,7 +78,7 @@ pub struct ImageNumber(u32);
 
 impl Part for ImageId {
     type Packed = ImageNumber;
-    type Shown<'a> = ImageId;
+    type Unpacked<'a> = ImageId;
 
     fn pack(self, glossary: &mut Glossary) -> ImageNumber {
         ImageNumber(glossary.images.place(self, &mut glossary.words.images))
@@ -95,7 +95,7 @@ pub struct Digest(u32);
 
 impl Part for [u8; 32] {
     type Packed = Digest;
-    type Shown<'a> = &'a [u8; 32];
+    type Unpacked<'a> = &'a [u8; 32];
 
     fn pack(self, glossary: &mut Glossary) -> Digest {
         glossary.words.digests.push(self);
@@ -116,7 +116,7 @@ pub struct Grants {
 
 impl Part for Vec<(String, u32)> {
     type Packed = Grants;
-    type Shown<'a> = Given<'a>;
+    type Unpacked<'a> = Given<'a>;
 
     fn pack(self, glossary: &mut Glossary) -> Grants {
         let (first, length) = (glossary.words.given.len() as u32, self.len() as u32);
@@ -151,7 +151,7 @@ macro_rules! plain {
     ($($kind:ty),*) => {
         $(impl Part for $kind {
             type Packed = Self;
-            type Shown<'a> = Self;
+            type Unpacked<'a> = Self;
 
             fn pack(self, _: &mut Glossary) -> Self {
                 self

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, fmt, future::ready, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
 use veil_env::{
     disk::DiskTrouble,
     network::{Network, Tcp},
@@ -11,7 +12,7 @@ use veil_env::{
 use veil_types::{Member, NodeId};
 
 use crate::{
-    Containers, DriverError, NodeLimits,
+    DriverError, NodeLimits,
     access::NodeAccess,
     error::LocalError,
     link::{DirectedLink, Shape},
@@ -208,4 +209,36 @@ pub struct Description {
     pub container_names: BTreeMap<NodeId, String>,
     /// The version that the servers of another system report.
     pub server_version: Option<String>,
+}
+
+/// How the nodes' containers were created.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Containers {
+    /// The engine and its versions: `Docker 20.10.24, API 1.41`.
+    pub engine: String,
+    /// The image's id: `sha256:…`.
+    pub image: String,
+    /// The image's size, bytes.
+    pub image_bytes: u64,
+    /// The network between the nodes.
+    pub network: String,
+    /// The subnet of this network, such as `172.30.0.0/24`.
+    pub subnet: String,
+    /// The containers of the load generators, if these ran inside this network.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub generators: Vec<String>,
+}
+
+/// The number of the first peer process. Nodes have lower ones.
+pub const FIRST_PEER: u64 = 1001;
+/// The number of the first server of the database with the log. Peer processes have lower ones.
+pub const FIRST_DATABASE: u64 = 2001;
+
+/// The name of a process, by its number: `n1` is a node, `p1` a peer process, `d1` a server of the database.
+pub fn process_name(number: u64) -> String {
+    match number {
+        FIRST_DATABASE.. => format!("d{}", number - FIRST_DATABASE + 1),
+        FIRST_PEER.. => format!("p{}", number - FIRST_PEER + 1),
+        _ => format!("n{number}"),
+    }
 }

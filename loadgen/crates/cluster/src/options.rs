@@ -1,12 +1,10 @@
 //! The settings with which a driver starts a cluster.
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use veil_config::{CoordinatorConfig, ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig};
 use veil_types::{Member, NodeId};
-
-use crate::NodeLimits;
 
 /// How nodes are started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -115,4 +113,34 @@ pub fn everybody_may_register() -> LimitsConfig {
         registrations_per_minute_per_address: 0,
         ..LimitsConfig::default()
     }
+}
+
+/// A machine with a Docker engine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Host {
+    /// The address of the engine, as seen from this machine: `unix:///run/b.sock`, `tcp://10.0.0.2:2376` or
+    /// `ssh://root@10.0.0.2`.
+    pub engine: String,
+    /// For an engine at a `tcp://` address that speaks TLS: the folder with `ca.pem`, `cert.pem` and `key.pem`.
+    pub certificates: Option<PathBuf>,
+    /// Its address in the network that connects all hosts and this machine.
+    pub address: IpAddr,
+    /// The engine's socket on the host itself.
+    pub socket: PathBuf,
+}
+
+impl Host {
+    /// The default path of an engine's socket.
+    pub const SOCKET: &str = "/var/run/docker.sock";
+}
+
+/// What each node may use, according to the scenario. An absent value means that there is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize)]
+pub struct NodeLimits {
+    /// Processor time, in cores. Can be a fraction.
+    pub cpus: Option<f64>,
+    /// Memory in bytes, without swap.
+    pub memory_bytes: Option<u64>,
+    /// The size of the data volume, in bytes.
+    pub disk_bytes: Option<u64>,
 }

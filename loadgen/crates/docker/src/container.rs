@@ -42,7 +42,7 @@ const NODE_MEMORY: u64 = 4 << 30;
 /// Memory of a load generator, bytes.
 pub(crate) const GENERATOR_MEMORY: u64 = 4 << 30;
 /// Memory of a container that only keeps a volume, bytes.
-pub(crate) const KEEPER_MEMORY: u64 = 64 << 20;
+pub(crate) const HOLDER_MEMORY: u64 = 64 << 20;
 /// Maximum number of processes and threads in a container. A node has at most about 1,600 threads, of which 1,024 seal
 /// and 512 are for blocking calls.
 const PIDS: i64 = 2_048;
@@ -54,7 +54,7 @@ pub(crate) const HOST_NETWORK: &str = "host";
 
 /// Where a node's container is.
 #[derive(Debug, Clone)]
-pub(crate) enum Place {
+pub(crate) enum Location {
     /// In the run's network on this machine, at this address. It can mount this machine's files.
     Here { network: String, address: Ipv4Addr },
     /// In the network of another host. Files are sent there.
@@ -66,7 +66,7 @@ pub(crate) enum Place {
 pub(crate) struct Spec {
     pub(crate) name: String,
     pub(crate) image: String,
-    pub(crate) place: Place,
+    pub(crate) place: Location,
     /// The folder on this machine that holds `node.toml`.
     pub(crate) folder: PathBuf,
     /// The number of the node.
@@ -92,16 +92,16 @@ impl Spec {
             .await
             .map_err(failed(format!("make the volume {}", self.name)))?;
         if self.limits.disk_bytes.is_some() {
-            let keeper = self.keeper();
-            create_container(engine, &keeper, self.keeping()).await?;
-            let started = engine.docker.start_container(&keeper, None).await;
-            started.map_err(failed(format!("start {keeper}")))?;
+            let holder = self.holder();
+            create_container(engine, &holder, self.keeping()).await?;
+            let started = engine.docker.start_container(&holder, None).await;
+            started.map_err(failed(format!("start {holder}")))?;
         }
         create_container(engine, &self.name, self.node()?).await
     }
 
     /// The name of the container that keeps a volume in memory while the node is down.
-    pub(crate) fn keeper(&self) -> String {
+    pub(crate) fn holder(&self) -> String {
         format!("{}-keeper", self.name)
     }
 
@@ -112,7 +112,7 @@ impl Spec {
             host_config: Some(HostConfig {
                 mounts: Some(vec![volume(&self.name, DATA)]),
                 network_mode: Some("none".to_owned()),
-                ..confined(KEEPER_MEMORY)
+                ..confined(HOLDER_MEMORY)
             }),
             ..self.body()
         }
@@ -122,7 +122,7 @@ impl Spec {
     pub(crate) async fn remove(&self, engine: &Engine) -> Result<(), DriverError> {
         engine.remove_container(&self.name).await?;
         if self.limits.disk_bytes.is_some() {
-            engine.remove_container(&self.keeper()).await?;
+            engine.remove_container(&self.holder()).await?;
         }
         engine.remove_volume(&self.name).await
     }
@@ -138,7 +138,7 @@ impl Spec {
             cpu_quota: Some(quota(self.limits.cpus)),
             ..confined(self.limits.memory_bytes.unwrap_or(NODE_MEMORY))
         };
-        let Place::Here { network, address } = &self.place else {
+        let Location::Here { network, address } = &self.place else {
             return Ok(ContainerCreateBody {
                 cmd: Some(["node", "--config", SENT_CONFIG].map(str::to_owned).to_vec()),
                 host_config: Some(HostConfig {

@@ -16,11 +16,11 @@ use veil_types::NodeId;
 
 use crate::{
     DockerCluster,
-    container::{Place, Spec, quota},
+    container::{Location, Spec, quota},
     disk,
     error::failed,
+    network::routing::Routing,
     nodes::{KILL, Node},
-    routing::Routing,
 };
 
 /// How long a node may take to end when it is asked to.
@@ -132,7 +132,7 @@ impl LinkControl for DockerCluster {
             }
             let cluster = &self.0.node(to)?.config.listen.cluster;
             let from = self.0.node(from)?;
-            if let Place::There = from.spec.place {
+            if let Location::There = from.spec.place {
                 // Links between hosts that faults disturb have proxies. This link has none, so it is enough to ask the
                 // node from here.
                 let network = self.0.credentials.as_a_node(Arc::new(Tcp::default()));

@@ -36,7 +36,7 @@ pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError
     let archive = stream::iter(std::iter::once(Bytes::from(header(size))).chain(pieces));
     let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
     // The file must be smaller than the volume, because existing files take space too.
-    match engine.docker.upload_to_container(&spec.keeper(), Some(into), body_stream(archive)).await {
+    match engine.docker.upload_to_container(&spec.holder(), Some(into), body_stream(archive)).await {
         Err(Error::DockerResponseServerError { message, .. }) if message.contains(FULL) => Ok(()),
         Err(error) => Err(failed(what())(error)),
         Ok(()) => Err(failed(what())(Error::DockerStreamError { error: "there is space left".to_owned() })),
@@ -47,7 +47,7 @@ pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError
 pub(crate) async fn free(engine: &Engine, spec: &Spec) -> Result<(), DriverError> {
     let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
     let empty = body_full(Bytes::from(header(0)));
-    let freed = engine.docker.upload_to_container(&spec.keeper(), Some(into), empty).await;
+    let freed = engine.docker.upload_to_container(&spec.holder(), Some(into), empty).await;
     freed.map_err(failed(format!("free the volume {}", spec.name)))
 }
 

@@ -18,8 +18,7 @@ use veil_env::os_error::with_causes;
 
 use crate::{
     error::{EngineError, failed},
-    secure::SecureEngine,
-    tunnel::Tunnel,
+    remote::{secure::SecureEngine, tunnel::Tunnel},
 };
 
 /// The status if an object does not exist.
@@ -118,18 +117,18 @@ impl Engine {
 
     /// Everything that a container has written to standard output and standard error.
     pub(crate) async fn log(&self, container: &str) -> Result<Vec<u8>, DriverError> {
-        self.said(container, LogsOptionsBuilder::default().stdout(true).stderr(true).build()).await
+        self.logs_of(container, LogsOptionsBuilder::default().stdout(true).stderr(true).build()).await
     }
 
     /// The standard error of a container.
     pub(crate) async fn complaints(&self, container: &str) -> Result<Vec<u8>, DriverError> {
-        self.said(container, LogsOptionsBuilder::default().stderr(true).build()).await
+        self.logs_of(container, LogsOptionsBuilder::default().stderr(true).build()).await
     }
 
-    async fn said(&self, container: &str, which: LogsOptions) -> Result<Vec<u8>, DriverError> {
-        let mut said = self.docker.logs(container, Some(which));
+    async fn logs_of(&self, container: &str, which: LogsOptions) -> Result<Vec<u8>, DriverError> {
+        let mut logs_of = self.docker.logs(container, Some(which));
         let mut log = Vec::new();
-        while let Some(piece) = said.next().await {
+        while let Some(piece) = logs_of.next().await {
             log.extend_from_slice(
                 &piece.map_err(failed(format!("read the log of {container}")))?.into_bytes(),
             );

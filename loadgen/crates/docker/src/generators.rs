@@ -19,11 +19,11 @@ use loadgen_cluster::{
 use tokio_util::io::StreamReader;
 
 use crate::{
-    addresses::Addresses,
     container::{DATA, GENERATOR_MEMORY, HOST_NETWORK, at, confined, create_container, no_health_check},
     engine::{Engine, how_it_ended},
     error::{EngineError, failed},
     mount::{Access, bind},
+    network::subnet::Addresses,
     nodes::{Generator, Nodes},
 };
 
@@ -66,7 +66,7 @@ impl Inside {
         let reports = output.filter_map(move |piece| {
             let report = match piece {
                 Ok(LogOutput::StdErr { message }) => {
-                    veil_env::warn!(generator = speaker, said = %String::from_utf8_lossy(&message).trim_end());
+                    veil_env::warn!(generator = speaker, logs_of = %String::from_utf8_lossy(&message).trim_end());
                     None
                 }
                 Ok(piece) => Some(Ok(piece.into_bytes())),

@@ -1,27 +1,18 @@
 //! The `docker` driver: every node is a container with an address of its own. The `hosts` driver is the same with several
 //! engines.
 
-mod addresses;
 mod container;
 mod control;
 mod disk;
 mod engine;
 mod error;
-mod files;
-mod filter;
 mod generators;
-mod hosts;
 mod image;
 mod mount;
-mod namespace;
-mod netem;
+mod network;
 mod nodes;
 mod owner;
-mod routing;
-mod secure;
-mod subnet;
-mod tunnel;
-mod watchdog;
+mod remote;
 
 use std::{
     collections::BTreeSet,
@@ -38,7 +29,7 @@ use veil_config::NodeConfig;
 use veil_types::{Member, NodeId};
 
 #[doc(hidden)]
-pub use self::watchdog::watch;
+pub use self::remote::watchdog::watch;
 use loadgen_cluster::{
     Cluster, Containers, Description, DiskControl, DriverError, NodeControl, NodeLimits, StartOptions,
     access::NodeAccess,
@@ -49,15 +40,16 @@ use loadgen_cluster::{
 use loadgen_drivers::credentials::Credentials;
 
 use self::{
-    addresses::Addresses,
     container::{
-        CLIENT_PORT, CLUSTER_KEY, CLUSTER_PORT, DATA, HOST_NETWORK, HTTP_PORT, Place, Spec, tls_files,
+        CLIENT_PORT, CLUSTER_KEY, CLUSTER_PORT, DATA, HOST_NETWORK, HTTP_PORT, Location, Spec, tls_files,
     },
     engine::Engine,
     generators::Inside,
+    network::{
+        routing::Routing,
+        subnet::{Addresses, Subnet},
+    },
     nodes::{Node, Nodes},
-    routing::Routing,
-    subnet::Subnet,
 };
 
 /// Nodes as containers. Dropping it removes them, their network and their volumes; logs are kept.
@@ -114,7 +106,7 @@ impl DockerCluster {
             let spec = Spec {
                 name: format!("{network}-n{}", member.id),
                 image: image.id.clone(),
-                place: Place::Here { network: network.clone(), address: subnet.node(member.id) },
+                place: Location::Here { network: network.clone(), address: subnet.node(member.id) },
                 folder: options.folder.join(format!("n{}", member.id)),
                 id: member.id,
                 credentials: credentials.clone(),

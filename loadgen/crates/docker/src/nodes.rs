@@ -30,17 +30,13 @@ use veil_env::network::Tcp;
 use veil_types::{Member, NodeId};
 
 use crate::{
-    addresses::Addresses,
-    container::{Place, Spec},
+    container::{Location, Spec},
     disk,
     engine::{Engine, how_it_ended},
     error::failed,
-    files, filter,
     image::NodeImage,
-    namespace::Namespace,
-    netem,
-    routing::Routing,
-    watchdog::Watchdog,
+    network::{filter, namespace::Namespace, netem, routing::Routing, subnet::Addresses},
+    remote::{files, watchdog::Watchdog},
 };
 
 /// How long a node may take from its start until it listens; it may have a long log to replay.
@@ -111,8 +107,8 @@ impl Nodes {
         write_config(node, config)?;
         node.spec.create(&node.engine).await?;
         match node.spec.place {
-            Place::Here { .. } => Ok(()),
-            Place::There => files::send(&node.engine, &node.spec).await,
+            Location::Here { .. } => Ok(()),
+            Location::There => files::send(&node.engine, &node.spec).await,
         }
     }
 
@@ -135,10 +131,10 @@ impl Nodes {
         });
         let gone = async {
             match node.spec.place {
-                Place::Here { .. } => process_end(pid).await,
+                Location::Here { .. } => process_end(pid).await,
                 // On another host, this is the first sign that the process is gone.
-                Place::There if signal == KILL => nobody_listens(&node.config.listen.cluster).await,
-                Place::There => std::future::pending().await,
+                Location::There if signal == KILL => nobody_listens(&node.config.listen.cluster).await,
+                Location::There => std::future::pending().await,
             }
         };
         tokio::select! {

@@ -8,4 +8,4 @@ pub mod routes;
 mod simulated;
 
 pub use process::{PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses};
-pub use simulated::{SimulatedCluster, first_panic, in_a_world};
+pub use simulated::{SimulatedCluster, first_panic, in_simulation};

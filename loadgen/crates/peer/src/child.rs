@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::Context as _;
 use loadgen_cluster::access::{Routed, Security};
-use loadgen_console as say;
+use loadgen_console as console;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Semaphore, time::timeout};
 use veil_client::Client;
@@ -53,7 +53,7 @@ pub fn main(config: &Path) -> anyhow::Result<()> {
     let text = fs::read(config).with_context(|| config.display().to_string())?;
     let config: HostConfig = serde_json::from_slice(&text).with_context(|| config.display().to_string())?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    runtime.block_on(host(config, |address| Ok(say::print(&format!("{address}\n"))?)))
+    runtime.block_on(host(config, |address| Ok(console::print(&format!("{address}\n"))?)))
 }
 
 /// Serves all users. Calls `listening` with the address as soon as it listens.

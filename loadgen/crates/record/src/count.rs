@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     RecordError,
     bounds::{HISTORY_HEAD, MAX_HISTORY_BYTES},
-    foreign,
+    untrusted,
 };
 
 /// The records of all operations of a run.
@@ -60,7 +60,7 @@ impl Counted {
     /// If the file cannot be read.
     pub fn of(path: &Path) -> Result<Self, RecordError> {
         let error = |e| RecordError::io(path, e);
-        let file = match foreign::open(path, MAX_HISTORY_BYTES) {
+        let file = match untrusted::open(path, MAX_HISTORY_BYTES) {
             Ok(file) => file,
             Err(RecordError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => {
                 return Ok(Self::default());

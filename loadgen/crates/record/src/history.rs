@@ -18,7 +18,7 @@ use veil_types::codec;
 use crate::{
     Bounds, Call, Counted, Outcome, RecordError,
     bounds::{HISTORY_HEAD, MAX_HISTORY_BYTES, MAX_RECORDS},
-    foreign,
+    untrusted,
 };
 
 const MAGIC: &[u8; 8] = b"VEILHIST";
@@ -222,7 +222,7 @@ impl HistoryReader {
     /// # Errors
     /// If it cannot be read, is too large, or is not a history of a supported version.
     pub fn open(path: &Path) -> Result<Self, RecordError> {
-        let file = Hashed::new(foreign::open(path, MAX_HISTORY_BYTES)?);
+        let file = Hashed::new(untrusted::open(path, MAX_HISTORY_BYTES)?);
         let mut input = BufReader::with_capacity(1 << 18, file);
         let mut head = [0; HISTORY_HEAD];
         input.read_exact(&mut head).map_err(|e| RecordError::io(path, e))?;

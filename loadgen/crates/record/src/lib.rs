@@ -8,7 +8,6 @@ mod bounds;
 mod call;
 mod count;
 mod events;
-pub mod foreign;
 mod history;
 pub mod interval;
 mod latency;
@@ -25,6 +24,7 @@ mod readback;
 mod rows;
 mod stages;
 pub mod statistics;
+pub mod untrusted;
 
 use bounds::Bounds;
 pub use bounds::{MAX_NODES, MAX_REASON, MAX_TIME_NS, MAX_TIME_S};
@@ -125,7 +125,7 @@ impl RecordError {
 
 /// Whether the run directory at `run` is still being written.
 pub fn is_running(run: &std::path::Path) -> bool {
-    let Ok(scenario) = foreign::open(&run.join(file::SCENARIO), u64::MAX) else { return false };
+    let Ok(scenario) = untrusted::open(&run.join(file::SCENARIO), u64::MAX) else { return false };
     rustix::fs::flock(&scenario, rustix::fs::FlockOperation::NonBlockingLockShared)
         .is_err_and(|error| error == rustix::io::Errno::WOULDBLOCK)
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Bounds, HistoryCount, RecordError,
     bounds::{MAX_NAME, MAX_NODES, MAX_REASON, MAX_RECORDS, MAX_TIME_S},
-    foreign,
+    untrusted,
 };
 
 /// The format of the run directory.
@@ -159,7 +159,7 @@ impl Manifest {
     /// # Errors
     /// If the file cannot be read, or is malformed, of another format, or impossible.
     pub fn read(path: &Path) -> Result<Self, RecordError> {
-        let text = foreign::read_text(path, MAX_BYTES)?;
+        let text = untrusted::read_text(path, MAX_BYTES)?;
         let manifest: Self = serde_json::from_str(&text).map_err(|e| RecordError::malformed(path, e))?;
         if manifest.format != FORMAT {
             let reason = format!("format is {}, this program reads {FORMAT}", manifest.format);

@@ -9,7 +9,7 @@ use std::{
     time::SystemTime,
 };
 
-use crate::{Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, foreign};
+use crate::{Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, untrusted};
 
 /// The maximum size of a log of latencies, bytes: one line for each second and tag, for a day.
 const MAX_LATENCIES: u64 = 4 << 30;
@@ -64,7 +64,7 @@ fn merge_histories(parts: &[PathBuf], into: &Path) -> Result<Counted, RecordErro
 }
 
 fn merge_latencies(parts: &[PathBuf], into: &Path, started: SystemTime) -> Result<(), RecordError> {
-    let read = |path: &PathBuf| foreign::read(path, MAX_LATENCIES);
+    let read = |path: &PathBuf| untrusted::read(path, MAX_LATENCIES);
     let texts = parts.iter().map(read).collect::<Result<Vec<_>, _>>()?;
     let mut sources = Vec::new();
     for (path, text) in parts.iter().zip(&texts) {

@@ -11,7 +11,7 @@ use veil_types::{ImageId, codec};
 use crate::{
     Bounds, RecordError,
     bounds::{MAX_NODES, MAX_REASON},
-    foreign,
+    untrusted,
 };
 
 /// The maximum number of views, and of log entries, of a run.
@@ -131,7 +131,7 @@ impl Readback {
     /// # Errors
     /// If the file cannot be read, or is malformed or impossible.
     pub fn read(path: &Path) -> Result<Self, RecordError> {
-        let bytes = foreign::read(path, codec::MAX_VALUE as u64)?;
+        let bytes = untrusted::read(path, codec::MAX_VALUE as u64)?;
         let readback = match bytes.strip_prefix(MAGIC) {
             Some([VERSION, value @ ..]) => codec::decode(value),
             Some([2, value @ ..]) => codec::decode(value).map(|second: earlier::Second| second.into()),

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs::File, path::Path};
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Bounds, RecordError, bounds::MAX_NODES, foreign};
+use crate::{Bounds, RecordError, bounds::MAX_NODES, untrusted};
 
 /// A row of a table.
 pub(crate) trait Row: Serialize + DeserializeOwned {
@@ -27,7 +27,7 @@ pub(crate) fn write<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> 
 }
 
 pub(crate) fn read<T: Row>(path: &Path) -> Result<Vec<T>, RecordError> {
-    let mut reader = csv::Reader::from_reader(foreign::open(path, T::MAX_BYTES)?);
+    let mut reader = csv::Reader::from_reader(untrusted::open(path, T::MAX_BYTES)?);
     let mut rows: Vec<T> = Vec::new();
     for row in reader.deserialize() {
         let row: T = row.map_err(|e| RecordError::malformed(path, e))?;

@@ -7,7 +7,6 @@
 pub mod cli;
 mod clocks;
 mod commit;
-mod companions;
 mod error;
 mod folder;
 mod gather;
@@ -24,7 +23,6 @@ mod progress;
 mod readback;
 mod social;
 mod stages;
-mod stalls;
 mod start;
 mod summary;
 mod system;
@@ -39,7 +37,6 @@ use std::{
 use tokio::{sync::watch, time::Instant};
 use veil_env::executor;
 
-use companions::start_peers;
 pub use error::RunError;
 pub use folder::make as make_folder;
 use journal::Journal;
@@ -60,8 +57,9 @@ use loading::load;
 pub use machine::describe as describe_machine;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
 use probe::Probe;
+use probe::Stalls;
 use progress::Step;
-use stalls::Stalls;
+use start::start_peers;
 pub use start::{Started, SystemOptions, start_cluster, start_servers};
 use system::{Running, SystemUnderTest};
 pub use watching::WatchOptions;

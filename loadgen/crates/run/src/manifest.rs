@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const UNFINISHED: &str = "it did not finish: its process was killed, or has crashed";
 
 /// The maximum length of the error texts, bytes; readers of a manifest refuse longer ones.
-const MAX_TOLD: usize = MAX_REASON / 2;
+const MAX_LISTED: usize = MAX_REASON / 2;
 
 /// Shortens a list of errors: thousands of faults may have failed for the same reason.
 pub(crate) fn in_short(failures: &[String]) -> String {
@@ -30,8 +30,8 @@ pub(crate) fn in_short(failures: &[String]) -> String {
     for (place, failure) in failures.iter().enumerate() {
         let failure = plain(failure);
         let behind = if told.is_empty() { 0 } else { 2 };
-        if told.len() + behind + failure.len() > MAX_TOLD {
-            let cut: String = failure.chars().take((MAX_TOLD - told.len()) / 4).collect();
+        if told.len() + behind + failure.len() > MAX_LISTED {
+            let cut: String = failure.chars().take((MAX_LISTED - told.len()) / 4).collect();
             let left = failures.len() - place;
             return format!("{told}{}{cut}… and {left} more", if behind == 0 { "" } else { "; " });
         }

@@ -19,6 +19,7 @@ use loadgen_record::{
     limit::{MIN_STALL_MS, PROBE_PERIOD},
 };
 use parking_lot::Mutex;
+use tokio::{sync::watch, task::JoinSet};
 
 /// Of the measurements in this time, only the longest and the slow ones are recorded, s.
 const WINDOW_S: f64 = 0.25;
@@ -277,6 +278,46 @@ fn descendants(root: u32, all: &[(u32, (u32, u64))]) -> BTreeMap<u32, u64> {
         if found.len() == before {
             return found;
         }
+    }
+}
+
+// Detects stalls of the run itself, because it was suspended or got no processor time.
+//
+// The run injects faults, forwards connections through its proxies, and may contain the load generator. So nothing
+// that failed to happen during a stall can be blamed on the cluster.
+
+/// The interval between checks.
+const PERIOD: Duration = Duration::from_millis(100);
+
+/// Watches for stalls until it is dropped.
+pub(crate) struct Stalls {
+    longest: watch::Receiver<Duration>,
+    _watching: JoinSet<()>,
+}
+
+impl Stalls {
+    /// Starts to watch for stalls of this process.
+    pub(crate) fn watch() -> Self {
+        let (found, longest) = watch::channel(Duration::ZERO);
+        let mut watching = JoinSet::new();
+        watching.spawn(async move {
+            loop {
+                let due = tokio::time::Instant::now() + PERIOD;
+                tokio::time::sleep_until(due).await;
+                let late = due.elapsed();
+                found.send_if_modified(|longest| {
+                    let longer = late > *longest;
+                    *longest = late.max(*longest);
+                    longer
+                });
+            }
+        });
+        Self { longest, _watching: watching }
+    }
+
+    /// The longest stall so far.
+    pub(crate) fn longest(&self) -> Duration {
+        *self.longest.borrow()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use indicatif::ProgressBar;
-use loadgen_console as say;
+use loadgen_console as console;
 use veil_env::executor;
 
 /// The interval between updates.
@@ -16,7 +16,7 @@ impl Step {
     /// Shows `what` and a spinner.
     pub fn begin(what: impl Into<String>) -> Self {
         // In a simulated world, everything is over at once.
-        if say::is_quiet() || executor::is_simulated() {
+        if console::is_quiet() || executor::is_simulated() {
             return Self(ProgressBar::hidden());
         }
         let bar = ProgressBar::new_spinner().with_message(what.into());

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use loadgen_record::{GroupState, InboxState, Social};
 use loadgen_workload::without_words;
 use veil_client::{AskError, Client};
-use veil_directory::{DumpPlace, GroupRecord, ImageRecord, InboxRecord, Record, Refusal};
+use veil_directory::{DumpCursor, GroupRecord, ImageRecord, InboxRecord, Record, Refusal};
 use veil_types::{GroupName, ImageId};
 use veil_wire::client::ServiceError;
 
@@ -21,7 +21,7 @@ pub(crate) async fn social_of(
 ) -> Result<Option<Social>, AskError> {
     let mut gathered = Gathered::default();
     // Groups come first, because images contain the grants to them.
-    for first in [DumpPlace::Groups(None), DumpPlace::Images(None), DumpPlace::Inboxes(None)] {
+    for first in [DumpCursor::Groups(None), DumpCursor::Images(None), DumpCursor::Inboxes(None)] {
         let mut next = first;
         loop {
             let records = match client.node(address).dump(next, timeout).await {

@@ -1,13 +1,20 @@
-//! Starts nodes with the driver of a scenario, or the servers of an external system.
+//! Starts the processes of a run: nodes, the servers of an external system, peers and the database.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use loadgen_cluster::{Cluster, Driver, DriverError, Host, LinkNeeds, StartOptions};
+use loadgen_cluster::{Cluster, Driver, DriverError, Host, LinkNeeds, StartOptions, access::NodeAccess};
 use loadgen_docker::DockerCluster;
-use loadgen_drivers::{ProcessCluster, ServerOptions, ServerProcesses, SimulatedCluster};
-use loadgen_scenario::System;
-use loadgen_systems::{self as systems, Store, SystemError};
+use loadgen_drivers::{
+    PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses, SimulatedCluster,
+};
+use loadgen_scenario::{Database, System, Target};
+use loadgen_systems::{Store, SystemError};
 use veil_env::network::{Tcp, loopback::Loopback};
+
+use crate::{RunError, RunOptions, progress::Step};
 
 /// Starts a cluster and waits until its nodes listen. Only the driver `hosts` uses `hosts`.
 ///
@@ -58,10 +65,10 @@ pub struct SystemOptions {
 /// If a server is not installed or does not start. All servers that were started are then ended.
 pub async fn start_servers(options: SystemOptions) -> Result<Option<Started>, SystemError> {
     let SystemOptions { system, nodes, links, seed, folder, program, keep_data } = options;
-    let servers = systems::servers(system, nodes as usize, links)?;
+    let servers = loadgen_systems::servers(system, nodes as usize, links)?;
     let addresses: Vec<String> = servers.iter().map(|server| server.member.client.clone()).collect();
     let network = Arc::new(Loopback(Arc::new(Tcp::default())));
-    let Some(store) = systems::connect(system, network, &addresses)? else { return Ok(None) };
+    let Some(store) = loadgen_systems::connect(system, network, &addresses)? else { return Ok(None) };
     let options = ServerOptions {
         folder,
         program,
@@ -69,9 +76,66 @@ pub async fn start_servers(options: SystemOptions) -> Result<Option<Started>, Sy
         states: store.clone(),
         links,
         seed,
-        greeting: systems::greeting(system),
+        greeting: loadgen_systems::greeting(system),
         keep_data,
     };
     let cluster = Arc::new(ServerProcesses::start(options).await?);
     Ok(Some(Started { cluster, store }))
+}
+
+/// The database in which the nodes keep their log.
+#[derive(Default)]
+pub(crate) struct LogDatabase {
+    /// Its address; `None` if the nodes replicate the log among themselves.
+    pub(crate) address: Option<String>,
+    /// Its servers, if the run has started them.
+    pub(crate) servers: Option<Arc<dyn Cluster>>,
+}
+
+/// Starts the servers of the database, if the scenario asks for that.
+pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Result<LogDatabase, RunError> {
+    let RunOptions { scenario, program, keep_data, .. } = options;
+    let (system, nodes) = match &scenario.cluster.store {
+        Some(database @ Database::Started(system)) => (*system, database.servers()),
+        Some(Database::Existing(address)) => {
+            return Ok(LogDatabase { address: Some(address.clone()), servers: None });
+        }
+        None => return Ok(LogDatabase::default()),
+    };
+    let options = SystemOptions {
+        system,
+        nodes,
+        links: scenario.link_needs(|target| matches!(target, Target::Database(_))),
+        seed: scenario.seed,
+        folder: folder.join("database"),
+        program: program.clone(),
+        keep_data: *keep_data,
+    };
+    let servers = start_servers(options).await?.map(|started| started.cluster);
+    let address = servers.as_ref().map(|servers| {
+        let all: Vec<_> = servers.members().iter().map(|member| member.client.as_str()).collect();
+        format!("mysql://root@{}/veil", all.join(","))
+    });
+    Ok(LogDatabase { address, servers })
+}
+
+/// Starts the processes that serve the peers of simulated users.
+pub(crate) async fn start_peers(
+    options: &RunOptions,
+    folder: &Path,
+    nodes: &[String],
+    access: &NodeAccess,
+) -> Result<PeerProcesses, RunError> {
+    let RunOptions { scenario, program, keep_data, .. } = options;
+    let _step = Step::begin("starting peers");
+    let options = PeerOptions {
+        folder: folder.join("peers"),
+        program: program.clone(),
+        nodes: nodes.to_vec(),
+        access,
+        links: scenario.link_needs(|target| target == Target::Peer),
+        seed: scenario.seed,
+        keep_data: *keep_data,
+    };
+    Ok(PeerProcesses::start(options).await?)
 }

@@ -14,12 +14,10 @@ use veil_env::network::{Network, Tcp};
 use veil_types::{Member, NodeId};
 
 use crate::{
-    RunError, RunOptions,
-    companions::{LogDatabase, start_database},
-    manifest,
+    RunError, RunOptions, manifest,
     observe::Observer,
     readback, stages,
-    start::{Started, SystemOptions, start_cluster, start_servers},
+    start::{LogDatabase, Started, SystemOptions, start_cluster, start_database, start_servers},
 };
 
 /// How long a node may take to become a member.

@@ -19,7 +19,7 @@ use veil_wire::client::Leadership;
 
 use crate::{
     RunError,
-    live::{Display, Model, Observation, Outlook, Shown},
+    live::{Display, DisplayMode, Model, Observation, Outlook},
     observe::Samples,
     pool::Tally,
 };
@@ -31,7 +31,7 @@ const PERIOD: Duration = Duration::from_millis(250);
 #[derive(Debug, Clone, Default)]
 pub struct WatchOptions {
     /// How the live view is shown.
-    pub shown: Shown,
+    pub shown: DisplayMode,
     /// The address at which metrics are served to Prometheus.
     pub prometheus: Option<String>,
     /// Whether the run ends when a limit can no longer hold.
@@ -65,7 +65,7 @@ impl Sources {
 /// Shows a run while it lasts, and may end it.
 pub(crate) struct Watching {
     model: Arc<Mutex<Model>>,
-    shown: Shown,
+    shown: DisplayMode,
     outlook: Option<Outlook>,
     /// The limit that can no longer hold.
     broken: watch::Sender<Option<String>>,

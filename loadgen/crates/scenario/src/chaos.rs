@@ -9,8 +9,7 @@ use crate::{
     Cluster, Fault, Target, When,
     fault::{Dice, FaultKind},
     random::exponential,
-    read_fault::MAX_FAULTS,
-    read_kind::lacks,
+    read::{fault::MAX_FAULTS, kind::lacks},
 };
 
 /// The random numbers of chaos have their own stream, so that they do not depend on anything else that the seed

@@ -6,13 +6,11 @@
 mod change;
 mod chaos;
 mod check;
-mod database;
 mod document;
 mod error;
 mod experiment;
 pub mod fault;
 mod file;
-mod implied;
 mod limit;
 mod limit_text;
 mod load;
@@ -20,14 +18,6 @@ mod operation;
 #[doc(hidden)]
 pub mod random;
 mod read;
-mod read_chaos;
-mod read_fault;
-mod read_hosts;
-mod read_kind;
-mod read_matrix;
-mod read_mix;
-mod read_system;
-mod schedule;
 mod settle;
 mod shipped;
 mod system;
@@ -41,11 +31,10 @@ use std::time::Duration;
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
-pub use database::Database;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
 pub use file::ScenarioText;
-pub use implied::Implied;
+pub use limit::Implied;
 pub use limit::{Comparison, FailoverFigure, Limit, Metric, Window};
 pub use limit_text::LimitError;
 #[doc(hidden)]
@@ -53,11 +42,12 @@ pub use limit_text::is_time;
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use loadgen_cluster::{Driver, Host, NodeLimits, SlowDisk};
 pub use operation::{OperationKind, OutcomeKind};
-pub use schedule::{Fault, When};
+pub use system::Database;
 pub use system::{
     EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
 pub use target::Target;
+pub use target::{Fault, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
 

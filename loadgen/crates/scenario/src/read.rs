@@ -1,5 +1,13 @@
 //! Reads a scenario: the file as a whole, `[cluster]`, `[load]`, `[pass]`.
 
+pub(super) mod chaos;
+pub(super) mod fault;
+pub(super) mod hosts;
+pub(super) mod kind;
+pub(super) mod matrix;
+pub(super) mod mix;
+pub(super) mod system;
+
 use std::time::Duration;
 
 use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfig};
@@ -9,7 +17,6 @@ use crate::{
     Arrival, Cluster, Database, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric, NodeLimits,
     Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
     document::{Invalid, Item, Keys, MAX_DURATION, Section, Source},
-    read_chaos, read_fault, read_hosts, read_matrix, read_mix, read_system,
 };
 
 /// The maximum number of nodes without a vote.
@@ -84,15 +91,15 @@ impl Scenario {
         root.need("version", "version = 1")?.integer_among(&[1], "1")?;
         let seed = root.get("seed").map_or(Ok(1), |item| item.integer(0..=Self::MAX_SEED))?;
         // This only checks `[matrix]` and `repeat`. [`Experiment`](crate::Experiment) applies them.
-        read_matrix::check(&root)?;
+        matrix::check(&root)?;
         let cluster = cluster(&root.section("cluster", &CLUSTER)?)?;
         let section = root.section("load", &LOAD)?;
         let load = load(&section)?;
-        read_system::suits_load(cluster.system, &load, &section)?;
-        let faults = read_fault::faults(root.get("fault"), &load, &cluster)?;
+        system::suits_load(cluster.system, &load, &section)?;
+        let faults = fault::faults(root.get("fault"), &load, &cluster)?;
         let chaos = match root.get("chaos") {
             Some(item) if faults.is_empty() => {
-                Some(read_chaos::chaos(&item.section(&read_chaos::CHAOS)?, load.length(), &cluster)?)
+                Some(chaos::chaos(&item.section(&chaos::CHAOS)?, load.length(), &cluster)?)
             }
             Some(item) => return Err(item.invalid("given with [[fault]]", "one or the other").into()),
             None => None,
@@ -104,15 +111,15 @@ impl Scenario {
 }
 
 fn cluster(section: &Section) -> Result<Cluster, Invalid> {
-    let system = read_system::system(section)?;
+    let system = system::system(section)?;
     let nodes = (section.get("nodes"))
         .map_or(Ok(system.most_nodes().min(3)), |item| item.integer_among(&[1, 3, 5], "1, 3 or 5"))?;
     let driver = section.get("driver").map_or(Ok(Driver::Process), |item| {
         item.choice(&Driver::ALL.map(|driver| (driver.name(), driver)), &[])
     })?;
-    read_system::suits_cluster(system, nodes, driver, section)?;
+    system::suits_cluster(system, nodes, driver, section)?;
     let workers = section.get("workers").map_or(Ok(0), |item| item.integer_u32(0..=MAX_WORKERS))?;
-    let hosts = section.get("hosts").map_or(Ok(Vec::new()), |item| read_hosts::hosts(&item))?;
+    let hosts = section.get("hosts").map_or(Ok(Vec::new()), |item| hosts::hosts(&item))?;
     let limits = NodeLimits {
         cpus: section.get("cpus").map(|item| processors(&item)).transpose()?,
         memory_bytes: section.get("memory").map(|item| item.bytes()).transpose()?,
@@ -235,7 +242,7 @@ fn load(section: &Section) -> Result<Load, Invalid> {
         timeout: (section.get("timeout"))
             .map_or(Ok(Duration::from_secs(2)), |item| item.duration_above_zero())?,
         stages: stages(section, arrival)?,
-        mix: read_mix::mix(section)?,
+        mix: mix::mix(section)?,
         images: section.get("images").map_or(Ok(Images::Photos), images)?,
         multicast: section.get("multicast").map_or(Ok(false), |item| item.boolean())?,
     };

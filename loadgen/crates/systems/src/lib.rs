@@ -13,7 +13,6 @@ mod held;
 mod mariadb;
 #[doc(hidden)]
 pub mod ports;
-mod program;
 
 use std::sync::Arc;
 

@@ -8,12 +8,12 @@ use std::{collections::BTreeMap, path::PathBuf};
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{FirstRun, NodeState, NodeStates, Server};
 use loadgen_record::{Call, Listing, Outcome, Reply};
-use loadgen_scenario::{self as scenario, MariaDbFlush, MariaDbUpdate};
+use loadgen_scenario::{MariaDbFlush, MariaDbUpdate};
 use mysql_async::{Conn, Error, Opts, OptsBuilder, ServerError, prelude::Queryable as _};
 use parking_lot::Mutex;
 use veil_types::{ImageId, Member, NodeId};
 
-use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports, program};
+use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
 
 /// One statement per line, as the server requires on its first run. A grant without a number of views belongs to the
 /// owner.
@@ -36,11 +36,11 @@ const IDLE: usize = 28_800;
 
 /// The path of the server.
 pub(crate) fn find() -> Result<PathBuf, SystemError> {
-    program::find("mariadbd", "mariadb-server-core")
+    ports::find("mariadbd", "mariadb-server-core")
 }
 
 /// The only server of a cluster.
-pub(crate) fn servers(settings: scenario::MariaDbSettings) -> Result<Vec<Server>, SystemError> {
+pub(crate) fn servers(settings: loadgen_scenario::MariaDbSettings) -> Result<Vec<Server>, SystemError> {
     let program = find()?;
     let member = ports::members(1)?.pop().ok_or(SystemError::NoPorts { count: 2 })?;
     let mut arguments = arguments(&member, settings.flush);

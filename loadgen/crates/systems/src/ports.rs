@@ -1,7 +1,8 @@
-//! Finds ports for servers that do not support shared ports. So the run cannot reserve their ports while they are down.
+//! Finds the servers of external systems, and free ports for them.
 
 use std::{
     net::{Ipv4Addr, TcpListener},
+    path::PathBuf,
     sync::atomic::{AtomicU32, Ordering},
 };
 
@@ -52,6 +53,17 @@ fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 
+/// The folder of servers on Debian, which is not in every user's `PATH`.
+const SERVERS: &str = "/usr/sbin";
+
+/// The path of a program. `package` is the Debian package that contains it.
+pub(crate) fn find(program: &'static str, package: &'static str) -> Result<PathBuf, SystemError> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut places = std::env::split_paths(&path).chain([PathBuf::from(SERVERS)]);
+    let found = places.find_map(|folder| Some(folder.join(program)).filter(|file| file.is_file()));
+    found.ok_or(SystemError::Missing { program, package })
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -63,5 +75,12 @@ mod tests {
         let members = [members(3).unwrap(), members(5).unwrap()].concat();
         let addresses = members.iter().flat_map(|member| [&member.client, &member.cluster]);
         assert_eq!(addresses.collect::<BTreeSet<_>>().len(), 16);
+    }
+
+    #[test]
+    fn a_missing_server_is_told_with_its_package() {
+        assert!(find("sh", "dash").unwrap().is_absolute());
+        let missing = find("no-such-server", "some-package").unwrap_err().to_string();
+        assert_eq!(missing, "no-such-server is not installed: on Debian, it is in the package some-package");
     }
 }

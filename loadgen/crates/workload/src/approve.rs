@@ -9,7 +9,7 @@ use veil_client::Client;
 use veil_directory::{AnswerRequest, Refusal};
 
 use crate::{
-    Done, Operation, Planned, World, outcome_among_others,
+    Done, Operation, Planned, WorkloadState, outcome_among_others,
     request::{Requests, Subject, VIEWS},
 };
 
@@ -27,11 +27,11 @@ pub struct Approve {
 }
 
 impl Operation for Approve {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let oldest = world.memory::<Requests>().lock().answer_oldest();
+    fn choose(_: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let oldest = state.memory::<Requests>().lock().answer_oldest();
         let was_asked = oldest.is_some();
         // Answering a user who has not asked must be refused.
-        let subject = oldest.unwrap_or_else(|| Subject::any(world, rng));
+        let subject = oldest.unwrap_or_else(|| Subject::any(state, rng));
         let views = (!rng.random_ratio(1, REFUSED_ONE_IN)).then(|| rng.random_range(VIEWS));
         if let Some(views) = views.filter(|_| was_asked) {
             subject.viewer().left.store(views, Ordering::Relaxed);
@@ -44,10 +44,10 @@ impl Operation for Approve {
         Call::AnswerRequest { owner: owner.to_string(), image, user: user.to_string(), views: self.views }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { subject, views, was_asked } = self;
         let (owner, image, user) = subject.names();
-        let client = world.client_of(owner, client);
+        let client = state.client_of(owner, client);
         let answer = AnswerRequest { owner: owner.clone(), image, user: user.clone(), views };
         let answered = client.answer_request(answer).deadline(deadline).await;
         let reply = answered.map(|left| left.map_or(Reply::Done, |views_left| Reply::Granted { views_left }));
@@ -55,7 +55,7 @@ impl Operation for Approve {
         let is_expected = |refusal: &Refusal| matches!(refusal, Refusal::NoRequest { .. });
         let done = Done::now(outcome_among_others(reply, is_expected));
         if was_asked {
-            world.memory::<Requests>().lock().answered(&subject, &done.outcome);
+            state.memory::<Requests>().lock().answered(&subject, &done.outcome);
         }
         done
     }

@@ -9,7 +9,7 @@ use veil_client::Client;
 use veil_directory::ListPage;
 use veil_types::UserName;
 
-use crate::{Done, Operation, Planned, World, outcome};
+use crate::{Done, Operation, Planned, WorkloadState, outcome};
 
 /// The maximum number of images of a list that are recorded.
 const LINES: usize = 64;
@@ -21,16 +21,16 @@ pub struct Discover {
 }
 
 impl Operation for Discover {
-    fn choose(planned: Planned, world: &World, _: &mut impl Rng) -> Self {
-        Self { user: world.names.user(planned.user) }
+    fn choose(planned: Planned, state: &WorkloadState, _: &mut impl Rng) -> Self {
+        Self { user: state.names.user(planned.user) }
     }
 
     fn call(&self) -> Call {
         Call::Discover { user: self.user.to_string() }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let client = world.client_of(&self.user, client);
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let client = state.client_of(&self.user, client);
         let listed = client.list(self.user, None).deadline(deadline).await;
         Done::now(outcome(listed.map(|page| Reply::Images(listing(page, Some(Duration::ZERO))))))
     }
@@ -49,13 +49,13 @@ pub(crate) fn listing(page: ListPage, age: Option<Duration>) -> Listing {
 
 #[cfg(test)]
 mod tests {
-    use veil_directory::{self as directory, ListPlace};
+    use veil_directory::ListCursor;
     use veil_types::ImageId;
 
     use super::*;
 
-    fn page(lines: u32, next: Option<ListPlace>) -> ListPage {
-        let line = |number| directory::Listing {
+    fn page(lines: u32, next: Option<ListCursor>) -> ListPage {
+        let line = |number| veil_directory::Listing {
             image: ImageId(u128::from(number)),
             owner: "anna".parse().unwrap(),
             length: 9,
@@ -74,7 +74,7 @@ mod tests {
 
         let cut = listing(page(LINES as u32 + 1, None), None);
         assert_eq!((cut.lines.len(), cut.whole, cut.age_ns), (LINES, false, None));
-        let next = Some(ListPlace { strangers: false, image: ImageId(2) });
+        let next = Some(ListCursor { strangers: false, image: ImageId(2) });
         assert!(!listing(page(3, next), None).whole);
     }
 }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use veil_client::Client;
 use veil_types::UserName;
 
-use crate::{Done, Operation, Planned, World, discover::listing, outcome};
+use crate::{Done, Operation, Planned, WorkloadState, discover::listing, outcome};
 
 /// Lists the images that a user may view, as any node knows them.
 #[derive(Debug)]
@@ -15,16 +15,16 @@ pub struct DiscoverStale {
 }
 
 impl Operation for DiscoverStale {
-    fn choose(planned: Planned, world: &World, _: &mut impl Rng) -> Self {
-        Self { user: world.names.user(planned.user) }
+    fn choose(planned: Planned, state: &WorkloadState, _: &mut impl Rng) -> Self {
+        Self { user: state.names.user(planned.user) }
     }
 
     fn call(&self) -> Call {
         Call::DiscoverStale { user: self.user.to_string() }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let (client, staleness) = world.client_of(&self.user, client).reading_stale();
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let (client, staleness) = state.client_of(&self.user, client).reading_stale();
         let listed = client.list(self.user, None).deadline(deadline).await;
         // The node measures the age from the time of its answer, which is later than the request. Measured from the
         // request, the same age is a weaker claim, so it is still true.

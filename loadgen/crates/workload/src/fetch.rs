@@ -18,7 +18,7 @@ use veil_peer::{DownloadError, Downloaded, Downloads};
 use veil_types::{ImageId, UserName};
 use veil_user::UserError;
 
-use crate::{Done, Operation, Planned, World, outcome_among_others, published::Published};
+use crate::{Done, Operation, Planned, WorkloadState, outcome_among_others, published::Published};
 
 /// The maximum number of images that can be fetched; the newest ones are kept.
 const MAX_SHARED: usize = 1_024;
@@ -63,36 +63,36 @@ impl Shared {
 
     /// Selects an image, and a user whose key is known: usually a viewer. If there are no images, it selects one that
     /// does not exist.
-    pub(crate) fn any(world: &World, rng: &mut impl Rng) -> (Arc<Published>, UserName) {
-        let picked = world.memory::<Self>().lock().pick(world, rng);
+    pub(crate) fn any(state: &WorkloadState, rng: &mut impl Rng) -> (Arc<Published>, UserName) {
+        let picked = state.memory::<Self>().lock().pick(state, rng);
         picked.unwrap_or_else(|| {
-            let nothing = world.nothing(rng);
+            let nothing = state.nothing(rng);
             let viewer = nothing.viewers[0].user.clone();
             (nothing, viewer)
         })
     }
 
-    fn pick(&self, world: &World, rng: &mut impl Rng) -> Option<(Arc<Published>, UserName)> {
+    fn pick(&self, state: &WorkloadState, rng: &mut impl Rng) -> Option<(Arc<Published>, UserName)> {
         for _ in 0..TRIES {
             let published = self.images.get(rng.random_range(0..self.images.len().max(1)))?;
             let user = match rng.random_range(0..STRANGER_ONE_IN) {
-                0 => world.any_user(rng),
+                0 => state.any_user(rng),
                 _ => published.viewers[rng.random_range(0..published.viewers.len())].user.clone(),
             };
-            if user != published.owner && world.keeps_key(&user) {
+            if user != published.owner && state.keeps_key(&user) {
                 return Some((published.clone(), user));
             }
         }
         // Most users change their keys. Each of these images has a viewer who does not.
         let published = self.images.last()?;
-        let viewer = published.viewers.iter().find(|viewer| world.keeps_key(&viewer.user))?;
+        let viewer = published.viewers.iter().find(|viewer| state.keeps_key(&viewer.user))?;
         Some((published.clone(), viewer.user.clone()))
     }
 }
 
 impl Operation for Fetch {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, viewer) = Shared::any(world, rng);
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (published, viewer) = Shared::any(state, rng);
         Self { viewer, published, op: planned.op }
     }
 
@@ -100,8 +100,8 @@ impl Operation for Fetch {
         Call::Fetch { viewer: self.viewer.to_string(), image: self.published.image }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        self.fetch(client, world, deadline).await.0
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        self.fetch(client, state, deadline).await.0
     }
 }
 
@@ -110,16 +110,16 @@ impl Fetch {
     pub(crate) async fn fetch(
         self,
         client: &Client,
-        world: &World,
+        state: &WorkloadState,
         deadline: Instant,
     ) -> (Done, Option<PathBuf>) {
         let Self { viewer, published, op } = self;
-        let Some(libraries) = world.libraries.clone() else {
+        let Some(libraries) = state.libraries.clone() else {
             return (Done::now(Outcome::Failed("there are no peers".to_owned())), None);
         };
         let folder = libraries.library(&viewer).folder().to_owned();
         let incoming = folder.join(format!("fetch-{op}.png"));
-        let client = world.client_of(&viewer, client);
+        let client = state.client_of(&viewer, client);
         let downloaded = match fs::create_dir_all(&folder) {
             Ok(()) => download(client, &libraries, &viewer, (published.image, &incoming), deadline).await,
             Err(error) => Err(Failed::Otherwise(error.to_string())),

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use veil_client::Client;
 use veil_directory::SetGrant;
 
-use crate::{Done, Operation, Planned, World, hot, outcome};
+use crate::{Done, Operation, Planned, WorkloadState, hot, outcome};
 
 /// Views left from now on; 0 revokes the grant.
 const VIEWS: std::ops::RangeInclusive<u32> = 0..=20;
@@ -26,9 +26,9 @@ impl Grant {
 }
 
 impl Operation for Grant {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
         let views = rng.random_range(VIEWS);
-        let (published, index) = hot::grant_for(planned, world, rng);
+        let (published, index) = hot::grant_for(planned, state, rng);
         let viewer = &published.viewers[index];
         viewer.left.store(views, Ordering::Relaxed);
         let (owner, viewer) = (published.owner.clone(), viewer.user.clone());
@@ -40,8 +40,8 @@ impl Operation for Grant {
         Call::Grant { owner: owner.to_string(), image: *image, viewer: viewer.to_string(), views: *views }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let client = world.client_of(&self.change.owner, client);
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let client = state.client_of(&self.change.owner, client);
         let granted = client.set_grant(self.change).deadline(deadline).await;
         Done::now(outcome(granted.map(|views_left| Reply::Granted { views_left })))
     }

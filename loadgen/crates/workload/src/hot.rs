@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rand::Rng;
 
-use crate::{Planned, World, published::Published};
+use crate::{Planned, WorkloadState, published::Published};
 
 /// The first [`HOT`] of every so many operations share a grant. At 400 a second, an election of 160 ms meets some.
 const BLOCK: u64 = 64;
@@ -17,12 +17,16 @@ const HOT: u64 = 16;
 struct Hot(Option<(u64, (Arc<Published>, usize))>);
 
 /// The image and the viewer for a view, a grant or a revoke.
-pub(crate) fn grant_for(planned: Planned, world: &World, rng: &mut impl Rng) -> (Arc<Published>, usize) {
-    let (block, any) = (planned.op / BLOCK, world.any_view(rng));
+pub(crate) fn grant_for(
+    planned: Planned,
+    state: &WorkloadState,
+    rng: &mut impl Rng,
+) -> (Arc<Published>, usize) {
+    let (block, any) = (planned.op / BLOCK, state.any_view(rng));
     if planned.op % BLOCK >= HOT {
         return any;
     }
-    let hot = world.memory::<Hot>();
+    let hot = state.memory::<Hot>();
     let mut hot = hot.lock();
     // In a closed loop, users who lag behind join the latest block.
     hot.0.take_if(|(latest, _)| *latest < block);

@@ -7,7 +7,7 @@ use veil_client::Client;
 use veil_directory::{Acknowledge, InboxPage, Notice, PAGE_LIMIT};
 use veil_types::UserName;
 
-use crate::{Done, Operation, Planned, World, outcome};
+use crate::{Done, Operation, Planned, WorkloadState, outcome};
 
 /// The maximum number of notices that are recorded and counted as read.
 const NOTICES: usize = 256;
@@ -50,11 +50,11 @@ impl ReadInboxes {
 }
 
 impl Operation for Inbox {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
+    fn choose(_: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
         // Owners and viewers of images are the users who get notices.
-        let (published, index) = world.any_view(rng);
+        let (published, index) = state.any_view(rng);
         let reader = if rng.random() { &published.owner } else { &published.viewers[index].user };
-        Self { action: world.memory::<ReadInboxes>().lock().next(reader.clone(), rng) }
+        Self { action: state.memory::<ReadInboxes>().lock().next(reader.clone(), rng) }
     }
 
     fn call(&self) -> Call {
@@ -66,20 +66,20 @@ impl Operation for Inbox {
         }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         match self.action {
             Action::Read(user) => {
-                let page = world.client_of(&user, client).inbox(user.clone(), None).deadline(deadline).await;
+                let page = state.client_of(&user, client).inbox(user.clone(), None).deadline(deadline).await;
                 let done = Done::now(outcome(page.map(recorded)));
                 if let Outcome::Ok(Reply::Inbox { notices, .. }) = &done.outcome
                     && let Some((upto, _)) = notices.last()
                 {
-                    world.memory::<ReadInboxes>().lock().note(Acknowledge { user, upto: *upto });
+                    state.memory::<ReadInboxes>().lock().note(Acknowledge { user, upto: *upto });
                 }
                 done
             }
             Action::Acknowledge(read) => {
-                let client = world.client_of(&read.user, client);
+                let client = state.client_of(&read.user, client);
                 let acknowledged = client.acknowledge(read).deadline(deadline).await;
                 Done::now(outcome(acknowledged.map(|()| Reply::Done)))
             }

@@ -23,10 +23,10 @@ mod request;
 mod revoke;
 mod seal;
 mod session;
+mod state;
 mod story;
 mod thumbnail;
 mod view;
-mod world;
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -41,7 +41,7 @@ pub use names::Names;
 pub use plan::population;
 pub use plan::{Operations, Plan, Planned};
 pub use register::Register;
-pub use world::World;
+pub use state::WorkloadState;
 
 use loadgen_record::{Call, Outcome, Reply};
 use loadgen_scenario::OperationKind;
@@ -49,13 +49,18 @@ use loadgen_scenario::OperationKind;
 /// An operation of simulated users. Its user and object are chosen when it is due.
 pub trait Operation: Sized {
     /// Selects a user and an object from the current state of the world.
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self;
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self;
 
     /// The operation for the history.
     fn call(&self) -> Call;
 
     /// Carries out the operation, and checks the answer. Gives up at the deadline.
-    fn perform(self, client: &Client, world: &World, deadline: Instant) -> impl Future<Output = Done> + Send;
+    fn perform(
+        self,
+        client: &Client,
+        state: &WorkloadState,
+        deadline: Instant,
+    ) -> impl Future<Output = Done> + Send;
 }
 
 /// Defines a type for all operations. Each row of the table names the type and the module of an operation.
@@ -68,9 +73,9 @@ macro_rules! any {
         }
 
         impl Operation for AnyOperation {
-            fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
+            fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
                 match planned.kind {
-                    $(OperationKind::$kind => Self::$kind($name::$kind::choose(planned, world, rng)),)*
+                    $(OperationKind::$kind => Self::$kind($name::$kind::choose(planned, state, rng)),)*
                 }
             }
 
@@ -80,10 +85,10 @@ macro_rules! any {
                 }
             }
 
-            async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+            async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
                 match self {
                     // Boxed, because some of these futures are much larger than others.
-                    $(Self::$kind(operation) => Box::pin(operation.perform(client, world, deadline)).await,)*
+                    $(Self::$kind(operation) => Box::pin(operation.perform(client, state, deadline)).await,)*
                 }
             }
         }
@@ -93,8 +98,8 @@ loadgen_scenario::operations!(any);
 
 impl AnyOperation {
     /// Prepares a planned operation, with user and object.
-    pub fn prepare(planned: Planned, world: &World) -> Self {
-        Self::choose(planned, world, &mut ChaCha8Rng::seed_from_u64(planned.draw))
+    pub fn prepare(planned: Planned, state: &WorkloadState) -> Self {
+        Self::choose(planned, state, &mut ChaCha8Rng::seed_from_u64(planned.draw))
     }
 }
 

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::{
     arrival::{Schedule, schedule},
-    world::KEY_KEEPERS,
+    state::KEY_HOLDERS,
 };
 
 /// Due times and operations have separate streams, so that they can be drawn independently.
@@ -118,7 +118,7 @@ impl Plan {
 /// The number of users: the clients, and further ones if these are too few to have anybody to share images with.
 pub fn population(load: &Load) -> u32 {
     let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
-    let least = if changes_keys && load.has_peers() { KEY_KEEPERS as u32 + 1 } else { 2 };
+    let least = if changes_keys && load.has_peers() { KEY_HOLDERS as u32 + 1 } else { 2 };
     load.clients.max(least * load.generators)
 }
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use veil_client::Client;
 use veil_types::UserName;
 
-use crate::{Done, Operation, Planned, World, outcome};
+use crate::{Done, Operation, Planned, WorkloadState, outcome};
 
 /// Registers a new user.
 #[derive(Debug)]
@@ -17,8 +17,8 @@ pub struct Register {
 
 impl Register {
     /// The registration of one of the world's own users, by number, before the first stage.
-    pub fn own(user: u32, world: &World) -> Self {
-        Self { user: world.names.user(user) }
+    pub fn own(user: u32, state: &WorkloadState) -> Self {
+        Self { user: state.names.user(user) }
     }
 
     /// The registration of this user.
@@ -32,16 +32,16 @@ impl Register {
 }
 
 impl Operation for Register {
-    fn choose(planned: Planned, world: &World, _: &mut impl Rng) -> Self {
-        Self { user: world.names.registered(planned.op) }
+    fn choose(planned: Planned, state: &WorkloadState, _: &mut impl Rng) -> Self {
+        Self { user: state.names.registered(planned.op) }
     }
 
     fn call(&self) -> Call {
         Call::Register { user: self.user.to_string() }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let client = world.registrar.as_ref().unwrap_or(client);
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let client = state.registrar.as_ref().unwrap_or(client);
         let key = key_pair(&self.user, 0).public();
         let registered = client.register(self.user, key, None).deadline(deadline).await;
         Done::now(outcome(registered.map(|()| Reply::Registered)))

@@ -10,7 +10,7 @@ use veil_directory::AskForViews;
 use veil_types::{ImageId, UserName};
 
 use crate::{
-    Done, Operation, Planned, World, outcome,
+    Done, Operation, Planned, WorkloadState, outcome,
     published::{Published, Viewer},
 };
 
@@ -36,8 +36,8 @@ pub(crate) struct Subject {
 
 impl Subject {
     /// Any image and one of its viewers.
-    pub(crate) fn any(world: &World, rng: &mut impl Rng) -> Self {
-        let (published, viewer) = world.any_view(rng);
+    pub(crate) fn any(state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (published, viewer) = state.any_view(rng);
         Self { published, viewer }
     }
 
@@ -128,9 +128,9 @@ impl Requests {
 }
 
 impl Operation for Request {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let subject = Subject::any(world, rng);
-        let subject = world.memory::<Requests>().lock().ask(subject, rng);
+    fn choose(_: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let subject = Subject::any(state, rng);
+        let subject = state.memory::<Requests>().lock().ask(subject, rng);
         Self { subject, views: rng.random_range(VIEWS) }
     }
 
@@ -139,14 +139,14 @@ impl Operation for Request {
         Call::AskForViews { user: user.to_string(), image, views: self.views }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { subject, views } = self;
         let (_, image, user) = subject.names();
-        let client = world.client_of(user, client);
+        let client = state.client_of(user, client);
         let ask = AskForViews { user: user.clone(), image, views, note: String::new() };
         let asked = client.ask_for_views(ask).deadline(deadline).await;
         let done = Done::now(outcome(asked.map(|()| Reply::Done)));
-        world.memory::<Requests>().lock().asked(&subject, &done.outcome);
+        state.memory::<Requests>().lock().asked(&subject, &done.outcome);
         done
     }
 }

@@ -9,7 +9,7 @@ use veil_client::Client;
 use veil_directory::SetGrant;
 use veil_types::{ImageId, UserName};
 
-use crate::{Done, Operation, Planned, World, grant::Grant, hot};
+use crate::{Done, Operation, Planned, WorkloadState, grant::Grant, hot};
 
 /// Takes back all views of a viewer.
 #[derive(Debug)]
@@ -20,8 +20,8 @@ pub struct Revoke {
 }
 
 impl Operation for Revoke {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, index) = hot::grant_for(planned, world, rng);
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (published, index) = hot::grant_for(planned, state, rng);
         let viewer = &published.viewers[index];
         viewer.left.store(0, Ordering::Relaxed);
         Self { owner: published.owner.clone(), image: published.image, viewer: viewer.user.clone() }
@@ -32,9 +32,9 @@ impl Operation for Revoke {
         Call::Revoke { owner: owner.to_string(), image: *image, viewer: viewer.to_string() }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { owner, image, viewer } = self;
         let revoking = Grant::of(SetGrant { owner, image, viewer, views: 0 });
-        revoking.perform(client, world, deadline).await
+        revoking.perform(client, state, deadline).await
     }
 }

@@ -12,7 +12,7 @@ use veil_env::executor;
 use veil_types::{ImageId, UserName};
 
 use crate::{
-    Done, Operation, Planned, World,
+    Done, Operation, Planned, WorkloadState,
     fetch::Shared,
     outcome,
     photos::Photo,
@@ -36,22 +36,22 @@ pub struct Seal {
 }
 
 impl Operation for Seal {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let photo = world.photos.pick(rng.next_u64()).clone();
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let photo = state.photos.pick(rng.next_u64()).clone();
         let viewers = rng.random_range(VIEWERS);
         let mut grants = BTreeMap::new();
         for _ in 0..viewers {
             // The owner needs no grant.
-            if let Some(viewer) = world.anybody_else(planned.user, rng) {
+            if let Some(viewer) = state.anybody_else(planned.user, rng) {
                 grants.insert(viewer, rng.random_range(VIEWS));
             }
         }
-        let owner = world.names.user(planned.user);
+        let owner = state.names.user(planned.user);
         // With several load generators, each one needs an image that its users can fetch.
-        let is_needed = world.libraries.is_some() && world.memory::<Shared>().lock().is_empty();
-        if is_needed && !grants.keys().any(|viewer| world.keeps_key(viewer)) {
-            let mut others = world.users().map(|number| world.names.user(number));
-            let viewer = others.find(|user| *user != owner && world.keeps_key(user));
+        let is_needed = state.libraries.is_some() && state.memory::<Shared>().lock().is_empty();
+        if is_needed && !grants.keys().any(|viewer| state.keeps_key(viewer)) {
+            let mut others = state.users().map(|number| state.names.user(number));
+            let viewer = others.find(|user| *user != owner && state.keeps_key(user));
             grants.extend(viewer.map(|viewer| (viewer, *VIEWS.end())));
         }
         Self { owner, photo, grants, keep: is_needed || planned.op.is_multiple_of(KEEP_ONE_IN) }
@@ -65,12 +65,12 @@ impl Operation for Seal {
         }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let (done, published) = self.seal(client, world, deadline).await;
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let (done, published) = self.seal(client, state, deadline).await;
         if let Some(published) = published.filter(|published| !published.viewers.is_empty()) {
-            let published = world.publish(published);
-            if published.root.is_some() && published.viewers.iter().any(|one| world.keeps_key(&one.user)) {
-                world.memory::<Shared>().lock().add(published);
+            let published = state.publish(published);
+            if published.root.is_some() && published.viewers.iter().any(|one| state.keeps_key(&one.user)) {
+                state.memory::<Shared>().lock().add(published);
             }
         }
         done
@@ -87,12 +87,12 @@ impl Seal {
     pub(crate) async fn seal(
         self,
         client: &Client,
-        world: &World,
+        state: &WorkloadState,
         deadline: Instant,
     ) -> (Done, Option<Published>) {
         let Self { owner, photo, grants, keep } = self;
         let original = Bytes::from_owner(photo.bytes.clone());
-        let client = world.client_of(&owner, client);
+        let client = state.client_of(&owner, client);
         let sealing = client.seal(owner.clone(), grants.clone(), original).deadline(deadline);
         let sealed = sealing.await;
         let at = Instant::now();
@@ -101,7 +101,7 @@ impl Seal {
             Err(error) => return (Done { outcome: outcome(Err(error)), at }, None),
         };
         let root =
-            if keep { hand_over(world, &owner, image, png.clone(), photo.clone()).await } else { None };
+            if keep { hand_over(state, &owner, image, png.clone(), photo.clone()).await } else { None };
         let (file, intact) = if keep { read(png, image).await } else { (None, None) };
         let viewers =
             grants.into_iter().map(|(user, views)| Viewer { user, left: AtomicU32::new(views) }).collect();
@@ -113,13 +113,13 @@ impl Seal {
 /// Puts the sealed file and a thumbnail into the owner's library, if there are peers. Returns the hash that all copies
 /// share.
 async fn hand_over(
-    world: &World,
+    state: &WorkloadState,
     owner: &UserName,
     image: ImageId,
     png: Bytes,
     photo: Photo,
 ) -> Option<[u8; 32]> {
-    let libraries = world.libraries.clone().filter(|_| world.keeps_key(owner))?;
+    let libraries = state.libraries.clone().filter(|_| state.keeps_key(owner))?;
     let owner = owner.clone();
     let putting = executor::spawn_blocking(move || libraries.put(&owner, image, &png, photo.thumbnail()));
     let put = putting.await.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));

@@ -19,7 +19,7 @@ use veil_directory::{Refusal, SetGrant};
 use veil_types::{ImageId, UserName};
 
 use crate::{
-    Done, Operation, Planned, Register, World,
+    Done, Operation, Planned, Register, WorkloadState,
     fetch::Fetch,
     grant::Grant,
     outcome,
@@ -75,9 +75,9 @@ enum Step {
 struct Waiting(VecDeque<Tale>);
 
 impl Tale {
-    fn begin(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let [owner, viewer] = world.names.pair(planned.op);
-        let (views, photo) = (rng.random_range(VIEWS), world.photos.pick(rng.next_u64()).clone());
+    fn begin(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let [owner, viewer] = state.names.pair(planned.op);
+        let (views, photo) = (rng.random_range(VIEWS), state.photos.pick(rng.next_u64()).clone());
         Self { owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
     }
 
@@ -128,9 +128,9 @@ impl Tale {
 }
 
 impl Operation for Story {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let waiting = world.memory::<Waiting>().lock().0.pop_front();
-        Self { tale: waiting.unwrap_or_else(|| Tale::begin(planned, world, rng)), op: planned.op }
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let waiting = state.memory::<Waiting>().lock().0.pop_front();
+        Self { tale: waiting.unwrap_or_else(|| Tale::begin(planned, state, rng)), op: planned.op }
     }
 
     fn call(&self) -> Call {
@@ -146,27 +146,33 @@ impl Operation for Story {
         }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { mut tale, op } = self;
-        let done = tale.take_step(op, client, world, deadline).await;
+        let done = tale.take_step(op, client, state, deadline).await;
         if let Some(step) = tale.next(&done.outcome) {
             tale.step = step;
-            world.memory::<Waiting>().lock().0.push_back(tale);
+            state.memory::<Waiting>().lock().0.push_back(tale);
         }
         done
     }
 }
 
 impl Tale {
-    async fn take_step(&mut self, op: u64, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn take_step(
+        &mut self,
+        op: u64,
+        client: &Client,
+        state: &WorkloadState,
+        deadline: Instant,
+    ) -> Done {
         match self.step {
-            Step::OwnerJoins | Step::ViewerJoins => self.join(client, world, deadline).await,
+            Step::OwnerJoins | Step::ViewerJoins => self.join(client, state, deadline).await,
             Step::Seal => {
-                let (done, published) = self.seal().seal(client, world, deadline).await;
+                let (done, published) = self.seal().seal(client, state, deadline).await;
                 self.published = published.map(Arc::new);
                 done
             }
-            Step::Send | Step::SendMore | Step::Revoke => self.grant().perform(client, world, deadline).await,
+            Step::Send | Step::SendMore | Step::Revoke => self.grant().perform(client, state, deadline).await,
             Step::Fetch | Step::View | Step::ViewOnce | Step::ViewRevoked => {
                 let Some(published) = self.published.clone() else {
                     // This step is never reached without an image.
@@ -174,18 +180,18 @@ impl Tale {
                 };
                 let viewer = self.viewer.clone();
                 if self.step != Step::Fetch {
-                    let client = world.client_of(&viewer, client);
+                    let client = state.client_of(&viewer, client);
                     return view::open(&client, viewer, published, deadline).await;
                 }
                 let fetch = Fetch { viewer: viewer.clone(), published: published.clone(), op };
-                let (done, path) = fetch.fetch(client, world, deadline).await;
+                let (done, path) = fetch.fetch(client, state, deadline).await;
                 if let Some(path) = path {
                     self.published = Some(Arc::new(as_fetched(&published, viewer, path).await));
                 }
                 done
             }
             Step::End => {
-                let details = world.client_of(&self.owner, client);
+                let details = state.client_of(&self.owner, client);
                 let details = details.image(self.owner.clone(), self.image()).deadline(deadline).await;
                 Done::now(outcome(details.map(|details| {
                     let grant = details.grants.iter().find(|(viewer, _)| *viewer == self.viewer);
@@ -196,13 +202,13 @@ impl Tale {
         }
     }
 
-    async fn join(&self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn join(&self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let register = self.register();
         let user = register.user().clone();
-        let done = register.perform(client, world, deadline).await;
+        let done = register.perform(client, state, deadline).await;
         if let Outcome::Ok(_) = done.outcome {
             // The history does not contain logins. Without a session, the next steps are refused, and show the reason.
-            if let Err(error) = world.log_in(&user, client, deadline).await {
+            if let Err(error) = state.log_in(&user, client, deadline).await {
                 veil_env::warn!(%user, %error, "not logged in");
             }
         }

@@ -11,7 +11,7 @@ use veil_types::{ImageId, UserName};
 use veil_user::UserError;
 
 use crate::{
-    Done, Operation, Planned, World,
+    Done, Operation, Planned, WorkloadState,
     fetch::{Failed, PAUSE, Shared, downloads},
     published::Published,
 };
@@ -24,8 +24,8 @@ pub struct Thumbnail {
 }
 
 impl Operation for Thumbnail {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, viewer) = Shared::any(world, rng);
+    fn choose(_: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (published, viewer) = Shared::any(state, rng);
         Self { viewer, published }
     }
 
@@ -33,9 +33,9 @@ impl Operation for Thumbnail {
         Call::Thumbnail { viewer: self.viewer.to_string(), image: self.published.image }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { viewer, published } = self;
-        let shown = match downloads(world.client_of(&viewer, client), &viewer, deadline).await {
+        let shown = match downloads(state.client_of(&viewer, client), &viewer, deadline).await {
             Ok(downloads) => ask(&downloads, &published.owner, published.image, deadline).await,
             Err(failed) => Err(failed),
         };

@@ -11,7 +11,7 @@ use veil_directory::Refusal;
 use veil_env::executor;
 use veil_types::UserName;
 
-use crate::{Done, Operation, Planned, World, hot, outcome, published::Published};
+use crate::{Done, Operation, Planned, WorkloadState, hot, outcome, published::Published};
 
 /// Opens an image.
 #[derive(Debug)]
@@ -21,8 +21,8 @@ pub struct View {
 }
 
 impl Operation for View {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (published, index) = hot::grant_for(planned, world, rng);
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (published, index) = hot::grant_for(planned, state, rng);
         let viewer = &published.viewers[index];
         let less = |left: u32| Some(left.saturating_sub(1));
         // This cannot fail, because the closure always returns a value.
@@ -34,8 +34,8 @@ impl Operation for View {
         Call::View { viewer: self.viewer.to_string(), image: self.published.image }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        open(&world.client_of(&self.viewer, client), self.viewer, self.published, deadline).await
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        open(&state.client_of(&self.viewer, client), self.viewer, self.published, deadline).await
     }
 }
 

@@ -1,12 +1,16 @@
-//! User accounts: registration, login, sessions, passwords, keys and quotas.
+//! Accounts: registration, sessions, invitations and blocked users.
 
 use veil_crypto::{
-    identity::{Challenge, FinderKey, KeyPair, Password, PublicKey, Purpose, SessionId, SessionToken},
+    identity::{
+        Challenge, FinderKey, InvitationId, InvitationToken, KeyPair, Password, PublicKey, Purpose,
+        SessionId, SessionToken,
+    },
     seal::ContentKey,
 };
 use veil_directory::{
-    EndSession, EndSessions, Login, NewKey, NewPassword, Quotas, Registration, Renew, Session, Usage,
-    question,
+    Block, EndSession, EndSessions, Invite, InvitedRegistration, Login, NewKey, NewPassword, OpenInvitation,
+    Quotas, Registration, Renew, RevokeInvitation, Session, Unblock, Usage,
+    question::{self, BlockedUsers},
 };
 use veil_types::UserName;
 use veil_wire::client::{Proof, Reply, Request, Unexpected};
@@ -283,5 +287,121 @@ impl Client {
         };
         let challenge: Challenge = self.ask(Request::Challenge).deadline(deadline).await?;
         Ok(Proof::Signature { signature: challenge.answer(key, user, purpose, request), challenge })
+    }
+}
+
+impl Client {
+    /// Blocks a user.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, directory::Block, types::UserName};
+    /// # async fn example(client: Client, anna: UserName, carl: UserName) -> Result<(), ClientError> {
+    /// client.block_user(Block { user: anna, blocked: carl }).await
+    /// # }
+    /// ```
+    pub fn block_user(&self, block: Block) -> Call<'_, ()> {
+        self.change(block)
+    }
+
+    /// Unblocks a user.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, directory::Unblock, types::UserName};
+    /// # async fn example(client: Client, anna: UserName, carl: UserName) -> Result<(), ClientError> {
+    /// client.unblock_user(Unblock { user: anna, blocked: carl }).await
+    /// # }
+    /// ```
+    pub fn unblock_user(&self, unblock: Unblock) -> Call<'_, ()> {
+        self.change(unblock)
+    }
+
+    /// The users whom a user has blocked, sorted by name.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, types::UserName};
+    /// # async fn example(client: Client, anna: UserName) -> Result<(), ClientError> {
+    /// println!("{} are blocked", client.blocked(anna).await?.len());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn blocked(&self, user: UserName) -> Call<'_, Vec<UserName>> {
+        Call::new(self, move |terms| async move {
+            let BlockedUsers(blocked) = self.read(question::Blocked { user }).on(terms).await?;
+            Ok(blocked)
+        })
+    }
+}
+
+impl Client {
+    /// Draws a random invitation token.
+    ///
+    /// ```
+    /// # use veil::{client::Client, identity::InvitationToken};
+    /// # fn example(client: Client) {
+    /// let token: InvitationToken = client.draw_invitation();
+    /// # }
+    /// ```
+    pub fn draw_invitation(&self) -> InvitationToken {
+        self.inner.entropy.draw(InvitationToken::generate)
+    }
+
+    /// Creates an invitation. Whoever has its token can register once. Returns when it expires, in milliseconds since
+    /// the Unix epoch, or `None` if everybody may register and no invitation is needed.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, directory::Invite, types::UserName};
+    /// # async fn example(client: Client, anna: UserName) -> Result<(), ClientError> {
+    /// let token = client.draw_invitation();
+    /// client.invite(Invite { user: anna, invitation: token.id(), valid_s: None }).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn invite(&self, invite: Invite) -> Call<'_, Option<u64>> {
+        self.change(invite)
+    }
+
+    /// Revokes an invitation that has not been used.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, directory::RevokeInvitation, types::UserName};
+    /// # async fn example(client: Client, anna: UserName) -> Result<(), ClientError> {
+    /// for (invitation, _) in client.invitations(anna.clone()).await? {
+    ///     client.revoke_invitation(RevokeInvitation { user: anna.clone(), invitation }).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn revoke_invitation(&self, revoke: RevokeInvitation) -> Call<'_, ()> {
+        self.change(revoke)
+    }
+
+    /// Lists the user's open invitations.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, types::UserName};
+    /// # async fn example(client: Client, anna: UserName) -> Result<(), ClientError> {
+    /// println!("{} invitations are open", client.invitations(anna).await?.len());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn invitations(&self, user: UserName) -> Call<'_, Vec<(InvitationId, OpenInvitation)>> {
+        self.read(question::Invitations { user })
+    }
+
+    /// Registers a user with an invitation. The invitation is used up only if the registration succeeds.
+    ///
+    /// ```
+    /// # use veil::{
+    /// #     client::{Client, ClientError}, directory::Registration, env::Entropy, identity::{InvitationToken, KeyPair},
+    /// #     types::UserName,
+    /// # };
+    /// # async fn example(client: Client, ben: UserName, invitation: InvitationToken) -> Result<(), ClientError> {
+    /// let key = Entropy::from_system().draw(KeyPair::generate);
+    /// let registration = Registration { user: ben, key: key.public(), password: None };
+    /// client.register_invited(registration, invitation).await
+    /// # }
+    /// ```
+    pub fn register_invited(&self, registration: Registration, invitation: InvitationToken) -> Call<'_, ()> {
+        self.change(InvitedRegistration { registration, invitation })
     }
 }

@@ -2,14 +2,16 @@
 
 use std::{
     future::{Future, IntoFuture},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use veil_directory::{Query, UserRequest};
 use veil_types::RequestId;
-use veil_wire::client::{Change, Consistency, Reply, Request, Unexpected};
+use veil_wire::client::{Change, Consistency, Reply, Request, Stale, Unexpected};
 
 use crate::{Client, ClientError};
 
@@ -120,14 +122,14 @@ impl<'a, T> IntoFuture for Call<'a, T> {
 }
 
 /// A result that can be read from a reply.
-pub(crate) trait Told: TryFrom<Reply, Error = Unexpected> + 'static {}
-impl<T: TryFrom<Reply, Error = Unexpected> + 'static> Told for T {}
+pub(crate) trait FromReply: TryFrom<Reply, Error = Unexpected> + 'static {}
+impl<T: TryFrom<Reply, Error = Unexpected> + 'static> FromReply for T {}
 
 impl Client {
     /// Changes the directory.
     pub(crate) fn change<C>(&self, change: C) -> Call<'_, C::Reply>
     where
-        C: UserRequest<Reply: Told> + Into<Change>,
+        C: UserRequest<Reply: FromReply> + Into<Change>,
     {
         let change = change.into();
         Call::new(self, move |Terms { request, deadline }| async move {
@@ -139,7 +141,7 @@ impl Client {
     /// Reads from the directory.
     pub(crate) fn read<Q>(&self, question: Q) -> Call<'_, Q::Reply>
     where
-        Q: UserRequest<Reply: Told> + Into<Query>,
+        Q: UserRequest<Reply: FromReply> + Into<Query>,
     {
         let query = question.into();
         Call::new(self, move |Terms { deadline, .. }| async move {
@@ -155,7 +157,7 @@ impl Client {
     }
 
     /// Sends a request to the leader.
-    pub(crate) fn ask<T: Told>(&self, request: Request) -> Call<'_, T> {
+    pub(crate) fn ask<T: FromReply>(&self, request: Request) -> Call<'_, T> {
         Call::new(self, move |Terms { deadline, .. }| async move {
             Ok(T::try_from(self.ask_leader(request, deadline).await?)?)
         })
@@ -164,5 +166,75 @@ impl Client {
     pub(crate) async fn ask_leader(&self, request: Request, deadline: Instant) -> Result<Reply, ClientError> {
         let answer = self.inner.ask_leader(&self.asked(request), self.open, deadline).await;
         answer.map_err(|error| self.inner.explain(error))
+    }
+}
+
+// Reads that may be stale. Any node answers them from its own copy of the directory, even one that is cut off, and
+// reports how old the copy may be.
+
+/// How old the answers to stale reads may have been.
+#[derive(Debug, Clone, Default)]
+pub struct Staleness(Arc<Mutex<Read>>);
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Read {
+    oldest: Duration,
+    /// Whether an answer came from a node that has not heard of a leader yet.
+    unknown: bool,
+}
+
+impl Staleness {
+    /// The maximum age of the answers: they reflect everything that was acknowledged this long before. `None` if a node
+    /// did not know the age.
+    ///
+    /// ```
+    /// # use crate::Staleness;
+    /// # fn example(staleness: Staleness) {
+    /// println!("as of {:?} ago", staleness.at_most());
+    /// # }
+    /// ```
+    pub fn at_most(&self) -> Option<Duration> {
+        let read = *self.0.lock();
+        (!read.unknown).then_some(read.oldest)
+    }
+
+    fn note(&self, age_ms: Option<u64>) {
+        let mut read = self.0.lock();
+        match age_ms {
+            Some(age) => read.oldest = read.oldest.max(Duration::from_millis(age)),
+            None => read.unknown = true,
+        }
+    }
+}
+
+impl Client {
+    /// A client whose reads may be stale, and a handle that reports how old they are.
+    ///
+    /// ```
+    /// # use veil::{client::{Client, ClientError}, types::UserName};
+    /// # async fn example(client: Client, ben: UserName) -> Result<(), ClientError> {
+    /// let (client, staleness) = client.reading_stale();
+    /// client.list(ben, None).await?;
+    /// println!("as of {:?} ago", staleness.at_most());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn reading_stale(&self) -> (Self, Staleness) {
+        let staleness = Staleness::default();
+        (Self { stale: Some(staleness.clone()), ..self.clone() }, staleness)
+    }
+
+    pub(crate) async fn read_stale(
+        &self,
+        query: Query,
+        staleness: &Staleness,
+        deadline: Instant,
+    ) -> Result<Reply, ClientError> {
+        let read = self.asked(Request::Read { query, consistency: Consistency::Stale });
+        let answer = self.inner.ask_anybody(&read, deadline).await;
+        let answer = answer.map_err(|error| self.inner.explain(error))?;
+        let Stale { age_ms, reply } = Stale::try_from(answer)?;
+        staleness.note(age_ms);
+        Ok(reply)
     }
 }

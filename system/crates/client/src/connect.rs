@@ -1,10 +1,14 @@
-//! Connects to a cluster with default settings.
+//! Connects to a cluster: the environment of a client, and its default settings.
 
 use std::sync::Arc;
 
-use veil_env::network::{
-    Tcp,
-    address::{AddressList, NoAddress},
+use veil_env::{
+    Entropy, UnixClock,
+    network::{
+        Network, Tcp,
+        address::{AddressList, NoAddress},
+    },
+    system_clock,
 };
 use veil_wire::tls::{Tls, TlsError, Trust};
 
@@ -49,5 +53,30 @@ impl Client {
         let client = Self::new(Arc::new(network), nodes.into_vec(), 1)?;
         client.leader().await?;
         Ok(client)
+    }
+}
+
+/// What a client needs from its environment.
+#[derive(Clone)]
+pub struct Environment {
+    /// Opens connections to nodes.
+    pub network: Arc<dyn Network>,
+    /// The system time, for request ids.
+    pub clock: UnixClock,
+    /// Random numbers, for request ids and session tokens.
+    pub entropy: Arc<Entropy>,
+}
+
+/// Uses the clock and the random number generator of this machine.
+impl<N: Network + 'static> From<Arc<N>> for Environment {
+    fn from(network: Arc<N>) -> Self {
+        (network as Arc<dyn Network>).into()
+    }
+}
+
+/// Uses the clock and the random number generator of this machine.
+impl From<Arc<dyn Network>> for Environment {
+    fn from(network: Arc<dyn Network>) -> Self {
+        Self { network, clock: system_clock(), entropy: Arc::new(Entropy::from_system()) }
     }
 }

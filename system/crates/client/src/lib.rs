@@ -22,25 +22,18 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod account;
-mod block;
 mod call;
 mod connect;
-mod environment;
 mod error;
 mod follow;
 mod group;
 mod image;
 mod inbox;
-mod invitation;
-mod keeper;
-mod leader;
 mod one_node;
 mod operator;
 mod presence;
 mod reach;
 mod retry;
-mod silence;
-mod stale;
 
 use std::{
     collections::HashMap,
@@ -58,16 +51,14 @@ use tokio::{
 
 pub use self::{
     account::{Credential, Keys, NewSession},
-    call::{Call, DEFAULT_TIMEOUT},
-    connect::ConnectError,
-    environment::Environment,
+    call::{Call, DEFAULT_TIMEOUT, Staleness},
+    connect::{ConnectError, Environment},
     error::{AskError, ClientError},
     image::Sealed,
     one_node::OneNode,
     operator::Operator,
     presence::Online,
     reach::Reach,
-    stale::Staleness,
 };
 use veil_crypto::identity::SessionToken;
 pub use veil_directory::Opened;

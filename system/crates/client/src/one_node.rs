@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use veil_directory::{DumpPlace, Query, Record, UserRequest, question};
+use veil_directory::{DumpCursor, Query, Record, UserRequest, question};
 use veil_election::Epoch;
 use veil_types::UserName;
 use veil_wire::client::{
     Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, Request, StageTimes, Stale,
 };
 
-use crate::{AskError, Client, call::Told, follow::WATCH_TIMEOUT};
+use crate::{AskError, Client, call::FromReply, follow::WATCH_TIMEOUT};
 
 /// One particular node. Requests to it are sent once, and never to another node.
 ///
@@ -181,7 +181,7 @@ impl OneNode<'_> {
     /// # Ok(())
     /// # }
     /// ```
-    pub async fn dump(self, from: DumpPlace, timeout: Duration) -> Result<(u64, Vec<Record>), AskError> {
+    pub async fn dump(self, from: DumpCursor, timeout: Duration) -> Result<(u64, Vec<Record>), AskError> {
         self.holds(question::Dump { from }, timeout).await
     }
 
@@ -204,14 +204,14 @@ impl OneNode<'_> {
 
     async fn holds<Q>(self, question: Q, timeout: Duration) -> Result<Q::Reply, AskError>
     where
-        Q: UserRequest<Reply: Told> + Into<Query>,
+        Q: UserRequest<Reply: FromReply> + Into<Query>,
     {
         let ask = Request::Read { query: question.into(), consistency: Consistency::Stale };
         let Stale { reply, .. } = self.ask::<Stale>(ask, timeout).await?;
         Ok(Q::Reply::try_from(reply)?)
     }
 
-    async fn ask<T: Told>(self, request: Request, timeout: Duration) -> Result<T, AskError> {
+    async fn ask<T: FromReply>(self, request: Request, timeout: Duration) -> Result<T, AskError> {
         let answer = self.client.inner.ask_once(self.address, &self.client.asked(request), timeout).await?;
         Ok(T::try_from(answer?)?)
     }

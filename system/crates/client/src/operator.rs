@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 use veil_crypto::identity::{KeyNumber, WrappedKey};
 use veil_directory::{
-    ClockCorrection, DumpPlace, Quota, QuotaStatus, Record, RegistrationPolicy, Restore, SetQuotas,
+    ClockCorrection, DumpCursor, Quota, QuotaStatus, Record, RegistrationPolicy, Restore, SetQuotas,
     SetRegistration, question,
 };
 use veil_election::balance::TaskRecord;
@@ -241,7 +241,7 @@ impl<'a> Operator<'a> {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn dump(self, from: DumpPlace) -> Call<'a, (u64, Vec<Record>)> {
+    pub fn dump(self, from: DumpCursor) -> Call<'a, (u64, Vec<Record>)> {
         self.0.read(question::Dump { from })
     }
 

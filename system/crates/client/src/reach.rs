@@ -1,6 +1,11 @@
-//! Whether the client has reached any node.
+//! Notices that nodes cannot be reached, or are silent.
 
-use tokio::sync::watch;
+use std::time::Duration;
+
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
 use veil_wire::{connection::CallError, frame::WireError};
 
 use crate::{Client, ClientError, Inner};
@@ -101,13 +106,61 @@ impl Inner {
     }
 }
 
+/// After twice this time without any answer, the nodes count as silent. Each one that is alive answers a
+/// [watch](crate::follow) once a second.
+const SILENCE: Duration = Duration::from_millis(2_500);
+
+impl Inner {
+    /// Waits for an answer, but gives up when the nodes are silent.
+    pub(crate) async fn unless_silent<T>(
+        &self,
+        answer: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        let began = Instant::now();
+        tokio::select! {
+            answer = answer => answer,
+            () = self.silence() => {
+                let last = "no node answers any more".to_owned();
+                Err(self.explain(ClientError::TimedOut { waited: began.elapsed(), last }))
+            }
+        }
+    }
+
+    /// Completes when the nodes are silent.
+    async fn silence(&self) {
+        let mut heard = self.heard.subscribe();
+        // If this process itself was paused, the first timeout expires at once. It then hears answers within the second
+        // one.
+        while timeout(SILENCE, heard.changed()).await.is_ok()
+            || timeout(SILENCE, heard.changed()).await.is_ok()
+        {}
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use std::{io, sync::Arc, time::Duration};
+    use std::{
+        future::pending,
+        io,
+        sync::{
+            Arc,
+            atomic::{AtomicBool, Ordering},
+        },
+        time::Duration,
+    };
 
-    use veil_env::network::Pipes;
+    use tokio::time::sleep;
+    use veil_env::network::{Network, Pipes};
+    use veil_types::Member;
+    use veil_wire::{
+        client::{Answer, Asked, Leadership, NEWS_TIMEOUT_MS, Reply, Request, WATCH_TIMEOUT_MS},
+        connections::Connections,
+        frame::Link,
+        server::{Caller, Service, serve},
+    };
 
     use super::*;
+    use crate::Client;
 
     #[tokio::test(start_paused = true)]
     async fn an_attempt_that_runs_out_of_time_does_not_hide_why_the_others_failed() {
@@ -118,5 +171,50 @@ mod tests {
         }
         let reach = client.inner.reach.borrow().clone();
         assert!(reach.failure().is_some_and(|failure| failure.contains("another authority")), "{reach:?}");
+    }
+
+    /// A leader without news. While it is paused, it answers nothing.
+    #[derive(Default)]
+    struct Node {
+        is_paused: AtomicBool,
+    }
+
+    impl Service for Node {
+        type Request = Asked;
+        type Answer = Answer;
+
+        async fn answer(self: Arc<Self>, _caller: Caller, Asked { request, .. }: Asked) -> Answer {
+            let leader = Member { id: 1, client: "n1".to_owned(), cluster: String::new() };
+            let now = Leadership { term: 1, leader: Some(leader) };
+            match request {
+                Request::WatchLeadership { seen } => {
+                    if seen == now {
+                        sleep(Duration::from_millis(WATCH_TIMEOUT_MS)).await;
+                    }
+                    match self.is_paused.load(Ordering::SeqCst) {
+                        true => pending().await,
+                        false => Ok(Reply::Leadership(now)),
+                    }
+                }
+                _ => pending().await,
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn whoever_waits_for_news_soon_notices_that_no_node_answers() {
+        let (network, node) = (Pipes::default(), Arc::new(Node::default()));
+        let listener = network.listen("n1").await.unwrap();
+        tokio::spawn(serve(listener, Link::Client, node.clone(), Connections::default()));
+        let client = Client::new(Arc::new(network), vec!["n1".to_owned()], 1).unwrap();
+        // There may be no news for long.
+        let quiet = Duration::from_millis(NEWS_TIMEOUT_MS);
+        let waited = timeout(quiet, client.await_news(None).into_future()).await;
+        assert!(waited.is_err(), "{waited:?}");
+        node.is_paused.store(true, Ordering::SeqCst);
+        let began = Instant::now();
+        let lost = client.await_news(None).await;
+        assert!(matches!(lost, Err(ClientError::TimedOut { .. })), "{lost:?}");
+        assert!(began.elapsed() < 3 * SILENCE, "{:?}", began.elapsed());
     }
 }

@@ -12,10 +12,8 @@
 
 mod attempt;
 mod hedge;
-mod multicast;
-mod patience;
-mod pause;
 mod task;
+mod timeouts;
 mod tried;
 
 use std::{future::pending, sync::Arc};

@@ -5,9 +5,6 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod clock;
-mod directory;
-mod disk;
 mod error;
 mod news;
 pub mod raft;
@@ -17,12 +14,9 @@ pub mod sql;
 mod stages;
 
 pub use self::{
-    clock::{Judgement, Time},
-    directory::LocalDirectory,
-    disk::DiskId,
     error::{BarrierError, ChangeError, ProposeError, TransferFailure},
     news::{Awaited, News},
-    replicated_log::{Progress, ReplicatedLog},
+    replicated_log::{DiskId, Judgement, LocalDirectory, Progress, ReplicatedLog, Time},
     stages::{StageHistogram, Stages, WriteStage},
 };
 

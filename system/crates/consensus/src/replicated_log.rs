@@ -1,17 +1,16 @@
 //! The functions of the replicated log that a node needs.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, fmt, ops::Deref, time::Duration};
 
 use futures_util::future::BoxFuture;
+use parking_lot::MappedRwLockReadGuard;
+use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
-use veil_directory::{Action, Actor, Applied};
+use veil_directory::{Action, Actor, Applied, Directory};
 use veil_types::{Member, NodeId, RequestId};
 use veil_wire::client::{ClockError, Leadership, MemberError, MemberRole};
 
 use crate::{
-    clock::{Judgement, Time},
-    directory::LocalDirectory,
-    disk::DiskId,
     error::{BarrierError, ChangeError, ProposeError, TransferFailure},
     news::News,
 };
@@ -184,4 +183,92 @@ pub struct Progress {
     pub applied: u64,
     /// The last index that a snapshot covers.
     pub snapshot: u64,
+}
+
+/// The current time. Nodes that are connected to each other agree on it, even if their own clocks are minutes apart.
+#[derive(Debug, Clone, Copy)]
+pub struct Time {
+    /// Milliseconds since the Unix epoch.
+    pub now_ms: u64,
+    /// Whether this is the median of an agreeing majority. Otherwise, it is this node's own clock.
+    pub agreed: bool,
+}
+
+/// How this node's clock compares to those of a majority of the voters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Judgement {
+    /// It agrees with a majority, this node included.
+    Right {
+        /// How far it is ahead of their median, milliseconds.
+        off_ms: i64,
+    },
+    /// The clocks of a majority agree with each other, but not with this one.
+    Wrong {
+        /// How far it is ahead of their median, milliseconds.
+        off_ms: i64,
+        /// The nodes that agree with each other.
+        against: Vec<NodeId>,
+    },
+    /// No majority is known to agree.
+    Unknown {
+        /// For each node that disagrees with this one, how far this node's clock is ahead of it, milliseconds.
+        apart: BTreeMap<NodeId, i64>,
+    },
+}
+
+impl Judgement {
+    /// How far the clock is ahead of the median of an agreeing majority, if there is one, milliseconds.
+    pub fn off_ms(&self) -> Option<i64> {
+        match self {
+            Self::Right { off_ms } | Self::Wrong { off_ms, .. } => Some(*off_ms),
+            Self::Unknown { .. } => None,
+        }
+    }
+}
+
+/// The directory as it is on this node. It is locked, so the log applies nothing in the meantime. Do not keep it for
+/// long, and do not ask the log for anything except the time until it is dropped. For longer work, clone the
+/// [`Directory`]. That is cheap, because the records are shared until they change.
+pub struct LocalDirectory<'a> {
+    directory: MappedRwLockReadGuard<'a, Directory>,
+    applied: u64,
+}
+
+impl<'a> LocalDirectory<'a> {
+    /// A locked directory that reflects the log up to the entry `applied`.
+    #[doc(hidden)]
+    pub fn new(directory: MappedRwLockReadGuard<'a, Directory>, applied: u64) -> Self {
+        Self { directory, applied }
+    }
+
+    /// The index of the last applied entry.
+    pub fn applied(&self) -> u64 {
+        self.applied
+    }
+}
+
+impl Deref for LocalDirectory<'_> {
+    type Target = Directory;
+
+    fn deref(&self) -> &Directory {
+        &self.directory
+    }
+}
+
+/// Identifies a disk. A node that finds its disk empty generates this number and stores it there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct DiskId(u128);
+
+impl DiskId {
+    /// The number for a disk that was found empty at `unix_ms`, milliseconds since the Unix epoch. The time
+    /// distinguishes two disks of one node even if the random bits come from a fixed seed.
+    pub fn new(unix_ms: u64, random: u128) -> Self {
+        Self(RequestId::new(unix_ms, random).0)
+    }
+}
+
+impl fmt::Display for DiskId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", self.0)
+    }
 }

@@ -10,7 +10,6 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod actor;
 mod apply;
 mod authorise;
 mod command;
@@ -18,8 +17,6 @@ mod dump;
 mod effect;
 mod lookup;
 mod model;
-mod permission;
-mod proof;
 pub mod question;
 mod quota;
 mod refusal;
@@ -28,19 +25,16 @@ mod state;
 mod text;
 
 pub use self::{
-    actor::{Actor, Identity},
     apply::Command,
     command::*,
     dump::*,
     effect::{Applied, Effect},
     lookup::*,
     model::*,
-    permission::Permission,
-    proof::Proof,
     question::Query,
     quota::Quota,
     refusal::Refusal,
-    request::{REQUEST_WINDOW_MS, UserRequest},
+    request::{Actor, Identity, Permission, Proof, REQUEST_WINDOW_MS, UserRequest},
     state::*,
 };
 use self::{

@@ -1,7 +1,7 @@
 //! The messages between nodes in elections.
 
 use serde::{Deserialize, Serialize};
-use veil_types::{NodeId, codec::foreign};
+use veil_types::{NodeId, codec::untrusted};
 
 use crate::{
     Epoch,
@@ -31,7 +31,7 @@ pub enum Message {
         /// The epoch in which the sender coordinates.
         epoch: Epoch,
         /// The nodes that should succeed it, the first one first. Only with the strategy `next_in_line`.
-        #[serde(deserialize_with = "foreign::list::<_, _, NODES_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, NODES_MAX>")]
         line: Vec<NodeId>,
     },
     /// The sender still coordinates.
@@ -39,7 +39,7 @@ pub enum Message {
         /// The epoch in which the sender coordinates.
         epoch: Epoch,
         /// See [`Message::Coordinator`].
-        #[serde(deserialize_with = "foreign::list::<_, _, NODES_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, NODES_MAX>")]
         line: Vec<NodeId>,
     },
     /// The sender does not hear the coordinator, and the receiver is the next in line.

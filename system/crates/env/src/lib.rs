@@ -4,14 +4,12 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod clock;
-mod closed;
 mod container;
 pub mod disk;
 mod entropy;
 pub mod executor;
 #[doc(hidden)]
 pub mod files;
-mod lifeline;
 #[doc(hidden)]
 pub mod log;
 pub mod network;
@@ -22,13 +20,10 @@ pub mod priority;
 pub mod process;
 #[doc(hidden)]
 pub mod terminal;
-mod variables;
 
 pub use self::{
     clock::{Off, UnixClock, moment, replace_system_clock, system_clock},
-    closed::stdout_was_closed,
     entropy::Entropy,
     files::FileError,
-    lifeline::end_with_parent,
-    variables::forget_empty_variables,
+    process::{end_with_parent, forget_empty_variables, stdout_was_closed},
 };

@@ -1,4 +1,4 @@
-//! Logging, with the public path of a module as its target: `veil::peer::inbox`, not `veil_peer::inbox`. Filters such as
+//! Logging, with the public path of a module as its target: `veil::peer::inbox`, not `veil_peer::receiving::inbox`. Filters such as
 //! `RUST_LOG=veil::peer=debug` therefore do not depend on how the code is divided into crates.
 
 pub use tracing;

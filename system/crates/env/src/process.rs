@@ -1,4 +1,9 @@
-//! Measures the resources that this process uses, and the load of the machine.
+//! This process: its standard streams, its environment variables, and its end.
+
+use std::{
+    io::Read,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use sysinfo::{MemoryRefreshKind, Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
@@ -60,6 +65,63 @@ fn used_memory(system: &System) -> f32 {
         (limits.total_memory.saturating_sub(limits.free_memory), limits.total_memory)
     });
     (used as f64 * 100.0 / total.max(1) as f64) as f32
+}
+
+// Detects whether standard output was closed when the program started.
+//
+// Before `main`, Rust's runtime opens /dev/null in place of closed standard streams, so it is too late to
+// check then. This check runs earlier, as an initialization function of the executable.
+
+static CLOSED: AtomicBool = AtomicBool::new(false);
+
+#[expect(unsafe_code, reason = "an entry in the list of what is called before `main`")]
+#[used]
+#[cfg_attr(target_os = "macos", unsafe(link_section = "__DATA,__mod_init_func"))]
+#[cfg_attr(not(target_os = "macos"), unsafe(link_section = ".init_array"))]
+static LOOK: extern "C" fn() = look;
+
+extern "C" fn look() {
+    let closed = rustix::io::fcntl_getfd(rustix::stdio::stdout()) == Err(rustix::io::Errno::BADF);
+    CLOSED.store(closed, Ordering::Relaxed);
+}
+
+/// Whether standard output was closed.
+pub fn stdout_was_closed() -> bool {
+    CLOSED.load(Ordering::Relaxed)
+}
+
+/// Ends this process when its parent process ends. For this, it watches its standard input, which the parent
+/// holds open. On Linux, the kernel also kills it, even if it is stopped.
+///
+/// # Errors
+/// If the system does not support this.
+#[expect(clippy::disallowed_methods, reason = "a simulated world has no processes")]
+pub fn end_with_parent() -> std::io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    std::thread::Builder::new().name("parent-watch".to_owned()).spawn(|| {
+        // Nothing is ever sent, so this returns when the parent ends, or at once if it has.
+        let _ = std::io::stdin().read_to_end(&mut Vec::new());
+        std::process::exit(0);
+    })?;
+    Ok(())
+}
+
+/// The beginning of all variables that set options.
+const PREFIX: &[u8] = b"VEIL_";
+
+/// Treats empty variables as unset, so that `export VEIL_NODES=` selects the default. Must be called while
+/// there is only one thread.
+#[expect(unsafe_code, reason = "nothing else reads or writes the environment while there is one thread")]
+pub fn forget_empty_variables() {
+    use std::os::unix::ffi::OsStrExt;
+    let empty = std::env::vars_os()
+        .filter(|(name, value)| value.is_empty() && name.as_bytes().starts_with(PREFIX))
+        .map(|(name, _)| name);
+    for name in empty.collect::<Vec<_>>() {
+        // SAFETY: no other thread has been started yet.
+        unsafe { std::env::remove_var(name) };
+    }
 }
 
 #[cfg(test)]

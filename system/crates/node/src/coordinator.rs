@@ -2,9 +2,13 @@
 //!
 //! By default, this is the leader of the log. Otherwise, the nodes [elect](Elections) a coordinator. Clients ask the leader
 //! about sealing tasks in any case, and only this file and those below it know who answers. Changes of the directory are up
-//! to the leader, whichever node coordinates, and so is what the [primary](crate::primary) does.
+//! to the leader, whichever node coordinates, and so is what the [primary](primary) does.
 
+pub(super) mod cluster_port;
 mod elections;
+pub(super) mod health;
+pub(super) mod primary;
+pub(super) mod tasks;
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,7 +26,7 @@ use veil_wire::{
     links::Links,
 };
 
-use crate::{
+use self::{
     primary::{Primary, PrimaryTenure},
     tasks::Tasks,
 };

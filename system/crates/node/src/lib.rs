@@ -2,46 +2,29 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod admission;
-mod attempts;
-mod buffers;
 mod clock;
-mod cluster_port;
 mod coordinator;
 mod environment;
-mod failure;
-mod forward;
-mod health;
 pub mod http;
-mod in_flight;
 mod keys;
-mod label;
+mod limits;
 mod liveness;
-mod loading;
 mod log;
 #[cfg(test)]
 mod memory_log;
 mod metrics;
-mod newcomer;
-mod pool;
 mod presence;
-mod primary;
 mod process;
-mod quotas;
-mod rate;
-mod redirect;
-mod registrations;
 mod rewrap;
 mod sealing;
 mod service;
-mod size;
-mod tasks;
-mod working;
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt as _, future::BoxFuture};
 use tokio::task::JoinHandle;
+
+use self::{coordinator::health, limits::quotas};
 
 pub use self::{
     environment::Environment,
@@ -69,18 +52,18 @@ use veil_wire::{
 };
 
 use self::{
-    cluster_port::{ClusterPort, CoordinatorLinks},
-    coordinator::{Coordinator, Elections},
-    forward::Forwarder,
-    health::Health,
+    coordinator::{
+        Coordinator, Elections,
+        cluster_port::{ClusterPort, CoordinatorLinks},
+        health::Health,
+        tasks::Tasks,
+    },
     http::{Hosts, Pages},
-    in_flight::InFlight,
     liveness::Liveness,
     log::Log,
     metrics::Metrics,
-    pool::Pool,
-    service::{ClientService, Parts},
-    tasks::Tasks,
+    sealing::pool::Pool,
+    service::{ClientService, Parts, forward::Forwarder, in_flight::InFlight},
 };
 
 /// How long a node that is stopping may take to answer the requests in flight.

@@ -1,6 +1,7 @@
 //! Collects the metrics of a node and writes them in the format of Prometheus.
 
 mod elections;
+pub(super) mod label;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -35,8 +36,10 @@ use veil_wire::{
     connections::Connections,
 };
 
-use self::elections::ElectionMetrics;
-use crate::label::{Outcome, kind_of, kinds};
+use self::{
+    elections::ElectionMetrics,
+    label::{Outcome, kind_of, kinds},
+};
 
 /// The upper bounds of the buckets for requests, seconds.
 const BUCKETS: [f64; 14] =

@@ -1,4 +1,4 @@
-//! Keeps track of which users are online, and where. Only the [primary](crate::primary) does this.
+//! Keeps track of which users are online, and where. Only the [primary](crate::coordinator::primary) does this.
 //!
 //! This state is in memory only. Peers announce themselves to the leader and send heartbeats. A new leader starts
 //! with no peers, and each peer announces itself as soon as it knows this one. So nothing has to survive.

@@ -12,9 +12,11 @@ use veil_wire::{
 };
 
 use crate::{
-    failure::{done_and_not_told, not_taken, refused},
-    forward::Forwarder,
     keys::SharedKeys,
+    service::{
+        failure::{done_without_result, not_taken, refused},
+        forward::Forwarder,
+    },
 };
 
 /// How long a member may take to report its keys.
@@ -96,7 +98,7 @@ impl Rewrapper {
         let proposed = self.forwarder.propose(request, Actor::Operator, action, BATCH_TIMEOUT).await;
         match proposed.map_err(not_taken)?.map_err(refused)? {
             Effect::Rewrapped { count } => Ok(count),
-            other => Err(done_and_not_told(&format_args!("unexpected effect {other:?}"))),
+            other => Err(done_without_result(&format_args!("unexpected effect {other:?}"))),
         }
     }
 }

@@ -1,8 +1,12 @@
 //! Seals images: checks and encrypts an original, hides it in a cover, and records it in the directory.
 
+pub(super) mod buffers;
+pub(super) mod pool;
+
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::Histogram;
 use rand::RngExt;
 use stego::Cover;
@@ -22,13 +26,13 @@ use veil_types::{
 };
 use veil_wire::client::{NewImage, Reply, ServiceError};
 
+use self::{buffers::Buffers, pool::Pool};
 use crate::{
-    buffers::Buffers,
-    failure::{self, done_and_not_told, not_run},
-    forward::Forwarder,
     keys::SharedKeys,
-    pool::Pool,
-    working::Working,
+    service::{
+        failure::{self, done_without_result, not_run},
+        forward::Forwarder,
+    },
 };
 
 /// How long recording a sealed image may take, including elections.
@@ -117,7 +121,7 @@ impl Sealing {
                     sealed = self.seal_under(&key, owner_key, &task).await?;
                 }
                 Err(refusal) => return Err(failure::refused(refusal)),
-                Ok(_) => return Err(done_and_not_told(&"the answer belongs to another change")),
+                Ok(_) => return Err(done_without_result(&"the answer belongs to another change")),
             }
         };
         if is_planted(Mutant::SlowSeal) {
@@ -132,9 +136,9 @@ impl Sealing {
         drop(sealed.png);
         let (wrapped, owner_key) = on_record;
         let key =
-            self.keys.get().ring().unwrap(image, &wrapped).map_err(|error| done_and_not_told(&error))?;
+            self.keys.get().ring().unwrap(image, &wrapped).map_err(|error| done_without_result(&error))?;
         let sealed_again = self.seal_under(&key, owner_key, &task).await;
-        let sealed = sealed_again.map_err(|error| done_and_not_told(&error))?;
+        let sealed = sealed_again.map_err(|error| done_without_result(&error))?;
         Ok(Reply::Sealed { image, png: sealed.png })
     }
 
@@ -233,5 +237,52 @@ fn refused(error: SealError) -> ServiceError {
         SealError::Original(error) => ServiceError::BadOriginal(error),
         // This is not the photo's fault, so another worker may succeed.
         error => ServiceError::Internal(error.to_string()),
+    }
+}
+
+/// The ids of the requests to seal. If a client has sent a request twice, its id may be listed twice.
+#[derive(Debug, Default)]
+pub(crate) struct Working(Mutex<Vec<RequestId>>);
+
+/// A task that the node is working on, until this is dropped.
+pub(crate) struct Begun<'a> {
+    working: &'a Working,
+    task: RequestId,
+}
+
+impl Working {
+    /// Adds a task.
+    pub(crate) fn begin(&self, task: RequestId) -> Begun<'_> {
+        self.0.lock().push(task);
+        Begun { working: self, task }
+    }
+
+    /// All tasks.
+    pub(crate) fn tasks(&self) -> Vec<RequestId> {
+        self.0.lock().clone()
+    }
+}
+
+impl Drop for Begun<'_> {
+    fn drop(&mut self) {
+        let mut tasks = self.working.0.lock();
+        if let Some(place) = tasks.iter().position(|task| *task == self.task) {
+            tasks.swap_remove(place);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_is_there_until_everybody_is_done_with_it() {
+        let working = Working::default();
+        let [first, second] = [1, 1].map(|number| working.begin(RequestId(number)));
+        drop(first);
+        assert_eq!(working.tasks(), [RequestId(1)]);
+        drop(second);
+        assert!(working.tasks().is_empty());
     }
 }

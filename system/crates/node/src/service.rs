@@ -1,16 +1,19 @@
 //! Answers clients. This file dispatches the requests; the files beside it carry them out.
 
+pub(super) mod admission;
 mod assembly;
 mod change;
 mod cluster;
+pub(super) mod failure;
+pub(super) mod forward;
+pub(super) mod in_flight;
 mod keys;
-mod leader;
-mod news;
+pub(super) mod loading;
+pub(super) mod newcomer;
 mod permission;
 mod presence;
 mod question;
-mod status;
-mod tasks;
+pub(super) mod size;
 #[cfg(test)]
 mod tests;
 
@@ -31,19 +34,19 @@ use veil_wire::{
     server::{Caller, Service},
 };
 
-use crate::{
+use self::{
     admission::{Admission, Principal},
-    coordinator::Coordinator,
-    health::Health,
     in_flight::InFlight,
+    newcomer::Newcomers,
+    size::{Beginning, LargeKind, UNAUTHENTICATED_LIMIT, memory_of_answer},
+};
+use crate::{
+    coordinator::{Coordinator, health::Health, primary::Primary},
     keys::SharedKeys,
     metrics::Metrics,
-    newcomer::Newcomers,
     presence::Presence,
-    primary::Primary,
     rewrap::Rewrapper,
     sealing::Sealing,
-    size::{Beginning, LargeKind, UNAUTHENTICATED_LIMIT, memory_of_answer},
 };
 
 /// Answers clients.

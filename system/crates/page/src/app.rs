@@ -17,11 +17,11 @@ use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, QueuedChange, Submitted};
 
 use crate::{
-    access::Access,
-    news::{News, Told},
+    news::{News, PageEvent},
     pictures::Pictures,
-    problem::Problem,
     remembered::Remembered,
+    session::access::Access,
+    views::problem::Problem,
     words::text,
 };
 
@@ -102,9 +102,9 @@ impl App {
         let done = self.work(work).await;
         // After an error, too: the change may have been made although nobody has confirmed it.
         self.news.outdate();
-        let said = done?;
-        self.news.tell(Told::Change);
-        Ok(Json(json!({ "said": said })))
+        let sentence = done?;
+        self.news.tell(PageEvent::Change);
+        Ok(Json(json!({ "said": sentence })))
     }
 
     /// Makes a change that can wait for the cluster. `done` says what was done.
@@ -129,7 +129,7 @@ mod tests {
     use veil_user::{Home, OnProgress, StoredSession};
 
     use super::*;
-    use crate::{address::PageAddress, key::PageKey};
+    use crate::session::{address::PageAddress, key::PageKey};
 
     #[tokio::test]
     async fn after_a_change_without_an_answer_pages_ask_again_whether_it_was_made() {

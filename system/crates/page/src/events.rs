@@ -17,8 +17,8 @@ use veil_types::UserName;
 
 use crate::{
     app::App,
-    inbox,
-    news::{News, Told},
+    news::{News, PageEvent},
+    views::inbox,
 };
 
 /// After this time without news, a page updates itself, because nobody informs the peer about views of others, who is
@@ -29,7 +29,7 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// The sources of events for one open page.
 struct Following {
-    told: Receiver<Told>,
+    told: Receiver<PageEvent>,
     client: Client,
     user: UserName,
     known: Known,
@@ -54,33 +54,33 @@ pub async fn events(State(app): State<Arc<App>>) -> Sse<impl Stream<Item = Resul
     let following = Following { told, client, user, known: Known::default(), news, looks };
     Sse::new(unfold(following, |mut following: Following| async move {
         let event = match following.next().await {
-            Told::Change => Event::default().event("change").data("-"),
-            Told::Progress(said) => Event::default().event("progress").data(said),
-            Told::Notices(said) => Event::default().event("notices").data(said),
-            Told::Nothing => Event::default().event("silence").data("-"),
+            PageEvent::Change => Event::default().event("change").data("-"),
+            PageEvent::Progress(sentence) => Event::default().event("progress").data(sentence),
+            PageEvent::Notices(sentence) => Event::default().event("notices").data(sentence),
+            PageEvent::Nothing => Event::default().event("silence").data("-"),
         };
         Some((Ok::<_, Infallible>(event), following))
     }))
 }
 
 impl Following {
-    async fn next(&mut self) -> Told {
-        let told = timeout_at(self.looks, self.hear()).await.unwrap_or(Told::Nothing);
+    async fn next(&mut self) -> PageEvent {
+        let told = timeout_at(self.looks, self.hear()).await.unwrap_or(PageEvent::Nothing);
         // Progress does not make a page update itself, and a transfer may take hours. So it must not delay the next
         // update.
-        if !matches!(told, Told::Progress(_)) {
+        if !matches!(told, PageEvent::Progress(_)) {
             self.looks = Instant::now() + SILENCE;
         }
         told
     }
 
-    async fn hear(&mut self) -> Told {
+    async fn hear(&mut self) -> PageEvent {
         let Self { told, client, user, known, news, .. } = self;
         tokio::select! {
             told = told.recv() => match told {
                 Ok(told) => told,
                 // Some were missed, or the peer ends.
-                Err(RecvError::Lagged(_) | RecvError::Closed) => Told::Change,
+                Err(RecvError::Lagged(_) | RecvError::Closed) => PageEvent::Change,
             },
             told = notices(client, user, known, news) => told,
         }
@@ -88,7 +88,7 @@ impl Following {
 }
 
 /// Waits for notices in the inbox.
-async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &News) -> Told {
+async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &News) -> PageEvent {
     loop {
         if news.is_away() {
             sleep(RETRY).await;
@@ -109,12 +109,12 @@ async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &New
         }
         match (were_known, notices.is_empty()) {
             (true, false) => {
-                let said: Vec<_> =
-                    notices.iter().map(|(_, posted)| inbox::said(&posted.notice, &titles)).collect();
-                return Told::Notices(said.join("\n"));
+                let sentence: Vec<_> =
+                    notices.iter().map(|(_, posted)| inbox::sentence(&posted.notice, &titles)).collect();
+                return PageEvent::Notices(sentence.join("\n"));
             }
             // Some may have come after the page was drawn.
-            (false, true) if known.last.is_some() => return Told::Change,
+            (false, true) if known.last.is_some() => return PageEvent::Change,
             _ => {}
         }
     }
@@ -134,16 +134,16 @@ mod tests {
         let (told, looks) = (news.listen(), Instant::now() + SILENCE);
         let mut following =
             Following { told, client, user, known: Known::default(), news: news.clone(), looks };
-        assert_eq!(following.next().await, Told::Nothing);
-        news.tell(Told::Change);
-        assert_eq!(following.next().await, Told::Change);
+        assert_eq!(following.next().await, PageEvent::Nothing);
+        news.tell(PageEvent::Change);
+        assert_eq!(following.next().await, PageEvent::Change);
         // Progress does not count as news.
         let heard = Instant::now();
         sleep(SILENCE / 2).await;
-        let progress = Told::Progress("50 %".to_owned());
+        let progress = PageEvent::Progress("50 %".to_owned());
         news.tell(progress.clone());
         assert_eq!(following.next().await, progress);
-        assert_eq!(following.next().await, Told::Nothing);
+        assert_eq!(following.next().await, PageEvent::Nothing);
         assert!(heard.elapsed() < SILENCE * 3 / 2, "{:?}", heard.elapsed());
     }
 }

@@ -5,36 +5,19 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod access;
-mod address;
 mod app;
-mod assets;
-mod cards;
-mod cluster;
-mod contacts;
-mod entrance;
 mod events;
-mod for_me;
-mod frame;
-mod happened;
-mod image;
-mod inbox;
-mod key;
-mod mine;
 mod news;
-mod people;
 mod pictures;
-mod problem;
 mod remembered;
 mod routes;
-mod seal;
 mod serve;
-mod sharing;
-mod whom;
+mod session;
+mod views;
 mod words;
 
 pub use self::{
-    address::PageAddress,
     news::News,
     serve::{PageError, serve},
+    session::address::PageAddress,
 };

@@ -7,7 +7,7 @@ use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
 use veil_peer::Event;
 
-use crate::happened::said;
+use crate::views::happened::sentence;
 
 /// How many events of the peer a page can list.
 const LISTED: usize = 50;
@@ -20,7 +20,7 @@ pub struct News(Arc<Inner>);
 
 struct Inner {
     latest: Mutex<Latest>,
-    tell: broadcast::Sender<Told>,
+    tell: broadcast::Sender<PageEvent>,
 }
 
 #[derive(Default)]
@@ -34,7 +34,7 @@ struct Latest {
 
 /// A message to an open page.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Told {
+pub enum PageEvent {
     /// The content of the page may have changed.
     Change,
     /// The progress of a transfer.
@@ -56,7 +56,7 @@ impl News {
     /// Records an event of the peer.
     pub fn note(&self, event: &Event) {
         let told = match event {
-            Event::Progress { .. } => Told::Progress(said(event)),
+            Event::Progress { .. } => PageEvent::Progress(sentence(event)),
             _ => {
                 let mut latest = self.0.latest.lock();
                 match event {
@@ -65,20 +65,20 @@ impl News {
                     Event::Answered { .. } | Event::Settled(_) => latest.outdated = Some(Instant::now()),
                     _ => {}
                 }
-                latest.events.push_front((system_clock()(), said(event)));
+                latest.events.push_front((system_clock()(), sentence(event)));
                 latest.events.truncate(LISTED);
-                Told::Change
+                PageEvent::Change
             }
         };
         self.tell(told);
     }
 
     /// Sends a message to all open pages, if there are any.
-    pub(crate) fn tell(&self, told: Told) {
+    pub(crate) fn tell(&self, told: PageEvent) {
         let _ = self.0.tell.send(told);
     }
 
-    pub(crate) fn listen(&self) -> broadcast::Receiver<Told> {
+    pub(crate) fn listen(&self) -> broadcast::Receiver<PageEvent> {
         self.0.tell.subscribe()
     }
 
@@ -114,7 +114,7 @@ mod tests {
         let mut open = news.listen();
         news.note(&Event::ClusterBack);
         assert!(!news.is_away());
-        assert_eq!(open.try_recv().unwrap(), Told::Change);
+        assert_eq!(open.try_recv().unwrap(), PageEvent::Change);
         for _ in 0..2 * LISTED {
             news.note(&Event::ClusterBack);
         }

@@ -1,17 +1,21 @@
-//! The routes of the page.
+//! The routes of the page, and the files that it needs.
 
 use std::sync::Arc;
 
 use axum::{
     Router,
     extract::DefaultBodyLimit,
+    http::header::CONTENT_TYPE,
     middleware::from_fn_with_state,
+    response::IntoResponse,
     routing::{get, post},
 };
 
 use crate::{
-    access::guard, app::App, assets, cards, cluster, entrance, events, for_me, image, inbox, mine, people,
-    seal,
+    app::App,
+    events,
+    session::{access::guard, entrance},
+    views::{cards, cluster, for_me, image, inbox, mine, people, seal},
 };
 
 /// All pages and changes, behind the guard.
@@ -21,9 +25,9 @@ pub fn routes(app: Arc<App>) -> Router {
     let router: Router = Router::new()
         .route(&at("open"), get(entrance::show))
         .route(&at("session"), post(entrance::enter))
-        .route(&at("page.css"), get(assets::style))
-        .route(&at("page.js"), get(assets::script))
-        .route(&at("icon.svg"), get(assets::icon))
+        .route(&at("page.css"), get(style))
+        .route(&at("page.js"), get(script))
+        .route(&at("icon.svg"), get(icon))
         .route(&at("peer"), get(entrance::peer))
         .route(&at("events"), get(events::events))
         .route(&at("mine"), get(mine::show))
@@ -50,4 +54,16 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("cluster"), get(cluster::show))
         .with_state(app);
     router.layer(from_fn_with_state(access.clone(), guard))
+}
+
+pub async fn style() -> impl IntoResponse {
+    ([(CONTENT_TYPE, "text/css; charset=utf-8")], include_str!("assets/page.css"))
+}
+
+pub async fn script() -> impl IntoResponse {
+    ([(CONTENT_TYPE, "text/javascript; charset=utf-8")], include_str!("assets/page.js"))
+}
+
+pub async fn icon() -> impl IntoResponse {
+    ([(CONTENT_TYPE, "image/svg+xml")], include_str!("assets/icon.svg"))
 }

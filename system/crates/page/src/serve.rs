@@ -17,7 +17,12 @@ use veil_wire::{
     server::accept,
 };
 
-use crate::{access::Access, address::PageAddress, app::App, key::PageKey, news::News, routes::routes};
+use crate::{
+    app::App,
+    news::News,
+    routes::routes,
+    session::{access::Access, address::PageAddress, key::PageKey},
+};
 
 /// Maximum number of open connections. A further one closes the oldest. A browser opens six for a page.
 const CONNECTIONS: usize = 64;

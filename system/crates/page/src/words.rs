@@ -71,7 +71,8 @@ mod tests {
     fn every_text_is_there_and_used() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         let mut used = BTreeSet::new();
-        for file in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        let folders = ["", "session", "views"].map(|name| fs::read_dir(folder.join(name)).unwrap());
+        for file in folders.into_iter().flatten().map(|entry| entry.unwrap().path()) {
             if file.extension().is_none_or(|ending| ending != "rs") || file.ends_with("words.rs") {
                 continue;
             }

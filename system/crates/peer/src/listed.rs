@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veil_client::{Client, ClientError};
-use veil_directory::{ListPlace, Refusal};
+use veil_directory::{ListCursor, Refusal};
 use veil_types::{GroupName, ImageId, UserName};
 
 /// The images that strangers have granted to a user, with their owners.
@@ -15,7 +15,7 @@ pub async fn images_of_strangers(
     user: &UserName,
 ) -> Result<BTreeMap<ImageId, UserName>, ClientError> {
     let mut images = BTreeMap::new();
-    let mut place = Some(ListPlace { strangers: true, image: ImageId(0) });
+    let mut place = Some(ListCursor { strangers: true, image: ImageId(0) });
     while place.is_some() {
         let page = client.list(user.clone(), place).await?;
         images.extend(page.lines.into_iter().map(|line| (line.image, line.owner)));

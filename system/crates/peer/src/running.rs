@@ -1,5 +1,9 @@
 //! The running peer: keeps the library, tells the cluster what is in it, serves it, and fetches what others grant.
 
+pub(super) mod addresses;
+pub(super) mod outbox;
+pub(super) mod own_key;
+
 use std::{
     collections::BTreeSet, convert::Infallible, fs, io, net::IpAddr, path::PathBuf, sync::Arc, time::Duration,
 };
@@ -23,20 +27,17 @@ use veil_types::{GroupName, ImageId, UserName};
 use veil_user::LoggedIn;
 use veil_wire::client::with_seen;
 
-use crate::{
-    Accept, Downloads, Event, Library, OnEvent, PeerError,
-    alone::Alone,
-    announced::Announced,
-    answers::Answers,
-    arrivals::Arrivals,
-    inbox::Watch,
-    keeping::Keeping,
-    lan::Lan,
+use self::{
+    addresses::{listen_at, own_addresses},
     outbox::keep_delivering,
     own_key::OwnKey,
-    place::{self, listen_at, own_addresses},
-    serving::serve_all,
-    shelf::Shelf,
+};
+use crate::{
+    Accept, Downloads, Event, Library, OnEvent, PeerError,
+    lan::Lan,
+    library::{live::LiveLibrary, lock::PeerLock},
+    receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping},
+    sharing::{announced::Announced, answers::Answers, serving::serve_all},
     watched::{WatchRule, WatchedFolder},
 };
 
@@ -85,16 +86,19 @@ pub async fn run(
     on_event: OnEvent,
     end: impl Future<Output = ()>,
 ) -> Result<(), PeerError> {
-    let alone = Alone::with_library(&me, settings.folder.as_deref())?;
-    let library = &alone.library;
+    let lock = PeerLock::with_library(&me, settings.folder.as_deref())?;
+    let library = &lock.library;
     let key = OwnKey::new(me.home.clone(), me.user.clone());
     // Without a key, the peer could do nothing.
     key.read()?;
     let cluster = cluster_key(&me, library).await?;
     let network: Arc<dyn Network> = Arc::new(Tcp::default());
-    let shelf = Shelf::open(library.clone(), me.user.clone(), key.clone(), cluster, system_clock()).await?;
+    let live_library =
+        LiveLibrary::open(library.clone(), me.user.clone(), key.clone(), cluster, system_clock()).await?;
     let watched = match settings.watch {
-        Some(rule) => Some(WatchedFolder::new(rule, me.clone(), shelf.clone(), on_event.clone()).await?),
+        Some(rule) => {
+            Some(WatchedFolder::new(rule, me.clone(), live_library.clone(), on_event.clone()).await?)
+        }
         None => None,
     };
     let nodes = me.client.nodes().to_vec();
@@ -117,7 +121,7 @@ pub async fn run(
     };
     let (told, at, through_iroh) = (settings.address, listening.clone(), iroh.clone());
     let address = move |own: &[IpAddr]| {
-        let mut all = told.clone().or_else(|| place::announced(&at, own))?;
+        let mut all = told.clone().or_else(|| addresses::announced(&at, own))?;
         if let Some(more) = through_iroh.as_ref().and_then(|iroh| iroh.address(own)) {
             all = format!("{all},{more}");
         }
@@ -125,7 +129,7 @@ pub async fn run(
     };
     let mut listeners = vec![listener];
     listeners.extend(iroh.clone().map(|iroh| Box::new(iroh) as Box<dyn Listener>));
-    let (user, folder, images) = (me.user.clone(), library.folder().to_owned(), shelf.len());
+    let (user, folder, images) = (me.user.clone(), library.folder().to_owned(), live_library.len());
     let say = on_event.clone();
     let on_announced = move |address: String| {
         // Only the cluster knows the address from which this peer connects.
@@ -134,15 +138,15 @@ pub async fn run(
     };
     let (client, user) = (me.client.clone(), me.user.clone());
     let keep_for = settings.keep_for.clone();
-    let arrivals = Arc::new(Arrivals::new(shelf.clone(), downloads, on_event.clone(), keep_for));
+    let arrivals = Arc::new(Arrivals::new(live_library.clone(), downloads, on_event.clone(), keep_for));
     let (announced, knowing) = (Announced::new(on_event.clone()), arrivals.clone());
-    let offers = || announced.first_of(shelf.offers(|owner| knowing.is_stranger(owner)));
+    let offers = || announced.first_of(live_library.offers(|owner| knowing.is_stranger(owner)));
     let keeping = Keeping {
         client: client.clone(),
         user: user.clone(),
         owners: settings.keep_for,
         groups: settings.keep_for_groups,
-        shelf: shelf.clone(),
+        live_library: live_library.clone(),
         arrivals: arrivals.clone(),
     };
     let (queue, say) = (me.queue(), on_event.clone());
@@ -150,25 +154,25 @@ pub async fn run(
     let watch = Watch::new(
         (client.clone(), user.clone()),
         settings.accept,
-        shelf.clone(),
+        live_library.clone(),
         arrivals,
         answers.clone(),
         on_event,
     );
-    let missing = alone.is_new.then(|| tell_missing(&client, &user, &shelf, &say));
+    let missing = lock.is_new.then(|| tell_missing(&client, &user, &live_library, &say));
     let mut online = None;
     let ended = tokio::select! {
         () = end => Ok(()),
-        () = serve_all(listeners, shelf.clone(), key.clone(), settings.limit) => Ok(()),
+        () = serve_all(listeners, live_library.clone(), key.clone(), settings.limit) => Ok(()),
         Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key))) => Ok(()),
         error = watch.run() => Err(error),
         never = keeping.run() => match never {},
         never = answers.run() => match never {},
         never = keep_delivering(queue, &say) => match never {},
         Some(()) = OptionFuture::from(missing) => Ok(()),
-        error = keep_looking(&shelf) => Err(error),
+        error = keep_looking(&live_library) => Err(error),
         Some(()) = OptionFuture::from(watched.map(WatchedFolder::run)) => Ok(()),
-        error = stay_online(&client, &nodes, &shelf, offers, address, on_announced, &mut online) => match error {
+        error = stay_online(&client, &nodes, &live_library, offers, address, on_announced, &mut online) => match error {
             ClientError::Refused(Refusal::NoSession) => Err(PeerError::LoggedOut { user }),
             error => Err(error.into()),
         },
@@ -228,24 +232,24 @@ async fn cluster_key(me: &LoggedIn, library: &Library) -> Result<PublicKey, Peer
 
 /// Reports how many images of the user are not in the library, because otherwise the user would not learn why viewers
 /// do not get them. Never returns.
-async fn tell_missing(client: &Client, user: &UserName, shelf: &Shelf, on_event: &OnEvent) {
+async fn tell_missing(client: &Client, user: &UserName, live_library: &LiveLibrary, on_event: &OnEvent) {
     let lines = loop {
         match client.whole_list(user.clone()).await {
             Ok(lines) => break lines,
             Err(_) => sleep(LOOK).await,
         }
     };
-    let here = shelf.images();
+    let here = live_library.images();
     let images = lines.iter().filter(|line| line.owner == *user && !here.contains(&line.image)).count();
     if images > 0 {
-        on_event.call(Event::NotHere { images, library: shelf.library().folder().to_owned() });
+        on_event.call(Event::NotHere { images, library: live_library.library().folder().to_owned() });
     }
     std::future::pending::<()>().await;
 }
 
 /// Checks the library when the bell rings, and from time to time.
-async fn keep_looking(shelf: &Shelf) -> PeerError {
-    let bell = shelf.library().bell().map_err(|error| {
+async fn keep_looking(live_library: &LiveLibrary) -> PeerError {
+    let bell = live_library.library().bell().map_err(|error| {
         veil_env::warn!("new files are noticed after {LOOK:?}, not at once: {error}");
     });
     loop {
@@ -259,7 +263,7 @@ async fn keep_looking(shelf: &Shelf) -> PeerError {
             () = rung => {}
             () = sleep(LOOK) => {}
         }
-        if let Err(error) = shelf.look().await {
+        if let Err(error) = live_library.look().await {
             veil_env::warn!("the library cannot be read: {}", with_causes(&error));
             sleep(LOOK).await;
         }
@@ -270,7 +274,7 @@ async fn keep_looking(shelf: &Shelf) -> PeerError {
 async fn stay_online(
     client: &Client,
     nodes: &[String],
-    shelf: &Shelf,
+    live_library: &LiveLibrary,
     offers: impl Fn() -> Vec<ImageId>,
     address: impl Fn(&[IpAddr]) -> Option<String>,
     on_announced: impl FnOnce(String),
@@ -281,7 +285,7 @@ async fn stay_online(
         let address = address(&own_addresses(nodes).await)?;
         Some((address, offers()))
     };
-    let mut changes = shelf.changes();
+    let mut changes = live_library.changes();
     let (online, mut told) = loop {
         if let Some(now) = now().await {
             match client.go_online(now.0.clone(), now.1.clone()).await {

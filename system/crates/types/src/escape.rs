@@ -1,18 +1,16 @@
-//! Makes names and texts of other users safe to print on a terminal.
+//! Makes names and texts of other users safe to print on a terminal, and formats counts.
 
 use std::{borrow::Cow, fmt::Write as _, os::unix::ffi::OsStrExt as _, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 
-use crate::is_unseen;
-
 /// Formats a path on one line. Characters that are not printable are shown as escapes, such as `\n` or
 /// `\xff`.
 pub fn shown(path: &Path) -> String {
     let mut text = String::new();
     for chunk in path.as_os_str().as_bytes().utf8_chunks() {
-        text.push_str(&escaped(chunk.valid(), is_unseen));
+        text.push_str(&escaped(chunk.valid(), is_unprintable));
         for byte in chunk.invalid() {
             // Writing to a string cannot fail.
             let _ = write!(text, "\\x{byte:02x}");
@@ -23,12 +21,12 @@ pub fn shown(path: &Path) -> String {
 
 /// Formats a text on one line.
 pub fn one_line(text: &str) -> Cow<'_, str> {
-    escaped(text, is_unseen)
+    escaped(text, is_unprintable)
 }
 
 /// Formats several lines. All control characters except line breaks are escaped.
 pub fn lines(text: &str) -> Cow<'_, str> {
-    escaped(text, |c| c != '\n' && is_unseen(c))
+    escaped(text, |c| c != '\n' && is_unprintable(c))
 }
 
 fn escaped(text: &str, odd: impl Fn(char) -> bool) -> Cow<'_, str> {
@@ -51,6 +49,23 @@ pub fn in_json(path: &Path) -> Value {
         Some(text) => text.into(),
         None => json!({ "bytes": STANDARD.encode(path.as_os_str().as_bytes()) }),
     }
+}
+
+/// Whether a terminal or a layout engine would interpret a character instead of showing it. All programs escape these.
+pub fn is_unprintable(c: char) -> bool {
+    // The marks for the direction of text are allowed in titles, so `is_unseen` does not have them.
+    is_unseen(c) || matches!(c, '\u{200e}' | '\u{200f}')
+}
+
+/// Whether a character is invisible: a control character, such as a line break, or one that changes the
+/// direction of text. The directory refuses these, so all nodes must agree on them.
+pub fn is_unseen(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// A number of things in words, such as `1 view` or `2 views`.
+pub fn count_of(count: u32, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Ids of images and requests.
+//! The ids of images, requests and nodes.
 
 use std::{fmt, str::FromStr};
 
@@ -82,6 +82,26 @@ impl<'de> Deserialize<'de> for ImageId {
             false => u128::deserialize(from).map(Self),
         }
     }
+}
+
+/// The number of a node.
+pub type NodeId = u64;
+
+/// A member of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Member {
+    /// The number of the node.
+    pub id: NodeId,
+    /// The address for clients.
+    pub client: String,
+    /// The address for other nodes.
+    pub cluster: String,
+}
+
+/// Formats node numbers for a sentence: `1, 3`.
+pub fn listed(nodes: &[NodeId]) -> String {
+    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]

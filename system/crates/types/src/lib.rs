@@ -9,20 +9,16 @@ mod media;
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 mod name;
-mod node;
-mod text;
 
 pub use self::{
     escape::in_json,
-    id::{ImageId, InvalidId, RequestId},
+    id::{ImageId, InvalidId, Member, NodeId, RequestId},
     media::Media,
     name::{ClusterName, GroupName, InvalidName, UserName},
-    node::{Member, NodeId},
 };
 #[doc(hidden)]
 pub use self::{
-    escape::{lines, one_line, shown},
+    escape::{count_of, is_unprintable, is_unseen, lines, one_line, shown},
+    id::listed,
     name::Interner,
-    node::listed,
-    text::{count_of, is_unseen},
 };

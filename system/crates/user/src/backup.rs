@@ -7,7 +7,7 @@ use std::{
 
 use serde::Serialize;
 use veil_client::{Client, ClientError};
-use veil_directory::{Backup, DUMP_VERSION, DumpPlace, ImageLine, Record, Refusal, Restore};
+use veil_directory::{Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, Restore};
 use veil_env::system_clock;
 
 /// What was backed up.
@@ -43,7 +43,7 @@ pub async fn dump_directory(
     out: &mut impl Write,
     timeout: Duration,
 ) -> Result<Dumped, DumpError> {
-    let (first, once) = client.operator().dump(DumpPlace::Settings).timeout(timeout).await?;
+    let (first, once) = client.operator().dump(DumpCursor::Settings).timeout(timeout).await?;
     let [Record::Settings(settings), others @ ..] = &once[..] else { return Err(DumpError::NoSettings) };
     writeln!(out, "{{\"version\":{DUMP_VERSION},\"taken_ms\":{},", system_clock()())?;
     write!(out, "\"settings\":{}", json(settings)?)?;
@@ -54,10 +54,10 @@ pub async fn dump_directory(
         dumped.records += 1;
     }
     for (field, mut place) in [
-        ("users", DumpPlace::Users(None)),
-        ("groups", DumpPlace::Groups(None)),
-        ("images", DumpPlace::Images(None)),
-        ("inboxes", DumpPlace::Inboxes(None)),
+        ("users", DumpCursor::Users(None)),
+        ("groups", DumpCursor::Groups(None)),
+        ("images", DumpCursor::Images(None)),
+        ("inboxes", DumpCursor::Inboxes(None)),
     ] {
         write!(out, ",\n\"{field}\":[")?;
         let mut separator = "\n";
@@ -144,9 +144,9 @@ pub async fn load_directory(
     client.operator().check_keys(in_use, &keys).timeout(timeout).await.map_err(LoadError::Keys)?;
     if !resume {
         for (what, place) in [
-            ("users", DumpPlace::Users(None)),
-            ("groups", DumpPlace::Groups(None)),
-            ("images", DumpPlace::Images(None)),
+            ("users", DumpCursor::Users(None)),
+            ("groups", DumpCursor::Groups(None)),
+            ("images", DumpCursor::Images(None)),
         ] {
             let (_, page) = client.operator().dump(place).timeout(timeout).await?;
             if !page.is_empty() {

@@ -15,7 +15,7 @@ use veil_env::executor::spawn_blocking;
 use veil_types::{ImageId, Media, RequestId};
 use veil_wire::client::NewImage;
 
-use crate::{LoggedIn, UserError, pending::Turn};
+use crate::{LoggedIn, UserError, device::pending::Turn};
 
 /// The keys that the body of an image depends on: its content key, and the owner's public key.
 type Keys = (ContentKey, PublicKey);

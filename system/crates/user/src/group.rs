@@ -5,7 +5,7 @@ use veil_types::{GroupName, UserName};
 
 use crate::{
     LoggedIn, UserError,
-    pending::{Intent, forget},
+    device::pending::{Intent, forget},
 };
 
 fn intent<'a>(user: &'a UserName, group: &'a GroupName) -> Intent<'a> {

@@ -10,7 +10,7 @@ use bech32::{Bech32m, Hrp, primitives::decode::CheckedHrpstring};
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::{Fingerprint, InvitationToken};
 use veil_env::network::address;
-use veil_types::codec::{self, foreign};
+use veil_types::codec::{self, untrusted};
 
 /// The beginning of every invitation: the human-readable part, and the separator.
 const PREFIX: &str = "veil";
@@ -77,7 +77,7 @@ pub enum BadInvitation {
 
 #[derive(Serialize, Deserialize)]
 struct Content {
-    #[serde(deserialize_with = "foreign::list::<_, _, MAX_READ>")]
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_READ>")]
     nodes: Vec<Address>,
     authority: [u8; 32],
     token: Option<InvitationToken>,
@@ -165,7 +165,7 @@ impl std::str::FromStr for Invitation {
             return Err(BadInvitation::Newer { version: *version });
         }
         let Content { nodes, authority, token } =
-            foreign::decode(content).map_err(|error| BadInvitation::Malformed(error.to_string()))?;
+            untrusted::decode(content).map_err(|error| BadInvitation::Malformed(error.to_string()))?;
         let nodes: Vec<String> = nodes.into_iter().map(String::from).collect();
         let usable = nodes.iter().try_for_each(|node| address::check_reachable(node));
         usable.map_err(|error| BadInvitation::Malformed(error.to_string()))?;

@@ -6,49 +6,44 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod answer_rules;
 mod away;
 mod backup;
-mod clusters;
+mod device;
 mod device_sealer;
 mod error;
 mod folder;
 mod group;
-mod home;
 mod inbox;
 mod invitation;
 mod join;
-mod known_nodes;
 mod lists;
 mod logged_in;
 mod noted_seal;
-mod own_images;
-mod pending;
 mod progress;
 mod queue;
-mod refused;
 mod register;
 mod requests;
 mod seal;
 #[doc(hidden)]
 pub mod sealed_copy;
-mod toml_text;
 mod view;
 
 pub use self::{
-    answer_rules::AnswerRules,
     backup::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory},
-    clusters::{ClustersError, JoinedCluster, JoinedClusters},
+    device::{
+        answer_rules::AnswerRules,
+        clusters::{ClustersError, JoinedCluster, JoinedClusters},
+        home::{Home, StoredSession, UserKey},
+        known_nodes::KnownFile,
+        pending::Answered,
+    },
     error::UserError,
     folder::{Restoration, Restored, RestoredFile, pictures, sealed_images},
-    home::{Home, StoredSession, UserKey},
     inbox::Inbox,
     invitation::{BadInvitation, Invitation},
     join::Joined,
-    known_nodes::KnownFile,
     logged_in::{Device, LoggedIn, SESSION_LIFETIME},
     noted_seal::{NotSealed, NotedSeal},
-    pending::Answered,
     progress::{OnProgress, Progress},
     queue::{Queue, QueuedChange, Settled, SettledAs, Submitted, Waiting},
     register::Rekeyed,

@@ -9,7 +9,7 @@ use veil_types::UserName;
 
 use crate::{
     Home, OnProgress, StoredSession, UserError,
-    pending::{Intent, Pending},
+    device::pending::{Intent, Pending},
 };
 
 /// How long an unused session is valid.

@@ -1,6 +1,6 @@
 //! Seals pictures for programs that keep their own record of what they have requested.
 //!
-//! [Pending](crate::pending) requests are remembered for as long as the directory remembers its answers, a few minutes.
+//! [Pending](crate::device::pending) requests are remembered for as long as the directory remembers its answers, a few minutes.
 //! This suits a person who repeats a command. A program that seals unattended may be killed and continue days later,
 //! and must not seal a second image then.
 
@@ -16,8 +16,8 @@ use veil_wire::client::NewImage;
 
 use crate::{
     LoggedIn, UserError,
+    device::pending::{Outcome, Turn, outcome},
     device_sealer::DeviceSealer,
-    pending::{Outcome, Turn, outcome},
 };
 
 /// A request to seal a picture, which the program has already recorded.

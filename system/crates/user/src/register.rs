@@ -7,7 +7,7 @@ use veil_crypto::identity::{InvitationToken, Password, PublicKey};
 use veil_directory::{Refusal, Registration};
 use veil_types::UserName;
 
-use crate::{Device, LoggedIn, UserError, home::UserKey};
+use crate::{Device, LoggedIn, UserError, device::home::UserKey};
 
 /// The result of changing a key.
 #[derive(Debug)]

@@ -13,8 +13,8 @@ use veil_wire::client::NewImage;
 
 use crate::{
     LoggedIn, Progress, UserError,
+    device::pending::{Answered, Intent, Pending, forget_image},
     device_sealer::DeviceSealer,
-    pending::{Answered, Intent, Pending, forget_image},
 };
 
 /// Who seals a picture.

@@ -12,7 +12,7 @@ use veil_env::files::interrupt::undisturbed;
 
 use crate::{
     CopyError, LoggedIn, SealedCopy, UserError,
-    pending::{Answered, Intent, Pending},
+    device::pending::{Answered, Intent, Pending},
 };
 
 /// A view that was prepared. The cluster has not been asked yet.

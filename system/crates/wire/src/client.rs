@@ -1,11 +1,11 @@
 //! The messages between clients and nodes.
 
 mod clock;
+mod convert;
 mod error;
 mod reply;
 mod seen;
 mod status;
-mod told;
 
 #[cfg(test)]
 mod tests;
@@ -17,17 +17,17 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     clock::ClockError,
+    convert::{Stale, Unexpected},
     error::{AddressOf, MemberError, PresenceError, RewrapError, ServiceError, TransferError},
     reply::{Answer, MemberRole, Reply},
     seen::with_seen,
     status::{ElectionCost, Leadership, NodeStatus, StageTimes},
-    told::{Stale, Unexpected},
 };
 use veil_crypto::identity::{KeyNumber, PublicKey, SessionId, SessionToken, WrappedKey};
 pub use veil_directory::{Change, Proof, question::ImageSummary};
 use veil_directory::{MAX_GRANTS, Query};
 use veil_election::balance::{AVOID_MAX, ENDED_MAX};
-use veil_types::{GroupName, ImageId, Member, NodeId, RequestId, UserName, codec::foreign};
+use veil_types::{GroupName, ImageId, Member, NodeId, RequestId, UserName, codec::untrusted};
 
 /// Maximum number of content keys in [`Request::CheckKeys`].
 pub const CHECKED_MAX: usize = 1_024;
@@ -76,7 +76,7 @@ pub enum Request {
     /// Asks which node should seal the next image. The leader answers.
     AssignWorker {
         /// Workers that just failed for this client.
-        #[serde(deserialize_with = "foreign::list::<_, _, AVOID_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, AVOID_MAX>")]
         avoid: Vec<NodeId>,
     },
     /// Seals an image. Any node can do so; send it to the one that [`Request::AssignWorker`] returned.
@@ -123,7 +123,7 @@ pub enum Request {
         /// `[::]:PORT` stand for the address from which the leader sees the client connect.
         address: String,
         /// Sealed images that the peer offers, up to [`MAX_OFFERS`].
-        #[serde(deserialize_with = "foreign::list::<_, _, OFFERS_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, OFFERS_MAX>")]
         offers: Vec<ImageId>,
     },
     /// Announces that the peer is still online. The leader answers with [`Reply::Heard`].
@@ -157,7 +157,7 @@ pub enum Request {
         /// The number of the key-encryption key in use, according to the dump.
         in_use: KeyNumber,
         /// Wrapped content keys of the dump, with their images.
-        #[serde(deserialize_with = "foreign::list::<_, _, CHECKED_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, CHECKED_MAX>")]
         keys: Vec<(ImageId, WrappedKey)>,
     },
     /// Asks which peers may have the file of an image. Only for users who may open it. The leader answers with
@@ -178,7 +178,7 @@ pub enum Request {
         /// The id of the request to seal.
         task: RequestId,
         /// Workers that just failed for this task.
-        #[serde(deserialize_with = "foreign::list::<_, _, AVOID_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, AVOID_MAX>")]
         avoid: Vec<NodeId>,
     },
     /// Waits until a task is given to another worker. The leader answers for the coordinator with [`Reply::Worker`] when that
@@ -192,7 +192,7 @@ pub enum Request {
     /// Acknowledges the results of tasks. The leader answers for the coordinator.
     EndTasks {
         /// The ids of the requests to seal.
-        #[serde(deserialize_with = "foreign::list::<_, _, ENDED_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, ENDED_MAX>")]
         tasks: Vec<RequestId>,
     },
     /// Lists the sealing tasks. The leader answers for the coordinator.
@@ -218,10 +218,10 @@ pub struct NewImage {
     /// The owner of the image.
     pub owner: UserName,
     /// Number of views for each user.
-    #[serde(deserialize_with = "foreign::map::<_, _, _, GRANTS_MAX>")]
+    #[serde(deserialize_with = "untrusted::map::<_, _, _, GRANTS_MAX>")]
     pub grants: BTreeMap<UserName, u32>,
     /// Number of views for each group. The owner must be a member of these groups.
-    #[serde(deserialize_with = "foreign::map::<_, _, _, GRANTS_MAX>")]
+    #[serde(deserialize_with = "untrusted::map::<_, _, _, GRANTS_MAX>")]
     pub group_grants: BTreeMap<GroupName, u32>,
     /// The title; may be empty.
     pub title: String,

@@ -9,7 +9,7 @@ pub use crate::framing::{HEAD, head_of};
 use veil_env::network::BoxedStream;
 use veil_types::codec::{
     self, CodecError,
-    foreign::{self, Malformed},
+    untrusted::{self, Malformed},
 };
 
 /// The version of the protocol.
@@ -175,7 +175,7 @@ pub fn to_frame<T: Serialize>(value: &T) -> Result<Bytes, CodecError> {
 /// # Errors
 /// If the bytes are not exactly one such value, or would need far more memory than their length.
 pub fn from_frame<T: DeserializeOwned>(frame: &[u8]) -> Result<T, Malformed> {
-    foreign::decode(frame)
+    untrusted::decode(frame)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use veil_crypto::identity::{AuthorityPem, Issued};
 use veil_env::files::secret;
 use veil_types::{Member, NodeId};
 
-use crate::cli::{escape::shown, read_file};
+use crate::cli::{read_file, terminal::escape::shown};
 
 const AUTHORITY: &str = "ca.pem";
 const AUTHORITY_KEY: &str = "ca.key";

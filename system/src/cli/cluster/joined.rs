@@ -6,9 +6,9 @@ use veil_types::ClusterName;
 use veil_user::JoinedCluster;
 
 use crate::cli::{
-    home::HomeArgs,
-    print::{Form, Stream},
+    args::session::HomeArgs,
     say, say_json,
+    terminal::print::{Form, Stream},
 };
 
 /// Options of `veil cluster list`.

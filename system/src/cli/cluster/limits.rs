@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use veil_directory::{Quota, QuotaStatus};
 
-use crate::cli::{ClusterArgs, block_on, print::Unprinted, say, say_json};
+use crate::cli::{ClusterArgs, block_on, say, say_json, terminal::print::Unprinted};
 
 /// Options of `veil cluster limits`.
 #[derive(Debug, Args)]

@@ -22,7 +22,7 @@ use veil_env::Entropy;
 use veil_types::{Member, NodeId};
 
 use self::handout::Handout;
-use super::{
+use super::terminal::{
     escape::{in_json, shown},
     print::{Form, Stream},
 };

@@ -19,7 +19,7 @@ use veil_env::{
 use veil_types::Member;
 use veil_wire::tls::Tls;
 
-use crate::cli::{Form, Stream, block_on, escape::shown, say};
+use crate::cli::{Form, Stream, block_on, say, terminal::escape::shown};
 
 /// Options of `veil cluster recover`.
 #[derive(Debug, Args)]

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 use veil_directory::{RegistrationMode, RegistrationPolicy, SetRegistration};
 
-use crate::cli::{ClusterArgs, block_on, duration};
+use crate::cli::{ClusterArgs, args::duration, block_on};
 
 /// Options of `veil cluster registration`.
 #[derive(Debug, Args)]

@@ -11,8 +11,10 @@ use veil_env::Entropy;
 use super::{all_in_json, handout::Handout};
 use crate::cli::{
     ClusterArgs, block_on,
-    escape::shown,
-    print::{Form, Stream},
+    terminal::{
+        escape::shown,
+        print::{Form, Stream},
+    },
 };
 
 /// Options of `veil cluster add-key`.

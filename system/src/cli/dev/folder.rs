@@ -15,7 +15,7 @@ use veil_env::{files::secret, network::bind};
 use veil_types::{Member, NodeId};
 
 use super::photo;
-use crate::cli::{cluster, escape::shown};
+use crate::cli::{cluster, terminal::escape::shown};
 
 /// Number of nodes.
 const NODES: NodeId = 3;

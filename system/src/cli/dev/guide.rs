@@ -2,11 +2,11 @@
 
 use std::{env, fmt, os::unix::ffi::OsStrExt as _, path::Path};
 
-use veil_types::{Member, is_unseen};
+use veil_types::{Member, is_unprintable};
 use veil_user::Home;
 
 use super::folder::DevFolder;
-use crate::cli::escape::shown;
+use crate::cli::terminal::escape::shown;
 
 /// The text that `veil dev` prints when the cluster serves.
 pub(super) struct Guide<'a> {
@@ -70,7 +70,7 @@ impl fmt::Display for Guide<'_> {
 
 /// Quotes a path for a shell.
 fn quoted(path: &Path) -> String {
-    match path.to_str().filter(|text| !text.contains(is_unseen)) {
+    match path.to_str().filter(|text| !text.contains(is_unprintable)) {
         Some(text) if text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+,:@%".contains(c)) => {
             text.to_owned()
         }

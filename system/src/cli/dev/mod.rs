@@ -10,10 +10,13 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use clap::Args;
 use tokio::time::{Instant, sleep};
 use veil_client::Client;
-use veil_env::{files::interrupt::told_to_end, network::Tcp};
+use veil_env::{files::interrupt::shutdown_signal, network::Tcp};
 
 use self::{folder::DevFolder, guide::Guide, nodes::Nodes};
-use super::{complain, home::HomeArgs, say, trust::TrustArgs};
+use super::{
+    args::{session::HomeArgs, trust::TrustArgs},
+    complain, say,
+};
 
 /// How long the nodes may take to elect a leader. They may have to replay long logs.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,7 +44,7 @@ pub(super) struct DevArgs {
 
 pub(super) async fn run(args: DevArgs) -> anyhow::Result<()> {
     // Do this before any file is created that would be left behind.
-    let stop = told_to_end()?;
+    let stop = shutdown_signal()?;
     let folder = DevFolder::prepare(args.keep, args.port)?;
     let mut nodes = Nodes::start(&folder)?;
     let guide = Guide::new(&folder, nodes.pids())?;

@@ -14,7 +14,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use veil_types::NodeId;
 
 use super::folder::DevFolder;
-use crate::cli::escape::shown;
+use crate::cli::terminal::escape::shown;
 
 /// How long a node may take to shut down.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -6,9 +6,9 @@ use std::{
 };
 
 use anyhow::Context;
-use veil_env::files::{Beside, Existing, Readers};
+use veil_env::files::{Existing, Readers, TemporaryFile};
 
-use crate::cli::escape::shown;
+use crate::cli::terminal::escape::shown;
 
 const WIDTH: u32 = 320;
 const HEIGHT: u32 = 200;
@@ -21,13 +21,13 @@ const HORIZON: u32 = 130;
 pub(super) fn draw(path: &Path) -> anyhow::Result<()> {
     let pixels: Vec<u8> = (0..HEIGHT).flat_map(|y| (0..WIDTH).flat_map(move |x| colour(x, y))).collect();
     let write = || {
-        let mut file = Beside::new(path, Readers::Usual)?;
+        let mut file = TemporaryFile::new(path, Readers::Usual)?;
         let mut encoder = png::Encoder::new(BufWriter::new(file.file()), WIDTH, HEIGHT);
         encoder.set_color(png::ColorType::Rgb);
         let mut writer = encoder.write_header()?;
         writer.write_image_data(&pixels)?;
         writer.finish()?;
-        file.take_place(Existing::Kept).map(drop).map_err(png::EncodingError::IoError)
+        file.persist(Existing::Kept).map(drop).map_err(png::EncodingError::IoError)
     };
     match write() {
         Err(png::EncodingError::IoError(error)) if error.kind() == ErrorKind::AlreadyExists => Ok(()),

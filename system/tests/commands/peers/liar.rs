@@ -138,9 +138,9 @@ impl Liar {
 }
 
 /// Gives its file to everybody.
-struct Shelf(Holding);
+struct OneFile(Holding);
 
-impl Holdings for Shelf {
+impl Holdings for OneFile {
     fn open<'a>(
         &'a self,
         _caller: &'a PublicKey,
@@ -161,7 +161,7 @@ async fn tell(stream: TcpStream, lie: Lie, key: KeyPair, holding: Holding) -> Op
     let mut manifest = *holding.manifest().unverified();
     (lie.describe)(&mut manifest);
     let manifest = to_frame(&manifest.sign(if lie.other_signer { &other } else { &key })).unwrap();
-    let shelf = Shelf(holding);
+    let shelf = OneFile(holding);
     let serving = Serving { timeout: Duration::from_secs(5), ..Serving::default() };
     let serving = serve(Box::new(honest), caller, &shelf, &serving);
     let (mut from_caller, mut to_caller) = tokio::io::split(outside);

@@ -3,9 +3,9 @@
 use super::stretch::{Stretch, Stretches};
 
 /// Maximum number of intervals that are examined.
-const MOST: usize = 600;
+const MAX_INTERVALS: usize = 600;
 /// Maximum number of intervals that are tried in one quiet period. Most of them may have no requests.
-const MOST_LOOKS: usize = 10 * MOST;
+const MAX_TRIES: usize = 10 * MAX_INTERVALS;
 /// One in this many intervals without a fault may be called distinguishable.
 const ONE_IN: f64 = 1_000.0;
 
@@ -43,15 +43,15 @@ impl Noise {
         };
         let asked_s = quiet.last().map_or(0.0, |last| last.1);
         for &(from_s, to_s) in quiet.iter().rev() {
-            let fit = (((to_s - from_s) / length_s + 1e-9).floor().max(0.0) as usize).min(MOST_LOOKS);
+            let fit = (((to_s - from_s) / length_s + 1e-9).floor().max(0.0) as usize).min(MAX_TRIES);
             let asked = (0..fit).filter_map(|place| {
                 let end = to_s - place as f64 * length_s;
                 longest(end - length_s, end, to_s)
             });
-            times.extend(asked.take(MOST - times.len()));
+            times.extend(asked.take(MAX_INTERVALS - times.len()));
             // The rest is too short for an interval, but an outage in it was not due to a fault either.
             let rest_s = to_s - fit as f64 * length_s;
-            if fit < MOST_LOOKS && rest_s > from_s {
+            if fit < MAX_TRIES && rest_s > from_s {
                 rests.extend(longest(from_s, rest_s, to_s));
             }
         }

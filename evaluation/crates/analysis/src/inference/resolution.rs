@@ -9,7 +9,7 @@ const POWER: f64 = 0.95;
 /// The change is computed this exactly, in standard deviations.
 const STEP: f64 = 0.01;
 /// The largest change that is tried, in standard deviations.
-const MOST: f64 = 10.0;
+const MAX_CHANGE: f64 = 10.0;
 
 /// The standard deviation of the logarithm of one pair, from an estimate over `pairs` pairs without a change. `None` if
 /// there were too few.
@@ -29,7 +29,7 @@ pub fn smallest_change(noise: f64, pairs: usize, p: f64) -> Option<f64> {
         let negative = Normal::standard().cdf(-deviations);
         Binomial::new(negative, pairs as u64).is_ok_and(|signs| signs.cdf(most as u64) >= POWER)
     };
-    let mut steps = (0..(MOST / STEP) as u32).map(|step| f64::from(step) * STEP);
+    let mut steps = (0..(MAX_CHANGE / STEP) as u32).map(|step| f64::from(step) * STEP);
     steps.find(|deviations| is_found(*deviations)).map(|deviations| deviations * noise)
 }
 

@@ -10,7 +10,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{Comparison, FailoverFigure, Limit, OutcomeKind};
 
-use super::lateness::Lateness;
+use super::windows::Lateness;
 use crate::failover::{Elect, Failover, Recover, Unavailable, words};
 
 /// The length of the second that shows that service has recovered, s.

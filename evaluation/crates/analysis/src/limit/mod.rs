@@ -3,7 +3,6 @@
 mod answered;
 mod faults;
 mod implied;
-mod lateness;
 mod windows;
 
 use std::cell::OnceCell;
@@ -15,8 +14,7 @@ use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
-    lateness::Lateness,
-    windows::Windows,
+    windows::{Lateness, Windows},
 };
 use crate::failover::Failover;
 

@@ -1,6 +1,6 @@
 //! Assigns each exchange to the objects that it concerns.
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
@@ -14,7 +14,7 @@ impl<'a> Histories<'a> {
         match exchange.call {
             Call::Register { user } => self.users.entry(user).or_default().created.push(place),
             Call::Seal { owner, grants, digest } => {
-                let Shown::Done(Reply::Sealed { image, .. }) = exchange.shown else {
+                let Observed::Done(Reply::Sealed { image, .. }) = exchange.shown else {
                     self.unnamed.entry((owner, digest)).or_default().push(place);
                     return true;
                 };
@@ -35,7 +35,7 @@ impl<'a> Histories<'a> {
             }
             Call::View { viewer, image } => {
                 self.grants.entry((image, viewer)).or_default().exchanges.push(place);
-                if done || exchange.shown == Shown::UsedUp {
+                if done || exchange.shown == Observed::UsedUp {
                     self.needs_user(viewer, exchange, "views an image");
                     self.needs_image(image, exchange, "views it");
                 }
@@ -118,7 +118,7 @@ impl<'a> Histories<'a> {
     pub(super) fn add_principal(&mut self, exchange: &Exchange<'a>) {
         // Registrations need no user, and `add` has recorded the viewers.
         let is_told = matches!(exchange.call, Call::Register { .. } | Call::View { .. });
-        if !is_told && matches!(exchange.shown, Shown::Done(_) | Shown::UsedUp) {
+        if !is_told && matches!(exchange.shown, Observed::Done(_) | Observed::UsedUp) {
             self.needs_user(exchange.call.principal(), exchange, "does what users may do");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Exchange, foreign_text::line};
+use evaluation_run::{Call, Exchange, escape::line};
 use veil_types::ImageId;
 
 use super::{Content, Histories, in_order, operation, short, sorted};

@@ -1,6 +1,6 @@
 //! The history of each grant: the views that a user or a group has of an image.
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
@@ -222,10 +222,10 @@ impl<'a> Histories<'a> {
     }
 }
 
-type Said = (views::Call, Option<views::Reply>);
+type CallAndReply = (views::Call, Option<views::Reply>);
 
 /// What an exchange does to a grant. `None` if it does nothing: owners view their images without a grant.
-fn on_grant(exchange: Exchange<'_>, own: bool) -> Option<Said> {
+fn on_grant(exchange: Exchange<'_>, own: bool) -> Option<CallAndReply> {
     let call = match exchange.call {
         Call::Grant { views, .. } => views::Call::Set(views),
         Call::View { .. } | Call::Fetch { .. } | Call::Thumbnail { .. } if own => return None,
@@ -238,7 +238,7 @@ fn on_grant(exchange: Exchange<'_>, own: bool) -> Option<Said> {
     Some((call, reply(exchange)?))
 }
 
-fn on_group_grant(exchange: Exchange<'_>) -> Option<Said> {
+fn on_group_grant(exchange: Exchange<'_>) -> Option<CallAndReply> {
     let call = match exchange.call {
         Call::GrantToGroup { views, .. } => views::Call::Set(views),
         Call::ViewInGroup { .. } => views::Call::Take,
@@ -250,21 +250,21 @@ fn on_group_grant(exchange: Exchange<'_>) -> Option<Said> {
 /// What an answer says about a grant. `None` if it says nothing, and `Some(None)` if the outcome is unknown.
 fn reply(exchange: Exchange<'_>) -> Option<Option<views::Reply>> {
     Some(Some(match exchange.shown {
-        Shown::Unknown => return Some(None),
-        Shown::Done(Reply::Granted { views_left } | Reply::Viewed { views_left, .. }) => {
+        Observed::Unknown => return Some(None),
+        Observed::Done(Reply::Granted { views_left } | Reply::Viewed { views_left, .. }) => {
             views::Reply::Left(views_left)
         }
-        Shown::Done(Reply::Fetched { .. } | Reply::Thumbnail { .. }) => views::Reply::SomeLeft,
-        Shown::Done(_) => views::Reply::Done,
-        Shown::UsedUp | Shown::Refused(Refusal::QuotaUsedUp { .. }) => views::Reply::UsedUp,
-        Shown::Refused(Refusal::NoGrant { .. }) => views::Reply::NoGrant,
-        Shown::Refused(Refusal::NoRequest { .. }) => views::Reply::Asked(false),
-        Shown::Refused(_) | Shown::NotProven | Shown::Nothing => return None,
+        Observed::Done(Reply::Fetched { .. } | Reply::Thumbnail { .. }) => views::Reply::SomeLeft,
+        Observed::Done(_) => views::Reply::Done,
+        Observed::UsedUp | Observed::Refused(Refusal::QuotaUsedUp { .. }) => views::Reply::UsedUp,
+        Observed::Refused(Refusal::NoGrant { .. }) => views::Reply::NoGrant,
+        Observed::Refused(Refusal::NoRequest { .. }) => views::Reply::Asked(false),
+        Observed::Refused(_) | Observed::NotProven | Observed::Nothing => return None,
     }))
 }
 
 /// The same if requests may have been dropped. They are then ignored.
-fn without_request(call: views::Call, reply: Option<views::Reply>) -> Option<Said> {
+fn without_request(call: views::Call, reply: Option<views::Reply>) -> Option<CallAndReply> {
     match (call, reply) {
         (views::Call::Ask | views::Call::Answer(None), _) | (_, Some(views::Reply::Asked(_))) => None,
         (views::Call::Answer(Some(views)), Some(views::Reply::Done)) => {

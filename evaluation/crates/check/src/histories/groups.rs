@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use evaluation_run::{Call, Exchange, Exchanges, Reply, Shown};
+use evaluation_run::{Call, Exchange, Exchanges, Observed, Reply};
 use veil_directory::{MAX_JOIN_REQUESTS, Refusal};
 
 use super::{Histories, existence::Traces, in_order, operation, sorted};
@@ -54,7 +54,7 @@ impl<'a> Parts<'a> {
     pub(super) fn add_lists(&mut self, exchanges: &'a Exchanges) {
         for (group, lists) in &self.lists {
             for place in lists {
-                if let Shown::Done(Reply::Members { members, .. }) = exchanges.at(*place).shown {
+                if let Observed::Done(Reply::Members { members, .. }) = exchanges.at(*place).shown {
                     for member in members {
                         self.all.entry((group, member)).or_default().listed.push(*place);
                     }
@@ -101,7 +101,7 @@ impl<'a> Parts<'a> {
         let mut possible: HashSet<_> = joined.map(|(part, _)| *part).collect();
         for group in self.lists.keys() {
             for place in self.lists_of(group) {
-                if let Shown::Done(Reply::Members { members, .. }) = exchanges.at(place).shown {
+                if let Observed::Done(Reply::Members { members, .. }) = exchanges.at(place).shown {
                     possible.extend(members.iter().map(|member| (*group, member.as_str())));
                 }
             }
@@ -135,11 +135,11 @@ impl Part {
             _ => return None,
         };
         let reply = match exchange.shown {
-            Shown::Unknown => match call {
+            Observed::Unknown => match call {
                 membership::Call::Act(_) | membership::Call::List => return None,
                 _ => return Some((call, None)),
             },
-            Shown::Done(Reply::Members { whole, .. }) => {
+            Observed::Done(Reply::Members { whole, .. }) => {
                 match (call == membership::Call::List, self.listed.binary_search(&place).is_ok()) {
                     (true, true) => MEMBER,
                     (true, false) if whole => membership::Reply::NoMember,
@@ -149,12 +149,12 @@ impl Part {
                     (false, _) => membership::Reply::Done,
                 }
             }
-            Shown::Done(_) => membership::Reply::Done,
-            Shown::Refused(Refusal::NotMember { user: other, .. }) if other.as_str() == user => {
+            Observed::Done(_) => membership::Reply::Done,
+            Observed::Refused(Refusal::NotMember { user: other, .. }) if other.as_str() == user => {
                 membership::Reply::NoMember
             }
-            Shown::Refused(Refusal::AlreadyMember { user: other, .. }) if other.as_str() == user => MEMBER,
-            Shown::Refused(Refusal::NoJoinRequest { user: other, .. }) if other.as_str() == user => {
+            Observed::Refused(Refusal::AlreadyMember { user: other, .. }) if other.as_str() == user => MEMBER,
+            Observed::Refused(Refusal::NoJoinRequest { user: other, .. }) if other.as_str() == user => {
                 membership::Reply::NotAsking
             }
             _ => return None,

@@ -214,7 +214,7 @@ impl<'a> Histories<'a> {
 #[cfg(test)]
 mod tests {
     use evaluation_run::History;
-    use loadgen_record::{self as record, Call, HistoryRecord, Outcome, Reply};
+    use loadgen_record::{Call, HistoryRecord, Outcome, Reply};
     use proptest::{collection::vec, prelude::*};
 
     use super::*;
@@ -227,7 +227,8 @@ mod tests {
             let user = format!("u{user}");
             let call = if stale { Call::DiscoverStale { user } } else { Call::Discover { user } };
             let lines = lines.into_iter().map(|(image, left)| (ImageId(image), left)).collect();
-            let outcome = Outcome::Ok(Reply::Images(record::Listing { lines, whole: true, age_ns: Some(0) }));
+            let outcome =
+                Outcome::Ok(Reply::Images(loadgen_record::Listing { lines, whole: true, age_ns: Some(0) }));
             let sent_ns = op as i64;
             [
                 HistoryRecord::Invoke { op, due_ns: sent_ns, at_ns: sent_ns, call },

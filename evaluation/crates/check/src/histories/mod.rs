@@ -20,7 +20,7 @@ use std::{
     sync::OnceLock,
 };
 
-use evaluation_run::{Exchange, Exchanges, Listings, Shown};
+use evaluation_run::{Exchange, Exchanges, Listings, Observed};
 use veil_types::ImageId;
 
 use self::{existence::Traces, grants::Touches, groups::Parts, held::Held, shared::Shared};
@@ -102,9 +102,9 @@ impl<'a> Histories<'a> {
         };
         for (place, exchange) in (0..).zip(exchanges.iter()) {
             let is_of_an_object = match exchange.shown {
-                Shown::Nothing => false,
-                Shown::Refused(refusal) => histories.add_refusal(place, &exchange, refusal),
-                Shown::Done(_) | Shown::Unknown | Shown::UsedUp | Shown::NotProven => {
+                Observed::Nothing => false,
+                Observed::Refused(refusal) => histories.add_refusal(place, &exchange, refusal),
+                Observed::Done(_) | Observed::Unknown | Observed::UsedUp | Observed::NotProven => {
                     histories.add(place, &exchange)
                 }
             };

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Exchange, Shown};
+use evaluation_run::{Call, Exchange, Observed};
 use veil_directory::{MAX_SESSIONS, Refusal};
 
 use super::{Histories, operation, sorted};
@@ -25,7 +25,7 @@ impl<'a> Histories<'a> {
 
     fn sessions_of(&self, places: &[u32]) -> Option<Vec<Operation<Sessions>>> {
         let exchanges = || places.iter().map(|place| self.exchange(*place));
-        if most_sessions(exchanges()) >= MAX_SESSIONS {
+        if max_sessions(exchanges()) >= MAX_SESSIONS {
             return None;
         }
         let used: HashSet<u32> = exchanges().filter(|one| one.is_done()).filter_map(session_of).collect();
@@ -52,7 +52,7 @@ fn session_of(exchange: Exchange<'_>) -> Option<u32> {
 }
 
 /// The maximum number of sessions that a user can have had at the same time, with the one that every user has.
-fn most_sessions<'e>(exchanges: impl Iterator<Item = Exchange<'e>>) -> usize {
+fn max_sessions<'e>(exchanges: impl Iterator<Item = Exchange<'e>>) -> usize {
     let (mut begun, mut ended) = (Vec::new(), HashMap::new());
     let (mut key_changes, mut changed_from) = (Vec::new(), HashMap::new());
     for exchange in exchanges {
@@ -105,13 +105,13 @@ fn on_sessions(exchange: Exchange<'_>) -> Option<(sessions::Call, Option<session
         _ => return None,
     };
     let reply = match (exchange.shown, call) {
-        (Shown::Unknown, sessions::Call::Use(_)) => return None,
-        (Shown::Unknown, _) => return Some((call, None)),
-        (Shown::Done(_), _) => sessions::Reply::Done,
-        (Shown::NotProven, _) => sessions::Reply::NotProven,
-        (Shown::Refused(Refusal::SessionTaken), sessions::Call::LogIn { .. }) => sessions::Reply::Taken,
-        (Shown::Refused(Refusal::NoSession), sessions::Call::Use(_))
-        | (Shown::Refused(Refusal::UnknownSession), sessions::Call::End(_)) => sessions::Reply::Over,
+        (Observed::Unknown, sessions::Call::Use(_)) => return None,
+        (Observed::Unknown, _) => return Some((call, None)),
+        (Observed::Done(_), _) => sessions::Reply::Done,
+        (Observed::NotProven, _) => sessions::Reply::NotProven,
+        (Observed::Refused(Refusal::SessionTaken), sessions::Call::LogIn { .. }) => sessions::Reply::Taken,
+        (Observed::Refused(Refusal::NoSession), sessions::Call::Use(_))
+        | (Observed::Refused(Refusal::UnknownSession), sessions::Call::End(_)) => sessions::Reply::Over,
         _ => return None,
     };
     Some((call, Some(reply)))

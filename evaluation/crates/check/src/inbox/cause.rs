@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use evaluation_run::{self as run, Call, Exchange, Reply, foreign_text::line};
+use evaluation_run::{Call, Exchange, Reply, escape::line};
 use veil_directory::Notice;
 use veil_types::ImageId;
 
-use super::shelf::{Shelf, Shown, words};
+use super::seen::{SeenInbox, SeenNotice, words};
 use crate::{Evidence, Violations, spans::Span};
 
 /// An event that notices report. It does not depend on the reader.
@@ -51,7 +51,7 @@ impl<'a> Cause<'a> {
     fn by(exchange: Exchange<'a>) -> Vec<Self> {
         match exchange.call {
             Call::Seal { grants, .. } => match exchange.shown {
-                run::Shown::Done(Reply::Sealed { image, .. }) => {
+                evaluation_run::Observed::Done(Reply::Sealed { image, .. }) => {
                     grants.iter().map(|(viewer, views)| Self::Granted(image, viewer, views)).collect()
                 }
                 _ => Vec::new(),
@@ -103,9 +103,9 @@ pub(super) struct Causes<'a> {
 
 impl<'a> Causes<'a> {
     /// Collects the causes of the notices on these shelves.
-    pub(super) fn of(shelves: &BTreeMap<&'a str, Shelf<'a>>, evidence: &Evidence<'a>) -> Self {
-        let shown = shelves.iter().flat_map(|(user, shelf)| {
-            shelf.notices.values().filter_map(|shown| Cause::of(shown.notice, user))
+    pub(super) fn of(seen_inboxes: &BTreeMap<&'a str, SeenInbox<'a>>, evidence: &Evidence<'a>) -> Self {
+        let shown = seen_inboxes.iter().flat_map(|(user, seen_inbox)| {
+            seen_inbox.notices.values().filter_map(|shown| Cause::of(shown.notice, user))
         });
         let mut causes =
             Self { possible: shown.map(|cause| (cause, None)).collect(), sealed: Default::default() };
@@ -113,7 +113,7 @@ impl<'a> Causes<'a> {
         let exchanges = evidence.history.exchanges.iter().filter(|_| any_shown);
         for exchange in exchanges {
             let Some(span) = Span::of(&exchange) else { continue };
-            if let run::Shown::Done(Reply::Sealed { image, .. }) = exchange.shown {
+            if let evaluation_run::Observed::Done(Reply::Sealed { image, .. }) = exchange.shown {
                 causes.sealed.insert(image);
             }
             for cause in Cause::by(exchange) {
@@ -149,13 +149,13 @@ impl<'a> Causes<'a> {
     pub(super) fn examine(
         &self,
         user: &'a str,
-        shelf: &Shelf<'a>,
+        seen_inbox: &SeenInbox<'a>,
         evidence: &Evidence<'a>,
         violations: &mut Violations,
     ) {
-        let mut latest: Option<(u64, Shown<'a>, Span)> = None;
+        let mut latest: Option<(u64, SeenNotice<'a>, Span)> = None;
         let mut told: HashMap<Cause<'_>, usize> = HashMap::new();
-        for (number, shown) in &shelf.notices {
+        for (number, shown) in &seen_inbox.notices {
             if let Some(but) = contradicts(shown.notice, user, evidence) {
                 violations.add(|| {
                     let (user, shown_by) = (line(user), shown.source.words());

@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Reply, Shown};
+use evaluation_run::{Call, Observed, Reply};
 use veil_directory::{MAX_NOTICES, MAX_NOTICES_OF_ONE};
 use veil_types::ImageId;
 
@@ -66,7 +66,7 @@ impl<'a> Crowd<'a> {
             match exchange.call {
                 Call::Seal { owner, grants, .. } => {
                     let subject = match exchange.shown {
-                        Shown::Done(Reply::Sealed { image, .. }) => Subject::Views(image),
+                        Observed::Done(Reply::Sealed { image, .. }) => Subject::Views(image),
                         _ => Subject::ViewsOfUnnamed(exchange.op),
                     };
                     grants.iter().for_each(|(viewer, _)| tell(viewer, Some(owner), subject));

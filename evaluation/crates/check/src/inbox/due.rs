@@ -6,14 +6,14 @@
 
 use std::collections::HashMap;
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_types::ImageId;
 
 use super::subject::Subject;
 use crate::{Evidence, spans::Span};
 
 /// Maximum number of events of a grant. If there are more, nothing is said about whether a change causes a notice.
-const MOST: usize = 1_000;
+const MAX_EVENTS: usize = 1_000;
 
 /// A notice that a user must get.
 #[derive(Debug, Clone, Copy)]
@@ -58,7 +58,7 @@ fn due_to<'a>(
         }
     };
     match (exchange.call, exchange.shown) {
-        (Call::Seal { owner, grants, .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+        (Call::Seal { owner, grants, .. }, Observed::Done(Reply::Sealed { image, .. })) => {
             for (viewer, _) in grants.iter().filter(|(_, views)| *views > 0) {
                 tell(viewer, owner, Subject::Views(image), "the views that its sealing gave them");
             }
@@ -96,12 +96,12 @@ fn changes<'a>(evidence: &Evidence<'a>) -> HashMap<(ImageId, &'a str), Changes> 
             let changes = changes.entry((image, user)).or_default();
             changes.sealed |= matches!(exchange.call, Call::Seal { .. });
             // Nothing is said about grants with more events.
-            if changes.all.len() <= MOST {
+            if changes.all.len() <= MAX_EVENTS {
                 changes.all.push((exchange.sent_ns, exchange.op, set));
             }
         };
         match (exchange.call, exchange.shown) {
-            (Call::Seal { grants, .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+            (Call::Seal { grants, .. }, Observed::Done(Reply::Sealed { image, .. })) => {
                 grants.iter().for_each(|(viewer, views)| change(image, viewer, Some(views)));
             }
             (Call::Grant { image, viewer: user, views, .. }, _)
@@ -121,7 +121,7 @@ impl Changes {
     /// Whether the number of views was certainly different before an operation set it to `views`.
     fn differ(&self, op: u64, span: Span, views: u32) -> bool {
         let before = self.all.partition_point(|(sent_ns, ..)| *sent_ns <= span.done_ns);
-        if before > MOST {
+        if before > MAX_EVENTS {
             return false;
         }
         let others = || self.all[..before].iter().filter(|(_, other, _)| *other != op);

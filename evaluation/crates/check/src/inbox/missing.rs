@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use evaluation_run::{Call, foreign_text::line};
+use evaluation_run::{Call, escape::line};
 use veil_directory::Notice;
 
 use super::{
@@ -10,7 +10,7 @@ use super::{
     cause::Causes,
     crowd::Crowd,
     due::{self, Due},
-    shelf::words,
+    seen::words,
     subject::Subject,
 };
 use crate::{
@@ -39,13 +39,13 @@ struct Missed<'a> {
 /// What a user was shown, and when.
 struct Inbox<'a> {
     /// The notices, sorted by subject.
-    told: Vec<Told<'a>>,
+    told: Vec<Delivered<'a>>,
     /// The complete replies in the order of their requests, each with the earliest end of it and of all later ones.
     whole: Vec<(i64, (i64, Source))>,
 }
 
 /// A notice that a user was shown.
-struct Told<'a> {
+struct Delivered<'a> {
     subject: Subject<'a>,
     /// The latest time at which the reported event can have happened.
     latest_ns: i64,
@@ -139,8 +139,8 @@ impl<'a> Inbox<'a> {
         let each = shown.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1));
         let told = each.map(|times| {
             let (subject, _, notice, _) = times[0];
-            let unseen = Told { subject, latest_ns: latest_ns(notice), sent_ns: i64::MAX };
-            times.iter().fold(unseen, |told, (.., span)| Told {
+            let unseen = Delivered { subject, latest_ns: latest_ns(notice), sent_ns: i64::MAX };
+            times.iter().fold(unseen, |told, (.., span)| Delivered {
                 subject,
                 latest_ns: told.latest_ns.min(span.done_ns),
                 sent_ns: told.sent_ns.min(span.sent_ns),

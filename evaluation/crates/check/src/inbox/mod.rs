@@ -15,16 +15,16 @@ mod cause;
 mod crowd;
 mod due;
 mod missing;
-mod shelf;
+mod seen;
 mod subject;
 
 use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use loadgen_record::quantity::thousands;
 use veil_directory::Notice;
 
-use self::{cause::Causes, missing::Count, shelf::Shelf};
+use self::{cause::Causes, missing::Count, seen::SeenInbox};
 use crate::{Checker, Evidence, Examined, Violations, spans::Span};
 
 pub(crate) const CHECKER: Checker = Checker {
@@ -85,7 +85,7 @@ impl<'a> InboxHistory<'a> {
     fn add(&mut self, exchange: Exchange<'a>) {
         let Some(span) = Span::of(&exchange) else { return };
         match (exchange.call, exchange.shown) {
-            (Call::ReadInbox { .. }, Shown::Done(Reply::Inbox { notices, whole, dropped })) => {
+            (Call::ReadInbox { .. }, Observed::Done(Reply::Inbox { notices, whole, dropped })) => {
                 self.dropped |= dropped > 0;
                 let source = Source::Operation(exchange.op);
                 self.reads.push(Read { source, span, notices, whole });
@@ -141,19 +141,19 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let nodes = read_back(evidence, last_ns.saturating_add(1), &mut inboxes);
     inboxes.values_mut().for_each(InboxHistory::look_back);
     let mut violations = Violations::default();
-    let mut shelves: BTreeMap<&str, Shelf<'_>> = BTreeMap::new();
+    let mut seen_inboxes: BTreeMap<&str, SeenInbox<'_>> = BTreeMap::new();
     for (user, history) in &inboxes {
-        shelves.insert(user, Shelf::of(user, history, &mut violations));
+        seen_inboxes.insert(user, SeenInbox::of(user, history, &mut violations));
     }
-    let causes = Causes::of(&shelves, evidence);
-    for (user, shelf) in &shelves {
-        causes.examine(user, shelf, evidence, &mut violations);
+    let causes = Causes::of(&seen_inboxes, evidence);
+    for (user, seen_inbox) in &seen_inboxes {
+        causes.examine(user, seen_inbox, evidence, &mut violations);
     }
     let due = match evidence.whole {
         true => missing::look_for(evidence, &inboxes, nodes, &causes, &mut violations),
         false => Count::default(),
     };
-    let notices: usize = shelves.values().map(Shelf::len).sum();
+    let notices: usize = seen_inboxes.values().map(SeenInbox::len).sum();
     let mut effort = format!(
         "{} notices in {} replies to {} users and in what {nodes} nodes held; {} were due",
         thousands(notices as u64),

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Reply, Shown, foreign_text::line};
+use evaluation_run::{Call, Observed, Reply, escape::line};
 use veil_types::ImageId;
 
 use super::Lists;
@@ -97,7 +97,7 @@ fn due<'a>(evidence: &Evidence<'a>) -> (Vec<Vec<Due>>, Sealed<'a>) {
             }
         };
         match (exchange.call, exchange.shown) {
-            (Call::Seal { owner, grants, .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+            (Call::Seal { owner, grants, .. }, Observed::Done(Reply::Sealed { image, .. })) => {
                 sealed.entry(image).or_insert((owner, span));
                 give(owner, image);
                 grants.iter().for_each(|(viewer, _)| give(viewer, image));

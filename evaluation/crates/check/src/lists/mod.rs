@@ -15,7 +15,7 @@ mod values;
 
 use std::collections::HashMap;
 
-use evaluation_run::foreign_text::line;
+use evaluation_run::escape::line;
 use veil_types::ImageId;
 
 use self::values::Values;

@@ -5,7 +5,7 @@ use std::{
     rc::Rc,
 };
 
-use evaluation_run::{Call, Listing, foreign_text::line};
+use evaluation_run::{Call, Listing, escape::line};
 use loadgen_record::quantity::thousands;
 use veil_types::ImageId;
 

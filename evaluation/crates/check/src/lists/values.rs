@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Maximum number of times that a number was reached. If there are more, nothing is said.
-const MOST: usize = 256;
+const MAX_TIMES: usize = 256;
 
 /// All numbers of views left that may have existed, with their times.
 ///
@@ -76,7 +76,7 @@ impl Values {
         {
             return None;
         }
-        let held = self.held.get(&left).filter(|held| held.len() <= MOST)?;
+        let held = self.held.get(&left).filter(|held| held.len() <= MAX_TIMES)?;
         let held = held.iter().filter(|(from_ns, to_ns)| *from_ns <= end_ns && *to_ns >= begin_ns);
         held.copied().reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }

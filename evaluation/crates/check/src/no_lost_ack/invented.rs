@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Reply, Shown};
+use evaluation_run::{Call, Observed, Reply};
 use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 
@@ -27,7 +27,7 @@ impl<'a> Explained<'a> {
                 (Call::Register { user }, _) => {
                     users.insert(user);
                 }
-                (Call::Seal { .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+                (Call::Seal { .. }, Observed::Done(Reply::Sealed { image, .. })) => {
                     images.insert(image);
                 }
                 (Call::Seal { owner, digest, .. }, _) => {

@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use loadgen_record::{GrantState, ImageState, NodeReadback};
 use veil_types::ImageId;
 
@@ -73,7 +73,7 @@ impl<'a> Left<'a> {
     fn add(&mut self, exchange: Exchange<'a>, span: Span, own: bool) {
         let setting = |views: u32, by_sealing| Setting { views, span, op: exchange.op, by_sealing };
         match (exchange.call, exchange.shown) {
-            (Call::Seal { grants, .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+            (Call::Seal { grants, .. }, Observed::Done(Reply::Sealed { image, .. })) => {
                 self.sealed.insert(image);
                 for (viewer, views) in grants.iter() {
                     self.histories.entry((image, viewer)).or_default().sealed = Some(setting(views, true));

@@ -11,7 +11,7 @@ mod left;
 
 use std::collections::{HashMap, HashSet};
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use loadgen_record::{ImageState, NodeReadback, quantity::thousands};
 use veil_types::ImageId;
 
@@ -92,7 +92,7 @@ impl<'a> Held<'a> {
                     )
                 });
             }
-            (Call::Seal { owner, grants, digest }, Shown::Done(Reply::Sealed { image, .. })) => {
+            (Call::Seal { owner, grants, digest }, Observed::Done(Reply::Sealed { image, .. })) => {
                 let Some(state) = self.images.get(&image) else {
                     violations.add(|| format!("n{n} does not hold image {image} of {owner}, whose sealing was acknowledged (operation {op})"));
                     return;

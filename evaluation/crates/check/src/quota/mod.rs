@@ -17,7 +17,7 @@ mod shared;
 
 use std::collections::{BTreeMap, HashMap};
 
-use evaluation_run::{Call, Reply, Shown};
+use evaluation_run::{Call, Observed, Reply};
 use loadgen_record::{ImageState, NodeReadback};
 use veil_types::ImageId;
 
@@ -53,11 +53,11 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let mut sealed_here: HashMap<ImageId, &str> = HashMap::new();
 
     for exchange in evidence.history.exchanges.iter() {
-        if matches!(exchange.shown, Shown::Nothing | Shown::Refused(_)) {
+        if matches!(exchange.shown, Observed::Nothing | Observed::Refused(_)) {
             continue;
         }
         match (exchange.call, exchange.shown) {
-            (Call::Seal { owner, grants, .. }, Shown::Done(Reply::Sealed { image, intact })) => {
+            (Call::Seal { owner, grants, .. }, Observed::Done(Reply::Sealed { image, intact })) => {
                 if intact == Some(false) {
                     violations.add(|| format!("{owner} sealed image {image}, and what was sealed does not come back: the file is not one of this image (operation {})", exchange.op));
                 }
@@ -85,13 +85,13 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
             (Call::View { viewer, image } | Call::ViewInGroup { viewer, image, .. }, shown) => {
                 let grant = histories.entry((image, viewer)).or_default();
                 match shown {
-                    Shown::Done(reply) => {
+                    Observed::Done(reply) => {
                         grant.acknowledged += 1;
                         if let Reply::Viewed { intact: Some(false), .. } = reply {
                             violations.add(|| format!("{viewer} opened image {image} and its bytes were not those that were sealed (operation {})", exchange.op));
                         }
                     }
-                    Shown::Unknown => grant.unknown += 1,
+                    Observed::Unknown => grant.unknown += 1,
                     _ => {}
                 }
             }

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use evaluation_run::{Call, foreign_text::line};
+use evaluation_run::{Call, escape::line};
 use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 

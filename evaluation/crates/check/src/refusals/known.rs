@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use evaluation_run::{Call, Exchange, Reply, Shown};
+use evaluation_run::{Call, Exchange, Observed, Reply};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
@@ -103,7 +103,7 @@ impl<'a> Known<'a> {
         let first = |at_ns: &mut i64| *at_ns = done_ns.min(*at_ns);
         match (exchange.call, exchange.shown) {
             (Call::Register { user }, _) => first(self.users.entry(user).or_insert(done_ns)),
-            (Call::Seal { owner, .. }, Shown::Done(Reply::Sealed { image, .. })) => {
+            (Call::Seal { owner, .. }, Observed::Done(Reply::Sealed { image, .. })) => {
                 first(&mut self.images.entry(image).or_insert((owner, done_ns)).1);
             }
             // When the last member leaves, the group loses its grants.
@@ -167,7 +167,7 @@ impl<'a> KnownBuilder<'a> {
     fn add_call(&mut self, exchange: Exchange<'a>, span: Span) {
         match exchange.call {
             Call::Seal { grants, .. } => {
-                if let Shown::Done(Reply::Sealed { image, .. }) = exchange.shown {
+                if let Observed::Done(Reply::Sealed { image, .. }) = exchange.shown {
                     for (viewer, views) in grants.iter() {
                         self.set(image, viewer, views, span);
                     }

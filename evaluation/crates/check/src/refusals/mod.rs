@@ -9,7 +9,7 @@
 mod against;
 mod known;
 
-use evaluation_run::{Call, Exchange, Shown, foreign_text::line};
+use evaluation_run::{Call, Exchange, Observed, escape::line};
 use loadgen_record::quantity::thousands;
 use veil_directory::Refusal;
 use veil_types::ImageId;
@@ -42,13 +42,13 @@ impl<'a> Refused<'a> {
         let why = match (exchange.shown, exchange.call) {
             // A stale answer may have an old reason.
             (_, Call::DiscoverStale { .. }) => return None,
-            (Shown::UsedUp, Call::View { viewer, image } | Call::ViewInGroup { viewer, image, .. }) => {
+            (Observed::UsedUp, Call::View { viewer, image } | Call::ViewInGroup { viewer, image, .. }) => {
                 Why::UsedUp(image, viewer)
             }
-            (Shown::Refused(Refusal::QuotaUsedUp { image, viewer }), _) => {
+            (Observed::Refused(Refusal::QuotaUsedUp { image, viewer }), _) => {
                 Why::UsedUp(*image, viewer.as_str())
             }
-            (Shown::Refused(refusal), _) => Why::Other(refusal),
+            (Observed::Refused(refusal), _) => Why::Other(refusal),
             _ => return None,
         };
         Some(Self { exchange, done_ns: exchange.done_ns?, why })

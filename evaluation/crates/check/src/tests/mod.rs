@@ -1,10 +1,10 @@
 mod converged;
+mod generated;
 mod inbox;
 mod leaders;
 mod linearizable;
 mod lists;
 mod no_lost_ack;
-mod played;
 mod quota;
 mod refusals;
 mod sessions;

@@ -13,7 +13,6 @@ mod configuration;
 mod decide;
 mod draw;
 mod examination;
-mod fillers;
 mod guess;
 mod model;
 mod overlap;

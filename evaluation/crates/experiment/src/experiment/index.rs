@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use evaluation_report::Folder;
-use loadgen_record::{Machine, foreign};
+use loadgen_record::{Machine, untrusted};
 use loadgen_run::describe_machine;
 use loadgen_scenario::{Experiment, Scenario};
 use rand::{SeedableRng as _, seq::SliceRandom as _};
@@ -85,7 +85,7 @@ impl Index {
     /// Reads the index of an experiment.
     pub(super) fn read(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join(FILE);
-        let text = foreign::read_text(&path, MAX_BYTES)?;
+        let text = untrusted::read_text(&path, MAX_BYTES)?;
         let index: Self = serde_json::from_str(&text).with_context(|| path.display().to_string())?;
         anyhow::ensure!(
             index.format == FORMAT,

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{
-    self as report, Folder,
+    Folder,
     ci::{Outcome, Suite},
     figure, write_figures,
 };
 use indicatif::ProgressBar;
-use loadgen_console as say;
+use loadgen_console as console;
 
 use super::{
     index::{self, Index},
@@ -47,7 +47,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
     let recorded: Vec<_> = index.runs.iter().filter_map(|run| Some((run, run.path(folder)?))).collect();
     anyhow::ensure!(!recorded.is_empty(), "{}: no run is recorded yet", folder.display());
     let progress =
-        if say::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(recorded.len() as u64) };
+        if console::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(recorded.len() as u64) };
     let mut measured = Vec::with_capacity(recorded.len());
     for (run, path) in &recorded {
         for place in [&index::runs(folder), path] {
@@ -57,7 +57,7 @@ pub fn make(folder: &Path) -> anyhow::Result<Made> {
                 place.display()
             );
         }
-        let made = report::make(path)?;
+        let made = evaluation_report::make(path)?;
         measured.push(Measured::of(run.combination, run.settings.clone(), path, &made));
         progress.inc(1);
     }
@@ -135,7 +135,7 @@ mod tests {
     fn an_experiment_in_a_closed_loop_says_so_in_every_figure_and_beside_every_table() {
         let mut run = SyntheticRun::many_kills(20).run();
         run.scenario.load.arrival = Arrival::Closed;
-        let one = report::Made { assessment: assess(&run), run, html: PathBuf::new() };
+        let one = evaluation_report::Made { assessment: assess(&run), run, html: PathBuf::new() };
         let measured = vec![Measured::of(0, BTreeMap::new(), Path::new("run"), &one)];
         let made = Made {
             html: PathBuf::new(),

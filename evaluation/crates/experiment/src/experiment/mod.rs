@@ -16,10 +16,10 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use loadgen_console as say;
+use loadgen_console as console;
 use loadgen_run::{
     RunOptions, WatchOptions,
-    cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, play},
+    cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, execute},
     make_folder,
 };
 use loadgen_scenario::Experiment;
@@ -28,7 +28,7 @@ use self::index::Index;
 pub use self::{make::make, report::Made};
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
-use evaluation_run::foreign_text;
+use evaluation_run::escape;
 
 /// The command line of `evaluation resume`.
 #[derive(Debug, Args)]
@@ -56,7 +56,7 @@ impl ResumeArgs {
 }
 
 /// How the runs are played.
-struct Playing {
+struct RunSettings {
     watch: WatchOptions,
     keep_data: bool,
     reseed: Option<Reseed>,
@@ -88,7 +88,7 @@ pub fn begin(
     let folder = make_folder(&args.output, &index.name, SystemTime::now())?;
     index.write(&folder)?;
     let file = args.file().map(Path::to_owned);
-    let playing = Playing { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    let playing = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
     finish(&folder, index, &playing, json, |made| Ok(ci::tell(&made.suites, junit, file.as_deref())?))
 }
 
@@ -100,7 +100,7 @@ pub fn resume(args: ResumeArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCo
     let index = Index::read(&args.experiment)?;
     let junit = args.junit.as_deref();
     ci::ensure_writable(junit)?;
-    let playing = Playing { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    let playing = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
     finish(&args.experiment, index, &playing, args.json, |made| Ok(ci::tell(&made.suites, junit, None)?))
 }
 
@@ -119,15 +119,15 @@ fn program() -> anyhow::Result<PathBuf> {
 fn finish(
     folder: &Path,
     mut index: Index,
-    playing: &Playing,
+    playing: &RunSettings,
     json: bool,
     tell: impl FnOnce(&Made) -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
-    let name = foreign_text::line(&folder.display().to_string());
+    let name = escape::line(&folder.display().to_string());
     let unfinished =
         || format!("the experiment is not complete, and `evaluation resume {name}` continues it");
-    if !play_missing(folder, &mut index, playing).with_context(unfinished)? {
-        say::aside(unfinished());
+    if !run_missing(folder, &mut index, playing).with_context(unfinished)? {
+        console::aside(unfinished());
         return Ok(Verdict::Inconclusive.into());
     }
     end_on_signals(format!("no report was made; `evaluation report {name}` makes it"));
@@ -142,12 +142,12 @@ fn show(
     let made = make(folder)?;
     tell(&made)?;
     let text = if json { made.json() } else { made.text() };
-    say::print(&text).with_context(|| format!("the report is {}", made.html.display()))?;
+    console::print(&text).with_context(|| format!("the report is {}", made.html.display()))?;
     Ok(made.verdict.into())
 }
 
 /// Plays what is missing. Returns whether all runs are recorded now; otherwise, the user has stopped.
-fn play_missing(folder: &Path, index: &mut Index, playing: &Playing) -> anyhow::Result<bool> {
+fn run_missing(folder: &Path, index: &mut Index, playing: &RunSettings) -> anyhow::Result<bool> {
     let (program, count) = (program()?, index.runs.len());
     let mut pace = Pace::default();
     let lengths = index.runs.iter().map(|run| anyhow::Ok(run.scenario()?.load.length()));
@@ -160,9 +160,9 @@ fn play_missing(folder: &Path, index: &mut Index, playing: &Playing) -> anyhow::
         index.ensure_same(&program)?;
         let missing = (place..count).filter(|place| index.runs[*place].is_missing());
         let left = pace.left(missing.map(|place| lengths[place]).sum());
-        let settings = foreign_text::line(&table::name(&index.runs[place].settings));
+        let settings = escape::line(&table::name(&index.runs[place].settings));
         let left = humantime::format_duration(left);
-        say::remark(format_args!("run {} of {count}: {settings}; about {left} left", place + 1));
+        console::remark(format_args!("run {} of {count}: {settings}; about {left} left", place + 1));
         let options = RunOptions {
             scenario: index.runs[place].scenario()?,
             name: index.name.clone(),
@@ -174,7 +174,7 @@ fn play_missing(folder: &Path, index: &mut Index, playing: &Playing) -> anyhow::
             watch: playing.watch.clone(),
         };
         let began = Instant::now();
-        match play(options, playing.reseed) {
+        match execute(options, playing.reseed) {
             Ok(recorded) if !recorded.stopped => index.runs[place].record(&recorded.folder)?,
             Ok(_) | Err(Failure::Interrupted) => return Ok(false),
             Err(Failure::Unusable(error)) => return Err(error),

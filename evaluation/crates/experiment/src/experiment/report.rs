@@ -9,7 +9,7 @@ use evaluation_report::{
     figure::NodeTasks,
     terminal,
 };
-use evaluation_run::foreign_text::{self, cell, line};
+use evaluation_run::escape::{self, cell, line};
 
 use super::{
     measure::Measured,
@@ -122,7 +122,7 @@ impl Made {
             "missing": self.missing,
             "combinations": combinations.collect::<Vec<_>>(),
         });
-        foreign_text::json(&format!("{told:#}\n"))
+        escape::json(&format!("{told:#}\n"))
     }
 
     pub(super) fn figures(&self) -> anyhow::Result<String> {

@@ -6,7 +6,7 @@ use loadgen_scenario::Scenario;
 use crate::overlay::{Facts, settings};
 
 /// Maximum number of differences that are named.
-const MAX_TOLD: usize = 5;
+const MAX_LISTED: usize = 5;
 /// The names of two facts.
 pub(super) const DRIVER: &str = "the driver";
 const BUILD: &str = "the build";
@@ -44,7 +44,7 @@ pub fn unlike(first: &Facts, other: &Facts) -> Vec<String> {
     names
         .filter(|name| first.get(*name) != other.get(*name))
         .map(|name| format!("{name} is {} and {}", value(first, name), value(other, name)))
-        .take(MAX_TOLD)
+        .take(MAX_LISTED)
         .collect()
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use evaluation_analysis::assessment::assess;
 use evaluation_run::{RunDirectory, RunDirectoryError};
-use loadgen_record::{Manifest, file, foreign};
+use loadgen_record::{Manifest, file, untrusted};
 use loadgen_scenario::Scenario;
 
 use super::{
@@ -84,7 +84,7 @@ pub(crate) fn unfinished(path: &Path) -> Vec<PathBuf> {
 pub fn identify(path: &Path) -> Result<(Manifest, Facts), SetError> {
     let manifest = Manifest::read(&path.join(file::MANIFEST)).map_err(RunDirectoryError::from)?;
     let scenario = path.join(file::SCENARIO);
-    let text = foreign::read_text(&scenario, MAX_SCENARIO).map_err(RunDirectoryError::from)?;
+    let text = untrusted::read_text(&scenario, MAX_SCENARIO).map_err(RunDirectoryError::from)?;
     let scenario = Scenario::parse(&text, &scenario.display().to_string());
     let scenario = scenario.map_err(|error| RunDirectoryError::Scenario(error.to_string()))?;
     let facts = facts(&scenario, &manifest);

@@ -7,7 +7,7 @@ use evaluation_report::{
     ci::{Case, Outcome, Suite},
     markdown, terminal,
 };
-use evaluation_run::foreign_text::{self, line};
+use evaluation_run::escape::{self, line};
 use loadgen_record::quantity::{bytes, percent, time};
 use serde::Serialize;
 
@@ -86,18 +86,18 @@ pub fn as_markdown(name: &str, decision: &Decision) -> String {
 }
 
 #[derive(Serialize)]
-struct Shown<'a> {
+struct DecisionJson<'a> {
     scenario: &'a str,
     verdict: &'static str,
     pairs: usize,
     reasons: &'a [String],
     notes: &'a [String],
     elections: [u64; 2],
-    metrics: Vec<ShownRow>,
+    metrics: Vec<RowJson>,
 }
 
 #[derive(Serialize)]
-struct ShownRow {
+struct RowJson {
     name: String,
     unit: &'static str,
     base: f64,
@@ -114,7 +114,7 @@ struct ShownRow {
 /// For scripts: one entry for each scenario.
 pub fn json(decisions: &[(String, Decision)]) -> String {
     let bound = |value: f64| value.is_finite().then(|| value.exp_m1());
-    let row = |row: &Row| ShownRow {
+    let row = |row: &Row| RowJson {
         name: row.metric.to_string(),
         unit: row.metric.unit(),
         base: row.base,
@@ -126,9 +126,9 @@ pub fn json(decisions: &[(String, Decision)]) -> String {
         limit: row.limit,
         finding: row.finding.name(),
     };
-    let shown: Vec<Shown<'_>> = decisions
+    let shown: Vec<DecisionJson<'_>> = decisions
         .iter()
-        .map(|(scenario, decision)| Shown {
+        .map(|(scenario, decision)| DecisionJson {
             scenario,
             verdict: verdict(decision.verdict),
             pairs: decision.pairs,
@@ -139,7 +139,7 @@ pub fn json(decisions: &[(String, Decision)]) -> String {
         })
         .collect();
     let shown = serde_json::json!({ "format": 1, "scenarios": shown });
-    foreign_text::json(&format!("{shown:#}\n"))
+    escape::json(&format!("{shown:#}\n"))
 }
 
 /// For a CI system: one case for each metric.

@@ -2,7 +2,7 @@
 //!
 //! A bug that survives means that a checker or a scenario is missing. The bugs are listed in [`veil_types::mutant`].
 
-mod play;
+mod runner;
 mod table;
 
 use std::{fs, path::PathBuf, process::ExitCode, time::Instant};
@@ -10,11 +10,11 @@ use std::{fs, path::PathBuf, process::ExitCode, time::Instant};
 use anyhow::Context as _;
 use clap::Args;
 use evaluation_analysis::verdict::Verdict;
-use loadgen_console as say;
+use loadgen_console as console;
 use serde::Serialize;
 use veil_types::mutant::{Mutant, Needs};
 
-use self::play::Player;
+use self::runner::Runner;
 
 /// The command line of `evaluation mutants`.
 #[derive(Debug, Args)]
@@ -167,7 +167,7 @@ enum Fate {
 
 impl Fate {
     /// The entry of a bug without a scenario.
-    fn not_played(mutant: Mutant) -> Self {
+    fn not_run(mutant: Mutant) -> Self {
         Self::NotPlayed {
             needs: match mutant.needs() {
                 Needs::Comparison => "`evaluation regress`",
@@ -189,7 +189,7 @@ enum Witness {
     /// A node that has ended by itself.
     Node,
     /// Simulated worlds: in how many of them something was found.
-    Worlds,
+    Simulated,
 }
 
 impl Witness {
@@ -198,7 +198,7 @@ impl Witness {
             Self::Check => "check",
             Self::Limit => "limit",
             Self::Node => "node",
-            Self::Worlds => "worlds",
+            Self::Simulated => "worlds",
         }
     }
 }
@@ -248,20 +248,20 @@ impl Row {
 pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
     let wanted = args.wanted();
     if args.list {
-        say::print(&table::list(&wanted))?;
+        console::print(&table::list(&wanted))?;
         return Ok(ExitCode::SUCCESS);
     }
     fs::create_dir_all(&args.out).with_context(|| args.out.display().to_string())?;
-    let player = Player::new(args.out.clone(), args.worlds)?;
+    let runner = Runner::new(args.out.clone(), args.worlds)?;
     for scene in Scene::ALL.into_iter().filter(|scene| wanted.iter().any(|m| args.scene(*m) == Some(*scene)))
     {
-        let (fate, name) = (player.play(scene, None)?, scene.name());
+        let (fate, name) = (runner.run_once(scene, None)?, scene.name());
         let told = table::fate(&fate);
         // A finding in a scenario without a bug would occur with every bug. On a busy machine, such a run may also be
         // inconclusive, which does not devalue other findings.
         let is_wrong = matches!(fate, Fate::Found { .. } | Fate::Noticed { .. });
         anyhow::ensure!(!is_wrong, "{name} does not pass without a bug: {told}");
-        say::aside(format_args!(
+        console::aside(format_args!(
             "{name} without a bug: {}",
             if fate == Fate::Survived { "pass" } else { &told }
         ));
@@ -270,14 +270,14 @@ pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
     for mutant in wanted {
         let (began, scene) = (Instant::now(), args.scene(mutant));
         let fate = match scene {
-            Some(scene) => player.play(scene, Some(mutant))?,
-            None => Fate::not_played(mutant),
+            Some(scene) => runner.run_once(scene, Some(mutant))?,
+            None => Fate::not_run(mutant),
         };
         let row = Row::new(mutant, scene, fate, began.elapsed().as_secs());
-        say::aside(format_args!("{}: {}, {} s", row.mutant, table::fate(&row.fate), row.seconds));
+        console::aside(format_args!("{}: {}, {} s", row.mutant, table::fate(&row.fate), row.seconds));
         rows.push(row);
         // Written after each bug, so that an interrupted run leaves its results.
-        let worlds = args.worlds.map(|count| ("worlds.md", table::worlds(&rows, count)));
+        let worlds = args.worlds.map(|count| ("worlds.md", table::seeds(&rows, count)));
         let tables = [("mutants.md", table::markdown(&rows)), ("mutants.csv", table::csv(&rows))];
         for (name, text) in tables.into_iter().chain(worlds) {
             let path = args.out.join(name);
@@ -285,7 +285,7 @@ pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
         }
     }
     let text = if args.json { serde_json::to_string_pretty(&rows)? + "\n" } else { table::terminal(&rows) };
-    say::print(&text)?;
+    console::print(&text)?;
     Ok(verdict(&rows).into())
 }
 
@@ -315,7 +315,7 @@ mod tests {
             verdict(&rows)
         };
         let noticed = || Fate::Noticed { findings: Vec::new() };
-        assert_eq!(verdict(&[found(), Fate::not_played(Mutant::SlowSeal)]), Verdict::Pass);
+        assert_eq!(verdict(&[found(), Fate::not_run(Mutant::SlowSeal)]), Verdict::Pass);
         assert_eq!(verdict(&[found(), noticed()]), Verdict::Fail);
         assert_eq!(verdict(&[found(), unseen()]), Verdict::Inconclusive);
         assert_eq!(verdict(&[unseen(), Fate::Survived, found()]), Verdict::Fail);
@@ -354,7 +354,7 @@ mod tests {
     #[test]
     fn every_scene_has_a_scenario() {
         for scene in Scene::ALL {
-            loadgen_scenario::Scenario::load(&play::file(scene)).unwrap();
+            loadgen_scenario::Scenario::load(&runner::file(scene)).unwrap();
         }
     }
 }

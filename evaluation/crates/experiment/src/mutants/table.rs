@@ -4,7 +4,7 @@ use evaluation_report::{
     markdown::{code, plain, row, table},
     terminal,
 };
-use evaluation_run::foreign_text::cell;
+use evaluation_run::escape::cell;
 use veil_types::mutant::Mutant;
 
 use super::{Fate, Finding, Row, Scene, Witness};
@@ -15,8 +15,8 @@ const SHOWN: usize = 100;
 /// Lists the bugs, with the scenario and a description of each.
 pub(super) fn list(mutants: &[Mutant]) -> String {
     let line = |mutant: &Mutant| {
-        let scene = Scene::of(*mutant)
-            .map_or_else(|| fate(&Fate::not_played(*mutant)), |scene| scene.name().to_owned());
+        let scene =
+            Scene::of(*mutant).map_or_else(|| fate(&Fate::not_run(*mutant)), |scene| scene.name().to_owned());
         [mutant.name(), &invariant(mutant.invariant()), &scene, mutant.broken()].map(str::to_owned)
     };
     let head = ["mutant", "breaks", "scenario", "what is broken"].map(str::to_owned);
@@ -48,7 +48,7 @@ fn finding(Finding { witness, by, violations, .. }: &Finding) -> String {
         Witness::Check => format!("{by} ({violations})"),
         Witness::Limit => format!("the limit {by}"),
         Witness::Node => format!("a {by}"),
-        Witness::Worlds => format!("in {by}"),
+        Witness::Seeds => format!("in {by}"),
     }
 }
 
@@ -92,8 +92,8 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `worlds.md`: for each bug, the number of simulated worlds that found it, in the format of `docs/evidence.md`.
-pub(super) fn worlds(rows: &[Row], count: u64) -> String {
+/// `seeds.md`: for each bug, the number of simulated worlds that found it, in the format of `docs/evidence.md`.
+pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =
         ["planted bug", "breaks invariant", "first found by", "broken worlds", "found by a check", "took"];
@@ -105,18 +105,17 @@ pub(super) fn worlds(rows: &[Row], count: u64) -> String {
             // There were no worlds.
             Fate::Inconclusive { .. } | Fate::NotPlayed { .. } => continue,
         };
-        let worlds = findings.iter().find(|finding| finding.witness == Witness::Worlds);
-        let first = findings.iter().filter(|finding| finding.witness != Witness::Worlds);
+        let seeds = findings.iter().find(|finding| finding.witness == Witness::Seeds);
+        let first = findings.iter().filter(|finding| finding.witness != Witness::Seeds);
         let first = first.map(|finding| code(&finding.by)).collect::<Vec<_>>().join(", ");
         row(
             &mut out,
             &[
                 format!("`{}`: {}", line.mutant, plain(line.broken)),
                 invariant(line.invariant),
-                worlds
-                    .map_or_else(|| "–".to_owned(), |worlds| format!("{first}, {}", plain(&worlds.example))),
-                worlds.map_or_else(|| format!("0 of {count} worlds"), |worlds| worlds.by.clone()),
-                worlds.map_or(0, |worlds| worlds.violations).to_string(),
+                seeds.map_or_else(|| "–".to_owned(), |seeds| format!("{first}, {}", plain(&seeds.example))),
+                seeds.map_or_else(|| format!("0 of {count} worlds"), |seeds| seeds.by.clone()),
+                seeds.map_or(0, |seeds| seeds.violations).to_string(),
                 format!("{} s", line.seconds),
             ],
         );
@@ -177,15 +176,15 @@ mod tests {
         };
         let findings = vec![
             finding(Witness::Check, "quota", 2, "one"),
-            finding(Witness::Worlds, "3 of 40 worlds", 2, "seed 7"),
+            finding(Witness::Seeds, "3 of 40 worlds", 2, "seed 7"),
         ];
         let row = |mutant, fate| Row::new(mutant, Some(Scene::PowerCuts), fate, 21);
         let rows = [
             row(Mutant::UnsyncedLog, Fate::Found { findings }),
             row(Mutant::UnsyncedVote, Fate::Survived),
-            row(Mutant::SlowSeal, Fate::not_played(Mutant::SlowSeal)),
+            row(Mutant::SlowSeal, Fate::not_run(Mutant::SlowSeal)),
         ];
-        let text = worlds(&rows, 40);
+        let text = seeds(&rows, 40);
         let lines: Vec<_> = text.lines().skip(2).collect();
         assert_eq!(
             lines,

@@ -1,6 +1,6 @@
 //! `overlay.csv`: one row for each metric and run. Missing values are empty.
 
-use evaluation_run::foreign_text::cell as text;
+use evaluation_run::escape::cell as text;
 
 use super::{
     Overlay,

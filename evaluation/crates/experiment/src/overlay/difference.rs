@@ -8,7 +8,7 @@ use toml::Value;
 use super::Layer;
 
 /// The maximum number of differences that are shown for a run.
-const MAX_TOLD: usize = 8;
+const MAX_LISTED: usize = 8;
 
 /// The differences from the first run, one sentence for each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,8 +25,8 @@ impl Differences {
         let mut differences = Self::default();
         if let Some((first, others)) = layers.split_first() {
             for other in others {
-                differences.scenarios.extend(told(other, first, |layer| settings(&layer.run.scenario)));
-                differences.circumstances.extend(told(other, first, circumstances));
+                differences.scenarios.extend(listed(other, first, |layer| settings(&layer.run.scenario)));
+                differences.circumstances.extend(listed(other, first, circumstances));
             }
         }
         for layer in layers {
@@ -38,7 +38,7 @@ impl Differences {
     }
 
     /// Both lists with their headings, without empty ones.
-    pub fn told(&self) -> impl Iterator<Item = (&'static str, &[String])> {
+    pub fn listed(&self) -> impl Iterator<Item = (&'static str, &[String])> {
         [
             ("These runs had different scenarios:", self.scenarios.as_slice()),
             ("Apart from the driver, these differ as well:", self.circumstances.as_slice()),
@@ -51,7 +51,7 @@ impl Differences {
 /// The names and values of a run's properties.
 pub type Facts = BTreeMap<String, String>;
 
-fn told(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<String> {
+fn listed(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<String> {
     let (a, b) = (facts(first), facts(other));
     let mut names: Vec<&String> = a.keys().chain(b.keys()).collect();
     // Less deeply nested keys matter more: the seed comes before the target of the third fault.
@@ -63,11 +63,11 @@ fn told(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<String>
         let (here, there) = (value(&b, name), value(&a, name));
         format!("{}: {name} is {here} ({}: {there})", other.letter, first.letter)
     };
-    let mut told: Vec<String> = names.iter().take(MAX_TOLD).map(sentence).collect();
-    if names.len() > MAX_TOLD {
-        told.push(format!("{}: and {} more", other.letter, names.len() - MAX_TOLD));
+    let mut listed: Vec<String> = names.iter().take(MAX_LISTED).map(sentence).collect();
+    if names.len() > MAX_LISTED {
+        listed.push(format!("{}: and {} more", other.letter, names.len() - MAX_LISTED));
     }
-    told
+    listed
 }
 
 /// All settings of a scenario that influence the run, except how nodes are started and the criteria for a pass. They

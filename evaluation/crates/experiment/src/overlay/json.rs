@@ -2,13 +2,13 @@
 
 use std::{borrow::Cow, path::Path};
 
-use evaluation_run::foreign_text;
+use evaluation_run::escape;
 use serde::Serialize;
 
 use super::{Overlay, csv::rounded};
 
 #[derive(Serialize)]
-struct Shown<'a> {
+struct OverlayJson<'a> {
     format: u32,
     html: Cow<'a, str>,
     runs: Vec<Run<'a>>,
@@ -67,7 +67,7 @@ pub fn render(overlay: &Overlay, html: &Path) -> String {
             words: row.cells.iter().map(|cell| cell.words.as_str()).collect(),
         })
     });
-    let shown = Shown {
+    let shown = OverlayJson {
         format: 1,
         html: html.to_string_lossy(),
         runs: runs.collect(),
@@ -78,5 +78,5 @@ pub fn render(overlay: &Overlay, html: &Path) -> String {
         figures: figures.collect(),
     };
     // Strings and numbers can always be serialized.
-    foreign_text::json(&serde_json::to_string_pretty(&shown).unwrap_or_default()) + "\n"
+    escape::json(&serde_json::to_string_pretty(&shown).unwrap_or_default()) + "\n"
 }

@@ -11,7 +11,7 @@ pub fn render(overlay: &Overlay) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = writeln!(out, "# {}\n", plain(&overlay.title()));
-    for (title, list) in overlay.differences.told() {
+    for (title, list) in overlay.differences.listed() {
         let _ = writeln!(out, "**{title}**\n");
         for difference in list {
             let _ = writeln!(out, "- {}", plain(difference));

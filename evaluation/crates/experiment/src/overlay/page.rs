@@ -32,7 +32,7 @@ pub fn render(overlay: &Overlay, figures: &[Figure], folder: &Path) -> String {
 
 fn differences(overlay: &Overlay) -> Markup {
     html! {
-        @for (title, list) in overlay.differences.told() {
+        @for (title, list) in overlay.differences.listed() {
             div.warning {
                 p { b { (title) } }
                 ul { @for difference in list { li { (difference) } } }

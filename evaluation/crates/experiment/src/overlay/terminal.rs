@@ -3,7 +3,7 @@
 use std::{fmt::Write, path::Path};
 
 use evaluation_report::terminal::table;
-use evaluation_run::foreign_text::line;
+use evaluation_run::escape::line;
 
 use super::Overlay;
 
@@ -14,7 +14,7 @@ pub fn render(overlay: &Overlay, html: &Path) -> String {
     for layer in &overlay.layers {
         let _ = writeln!(out, "{}: {}", line(&layer.label()), layer.assessment.judgement.verdict.name());
     }
-    for (title, list) in overlay.differences.told() {
+    for (title, list) in overlay.differences.listed() {
         let _ = writeln!(out, "\n{title}");
         for difference in list {
             let _ = writeln!(out, "  - {}", line(difference));

@@ -129,22 +129,30 @@ fn another_seed_load_or_fault_is_named_in_every_format() {
     other.manifest.build = "debug".into();
     other.manifest.interrupted = Some("stopped by the user".into());
     let overlay = overlay([quick(), quick(), other]);
-    let told = &overlay.differences;
+    let listed = &overlay.differences;
     for expected in [
         "C: seed is 7 (A: 42)",
         "C: load.clients is 64 (A: 256)",
         "C: load.stages[1].rate is [800, 900] (A: 800)",
         "C: fault[1].at is \"20s\" (A: absent)",
     ] {
-        assert!(told.scenarios.iter().any(|told| told == expected), "{expected} in {:#?}", told.scenarios);
+        assert!(
+            listed.scenarios.iter().any(|listed| listed == expected),
+            "{expected} in {:#?}",
+            listed.scenarios
+        );
     }
-    assert!(told.scenarios.iter().all(|told| told.starts_with("C: ")), "B is like A: {:#?}", told.scenarios);
+    assert!(
+        listed.scenarios.iter().all(|listed| listed.starts_with("C: ")),
+        "B is like A: {:#?}",
+        listed.scenarios
+    );
     assert_eq!(
-        told.circumstances,
+        listed.circumstances,
         ["C: the build is debug (A: release)", "C was cut short: stopped by the user"]
     );
     let json: Value = serde_json::from_str(&json::render(&overlay, Path::new("x"))).unwrap();
-    assert_eq!(json["differences"]["scenarios"][0], told.scenarios[0].as_str());
+    assert_eq!(json["differences"]["scenarios"][0], listed.scenarios[0].as_str());
     for text in [
         page::render(&overlay, &[], Path::new(".")),
         markdown::render(&overlay),

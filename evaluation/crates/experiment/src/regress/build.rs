@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use loadgen_console as say;
+use loadgen_console as console;
 use serde::Deserialize;
 
 /// Below `target`: a folder for each commit with its executable, the worktree, and what cargo shares between builds.
@@ -33,7 +33,7 @@ pub(super) fn build(commit: &str, program: &str) -> anyhow::Result<PathBuf> {
     if kept.is_file() {
         return Ok(kept);
     }
-    say::remark(format_args!("building {commit}"));
+    console::remark(format_args!("building {commit}"));
     let tree = Worktree::add(&root.join("source"), commit)?;
     let built = cargo(&tree.0, &root.join("cargo"), commit, program)?;
     fs::create_dir_all(root.join(commit))?;
@@ -90,7 +90,7 @@ impl Worktree {
 impl Drop for Worktree {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.0) {
-            say::aside(format_args!("{}: the worktree is left: {error}", self.0.display()));
+            console::aside(format_args!("{}: the worktree is left: {error}", self.0.display()));
         }
     }
 }

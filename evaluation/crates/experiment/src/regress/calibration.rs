@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, path::Path};
 use anyhow::Context as _;
 use evaluation_analysis::inference::{noise, smallest_change};
 use evaluation_report::terminal::table;
-use loadgen_console as say;
-use loadgen_record::foreign;
+use loadgen_console as console;
+use loadgen_record::untrusted;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -68,7 +68,7 @@ pub(super) fn smallest(
     }
     match Calibration::read(path)?.smallest(scenario, facts, pairs) {
         Err(why) if asked.is_none() => {
-            say::remark(format_args!("{} is not used: {why}", path.display()));
+            console::remark(format_args!("{} is not used: {why}", path.display()));
             Ok(BTreeMap::new())
         }
         found => found.with_context(|| path.display().to_string()),
@@ -78,7 +78,7 @@ pub(super) fn smallest(
 impl Calibration {
     /// Reads a calibration, and checks its format.
     fn read(path: &Path) -> anyhow::Result<Self> {
-        let text = foreign::read_text(path, MAX_BYTES)?;
+        let text = untrusted::read_text(path, MAX_BYTES)?;
         let read: Self = serde_json::from_str(&text).with_context(|| path.display().to_string())?;
         anyhow::ensure!(read.format == FORMAT, "{}: format is {}, not {FORMAT}", path.display(), read.format);
         Ok(read)

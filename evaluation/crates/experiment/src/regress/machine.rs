@@ -86,8 +86,8 @@ impl Disturbance {
     }
 
     /// What others used, in words. `None` for simulated runs, which do not depend on it.
-    pub(super) fn told(self) -> Option<String> {
-        let told = match self.parts() {
+    pub(super) fn in_words(self) -> Option<String> {
+        let in_words = match self.parts() {
             _ if self.driver == Driver::Simulated => return None,
             _ if self.total == 0 => "it is not known how much of the processor others took".to_owned(),
             (Some(others), stolen) => format!(
@@ -101,15 +101,15 @@ impl Disturbance {
                 percent(stolen)
             ),
         };
-        Some(told)
+        Some(in_words)
     }
 
     /// The same, if it is more than this percentage.
     pub(super) fn beyond(self, limit: f64) -> Option<String> {
         let (others, stolen) = self.parts();
         let is_beyond = (others.unwrap_or_default() + stolen) * 100.0 > limit;
-        let told = self.told().filter(|_| is_beyond)?;
-        Some(format!("the machine was disturbed: {told}. The limit is {limit} %"))
+        let in_words = self.in_words().filter(|_| is_beyond)?;
+        Some(format!("the machine was disturbed: {in_words}. The limit is {limit} %"))
     }
 }
 
@@ -139,10 +139,10 @@ pub(super) fn ensure_calm(limit: f64) -> anyhow::Result<()> {
     let queued = before.zip(queued()).map_or(0.0, |(before, after)| {
         100.0 * after.saturating_sub(before).div_duration_f64(began.elapsed()).min(1.0)
     });
-    let told = disturbance.told().unwrap_or_default();
+    let in_words = disturbance.in_words().unwrap_or_default();
     anyhow::ensure!(
         disturbance.beyond(limit).is_none() && queued <= limit,
-        "{told}; processes queued for it in {queued:.0} % of the time. The limit is {limit} %. Wait until the machine \
+        "{in_words}; processes queued for it in {queued:.0} % of the time. The limit is {limit} %. Wait until the machine \
          is calm, or raise --others"
     );
     Ok(())
@@ -168,7 +168,7 @@ mod tests {
             disturbance,
             Disturbance { driver: Driver::Process, total: 1000, others: 200, stolen: 100 }
         );
-        let said = disturbance.told().unwrap();
+        let said = disturbance.in_words().unwrap();
         assert_eq!(said, "other processes took 20 % of the processor, and other guests of the host 10 %");
         assert_eq!(Times::parse("nothing", "7 (a) S"), None);
     }
@@ -187,9 +187,12 @@ mod tests {
         let of = |driver| Disturbance { driver, total: 1000, others: 200, stolen: 100 };
         assert_eq!([29.0, 31.0].map(|limit| of(Driver::Process).beyond(limit).is_some()), [true, false]);
         assert_eq!([9.0, 11.0].map(|limit| of(Driver::Docker).beyond(limit).is_some()), [true, false]);
-        let told = of(Driver::Docker).told().unwrap();
-        assert!(told.starts_with("other guests of the host took 10 % of the processor. How much"), "{told}");
-        assert_eq!((of(Driver::Simulated).told(), of(Driver::Simulated).beyond(1.0)), (None, None));
+        let in_words = of(Driver::Docker).in_words().unwrap();
+        assert!(
+            in_words.starts_with("other guests of the host took 10 % of the processor. How much"),
+            "{in_words}"
+        );
+        assert_eq!((of(Driver::Simulated).in_words(), of(Driver::Simulated).beyond(1.0)), (None, None));
     }
 
     #[test]

@@ -4,7 +4,7 @@ mod build;
 mod calibration;
 mod machine;
 mod plan;
-mod play;
+mod runner;
 mod same;
 mod source;
 
@@ -18,14 +18,14 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
-use loadgen_console as say;
+use loadgen_console as console;
 use loadgen_run::make_folder;
 use loadgen_scenario::Driver;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 use self::{
-    calibration::Calibration, machine::Disturbance, plan::RepeatedScenario, play::Player, source::Source,
+    calibration::Calibration, machine::Disturbance, plan::RepeatedScenario, runner::Runner, source::Source,
 };
 use crate::{
     gate::{
@@ -83,7 +83,7 @@ struct GateArgs {
     #[arg(long, value_name = "FILE")]
     calibration: Option<PathBuf>,
     #[command(flatten)]
-    playing: PlayingArgs,
+    playing: RunnerArgs,
 }
 
 /// How two sets of runs are compared, and how the result is reported.
@@ -126,7 +126,7 @@ impl JudgingArgs {
 }
 
 #[derive(Debug, Args)]
-struct PlayingArgs {
+struct RunnerArgs {
     /// Pairs of runs to play for each scenario. If the results are not clear after that, as many are played once more. To
     /// calibrate, all of them are played.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -146,7 +146,7 @@ struct PlayingArgs {
     out: PathBuf,
 }
 
-impl PlayingArgs {
+impl RunnerArgs {
     /// After how many pairs the results are looked at.
     fn looks(&self) -> [usize; LOOKS] {
         let first = usize::from(self.at_most);
@@ -166,7 +166,7 @@ struct CalibrateArgs {
     #[arg(long, value_name = "FILE", default_value = calibration::USUAL)]
     calibration: PathBuf,
     #[command(flatten)]
-    playing: PlayingArgs,
+    playing: RunnerArgs,
 }
 
 /// Carries out `evaluation regress`.
@@ -250,7 +250,7 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     match &sources {
         [Source::Runs(base), Source::Runs(head)] => {
             if !args.scenarios.is_empty() || args.calibration.is_some() || args.playing.driver.is_some() {
-                say::aside(
+                console::aside(
                     "warning: recorded runs are compared as they are: scenarios, --calibration and --driver have no effect",
                 );
             }
@@ -275,38 +275,38 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
     ci::ensure_writable(args.judging.junit.as_deref())?;
-    let player = player(sources.each_ref(), args.judging.allow_same, &plans, &args.playing)?;
+    let runner = runner(sources.each_ref(), args.judging.allow_same, &plans, &args.playing)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     let mut decisions = Vec::new();
     for (plan, limits) in plans.iter().zip(&limits) {
-        decisions.push((plan.name.clone(), play(&player, plan, limits, looks, &args.playing)?));
+        decisions.push((plan.name.clone(), run_once(&runner, plan, limits, looks, &args.playing)?));
     }
     require(args.judging.limited(), &mut decisions);
     let markdown: String =
         decisions.iter().map(|(name, decision)| show::as_markdown(name, decision)).collect();
     for (file, text) in [("regression.md", markdown), ("regression.json", show::json(&decisions))] {
-        let path = player.out.join(file);
+        let path = runner.out.join(file);
         std::fs::write(&path, text).with_context(|| path.display().to_string())?;
     }
-    say::aside(format_args!("all runs and results: {}", player.out.display()));
+    console::aside(format_args!("all runs and results: {}", runner.out.display()));
     // With several scenarios, one file would be named for all of them.
     let about = if let [only] = &args.scenarios[..] { Some(only.as_path()) } else { None };
     tell(&decisions, &args.judging, about)
 }
 
 /// Plays pairs of runs until the results are clear, or were examined for the last time.
-fn play(
-    player: &Player,
+fn run_once(
+    runner: &Runner,
     plan: &RepeatedScenario,
     limits: &Limits,
     looks: Looks,
-    playing: &PlayingArgs,
+    playing: &RunnerArgs,
 ) -> anyhow::Result<Decision> {
     let [first, last] = playing.looks();
     let mut pairs: Vec<[Numbers; 2]> = Vec::new();
     let mut disturbance = Disturbance::of(plan.driver());
     let mut decision = loop {
-        let pair = player.pair(plan, pairs.len(), &mut disturbance)?;
+        let pair = runner.pair(plan, pairs.len(), &mut disturbance)?;
         let is_wrong = !pair[1].violations.is_empty();
         pairs.push(pair);
         if is_wrong || pairs.len() == first || pairs.len() == last {
@@ -315,13 +315,13 @@ fn play(
             if decision.verdict != Verdict::Inconclusive || pairs.len() == last {
                 break decision;
             }
-            say::remark(format_args!("{}: not clear after {} pairs", plan.name, pairs.len()));
+            console::remark(format_args!("{}: not clear after {} pairs", plan.name, pairs.len()));
         }
     };
-    decision.notes.extend(disturbance.told());
+    decision.notes.extend(disturbance.in_words());
     if let Some([base, head]) = decision.worst.and_then(|worst| pairs.get(worst)) {
         let runs = [base.run.clone(), head.run.clone()];
-        let made = overlay::make(&runs, Some(&player.folder(&plan.name).join("worst-pair")))?;
+        let made = overlay::make(&runs, Some(&runner.folder(&plan.name).join("worst-pair")))?;
         decision.notes.push(format!("the pair to look at: {}", made.html.display()));
     }
     Ok(decision)
@@ -331,34 +331,34 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
     let source = Source::find(&args.program)?;
     let plans = RepeatedScenario::all(&args.scenarios, args.playing.driver)?;
     let mut calibration = Calibration::read_or_new(&args.calibration)?;
-    let player = player([&source, &source], true, &plans, &args.playing)?;
+    let runner = runner([&source, &source], true, &plans, &args.playing)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     for plan in &plans {
         let mut disturbance = Disturbance::of(plan.driver());
         let [_, last] = args.playing.looks();
         let pairs = (0..last)
-            .map(|place| player.pair(plan, place, &mut disturbance))
+            .map(|place| runner.pair(plan, place, &mut disturbance))
             .collect::<anyhow::Result<Vec<_>>>()?;
         if let Some(why) = disturbance.beyond(args.playing.others) {
             anyhow::bail!("{} cannot be calibrated now: {why}", plan.name);
         }
         let decision = judge(&pairs, &Limits::default(), looks, None)?;
         let facts = pairs.first().map(|pair| pair[0].facts.clone()).unwrap_or_default();
-        say::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision)?))?;
-        disturbance.told().iter().for_each(say::remark);
+        console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision)?))?;
+        disturbance.in_words().iter().for_each(console::remark);
     }
     calibration.write(&args.calibration)?;
-    say::aside(format_args!("calibration: {}", args.calibration.display()));
+    console::aside(format_args!("calibration: {}", args.calibration.display()));
     Ok(ExitCode::SUCCESS)
 }
 
 /// Prepares the programs of both sides and a folder, and checks that the machine is idle.
-fn player(
+fn runner(
     sources: [&Source; 2],
     allow_same: bool,
     plans: &[RepeatedScenario],
-    playing: &PlayingArgs,
-) -> anyhow::Result<Player> {
+    playing: &RunnerArgs,
+) -> anyhow::Result<Runner> {
     let is_simulated = |plan: &RepeatedScenario| plan.driver() == Driver::Simulated;
     let simulated = plans.iter().any(is_simulated);
     let [base, head] = sources;
@@ -372,7 +372,7 @@ fn player(
         machine::ensure_calm(playing.others)?;
     }
     let out = make_folder(&playing.out, "regress", SystemTime::now())?;
-    Ok(Player { programs, out, order: playing.order })
+    Ok(Runner { programs, out, order: playing.order })
 }
 
 /// Decides with the same resamples each time.
@@ -397,7 +397,7 @@ fn tell(
         true => show::json(decisions),
         false => decisions.iter().map(|(name, decision)| show::text(name, decision)).collect(),
     };
-    say::print(&text)?;
+    console::print(&text)?;
     let any = |verdict| decisions.iter().any(|(_, decision)| decision.verdict == verdict);
     let verdict = [Verdict::Fail, Verdict::Inconclusive].into_iter().find(|verdict| any(*verdict));
     Ok(verdict.unwrap_or(Verdict::Pass).into())
@@ -412,7 +412,7 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        playing: PlayingArgs,
+        playing: RunnerArgs,
     }
 
     #[test]

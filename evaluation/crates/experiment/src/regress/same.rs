@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::Context as _;
-use loadgen_record::{Manifest, file, foreign};
+use loadgen_record::{Manifest, file, untrusted};
 use ring::digest::{Context, SHA256};
 
 use crate::gate::Numbers;
@@ -27,7 +27,7 @@ fn identity(run: &Path) -> Vec<u8> {
     hash.update(format!("{:?}", manifest.ok()).as_bytes());
     for name in [file::EVENTS, file::NODES] {
         // The run was read a moment ago, so only a file that it need not have is missing.
-        hash.update(foreign::read_text(&run.join(name), MAX_BYTES).unwrap_or_default().as_bytes());
+        hash.update(untrusted::read_text(&run.join(name), MAX_BYTES).unwrap_or_default().as_bytes());
     }
     hash.finish().as_ref().to_vec()
 }

@@ -2,8 +2,8 @@
 //!
 //! Every seed has a process of its own: only a process that has done nothing before repeats a world exactly.
 
-mod player;
 mod progress;
+mod runner;
 mod seed;
 mod shrink;
 mod summary;
@@ -20,14 +20,14 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use futures_util::TryStreamExt as _;
-use loadgen_console::{self as say, signals::Stops};
+use loadgen_console::{self as console, signals::Stops};
 use loadgen_run::cli::ScenarioArgs;
 use loadgen_scenario::{Driver, Scenario};
 
-pub use self::seed::{Finding, Played, SeedArgs, play};
+pub use self::seed::{Finding, SeedArgs, SeedResult, run_seed};
 use self::{
-    player::Player,
     progress::Progress,
+    runner::Runner,
     summary::{Kept, Summary},
 };
 
@@ -93,7 +93,7 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
     // Errors in the scenario are reported before anything is started.
     scenario.clone().settle()?;
     if !scenario.pass.limits.is_empty() {
-        say::aside(
+        console::aside(
             "warning: `simulate` judges the checks, and no limits; `run --driver simulated` judges both",
         );
     }
@@ -103,26 +103,26 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
 
 async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<ExitCode> {
     let mut stops = Stops::listen().context("cannot wait for signals")?;
-    let (player, began, mut summary) = (Player::new(args.twice)?, Instant::now(), Summary::default());
+    let (runner, began, mut summary) = (Runner::new(args.twice)?, Instant::now(), Summary::default());
     let ended = tokio::select! {
         biased;
         () = stops.next() => None,
-        ended = play_seeds(args, &player, scenario, &mut summary) => Some(ended),
+        ended = run_seeds(args, &runner, scenario, &mut summary) => Some(ended),
     };
     summary.seconds = began.elapsed().as_secs_f64();
     summary.interrupted = !matches!(ended, Some(Ok(())));
-    if let Some(first) = summary.first.as_mut().filter(|first| !args.all && !first.played.hangs()) {
-        say::remark("making its report, and looking for the fewest faults that break it");
+    if let Some(first) = summary.first.as_mut().filter(|first| !args.all && !first.result.hangs()) {
+        console::remark("making its report, and looking for the fewest faults that break it");
         // The findings are reported even if the run cannot be kept.
         first.kept = tokio::select! {
             biased;
             () = stops.next() => None,
-            kept = keep(&player, scenario, &first.played, &args.output) => {
-                kept.inspect_err(|error| say::error(say::sentence(error))).ok()
+            kept = keep(&runner, scenario, &first.result, &args.output) => {
+                kept.inspect_err(|error| console::error(console::sentence(error))).ok()
             }
         };
     }
-    say::print(&match args.json {
+    console::print(&match args.json {
         true => serde_json::to_string_pretty(&summary)? + "\n",
         false => summary.in_words(args.scenario.file.as_deref()),
     })?;
@@ -131,9 +131,9 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
 }
 
 /// Plays seeds, and counts them in `summary`.
-async fn play_seeds(
+async fn run_seeds(
     args: &SimulateArgs,
-    player: &Player,
+    runner: &Runner,
     scenario: &Scenario,
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
@@ -141,21 +141,22 @@ async fn play_seeds(
         args.scenario.seed.map_or(args.seeds, |seed| Seeds { first: seed, last: seed });
     let late = args.time_limit.and_then(|limit| Instant::now().checked_add(limit));
     let mut progress = Progress::begin(last - first + 1);
-    let mut all = pin!(player.play_all(scenario, first..=last, late));
+    let mut all = pin!(runner.run_all(scenario, first..=last, late));
     while (args.all || summary.broken == 0)
-        && let Some(played) = all.try_next().await?
+        && let Some(result) = all.try_next().await?
     {
-        progress.show(&played, summary);
-        summary.add(played);
+        progress.show(&result, summary);
+        summary.add(result);
     }
     Ok(())
 }
 
 /// Plays a seed once more, with a report, and finds the fewest faults that still break an invariant.
-async fn keep(player: &Player, scenario: &Scenario, played: &Played, out: &Path) -> anyhow::Result<Kept> {
-    let settled = Scenario { seed: played.seed, ..scenario.clone() }.settle()?;
-    let run = player.report(&settled, out).await?;
-    let breaks = async |fewer: &Scenario| Ok(player.play(fewer, fewer.seed).await?.is_broken_like(played));
+async fn keep(runner: &Runner, scenario: &Scenario, result: &SeedResult, out: &Path) -> anyhow::Result<Kept> {
+    let settled = Scenario { seed: result.seed, ..scenario.clone() }.settle()?;
+    let run = runner.report(&settled, out).await?;
+    let breaks =
+        async |fewer: &Scenario| Ok(runner.run_seed(fewer, fewer.seed).await?.is_broken_like(result));
     let least = shrink::shrink(settled, breaks).await?;
     let path = run.join(LEAST);
     fs::write(&path, least.to_toml()).with_context(|| path.display().to_string())?;

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
-use loadgen_console as say;
+use loadgen_console as console;
 
-use super::{Played, summary::Summary};
+use super::{SeedResult, summary::Summary};
 
 /// The interval between lines without a terminal.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -20,19 +20,19 @@ pub(super) struct Progress {
 impl Progress {
     /// Begins to count up to `all` seeds.
     pub(super) fn begin(all: u64) -> Self {
-        let bar = if say::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(all) };
+        let bar = if console::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(all) };
         bar.enable_steady_tick(Duration::from_millis(200));
         Self { bar, all, last_line: Instant::now() }
     }
 
     /// Shows a seed that has ended. `before` counts the earlier ones.
-    pub(super) fn show(&mut self, played: &Played, before: &Summary) {
+    pub(super) fn show(&mut self, result: &SeedResult, before: &Summary) {
         if self.bar.is_hidden() && self.last_line.elapsed() >= PERIOD {
             self.last_line = Instant::now();
-            say::remark(format_args!("{} of {} seeds: {} broken", before.seeds, self.all, before.broken));
+            console::remark(format_args!("{} of {} seeds: {} broken", before.seeds, self.all, before.broken));
         }
-        if played.is_broken() {
-            self.bar.suspend(|| played.in_words().lines().take(1).for_each(say::remark));
+        if result.is_broken() {
+            self.bar.suspend(|| result.in_words().lines().take(1).for_each(console::remark));
         }
         self.bar.inc(1);
     }

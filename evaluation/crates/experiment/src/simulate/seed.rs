@@ -10,9 +10,9 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use evaluation_check::{self as check, CheckResult};
-use evaluation_run::{RunDirectory, foreign_text};
-use loadgen_console as say;
+use evaluation_check::CheckResult;
+use evaluation_run::{RunDirectory, escape};
+use loadgen_console as console;
 use loadgen_run::{
     RunOptions, WatchOptions,
     cli::{Reseed, simulate},
@@ -36,7 +36,7 @@ pub struct SeedArgs {
 
 /// The result of a seed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Played {
+pub struct SeedResult {
     /// The seed that was played.
     pub seed: u64,
     /// BLAKE3 of the history, which is the same each time.
@@ -51,12 +51,12 @@ pub struct Played {
     pub undecided: Vec<String>,
 }
 
-impl Played {
+impl SeedResult {
     /// Adds a finding if the same seed gave another history or verdict when it was played again. The examples of a check may
     /// differ, because it runs outside the simulated world.
     pub(super) fn compare(&mut self, again: &Self) {
-        let result = |played: &Self| (played.history.clone(), played.findings.is_empty());
-        if result(self) != result(again) {
+        let outcome = |result: &Self| (result.history.clone(), result.findings.is_empty());
+        if outcome(self) != outcome(again) {
             let said = "the same seed gave another history or verdict when it was played again";
             self.findings.push(Finding::of_run(said.to_owned()));
         }
@@ -81,7 +81,7 @@ impl Played {
     /// A line for each finding.
     pub(super) fn in_words(&self) -> String {
         let line = |Finding { by, violations, example }: &Finding| {
-            format!("seed {}: {by} ({violations}): {}\n", self.seed, foreign_text::line(example))
+            format!("seed {}: {by} ({violations}): {}\n", self.seed, escape::line(example))
         };
         self.findings.iter().map(line).collect()
     }
@@ -139,11 +139,11 @@ impl Finding {
     }
 }
 
-/// Plays a seed, and prints [`Played`] as a line of JSON.
+/// Plays a seed, and prints [`SeedResult`] as a line of JSON.
 ///
 /// # Errors
 /// If the scenario cannot be read, this machine has no room for the recordings, or the result cannot be printed.
-pub fn play(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
+pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
     // A world that hangs would otherwise keep a processor busy for ever.
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
@@ -153,12 +153,12 @@ pub fn play(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode>
     );
     let mut scenario = Scenario { seed: args.seed, ..Scenario::load(&args.scenario)? };
     scenario.cluster.driver = Driver::Simulated;
-    let played = judge(scenario, &args.out, reseed);
-    let can_write = if played.is_broken() { try_to_write(&args.out) } else { Ok(()) };
+    let result = judge(scenario, &args.out, reseed);
+    let can_write = if result.is_broken() { try_to_write(&args.out) } else { Ok(()) };
     // Whoever made the folder removes it in the end, too.
     let _ = fs::remove_dir_all(&args.out);
     can_write.with_context(|| args.out.display().to_string())?;
-    say::print(&(serde_json::to_string(&played)? + "\n"))?;
+    console::print(&(serde_json::to_string(&result)? + "\n"))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -167,7 +167,7 @@ fn try_to_write(folder: &Path) -> io::Result<()> {
     fs::write(folder.join("room"), vec![1; 1 << 20])
 }
 
-fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> Played {
+fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> SeedResult {
     let seed = scenario.seed;
     let options = RunOptions {
         scenario,
@@ -183,13 +183,13 @@ fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> Played {
     let run = simulate(options, reseed).and_then(|folder| Ok(RunDirectory::open(&folder)?));
     match run {
         Ok(run) => examine(&run),
-        Err(error) => Played::nothing(seed, say::sentence(&error)),
+        Err(error) => SeedResult::nothing(seed, console::sentence(&error)),
     }
 }
 
-fn examine(run: &RunDirectory) -> Played {
+fn examine(run: &RunDirectory) -> SeedResult {
     let (mut findings, mut undecided) = (Vec::new(), Vec::new());
-    for report in check::run_all(run) {
+    for report in evaluation_check::run_all(run) {
         let by = report.check.name().to_owned();
         match report.result {
             CheckResult::Fail { violations, examples } => {
@@ -207,7 +207,7 @@ fn examine(run: &RunDirectory) -> Played {
     let silent =
         silent.map(|(node, why)| Finding::of_run(format!("n{node} does not answer at the end: {why}")));
     findings.extend(run.manifest.interrupted.clone().map(Finding::of_run).into_iter().chain(silent));
-    Played {
+    SeedResult {
         seed: run.scenario.seed,
         history: run
             .manifest
@@ -226,15 +226,19 @@ fn examine(run: &RunDirectory) -> Played {
 mod tests {
     use super::*;
 
-    fn played(history: &str) -> Played {
-        Played { history: history.to_owned(), findings: Vec::new(), ..Played::nothing(7, String::new()) }
+    fn result(history: &str) -> SeedResult {
+        SeedResult {
+            history: history.to_owned(),
+            findings: Vec::new(),
+            ..SeedResult::nothing(7, String::new())
+        }
     }
 
     #[test]
     fn fewer_faults_have_to_break_the_same_check() {
         let broken = |by: &[&str]| {
             let finding = |by: &&str| Finding { by: (*by).to_owned(), violations: 1, example: String::new() };
-            Played { findings: by.iter().map(finding).collect(), ..played("aa") }
+            SeedResult { findings: by.iter().map(finding).collect(), ..result("aa") }
         };
         let original = broken(&["quota", OF_RUN]);
         assert!(broken(&["inbox", "quota"]).is_broken_like(&original));
@@ -244,19 +248,19 @@ mod tests {
 
     #[test]
     fn fewer_faults_have_to_make_the_run_fail_in_the_same_way() {
-        let failed = |reason: &str| Played::nothing(7, reason.to_owned());
+        let failed = |reason: &str| SeedResult::nothing(7, reason.to_owned());
         let original = failed("fault 3: n2 does not start; fault 4: there was no leader");
         assert!(failed("fault 0: n1 does not start").is_broken_like(&original));
         assert!(!failed("fault 0: there was no leader").is_broken_like(&original));
-        assert!(!Played::hung(7, Duration::from_secs(300)).is_broken_like(&original));
+        assert!(!SeedResult::hung(7, Duration::from_secs(300)).is_broken_like(&original));
     }
 
     #[test]
     fn a_seed_that_does_not_repeat_itself_is_broken() {
-        let mut first = played("aa");
-        first.compare(&played("aa"));
-        assert_eq!(first, played("aa"));
-        first.compare(&played("ab"));
+        let mut first = result("aa");
+        first.compare(&result("aa"));
+        assert_eq!(first, result("aa"));
+        first.compare(&result("ab"));
         assert!(first.findings.iter().any(Finding::is_of_run), "{first:?}");
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use evaluation_analysis::verdict::Verdict;
 use serde::Serialize;
 
-use super::{Finding, Played};
+use super::{Finding, SeedResult};
 
 /// How many broken seeds are listed besides the first, and how many undecided ones.
 const LISTED: usize = 100;
@@ -34,17 +34,17 @@ pub(super) struct Summary {
     pub(super) first: Option<Broken>,
     /// Further broken ones, up to [`LISTED`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    others: Vec<Played>,
+    others: Vec<SeedResult>,
     /// The first undecided ones, up to [`LISTED`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    undecided_seeds: Vec<Played>,
+    undecided_seeds: Vec<SeedResult>,
 }
 
 /// A seed that breaks an invariant.
 #[derive(Debug, Serialize)]
 pub(super) struct Broken {
     #[serde(flatten)]
-    pub(super) played: Played,
+    pub(super) result: SeedResult,
     /// Where it is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) kept: Option<Kept>,
@@ -62,27 +62,27 @@ pub(super) struct Kept {
 
 impl Summary {
     /// Counts the next seed.
-    pub(super) fn add(&mut self, played: Played) {
+    pub(super) fn add(&mut self, result: SeedResult) {
         self.seeds += 1;
-        self.operations += played.operations;
-        self.faults += played.faults;
-        if played.is_broken() {
-            self.add_broken(played);
-        } else if !played.undecided.is_empty() {
+        self.operations += result.operations;
+        self.faults += result.faults;
+        if result.is_broken() {
+            self.add_broken(result);
+        } else if !result.undecided.is_empty() {
             self.undecided += 1;
-            self.undecided_seeds.push(played);
+            self.undecided_seeds.push(result);
             self.undecided_seeds.truncate(LISTED);
         }
     }
 
-    fn add_broken(&mut self, played: Played) {
-        let by_a_check = !played.findings.iter().all(Finding::is_of_run);
+    fn add_broken(&mut self, result: SeedResult) {
+        let by_a_check = !result.findings.iter().all(Finding::is_of_run);
         // The finding of a check is more informative than a node that did not start.
         if self.first.is_none() || (by_a_check && self.by_checks == 0) {
-            let earlier = self.first.replace(Broken { played, kept: None });
-            self.others.splice(..0, earlier.map(|earlier| earlier.played));
+            let earlier = self.first.replace(Broken { result, kept: None });
+            self.others.splice(..0, earlier.map(|earlier| earlier.result));
         } else {
-            self.others.push(played);
+            self.others.push(result);
         }
         self.others.truncate(LISTED);
         self.broken += 1;
@@ -110,24 +110,24 @@ impl Summary {
             text += "interrupted: the remaining seeds were not played\n";
         }
         if *undecided > 0 {
-            let named = |one: &Played| format!("{} ({})", one.seed, one.undecided.join(", "));
+            let named = |one: &SeedResult| format!("{} ({})", one.seed, one.undecided.join(", "));
             let listed = list(self.undecided_seeds.iter().map(named).collect(), *undecided);
             text += &format!("seeds in which a check could not examine everything: {listed}\n");
         }
-        let Some(Broken { played, kept }) = &self.first else { return text };
-        text += &played.in_words();
+        let Some(Broken { result, kept }) = &self.first else { return text };
+        text += &result.in_words();
         if *broken > 1 {
             let listed = list(self.others.iter().map(|other| other.seed.to_string()).collect(), broken - 1);
             text += &format!("other broken seeds: {listed}\n");
         }
         let Some(Kept { run, faults, least }) = kept else {
             let scenario = scenario.map(|path| format!(" {}", path.display())).unwrap_or_default();
-            let again = format!("evaluation run{scenario} --driver simulated --seed {}", played.seed);
+            let again = format!("evaluation run{scenario} --driver simulated --seed {}", result.seed);
             return text + &format!("again, with the same options: {again}\n");
         };
         text += &format!("again: evaluation run {}\n", run.join("scenario.toml").display());
         text += &format!("run directory: {}\n", run.display());
-        text + &format!("{faults} of {} faults are enough: {}\n", played.faults, least.display())
+        text + &format!("{faults} of {} faults are enough: {}\n", result.faults, least.display())
     }
 }
 
@@ -143,22 +143,22 @@ fn list(items: Vec<String>, all: u64) -> String {
 mod tests {
     use super::*;
 
-    fn good(seed: u64) -> Played {
-        Played { findings: Vec::new(), ..Played::nothing(seed, String::new()) }
+    fn good(seed: u64) -> SeedResult {
+        SeedResult { findings: Vec::new(), ..SeedResult::nothing(seed, String::new()) }
     }
 
-    fn undecided(seed: u64) -> Played {
-        Played { undecided: vec!["quota".to_owned()], ..good(seed) }
+    fn undecided(seed: u64) -> SeedResult {
+        SeedResult { undecided: vec!["quota".to_owned()], ..good(seed) }
     }
 
-    fn broken(seed: u64, by: &str) -> Played {
+    fn broken(seed: u64, by: &str) -> SeedResult {
         let finding = Finding { by: by.to_owned(), violations: 1, example: "so it is".to_owned() };
-        Played { findings: vec![finding], ..good(seed) }
+        SeedResult { findings: vec![finding], ..good(seed) }
     }
 
-    fn of(seeds: impl IntoIterator<Item = Played>) -> Summary {
+    fn of(seeds: impl IntoIterator<Item = SeedResult>) -> Summary {
         let mut summary = Summary::default();
-        seeds.into_iter().for_each(|played| summary.add(played));
+        seeds.into_iter().for_each(|result| summary.add(result));
         summary
     }
 

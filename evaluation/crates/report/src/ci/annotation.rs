@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use evaluation_run::foreign_text;
+use evaluation_run::escape;
 
 use super::{Outcome, Suite};
 
@@ -27,7 +27,7 @@ pub(super) fn lines(suites: &[Suite], about: Option<&Path>) -> Vec<String> {
 
 /// Escapes characters with a special meaning, and line breaks.
 fn escaped(text: &str) -> String {
-    foreign_text::lines(text).replace('%', "%25").replace('\n', "%0A")
+    escape::lines(text).replace('%', "%25").replace('\n', "%0A")
 }
 
 fn property(text: &str) -> String {

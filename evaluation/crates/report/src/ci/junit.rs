@@ -1,6 +1,6 @@
 //! JUnit's XML, as Jenkins, GitLab and most others read it.
 
-use evaluation_run::foreign_text::{line, lines};
+use evaluation_run::escape::{line, lines};
 use maud::{PreEscaped, html};
 
 use super::{Case, Outcome, Suite};

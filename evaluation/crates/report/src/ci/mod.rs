@@ -13,7 +13,7 @@ use std::{
 use evaluation_analysis::{assessment::Assessment, limit::LimitReport, verdict::Verdict};
 use evaluation_check::CheckResult;
 use evaluation_run::RunDirectory;
-use loadgen_console as say;
+use loadgen_console as console;
 
 /// Several results that belong together.
 #[derive(Debug, Clone, PartialEq)]
@@ -121,7 +121,7 @@ fn write(path: &Path, suites: &[Suite]) -> Result<(), JunitError> {
 pub fn tell(suites: &[Suite], junit: Option<&Path>, about: Option<&Path>) -> Result<(), JunitError> {
     if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
         // Standard output may be JSON. GitHub reads both.
-        annotation::lines(suites, about).iter().for_each(say::aside);
+        annotation::lines(suites, about).iter().for_each(console::aside);
     }
     junit.map_or(Ok(()), |path| write(path, suites))
 }

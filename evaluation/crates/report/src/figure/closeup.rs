@@ -51,7 +51,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
             "Every operation around the {} of {}{which}: {}.",
             fault.kind,
             fault.victim(),
-            told(fault)
+            effect(fault)
         );
         Sketch::new(format!("fault-{place}"), caption, draw(run, fault, &which))
     };
@@ -173,7 +173,7 @@ fn title(fault: &Failover, which: &str) -> String {
     title.push_str(", from near");
     title.push_str(which);
     let main = fault.main_stretch();
-    title.push_str(&format!("; {}", told(fault)));
+    title.push_str(&format!("; {}", effect(fault)));
     if main.stretch.from_s > fault.injected_s + FAR_S {
         title.push_str(&format!(", {:.1} s later", main.stretch.from_s - fault.injected_s));
     }
@@ -181,7 +181,7 @@ fn title(fault: &Failover, which: &str) -> String {
 }
 
 /// The effect of the fault on waiting users.
-fn told(fault: &Failover) -> String {
+fn effect(fault: &Failover) -> String {
     let main = fault.main_stretch();
     match main.is_distinguishable() {
         _ if main.nobody_waited() => "nobody waited".to_owned(),

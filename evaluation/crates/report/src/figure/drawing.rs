@@ -1,6 +1,6 @@
 //! A drawing: shapes in the order of painting, with positions in pixels. `paint` turns it into a picture.
 
-use evaluation_run::foreign_text;
+use evaluation_run::escape;
 
 use super::palette::Ink;
 
@@ -131,7 +131,7 @@ impl Drawing {
 
     pub(super) fn text(&mut self, mut text: Text) {
         // XML cannot contain control characters.
-        text.text = foreign_text::line(&text.text);
+        text.text = escape::line(&text.text);
         self.shapes.push(Shape::Text(text));
     }
 

@@ -1,7 +1,7 @@
 //! What the checks found.
 
 use evaluation_analysis::assessment::Assessment;
-use evaluation_check::{self as check, CheckResult};
+use evaluation_check::CheckResult;
 use loadgen_record::quantity::thousands;
 use loadgen_scenario::HistoryCheck;
 use maud::{Markup, html};
@@ -10,7 +10,7 @@ use crate::{page::mark, words};
 
 /// Which invariants a check looks at: `invariants 2, 3`.
 fn invariants(check: HistoryCheck) -> String {
-    let numbers: Vec<String> = check::invariants(check).iter().map(u8::to_string).collect();
+    let numbers: Vec<String> = evaluation_check::invariants(check).iter().map(u8::to_string).collect();
     format!("{} {}", if numbers.len() == 1 { "invariant" } else { "invariants" }, numbers.join(", "))
 }
 
@@ -26,7 +26,7 @@ pub(super) fn checks(assessment: &Assessment) -> Markup {
                 td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, report.status())) }
                 td.n { (thousands(report.operations)) }
                 td.text {
-                    (check::promise(report.check)) " (" (invariants(report.check)) ")"
+                    (evaluation_check::promise(report.check)) " (" (invariants(report.check)) ")"
                     @if let Some(effort) = &report.effort { br; span.quiet { (effort) } }
                 }
             } } }

@@ -1,7 +1,7 @@
 //! Why users waited or got no answer, in `summary.json`.
 
 use evaluation_analysis::{assessment::Assessment, waits};
-use evaluation_run::{self as run, RunDirectory};
+use evaluation_run::RunDirectory;
 use serde::Serialize;
 
 use super::rounded;
@@ -60,7 +60,7 @@ impl Wait {
     }
 }
 
-/// Operations that ended with the same error. [`run::ErrorCount`] describes the fields.
+/// Operations that ended with the same error. [`evaluation_run::ErrorCount`] describes the fields.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "they bear the names of its fields")]
@@ -75,7 +75,7 @@ pub struct ErrorCount {
 }
 
 impl ErrorCount {
-    pub(super) fn of(error: &run::ErrorCount) -> Self {
+    pub(super) fn of(error: &evaluation_run::ErrorCount) -> Self {
         Self {
             operation: error.operation.name(),
             outcome: error.outcome.name(),

@@ -20,7 +20,7 @@ use evaluation_analysis::{
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::{RunDirectory, foreign_text};
+use evaluation_run::{RunDirectory, escape};
 use loadgen_record::statistics::Latencies;
 
 use crate::words;
@@ -271,7 +271,7 @@ impl Summary {
     pub fn to_json(&self) -> String {
         // Strings, finite numbers and maps with text keys can always be serialized.
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
-        foreign_text::json(&text) + "\n"
+        escape::json(&text) + "\n"
     }
 }
 

@@ -1,8 +1,8 @@
 //! Synthetic runs for tests, which need no cluster.
 
+pub mod generated;
 mod leader_kill;
 pub mod machine;
-pub mod played;
 
 use std::{borrow::Borrow, collections::BTreeMap, path::Path, time::Duration};
 

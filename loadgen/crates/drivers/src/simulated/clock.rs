@@ -74,8 +74,8 @@ mod tests {
     /// the time of day after it was corrected.
     fn after_100_ms(wrong: WrongClock) -> (u64, Duration, u64) {
         let right = Arc::new(AtomicU64::new(1_000));
-        let world = right.clone();
-        let mut clock = MachineClock::new(Arc::new(move || world.load(Ordering::Relaxed)));
+        let simulation = right.clone();
+        let mut clock = MachineClock::new(Arc::new(move || simulation.load(Ordering::Relaxed)));
         clock.set(wrong);
         let shown = clock.time_of_day();
         let mut passed = Duration::ZERO;

@@ -42,7 +42,7 @@ impl SimulatedCluster {
         node: NodeId,
         work: impl FnOnce(&mut Machine) -> Result<T, String> + Send + 'static,
     ) -> Result<T, DriverError> {
-        let done = self.world.between_turns(move |machines| {
+        let done = self.simulation.between_turns(move |machines| {
             let machine = machines.iter_mut().find(|machine| machine.id == node);
             machine.ok_or_else(|| DriverError::from(LocalError::UnknownNode { node })).map(work)
         });

@@ -15,11 +15,11 @@ use tracing_subscriber::{
 };
 use veil_types::NodeId;
 
-use super::world::World;
+use super::simulation::Simulation;
 use crate::node_log;
 
 /// Creates the log of a node in the folder of all nodes, and returns its subscriber.
-pub(super) fn create(nodes: &Path, node: NodeId, world: &World) -> Result<Dispatch, DriverError> {
+pub(super) fn create(nodes: &Path, node: NodeId, simulation: &Simulation) -> Result<Dispatch, DriverError> {
     let folder = nodes.join(format!("n{node}"));
     fs::create_dir_all(&folder).map_err(at_path(&folder))?;
     let path = folder.join("log.txt");
@@ -27,12 +27,12 @@ pub(super) fn create(nodes: &Path, node: NodeId, world: &World) -> Result<Dispat
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(EnvFilter::new(node_log::filter()))
         .with_ansi(false)
-        .with_timer(SimulatedTime(world.clone()))
+        .with_timer(SimulatedTime(simulation.clone()))
         .with_writer(Mutex::new(file));
     Ok(subscriber.finish().into())
 }
 
-struct SimulatedTime(World);
+struct SimulatedTime(Simulation);
 
 impl FormatTime for SimulatedTime {
     fn format_time(&self, writer: &mut Writer<'_>) -> fmt::Result {

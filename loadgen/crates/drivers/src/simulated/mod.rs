@@ -7,9 +7,9 @@ mod log;
 mod machine;
 mod network;
 mod power;
+mod simulation;
 mod socket;
 mod storage;
-mod world;
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,7 +20,7 @@ use veil_crypto::identity::ClusterKeys;
 use veil_env::{Entropy, disk::SimulatedFiles, network::Network, system_clock};
 use veil_types::{Member, NodeId};
 
-pub use self::world::{first_panic, in_a_world};
+pub use self::simulation::{first_panic, in_simulation};
 use loadgen_cluster::{
     ClockControl, Cluster, Description, DiskControl, DriverError, MachineControl, NodeControl, StartOptions,
     access::NodeAccess,
@@ -28,7 +28,9 @@ use loadgen_cluster::{
     options::{everybody_may_register, founding},
 };
 
-use self::{clock::MachineClock, machine::Machine, network::Adapter, power::PowerCuts, world::World};
+use self::{
+    clock::MachineClock, machine::Machine, network::Adapter, power::PowerCuts, simulation::Simulation,
+};
 
 /// How long a sync of a disk takes on average.
 const SYNC: Duration = Duration::from_millis(1);
@@ -41,7 +43,7 @@ const CLUSTER_PORT: u16 = 7201;
 /// Nodes in a simulated world. They end with that world.
 #[derive(Debug)]
 pub struct SimulatedCluster {
-    world: World,
+    simulation: Simulation,
     members: Vec<Member>,
     links: Links,
     power_cuts: PowerCuts,
@@ -73,7 +75,7 @@ impl SimulatedCluster {
             coordinator,
             ..
         } = options;
-        let world = World::current()?;
+        let simulation = Simulation::current()?;
         let member = |id: NodeId| Member {
             id,
             client: format!("{}:{CLIENT_PORT}", host(id)),
@@ -109,12 +111,12 @@ impl SimulatedCluster {
                 network: Arc::new(network.of(member.id)),
                 keys: keys.clone(),
                 clock: MachineClock::new(system_clock()),
-                log: log::create(&folder, member.id, &world)?,
+                log: log::create(&folder, member.id, &simulation)?,
                 process: None,
             };
-            world.between_turns(move |machines| machines.push(machine)).await?;
+            simulation.between_turns(move |machines| machines.push(machine)).await?;
         }
-        let cluster = Self { world, members, links, power_cuts, network, _connecting: connecting };
+        let cluster = Self { simulation, members, links, power_cuts, network, _connecting: connecting };
         // The founder comes last, so that the other nodes can elect it at once.
         for member in cluster.members.iter().rev() {
             cluster.restart(member.id).await?;
@@ -159,7 +161,7 @@ impl Cluster for SimulatedCluster {
 
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            let ending = self.world.between_turns(|machines| {
+            let ending = self.simulation.between_turns(|machines| {
                 machines.iter_mut().for_each(|machine| machine.process = None);
             });
             // If the world has ended, there are no nodes left.

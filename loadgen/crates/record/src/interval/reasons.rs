@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::Outcome;
 
 /// The maximum number of different reasons.
-const MOST: usize = 10;
+const MAX_REASONS: usize = 10;
 /// The label for all other reasons.
 const OTHERS: &str = "other reasons";
 /// How much of an answer is examined, characters. A bad node may send a lot.
@@ -35,7 +35,7 @@ impl Reasons {
 
     /// Adds this many operations with this reason.
     pub fn count(&mut self, reason: String, operations: u64) {
-        let known = self.0.len() < MOST || self.0.contains_key(&reason);
+        let known = self.0.len() < MAX_REASONS || self.0.contains_key(&reason);
         *self.0.entry(if known { reason } else { OTHERS.to_owned() }).or_default() += operations;
     }
 
@@ -145,6 +145,6 @@ mod tests {
     fn no_more_reasons_are_kept_than_a_person_reads() {
         let mut reasons = Reasons::default();
         (0..100).for_each(|i| reasons.count("x".repeat(i), 1));
-        assert_eq!((reasons.0.len(), reasons.0[OTHERS]), (MOST + 1, 90));
+        assert_eq!((reasons.0.len(), reasons.0[OTHERS]), (MAX_REASONS + 1, 90));
     }
 }

@@ -28,35 +28,35 @@ fn merged(parts: &[Vec<HistoryRecord>]) -> Vec<HistoryRecord> {
 
 /// The records of an operation in a history: one or two.
 #[derive(Debug, Clone)]
-enum Told {
+enum Records {
     Shed,
     Sent,
     Ended { after: u64, outcome: Outcome },
 }
 
-fn told() -> impl Strategy<Value = Told> {
+fn any_records() -> impl Strategy<Value = Records> {
     let outcome = select(vec![
         Outcome::Ok(Reply::Registered),
         Outcome::Failed("refused".to_owned()),
         Outcome::Unknown("no answer".to_owned()),
     ]);
-    let ended = (0u64..5_000, outcome).prop_map(|(after, outcome)| Told::Ended { after, outcome });
-    prop_oneof![1 => Just(Told::Shed), 1 => Just(Told::Sent), 8 => ended]
+    let ended = (0u64..5_000, outcome).prop_map(|(after, outcome)| Records::Ended { after, outcome });
+    prop_oneof![1 => Just(Records::Shed), 1 => Just(Records::Sent), 8 => ended]
 }
 
 /// The records of some operations, each with its time, in the order in which they were generated.
-fn records(operations: Vec<(i64, Told)>) -> Vec<(i64, HistoryRecord)> {
+fn records(operations: Vec<(i64, Records)>) -> Vec<(i64, HistoryRecord)> {
     let mut records = Vec::new();
-    for (op, (at_ns, told)) in (0..).zip(operations) {
+    for (op, (at_ns, kind)) in (0..).zip(operations) {
         let due_ns = at_ns;
         let invoke =
             HistoryRecord::Invoke { op, due_ns, at_ns, call: Call::Register { user: format!("u{op}") } };
-        match told {
-            Told::Shed => {
+        match kind {
+            Records::Shed => {
                 records.push((due_ns, HistoryRecord::Shed { op, due_ns, kind: OperationKind::Register }));
             }
-            Told::Sent => records.push((at_ns, invoke)),
-            Told::Ended { after, outcome } => {
+            Records::Sent => records.push((at_ns, invoke)),
+            Records::Ended { after, outcome } => {
                 let end_ns = at_ns + after as i64;
                 records.push((at_ns, invoke));
                 records.push((end_ns, HistoryRecord::Complete { op, at_ns: end_ns, outcome }));
@@ -80,7 +80,7 @@ fn sorted(records: &[HistoryRecord]) -> Vec<String> {
 proptest! {
     #[test]
     fn a_history_that_was_split_comes_back(
-        operations in vec((-1_000i64..20_000, told()), 0..60),
+        operations in vec((-1_000i64..20_000, any_records()), 0..60),
         of in 1u64..=16,
     ) {
         let mut history = records(operations);
@@ -93,7 +93,7 @@ proptest! {
 
     #[test]
     fn records_out_of_order_are_all_kept_and_those_of_a_part_keep_theirs(
-        operations in vec((-1_000i64..20_000, told()), 0..60),
+        operations in vec((-1_000i64..20_000, any_records()), 0..60),
         of in 1u64..=16,
     ) {
         let history: Vec<HistoryRecord> = records(operations).into_iter().map(|(_, record)| record).collect();

@@ -3,7 +3,7 @@
 use std::{os::unix::ffi::OsStrExt as _, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
-use loadgen_console as say;
+use loadgen_console as console;
 use loadgen_record::{
     Manifest, file,
     limit::{Judged, LimitReport},
@@ -38,26 +38,26 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
             "not_judged": judged.not_judged,
             "summary": summary,
         });
-        say::print(&format!("{told:#}\n"))?;
+        console::print(&format!("{told:#}\n"))?;
         return Ok(code);
     }
     if let Some(why) = &manifest.interrupted {
-        say::remark(format_args!("the run is not complete: {why}"));
+        console::remark(format_args!("the run is not complete: {why}"));
     }
-    say::remark(summary);
+    console::remark(summary);
     for LimitReport { text, holds, undecided, shown, .. } in &judged.limits {
         match (holds, undecided) {
-            (true, _) => say::remark(format_args!("limit {text:?} holds: {shown}")),
+            (true, _) => console::remark(format_args!("limit {text:?} holds: {shown}")),
             // These are results, which --quiet does not suppress.
-            (false, true) => say::aside(format_args!("limit {text:?} could not be decided: {shown}")),
-            (false, false) => say::aside(format_args!("limit {text:?} does not hold: {shown}")),
+            (false, true) => console::aside(format_args!("limit {text:?} could not be decided: {shown}")),
+            (false, false) => console::aside(format_args!("limit {text:?} does not hold: {shown}")),
         }
     }
     for text in &judged.not_judged {
-        say::remark(format_args!("limit {text:?} was not judged: `evaluation report` does that"));
+        console::remark(format_args!("limit {text:?} was not judged: `evaluation report` does that"));
     }
     // Unescaped, because scripts use it as a path.
-    say::print_bytes(&[folder.as_os_str().as_bytes(), b"\n"].concat())?;
+    console::print_bytes(&[folder.as_os_str().as_bytes(), b"\n"].concat())?;
     Ok(code)
 }
 

@@ -21,14 +21,14 @@ use veil_env::network::address::AddressList;
 
 use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
-use loadgen_console::{self as say, Verbosity, signals::Stops};
-use loadgen_drivers::{first_panic, in_a_world};
+use loadgen_console::{self as console, Verbosity, signals::Stops};
+use loadgen_drivers::{first_panic, in_simulation};
 use loadgen_record::{Manifest, file};
 use loadgen_scenario::{Driver, Scenario, ScenarioText, fault::table};
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 use self::node::NodeCommand;
-use crate::{RunError, RunOptions, WatchOptions, live::Shown, run};
+use crate::{RunError, RunOptions, WatchOptions, live::DisplayMode, run};
 
 /// How long interrupted work may take to finish.
 const ENDING: Duration = Duration::from_secs(2);
@@ -127,10 +127,10 @@ impl WatchArgs {
     /// The same for a run.
     pub fn options(self) -> WatchOptions {
         let Self { no_tui, abort_on_fail, prometheus } = self;
-        let shown = match (say::is_quiet(), no_tui) {
-            (true, _) => Shown::Not,
-            (false, true) => Shown::Lines,
-            (false, false) => Shown::Live,
+        let shown = match (console::is_quiet(), no_tui) {
+            (true, _) => DisplayMode::Not,
+            (false, true) => DisplayMode::Lines,
+            (false, false) => DisplayMode::Live,
         };
         WatchOptions { shown, prometheus, abort_on_fail }
     }
@@ -174,7 +174,7 @@ pub struct Recorded {
     pub stopped: bool,
 }
 
-/// Runs this scenario as the command line says. See [`play`].
+/// Runs this scenario as the command line says. See [`execute`].
 ///
 /// # Errors
 /// When there is nothing to judge.
@@ -188,7 +188,7 @@ pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -
     let program = std::env::current_exe().context("cannot find this executable").map_err(unusable)?;
     let watch = watch.options();
     let options = RunOptions { scenario, name, out, nodes, program, keep_data, latencies: true, watch };
-    Ok(play(options, reseed)?.folder)
+    Ok(execute(options, reseed)?.folder)
 }
 
 /// Carries out a run. The first Ctrl-C ends the load and keeps the recordings, the second
@@ -198,7 +198,7 @@ pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -
 ///
 /// # Errors
 /// When there is nothing to judge.
-pub fn play(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Failure> {
+pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Failure> {
     let unusable = |error: anyhow::Error| Failure::Unusable(error);
     if options.scenario.cluster.driver == Driver::Simulated && options.nodes.is_none() {
         let folder = simulate(options, reseed).map_err(unusable)?;
@@ -211,7 +211,7 @@ pub fn play(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Fai
         let stopped = stop.clone();
         let interrupts = async {
             stops.next().await;
-            say::aside("stopping: no further operations; once more ends at once");
+            console::aside("stopping: no further operations; once more ends at once");
             // The run notices this as long as its future is polled.
             let _ = sender.send(true);
             stops.next().await;
@@ -223,7 +223,7 @@ pub fn play(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Fai
                     Ok(Recorded { folder, stopped })
                 }
                 Err(error @ RunError::Interrupted) => {
-                    say::aside(format_args!("{error}: nothing was recorded"));
+                    console::aside(format_args!("{error}: nothing was recorded"));
                     Err(Failure::Interrupted)
                 }
                 Err(error) => Err(unusable(error.into())),
@@ -247,11 +247,11 @@ pub fn simulate(mut options: RunOptions, reseed: Option<Reseed>) -> anyhow::Resu
         anyhow::bail!("--prometheus: a simulated run is over before anybody could ask");
     }
     // Ten simulated seconds pass in the blink of an eye.
-    options.watch.shown = Shown::Not;
+    options.watch.shown = DisplayMode::Not;
     let (_run, stop) = watch::channel(false);
     let seed = options.scenario.seed;
     let live = async || (run(options, stop).await, first_panic());
-    match in_a_world(seed, reseed, live).context("cannot start a thread")? {
+    match in_simulation(seed, reseed, live).context("cannot start a thread")? {
         (Err(error), Some(panic)) => Err(anyhow::Error::from(error).context(panic)),
         (run, _) => Ok(run?),
     }
@@ -278,7 +278,7 @@ pub fn end_on_signals(what: String) {
         runtime.block_on(async {
             let Ok(mut stops) = Stops::listen() else { return };
             stops.next().await;
-            say::aside(what);
+            console::aside(what);
             std::process::exit(3);
         });
     });
@@ -317,14 +317,14 @@ pub fn main(cli: Cli) -> ExitCode {
 
 /// Prints why it failed.
 fn unusable(error: &anyhow::Error) -> ExitCode {
-    say::error(say::sentence(error));
+    console::error(console::sentence(error));
     ExitCode::from(2)
 }
 
 fn init(file: &Path) -> ExitCode {
     let scenario = ScenarioText::default();
     let written = match file.as_os_str() == "-" {
-        true => say::print(scenario.as_str()).map_err(anyhow::Error::from),
+        true => console::print(scenario.as_str()).map_err(anyhow::Error::from),
         false => {
             create(file, scenario.as_str()).with_context(|| format!("{}: cannot be created", file.display()))
         }
@@ -343,7 +343,7 @@ fn list_faults(json: bool) -> ExitCode {
         None => Ok(table::text()),
         Some(text) => text.map(|text| text + "\n"),
     };
-    let printed = text.map_err(anyhow::Error::from).and_then(|text| Ok(say::print(&text)?));
+    let printed = text.map_err(anyhow::Error::from).and_then(|text| Ok(console::print(&text)?));
     printed.map_or_else(|error| unusable(&error), |()| ExitCode::SUCCESS)
 }
 

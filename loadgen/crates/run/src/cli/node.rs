@@ -14,11 +14,9 @@ use std::{
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use loadgen_cluster::Program;
-use loadgen_console as say;
-use loadgen_docker as docker;
+use loadgen_console as console;
 use loadgen_peer::child as peer;
 use veil_env::end_with_parent;
-use veil_node as node;
 
 /// What this executable does as a node of a cluster. `loadgen` and `evaluation` both understand it.
 #[derive(Debug, Subcommand)]
@@ -77,15 +75,15 @@ pub fn main(command: &NodeCommand) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            say::aside(say::sentence(&error));
+            console::aside(console::sentence(&error));
             ExitCode::FAILURE
         }
     }
 }
 
 fn serve(args: &NodeArgs) -> anyhow::Result<()> {
-    Ok(node::run(&args.config, &|addresses| {
-        if let Err(unprinted) = say::print(&format!("{addresses}\n")) {
+    Ok(veil_node::run(&args.config, &|addresses| {
+        if let Err(unprinted) = console::print(&format!("{addresses}\n")) {
             // The node serves even if its address cannot be printed.
             veil_env::warn!("{unprinted}; listening: {addresses}");
         }
@@ -100,7 +98,7 @@ fn become_server(config: &Path) -> anyhow::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
     anyhow::ensure!(parent_id() == parent, "the run has ended");
-    say::print("starting\n")?;
+    console::print("starting\n")?;
     // Nobody reads its standard output any more.
     let log = std::io::stderr().as_fd().try_clone_to_owned()?;
     let mut command = Command::new(&program);
@@ -114,7 +112,7 @@ fn become_server(config: &Path) -> anyhow::Result<()> {
 
 fn watch(args: &WatchArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let watched = runtime.block_on(docker::watch(&args.run, tokio::io::stdin()));
+    let watched = runtime.block_on(loadgen_docker::watch(&args.run, tokio::io::stdin()));
     // The thread that reads standard input cannot be cancelled.
     runtime.shutdown_background();
     Ok(watched?)

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::Args;
-use loadgen_console as say;
+use loadgen_console as console;
 use loadgen_scenario::{
     Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
     Stage,
@@ -104,7 +104,7 @@ impl ScenarioArgs {
         let scenarios = experiment.combinations.iter().map(|combination| combination.scenario.ignored_keys());
         // In a matrix, a key may be meant for some of the combinations.
         warnings.extend(scenarios.reduce(|all, one| &all & &one).unwrap_or_default());
-        warnings.iter().for_each(|warning| say::aside(format_args!("warning: {warning}")));
+        warnings.iter().for_each(|warning| console::aside(format_args!("warning: {warning}")));
         Ok(experiment)
     }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::Subcommand;
 use clap_complete::Shell;
-use loadgen_console as say;
+use loadgen_console as console;
 
 /// Commands about the command line itself.
 #[derive(Debug, Subcommand)]
@@ -35,7 +35,7 @@ impl ShellCommand {
             Self::Completions { shell } => {
                 let (name, mut script) = (program.get_name().to_owned(), Vec::new());
                 clap_complete::generate(*shell, &mut program, name, &mut script);
-                Ok(say::print_bytes(&script)?)
+                Ok(console::print_bytes(&script)?)
             }
             Self::Manual { folder } => clap_mangen::generate_to(program, folder)
                 .with_context(|| format!("{}: cannot be written", folder.display())),

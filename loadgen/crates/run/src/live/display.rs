@@ -5,16 +5,20 @@ use std::{
     time::Duration,
 };
 
-use loadgen_console as say;
+use loadgen_console as console;
+use loadgen_scenario::OutcomeKind;
 
-use super::{Model, model::words, screen::Screen};
+use super::{
+    model::{Model, words},
+    screen::Screen,
+};
 
 /// The interval between lines.
 const LINE_PERIOD: Duration = Duration::from_secs(10);
 
 /// How a run is to be shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Shown {
+pub enum DisplayMode {
     /// On the whole terminal, if standard error is a terminal; otherwise in lines.
     #[default]
     Live,
@@ -27,7 +31,7 @@ pub enum Shown {
 /// Shows a run until it is dropped.
 pub struct Display {
     screen: Option<Screen>,
-    shown: Shown,
+    shown: DisplayMode,
     /// When the next line is due.
     next: Duration,
     /// The number of fault events that were printed.
@@ -36,26 +40,26 @@ pub struct Display {
 
 impl Display {
     /// Begins to show a run.
-    pub fn begin(shown: Shown) -> Self {
+    pub fn begin(shown: DisplayMode) -> Self {
         let is_terminal =
             io::stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
         let screen = match shown {
-            Shown::Live if is_terminal => {
+            DisplayMode::Live if is_terminal => {
                 Screen::enter().inspect_err(|error| veil_env::debug!(%error, "no live view")).ok()
             }
-            Shown::Live | Shown::Lines | Shown::Not => None,
+            DisplayMode::Live | DisplayMode::Lines | DisplayMode::Not => None,
         };
         Self { screen, shown, next: LINE_PERIOD, faults: 0 }
     }
 
     /// Updates the display.
     pub fn show(&mut self, model: &Model) {
-        if self.shown == Shown::Not {
+        if self.shown == DisplayMode::Not {
             return;
         }
         // The screen shows faults as well, but these lines remain when it is closed.
         for event in model.faults.iter().skip(self.faults) {
-            say::aside(words(event));
+            console::aside(words(event));
         }
         self.faults = model.faults.len();
         // If the screen can no longer be drawn, continue with lines.
@@ -67,8 +71,26 @@ impl Display {
         if model.now.at >= self.next {
             self.next += LINE_PERIOD;
             if self.screen.is_none() {
-                say::aside(model.line());
+                console::aside(model.line());
             }
         }
+    }
+}
+
+impl Model {
+    /// The state of the run, in one line.
+    pub(super) fn line(&self) -> String {
+        let (answered, [p50, p99]) = (self.second().answered, self.second().latencies());
+        let counts = &self.now.counts;
+        let lost: u64 = OutcomeKind::ALL.into_iter().skip(1).map(|outcome| counts.ended(outcome)).sum();
+        let leader = match &self.now.leadership.leader {
+            Some(leader) => format!("n{} leads term {}", leader.id, self.now.leadership.term),
+            None => "nobody leads".to_owned(),
+        };
+        format!(
+            "{}: {answered}/s answered, p50 {p50}, p99 {p99}; {} in flight, {lost} not answered so far; {leader}",
+            self.phase(),
+            counts.in_flight,
+        )
     }
 }

@@ -1,7 +1,6 @@
 //! The live view of a run. A [`Model`] collects observations, and is shown on a terminal, in lines, or as metrics.
 
 mod display;
-mod lines;
 mod metrics;
 mod model;
 mod outlook;
@@ -11,7 +10,7 @@ mod tests;
 mod view;
 
 pub use self::{
-    display::{Display, Shown},
+    display::{Display, DisplayMode},
     model::{Model, Observation},
     outlook::Outlook,
 };

@@ -5,7 +5,7 @@ use std::{
     sync::Once,
 };
 
-use loadgen_console::{self as say, Held};
+use loadgen_console::{self as console, Held};
 use parking_lot::Mutex;
 use ratatui::{
     Frame, Terminal,
@@ -61,7 +61,7 @@ impl Screen {
         quiet.special_codes[SpecialCodeIndex::VSUSP] = NO_KEY;
         // Ctrl-S would block output to the terminal, and therefore delay faults.
         quiet.input_modes -= InputModes::IXON;
-        let held = say::hold();
+        let held = console::hold();
         *BEFORE.lock() = Some(before);
         let enter = || -> io::Result<_> {
             tcsetattr(io::stderr(), OptionalActions::Now, &quiet)?;

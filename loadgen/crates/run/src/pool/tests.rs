@@ -7,11 +7,11 @@ use tokio::{io::DuplexStream, task::JoinSet};
 use super::*;
 
 /// Plays a generator, given its part and the streams of messages to and from the run.
-type Play = fn(Part, MessageReader<DuplexStream>, MessageWriter<DuplexStream>) -> BoxFuture<'static, ()>;
+type Script = fn(Part, MessageReader<DuplexStream>, MessageWriter<DuplexStream>) -> BoxFuture<'static, ()>;
 
-struct PlayedGenerators(Play);
+struct FakeGenerators(Script);
 
-impl Launcher for PlayedGenerators {
+impl Launcher for FakeGenerators {
     fn launch<'a>(
         &'a self,
         part: Part,
@@ -66,8 +66,8 @@ async fn work_until_stopped(
 }
 
 /// Runs a pool with fake generators, and returns the errors as text.
-async fn play(play: Play, stop: watch::Receiver<bool>) -> (Vec<String>, Counts) {
-    let mut pool = Pool::assemble(&PlayedGenerators(play), tasks(3)).await.unwrap();
+async fn script(script: Script, stop: watch::Receiver<bool>) -> (Vec<String>, Counts) {
+    let mut pool = Pool::assemble(&FakeGenerators(script), tasks(3)).await.unwrap();
     let tally = pool.tally();
     pool.start(Instant::now()).await.unwrap();
     let Finished { wrong, .. } = pool.finish(stop).await;
@@ -81,7 +81,7 @@ fn is_second(part: Part) -> bool {
 #[tokio::test(start_paused = true)]
 async fn all_are_told_to_stop_and_their_counts_are_added() {
     let (sender, stop) = watch::channel(false);
-    let generators: Play = |_, mut reader, mut writer| {
+    let generators: Script = |_, mut reader, mut writer| {
         Box::pin(async move {
             get_ready(&mut reader, &mut writer).await;
             work_until_stopped(&mut reader, &mut writer).await;
@@ -91,7 +91,7 @@ async fn all_are_told_to_stop_and_their_counts_are_added() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         sender.send(true).unwrap();
     };
-    let ((wrong, total), ()) = tokio::join!(play(generators, stop), telling);
+    let ((wrong, total), ()) = tokio::join!(script(generators, stop), telling);
     assert_eq!(wrong, [""; 0]);
     assert_eq!(total, Counts::new(3, [6, 0, 0, 0]));
 }
@@ -99,7 +99,7 @@ async fn all_are_told_to_stop_and_their_counts_are_added() {
 #[tokio::test(start_paused = true)]
 async fn one_that_dies_is_named_and_ends_the_load_of_the_others() {
     let (_keep, stop) = watch::channel(false);
-    let generators: Play = |part, mut reader, mut writer| {
+    let generators: Script = |part, mut reader, mut writer| {
         Box::pin(async move {
             get_ready(&mut reader, &mut writer).await;
             if !is_second(part) {
@@ -107,14 +107,14 @@ async fn one_that_dies_is_named_and_ends_the_load_of_the_others() {
             }
         })
     };
-    let (wrong, _) = play(generators, stop).await;
+    let (wrong, _) = script(generators, stop).await;
     assert_eq!(wrong, ["load generator g2 ended before it was done: exit status: 9"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_that_stands_still_is_given_up() {
     let (_keep, stop) = watch::channel(false);
-    let generators: Play = |part, mut reader, mut writer| {
+    let generators: Script = |part, mut reader, mut writer| {
         Box::pin(async move {
             get_ready(&mut reader, &mut writer).await;
             if is_second(part) {
@@ -129,14 +129,14 @@ async fn one_that_stands_still_is_given_up() {
             writer.say(&done()).await.unwrap();
         })
     };
-    let (wrong, _) = play(generators, stop).await;
+    let (wrong, _) = script(generators, stop).await;
     assert_eq!(wrong, ["load generator g2 has not reported for 20s"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_that_misses_the_start_is_told_of_and_goes_on() {
     let (_keep, stop) = watch::channel(false);
-    let generators: Play = |part, mut reader, mut writer| {
+    let generators: Script = |part, mut reader, mut writer| {
         Box::pin(async move {
             get_ready(&mut reader, &mut writer).await;
             if is_second(part) {
@@ -145,13 +145,13 @@ async fn one_that_misses_the_start_is_told_of_and_goes_on() {
             writer.say(&done()).await.unwrap();
         })
     };
-    let (wrong, _) = play(generators, stop).await;
+    let (wrong, _) = script(generators, stop).await;
     assert_eq!(wrong, ["load generator g2 was told of the start 12.3 ms late"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_pool_fails_if_one_generator_cannot_get_ready() {
-    let generators: Play = |part, mut reader, mut writer| {
+    let generators: Script = |part, mut reader, mut writer| {
         Box::pin(async move {
             assert!(matches!(reader.next().await.unwrap(), Some(Order::Prepare(_))));
             if is_second(part) {
@@ -164,14 +164,14 @@ async fn a_pool_fails_if_one_generator_cannot_get_ready() {
             }
         })
     };
-    let error = Pool::assemble(&PlayedGenerators(generators), tasks(3)).await.err().unwrap();
+    let error = Pool::assemble(&FakeGenerators(generators), tasks(3)).await.err().unwrap();
     assert_eq!(error.to_string(), "load generator g2: set-up failed: seal: no");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_each_has_recorded_is_as_it_says_and_unknown_of_one_that_died() {
     let (_keep, stop) = watch::channel(false);
-    let generators: Play = |part, mut reader, mut writer| {
+    let generators: Script = |part, mut reader, mut writer| {
         Box::pin(async move {
             get_ready(&mut reader, &mut writer).await;
             if !is_second(part) {
@@ -179,7 +179,7 @@ async fn what_each_has_recorded_is_as_it_says_and_unknown_of_one_that_died() {
             }
         })
     };
-    let mut pool = Pool::assemble(&PlayedGenerators(generators), tasks(3)).await.unwrap();
+    let mut pool = Pool::assemble(&FakeGenerators(generators), tasks(3)).await.unwrap();
     pool.start(Instant::now()).await.unwrap();
     let counted = pool.finish(stop).await.counted;
     let records: Vec<Option<u64>> = counted.iter().map(|one| one.as_ref().map(|one| one.records)).collect();

@@ -3,37 +3,23 @@
 //! To add one, write its file (`stop.rs` is a short one, `flapping.rs` has settings and cuts links), and add it to the
 //! modules and to the list below.
 
-mod bit_rot;
-mod bridge;
-mod clock;
-mod cut;
 mod definition;
-mod disk_error;
-mod disk_full;
-mod disk_hang;
 mod effect;
 mod error;
-mod flapping;
-mod halves;
-mod ignore;
-mod kill;
 mod kind;
-mod link;
-mod machine;
-mod one_way;
-mod partition;
-mod pause;
-mod power_cut;
-mod probe;
-mod replace;
-mod restart;
+mod links;
+mod machines;
+mod nodes;
 mod setting;
-mod stop;
 pub mod table;
 #[cfg(test)]
 mod tests;
-mod throttle;
 
+use self::{
+    links::{bridge, flapping, halves, ignore, link, one_way, partition},
+    machines::{bit_rot, clock, disk_error, disk_full, disk_hang, power_cut},
+    nodes::{kill, pause, replace, restart, stop, throttle},
+};
 pub use clock::Speed;
 pub use definition::Definition;
 pub use disk_hang::Stall;

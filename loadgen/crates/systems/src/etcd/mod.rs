@@ -19,7 +19,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{LinkNeeds, NodeState, NodeStates, Server};
 use loadgen_record::{Call, Listing, Outcome, Reply};
-use loadgen_scenario::{self as scenario, EtcdRead};
+use loadgen_scenario::EtcdRead;
 use parking_lot::Mutex;
 use veil_env::network::Network;
 use veil_types::{ImageId, Member, NodeId};
@@ -28,7 +28,7 @@ use self::{
     channel::Channel,
     message::{Fields, Message},
 };
-use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports, program};
+use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
 
 /// Methods of etcd.
 const TXN: &str = "etcdserverpb.KV/Txn";
@@ -50,11 +50,11 @@ const HELD: [&str; 2] = ["grant/", "v"];
 
 /// The servers of a cluster.
 pub(crate) fn servers(
-    settings: scenario::EtcdSettings,
+    settings: loadgen_scenario::EtcdSettings,
     nodes: usize,
     links: LinkNeeds,
 ) -> Result<Vec<Server>, SystemError> {
-    let program = program::find("etcd", "etcd-server")?;
+    let program = ports::find("etcd", "etcd-server")?;
     let members = ports::members(nodes)?;
     let url = |host: &str, address: &str| format!("http://{}", ports::at(host, address));
     let is_direct = links == LinkNeeds::None;
@@ -97,7 +97,11 @@ pub(crate) struct Etcd {
 }
 
 impl Etcd {
-    pub(crate) fn new(settings: scenario::EtcdSettings, network: Arc<dyn Network>, nodes: &[String]) -> Self {
+    pub(crate) fn new(
+        settings: loadgen_scenario::EtcdSettings,
+        network: Arc<dyn Network>,
+        nodes: &[String],
+    ) -> Self {
         let nodes = nodes.iter().map(|address| Channel::new(network.clone(), address.clone()));
         Self { nodes: nodes.collect(), read: settings.read, ids: Mutex::default(), settled: Mutex::default() }
     }

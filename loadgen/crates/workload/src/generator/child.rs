@@ -3,7 +3,7 @@
 use std::{path::PathBuf, process::ExitCode, sync::Arc};
 
 use clap::Args;
-use loadgen_console as say;
+use loadgen_console as console;
 use loadgen_record::Counted;
 use veil_env::network::Tcp;
 
@@ -24,7 +24,7 @@ pub fn main(args: &GenerateArgs) -> ExitCode {
         // The error was reported to the run, which prints it.
         Ok(served) => served.map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS),
         Err(error) => {
-            say::aside(format_args!("generator: {}", say::sentence(&error)));
+            console::aside(format_args!("generator: {}", console::sentence(&error)));
             ExitCode::FAILURE
         }
     }

@@ -23,7 +23,7 @@ const FARTHEST: Duration = Duration::from_secs(60);
     "the start is {away:.0?} away, at most {FARTHEST:?} are possible: run and generator do not share a clock, \
      so they do not run on one kernel"
 )]
-pub struct ForeignClock {
+pub struct ClockMismatch {
     away: Duration,
 }
 
@@ -37,16 +37,16 @@ pub fn machine_ns(at: Instant) -> u64 {
 }
 
 /// When the machine's clock reads `ns`, and how long ago that was if it is in the past.
-pub fn instant_of(ns: u64) -> Result<(Instant, Option<Duration>), ForeignClock> {
+pub fn instant_of(ns: u64) -> Result<(Instant, Option<Duration>), ClockMismatch> {
     let (now, now_ns) = both();
     let away = Duration::from_nanos(now_ns.abs_diff(ns));
     if away > FARTHEST {
-        return Err(ForeignClock { away });
+        return Err(ClockMismatch { away });
     }
     if ns >= now_ns {
         return Ok((now + away, None));
     }
-    let at = now.checked_sub(away).ok_or(ForeignClock { away })?;
+    let at = now.checked_sub(away).ok_or(ClockMismatch { away })?;
     Ok((at, Some(away)))
 }
 

@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::pool::{Launched, Launcher, Part};
-use loadgen_console as say;
+use loadgen_console as console;
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
     process::{ChildStderr, Command},
@@ -86,6 +86,6 @@ impl Launcher for Processes {
 async fn pass_on(errors: ChildStderr) {
     let mut lines = BufReader::new(errors).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        say::aside(line);
+        console::aside(line);
     }
 }

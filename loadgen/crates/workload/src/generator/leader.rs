@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen_console as say;
+use loadgen_console as console;
 use veil_client::{Client, Reach};
 use veil_env::os_error::plain;
 
@@ -53,7 +53,7 @@ pub async fn wait_for_leader(client: &Client) -> Result<(), SetUpError> {
     let telling = async {
         if tokio::time::timeout(SOON, reached.wait_for(Reach::is_reached)).await.is_err() {
             let why = why(&client.reached().borrow());
-            say::remark(format_args!(
+            console::remark(format_args!(
                 "no node answers at {nodes}{why}: trying for {LEADER_TIMEOUT:?} in all"
             ));
         }

@@ -42,7 +42,7 @@ use loadgen_record::{Counted, RecordError};
 use loadgen_scenario::ScenarioError;
 use loadgen_systems::SystemError;
 
-use self::{clock::ForeignClock, recorder::Counters};
+use self::{clock::ClockMismatch, recorder::Counters};
 use crate::photos::PhotoError;
 
 /// The interval between reports of the counts.
@@ -82,7 +82,7 @@ pub enum GenerateError {
     SetUp(#[from] SetUpError),
     /// The start is on another clock.
     #[error(transparent)]
-    Clock(#[from] ForeignClock),
+    Clock(#[from] ClockMismatch),
     /// The timer could not be created.
     #[error("no timer: {0}")]
     Timer(std::io::Error),

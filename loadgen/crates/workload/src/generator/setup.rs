@@ -9,7 +9,7 @@ use loadgen_scenario::OperationKind;
 use tokio::time::Instant;
 
 use super::{leader::SetUpError, target::LoadTarget};
-use crate::{AnyOperation, Operation, Planned, Register, World};
+use crate::{AnyOperation, Operation, Planned, Register, WorkloadState};
 
 /// How long one operation may take.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -28,22 +28,22 @@ pub(super) struct SetUp {
 /// Registers the users of this part and seals its first images.
 pub(super) async fn set_up(
     target: &LoadTarget,
-    world: &World,
+    state: &WorkloadState,
     first_images: Vec<Planned>,
     part: Part,
 ) -> Result<Vec<SetUp>, SetUpError> {
     // The id of a registration is the number of the user.
-    let registering = world.users().map(|user| (u64::from(user), Register::own(user, world)));
-    let mut done = perform(target, world, part, OperationKind::Register, registering).await?;
-    log_in(target, world, part).await?;
-    let sealing = first_images.into_iter().map(|planned| (planned.op, AnyOperation::prepare(planned, world)));
-    done.extend(perform(target, world, part, OperationKind::Seal, sealing).await?);
+    let registering = state.users().map(|user| (u64::from(user), Register::own(user, state)));
+    let mut done = perform(target, state, part, OperationKind::Register, registering).await?;
+    log_in(target, state, part).await?;
+    let sealing = first_images.into_iter().map(|planned| (planned.op, AnyOperation::prepare(planned, state)));
+    done.extend(perform(target, state, part, OperationKind::Seal, sealing).await?);
     Ok(done)
 }
 
 /// Logs in every user of this part with their key. The history contains requests within sessions, but not these logins.
-async fn log_in(target: &LoadTarget, world: &World, part: Part) -> Result<(), SetUpError> {
-    let logging_in = world.users().map(|user| target.log_in(user, world));
+async fn log_in(target: &LoadTarget, state: &WorkloadState, part: Part) -> Result<(), SetUpError> {
+    let logging_in = state.users().map(|user| target.log_in(user, state));
     let mut logged_in = stream::iter(logging_in).buffer_unordered(part.share(AT_A_TIME) as usize);
     while let Some(done) = logged_in.next().await {
         done?;
@@ -53,14 +53,14 @@ async fn log_in(target: &LoadTarget, world: &World, part: Part) -> Result<(), Se
 
 async fn perform(
     target: &LoadTarget,
-    world: &World,
+    state: &WorkloadState,
     part: Part,
     kind: OperationKind,
     operations: impl Iterator<Item = (u64, impl Operation)>,
 ) -> Result<Vec<SetUp>, SetUpError> {
     let performing = operations.map(|(op, operation)| async move {
         let (call, sent) = (operation.call(), Instant::now());
-        let done = target.perform(op, operation, world, sent + TIMEOUT).await;
+        let done = target.perform(op, operation, state, sent + TIMEOUT).await;
         SetUp { op, call, sent, ended: done.at, outcome: done.outcome }
     });
     let at_a_time = part.share(AT_A_TIME) as usize;

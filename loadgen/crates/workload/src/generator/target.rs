@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use loadgen_record::Outcome;
 use loadgen_scenario::System;
-use loadgen_systems::{self as systems, StoreClient};
+use loadgen_systems::StoreClient;
 use tokio::time::{Instant, timeout};
 use veil_client::Client;
 use veil_env::network::Network;
@@ -13,7 +13,7 @@ use super::{
     CONNECTIONS, GenerateError,
     leader::{LEADER_TIMEOUT, SetUpError, wait_for_leader},
 };
-use crate::{Done, Operation, World, is_about_nothing};
+use crate::{Done, Operation, WorkloadState, is_about_nothing};
 
 /// How long a user may take to log in.
 const LOG_IN_TIMEOUT: Duration = Duration::from_secs(20);
@@ -36,7 +36,7 @@ impl LoadTarget {
         nodes: Vec<String>,
         multicast: bool,
     ) -> Result<Self, GenerateError> {
-        let Some(store) = systems::connect(system, network.clone(), &nodes)? else {
+        let Some(store) = loadgen_systems::connect(system, network.clone(), &nodes)? else {
             let client = Client::new(network, nodes, CONNECTIONS)?;
             if multicast {
                 client.multicast();
@@ -52,9 +52,9 @@ impl LoadTarget {
     }
 
     /// Logs in the user with this number, if the system has sessions.
-    pub(super) async fn log_in(&self, user: u32, world: &World) -> Result<(), SetUpError> {
+    pub(super) async fn log_in(&self, user: u32, state: &WorkloadState) -> Result<(), SetUpError> {
         let Self::Veil(client) = self else { return Ok(()) };
-        let done = world.log_in(&world.names.user(user), client, Instant::now() + LOG_IN_TIMEOUT).await;
+        let done = state.log_in(&state.names.user(user), client, Instant::now() + LOG_IN_TIMEOUT).await;
         done.map_err(|error| SetUpError::NotDone { kind: "log in", reason: error.to_string() })
     }
 
@@ -63,11 +63,11 @@ impl LoadTarget {
         &self,
         op: u64,
         operation: impl Operation,
-        world: &World,
+        state: &WorkloadState,
         deadline: Instant,
     ) -> Done {
         let client = match self {
-            Self::Veil(client) => return operation.perform(client, world, deadline).await,
+            Self::Veil(client) => return operation.perform(client, state, deadline).await,
             Self::Other(client) => client,
         };
         let call = operation.call();
@@ -76,7 +76,7 @@ impl LoadTarget {
             false => client.perform(op, &call, deadline).await,
         };
         let at = Instant::now();
-        world.learn(&call, &outcome);
+        state.learn(&call, &outcome);
         Done { outcome, at }
     }
 }

@@ -26,7 +26,9 @@ use super::{
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{AnyOperation, Operation as _, Operations, Plan, Planned, World, photos::Photos, population};
+use crate::{
+    AnyOperation, Operation as _, Operations, Plan, Planned, WorkloadState, photos::Photos, population,
+};
 
 /// The maximum time after the last stage in which operations can still be answered, whatever their timeout is.
 const LAST_ANSWERS: Duration = Duration::from_secs(30);
@@ -66,9 +68,9 @@ pub(super) async fn carry_out(
     let registrar = registrar.transpose()?;
     let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, load.multicast).await?;
     let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
-    let world = World::new(population(&load), part, names, photos).registered_by(registrar);
-    let world = Arc::new(world.with_libraries(libraries, changes_keys));
-    let before = setup::set_up(&target, &world, plan.set_up, part).await?;
+    let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
+    let state = Arc::new(state.with_libraries(libraries, changes_keys));
+    let before = setup::set_up(&target, &state, plan.set_up, part).await?;
 
     // The run may be gone. The task that receives orders notices that.
     let tell = |report| drop(told.send(report));
@@ -83,7 +85,7 @@ pub(super) async fn carry_out(
     let before = move || setup::records(before, |at| since(start, at));
     let (recorder, writing) = Recorder::create(&out, load.clone(), latencies, before, counters)?;
     let timer = Timer::new().map_err(GenerateError::Timer)?;
-    let generator = Generator { load: Arc::new(load), part, target, world, recorder, start };
+    let generator = Generator { load: Arc::new(load), part, target, state, recorder, start };
     match generator.load.arrival {
         Arrival::Closed => generator.take_turns(plan.load, stop).await,
         Arrival::Poisson | Arrival::Constant => generator.begin_all(plan.load, stop, &timer).await,
@@ -128,7 +130,7 @@ struct Generator {
     load: Arc<Load>,
     part: Part,
     target: LoadTarget,
-    world: Arc<World>,
+    state: Arc<WorkloadState>,
     recorder: Recorder,
     start: Instant,
 }
@@ -176,8 +178,8 @@ impl Generator {
 
     /// Carries out an operation, and records it.
     async fn perform(self, planned: Planned) -> OutcomeKind {
-        let Self { load, target, world, recorder, start, .. } = &self;
-        let operation = AnyOperation::prepare(planned, world);
+        let Self { load, target, state, recorder, start, .. } = &self;
+        let operation = AnyOperation::prepare(planned, state);
         let due_ns = planned.due_ns as i64;
         let call = operation.call();
         // The steps of a story are recorded as separate operations.
@@ -185,7 +187,7 @@ impl Generator {
         recorder.invoke(planned.op, due_ns, since(*start, Instant::now()), call);
         let deadline = *start + Duration::from_nanos(planned.due_ns) + load.timeout;
         let done =
-            target.perform(planned.op, operation, world, deadline.min(self.end() + LAST_ANSWERS)).await;
+            target.perform(planned.op, operation, state, deadline.min(self.end() + LAST_ANSWERS)).await;
         let outcome = done.outcome.kind();
         recorder.complete(planned.op, kind, due_ns, since(*start, done.at), done.outcome);
         outcome

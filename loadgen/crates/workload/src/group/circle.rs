@@ -13,7 +13,7 @@ use veil_types::{GroupName, ImageId, UserName};
 
 use super::Action;
 use crate::{
-    World,
+    WorkloadState,
     published::{NO_IMAGE, Published},
 };
 
@@ -82,14 +82,14 @@ impl Circle {
     /// Selects the users and images of a new group. Skips images for which `is_taken` is true.
     pub(super) fn gather(
         name: GroupName,
-        world: &World,
+        state: &WorkloadState,
         is_taken: impl Fn(ImageId) -> bool,
         rng: &mut impl Rng,
     ) -> Self {
         let mut images: Vec<Arc<Published>> = Vec::new();
         let mut people: Vec<UserName> = Vec::new();
         for _ in 0..TRIES * IMAGES {
-            let (image, _) = world.any_view(rng);
+            let (image, _) = state.any_view(rng);
             let is_free = image.image != NO_IMAGE
                 && !is_taken(image.image)
                 && images.iter().all(|other| other.image != image.image && !other.has_viewer(&image.owner))
@@ -107,7 +107,7 @@ impl Circle {
         // Includes owners of images. Without any, all users are candidates, so there is always somebody.
         let mut join = |most: usize| {
             for _ in 0..TRIES * most {
-                let user = world.any_user(rng);
+                let user = state.any_user(rng);
                 let is_free = !people.contains(&user) && !images.iter().any(|image| image.has_viewer(&user));
                 if is_free && people.len() < most {
                     people.push(user);

@@ -11,7 +11,7 @@ use veil_directory::{Membership, PAGE_LIMIT};
 use veil_types::UserName;
 
 use self::{action::Action, circle::Circle};
-use crate::{Done, Operation, Planned, World, outcome_among_others, view};
+use crate::{Done, Operation, Planned, WorkloadState, outcome_among_others, view};
 
 /// The maximum number of groups per generator. It keeps every user within the cluster's limit.
 const MAX_GROUPS: usize = 24;
@@ -30,12 +30,12 @@ pub(crate) struct Groups(Vec<Circle>);
 
 impl Groups {
     /// The next action in a group, which may be a new one that `planned` creates.
-    fn next(&mut self, planned: Planned, world: &World, rng: &mut impl Rng) -> Action {
+    fn next(&mut self, planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Action {
         // Groups are founded one after the other, so that some are founded while faults are active.
         let has_room = self.0.len() < MAX_GROUPS;
         if self.0.is_empty() || (has_room && rng.random_ratio(1, MAX_GROUPS as u32)) {
             let is_taken = |image| self.0.iter().any(|circle| circle.shares(image));
-            let circle = Circle::gather(world.names.group(planned.op), world, is_taken, rng);
+            let circle = Circle::gather(state.names.group(planned.op), state, is_taken, rng);
             let founding = circle.next(rng);
             self.0.push(circle);
             return founding;
@@ -51,16 +51,16 @@ impl Groups {
 }
 
 impl Operation for Group {
-    fn choose(planned: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        Self { action: world.memory::<Groups>().lock().next(planned, world, rng) }
+    fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        Self { action: state.memory::<Groups>().lock().next(planned, state, rng) }
     }
 
     fn call(&self) -> Call {
         self.action.call()
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
-        let client = world.client_of(self.action.user(), client);
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+        let client = state.client_of(self.action.user(), client);
         let request = client.request_id();
         let done = match self.action.clone() {
             Action::Found(create) => {
@@ -87,7 +87,7 @@ impl Operation for Group {
             }
         };
         let done = Done::now(outcome_among_others(done, |refusal| self.action.expects(refusal)));
-        world.memory::<Groups>().lock().told(&self.action, &done.outcome);
+        state.memory::<Groups>().lock().told(&self.action, &done.outcome);
         done
     }
 }
@@ -117,17 +117,17 @@ mod tests {
     use crate::{Names, photos::Photos, published::Published};
 
     /// A world with this many images. Consecutive images belong to different users.
-    fn world(users: u32, images: u32) -> World {
-        let world = World::new(users, Part::WHOLE, Names::default(), Photos::built_in(1));
+    fn state(users: u32, images: u32) -> WorkloadState {
+        let state = WorkloadState::new(users, Part::WHOLE, Names::default(), Photos::built_in(1));
         let mut rng = ChaCha8Rng::seed_from_u64(5);
         for image in 1..=images {
             let number = image % users;
-            let viewers = (0..3).filter_map(|_| world.anybody_else(number, &mut rng));
+            let viewers = (0..3).filter_map(|_| state.anybody_else(number, &mut rng));
             let viewers = viewers.map(|user| crate::published::Viewer { user, left: 3.into() }).collect();
-            let (image, owner) = (veil_types::ImageId(u128::from(image)), world.names.user(number));
-            world.publish(Published { image, owner, digest: [0; 32], viewers, file: None, root: None });
+            let (image, owner) = (veil_types::ImageId(u128::from(image)), state.names.user(number));
+            state.publish(Published { image, owner, digest: [0; 32], viewers, file: None, root: None });
         }
-        world
+        state
     }
 
     fn planned(op: u64) -> Planned {
@@ -137,10 +137,10 @@ mod tests {
     #[test]
     fn no_image_is_shared_in_two_groups_and_no_member_has_views_of_one_in_person() {
         for (users, images) in [(1, 0), (2, 16), (9, 16), (256, 2_000)] {
-            let (world, mut rng) = (world(users, images), ChaCha8Rng::seed_from_u64(1));
+            let (state, mut rng) = (state(users, images), ChaCha8Rng::seed_from_u64(1));
             let (mut of_image, mut members) = (BTreeMap::new(), BTreeMap::<_, BTreeSet<_>>::new());
             for op in 0..20_000 {
-                let action = Group::choose(planned(op), &world, &mut rng).action;
+                let action = Group::choose(planned(op), &state, &mut rng).action;
                 let group = action.group().clone();
                 match &action {
                     Action::Share(set) => {
@@ -151,10 +151,10 @@ mod tests {
                     }
                     _ => {}
                 }
-                world.memory::<Groups>().lock().told(&action, &Outcome::Ok(Reply::Done));
+                state.memory::<Groups>().lock().told(&action, &Outcome::Ok(Reply::Done));
             }
             assert!(members.len() <= MAX_GROUPS);
-            for published in (0..50_000).map(|_| world.any_view(&mut rng).0) {
+            for published in (0..50_000).map(|_| state.any_view(&mut rng).0) {
                 if let Some(group) = of_image.get(&published.image) {
                     assert!(members[group].contains(&published.owner), "{published:?}");
                     let in_person = published.viewers.iter().find(|v| members[group].contains(&v.user));

@@ -13,7 +13,7 @@ use veil_directory::{EndSession, MAX_SESSION_MS, Refusal};
 use veil_types::UserName;
 
 use self::account::{Account, Action};
-use crate::{Done, Operation, Planned, World, outcome_among_others, world::KEY_CHANGERS};
+use crate::{Done, Operation, Planned, WorkloadState, outcome_among_others, state::KEY_CHANGERS};
 
 /// The lifetime of these sessions, in milliseconds: longer than any run, but shorter than that of the main session, so
 /// that they are ended first if there are too many.
@@ -36,9 +36,9 @@ impl Accounts {
         Self(users.take(KEY_CHANGERS).map(|user| (user, Account::default())).collect())
     }
 
-    fn next(&mut self, world: &World, rng: &mut impl Rng) -> (UserName, Action) {
+    fn next(&mut self, state: &WorkloadState, rng: &mut impl Rng) -> (UserName, Action) {
         if self.0.is_empty() {
-            *self = Self::of(world.key_changers());
+            *self = Self::of(state.key_changers());
         }
         let at = rng.random_range(0..self.0.len());
         let (user, account) = &mut self.0[at];
@@ -53,8 +53,8 @@ impl Accounts {
 }
 
 impl Operation for Session {
-    fn choose(_: Planned, world: &World, rng: &mut impl Rng) -> Self {
-        let (user, action) = world.memory::<Accounts>().lock().next(world, rng);
+    fn choose(_: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
+        let (user, action) = state.memory::<Accounts>().lock().next(state, rng);
         Self { user, action }
     }
 
@@ -68,10 +68,10 @@ impl Operation for Session {
         }
     }
 
-    async fn perform(self, client: &Client, world: &World, deadline: Instant) -> Done {
+    async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { user, action } = self;
-        let (main, request) = (world.client_of(&user, client), client.request_id());
-        let token = |session| world.further_session(&user, session);
+        let (main, request) = (state.client_of(&user, client), client.request_id());
+        let token = |session| state.further_session(&user, session);
         let done = match action {
             Action::LogIn { session, key } => {
                 let credential = Credential::Key(key_pair(&user, key));
@@ -112,7 +112,7 @@ impl Operation for Session {
             Err(error) => Err(error),
         };
         let done = Done::now(outcome_among_others(reply, |refusal| expects(action, refusal)));
-        world.memory::<Accounts>().lock().told(&user, action, &done.outcome);
+        state.memory::<Accounts>().lock().told(&user, action, &done.outcome);
         done
     }
 }

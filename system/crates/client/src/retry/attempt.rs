@@ -9,7 +9,7 @@ use veil_wire::{
     connection::CallError,
 };
 
-use super::{patience, tried::Attempts};
+use super::{timeouts, tried::Attempts};
 use crate::{ClientError, Inner, follow::leads};
 
 /// The result of an attempt.
@@ -61,7 +61,7 @@ impl Inner {
         let called = tokio::select! {
             biased;
             called = connection.call(request) => called,
-            _ = tokio::time::timeout(timeout, patience::runs_out(&connection, &request.request)) => {
+            _ = tokio::time::timeout(timeout, timeouts::runs_out(&connection, &request.request)) => {
                 self.forget_leader(address);
                 let silent = format!("{address} did not answer within {:.1?}", asked.elapsed());
                 return Attempted::again(silent, Next::Now);

@@ -100,7 +100,7 @@ fn token(user: &str) -> SessionToken {
 }
 
 /// The state that all nodes share.
-struct World {
+struct Cluster {
     directory: Mutex<Directory>,
     /// The actions for the next attempts. Further ones are swallowed.
     script: Mutex<VecDeque<Act>>,
@@ -112,7 +112,7 @@ struct World {
     taken: AtomicU32,
 }
 
-impl World {
+impl Cluster {
     /// Starts with an image of Anna, of which Ben has five views.
     fn new(script: &[Act]) -> Self {
         let (mut directory, now_ms) = (Directory::default(), system_clock()());
@@ -188,20 +188,20 @@ impl World {
 
     async fn begin(self: &Arc<Self>, id: NodeId) {
         let listener = self.network.listen(&format!("n{id}")).await.unwrap();
-        let node = Arc::new(Node { id, world: self.clone() });
+        let node = Arc::new(Node { id, cluster: self.clone() });
         let serving = tokio::spawn(serve(listener, Link::Client, node, Connections::default()));
         self.serving.lock().insert(id, serving);
     }
 
     /// Breaks the node's connections. Then the node is back at once.
     fn crash(self: &Arc<Self>, id: NodeId) {
-        let world = self.clone();
+        let cluster = self.clone();
         tokio::spawn(async move {
-            let serving = world.serving.lock().remove(&id);
+            let serving = cluster.serving.lock().remove(&id);
             if let Some(serving) = serving {
                 serving.abort();
                 let _ = serving.await;
-                world.begin(id).await;
+                cluster.begin(id).await;
             }
         });
     }
@@ -268,7 +268,7 @@ fn leads(id: NodeId, term: u64) -> Leadership {
 
 struct Node {
     id: NodeId,
-    world: Arc<World>,
+    cluster: Arc<Cluster>,
 }
 
 impl Service for Node {
@@ -278,16 +278,16 @@ impl Service for Node {
     async fn answer(self: Arc<Self>, _caller: Caller, Asked { request, .. }: Asked) -> Answer {
         match request {
             Request::WatchLeadership { seen } => {
-                let mut leadership = self.world.leadership.subscribe();
+                let mut leadership = self.cluster.leadership.subscribe();
                 let changed = leadership.wait_for(|now| *now != seen);
                 let _ = tokio::time::timeout(Duration::from_millis(WATCH_TIMEOUT_MS), changed).await;
                 Ok(Reply::Leadership(leadership.borrow().clone()))
             }
             Request::Execute { request, change: Change::OpenView(open) } => {
-                let act = self.world.script.lock().pop_front().unwrap_or(Act::Swallow);
-                let (world, id) = (self.world.clone(), self.id);
+                let act = self.cluster.script.lock().pop_front().unwrap_or(Act::Swallow);
+                let (cluster, id) = (self.cluster.clone(), self.id);
                 // A node completes what it has begun, even if nobody waits for it any more.
-                tokio::spawn(async move { world.act(act, id, request, &open).await }).await.unwrap()
+                tokio::spawn(async move { cluster.act(act, id, request, &open).await }).await.unwrap()
             }
             _ => Err(ServiceError::Behind),
         }
@@ -295,38 +295,38 @@ impl Service for Node {
 }
 
 /// Runs a request with this script. Returns the client's result, and how often the view was used in the end.
-fn told(script: &[Act]) -> (Result<Opened, ClientError>, u32) {
-    told_by(3, script)
+fn result_of(script: &[Act]) -> (Result<Opened, ClientError>, u32) {
+    result_with(3, script)
 }
 
 /// The same, with this number of nodes.
-fn told_by(nodes: u64, script: &[Act]) -> (Result<Opened, ClientError>, u32) {
+fn result_with(nodes: u64, script: &[Act]) -> (Result<Opened, ClientError>, u32) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     runtime.unwrap().block_on(async {
-        let world = Arc::new(World::new(script));
+        let cluster = Arc::new(Cluster::new(script));
         for id in 1..=nodes {
-            world.begin(id).await;
+            cluster.begin(id).await;
         }
         let nodes = (1..=nodes).map(|id| format!("n{id}")).collect();
-        let client = Client::new(Arc::new(world.network.clone()), nodes, 1).unwrap();
+        let client = Client::new(Arc::new(cluster.network.clone()), nodes, 1).unwrap();
         client.leadership().wait_for(|known| *known == leads(1, 1)).await.unwrap();
         let (request, began) = (client.request_id(), Instant::now());
-        let told =
-            client.open_view(name("ben"), world.image).request(request).deadline(began + TIMEOUT).await;
+        let result =
+            client.open_view(name("ben"), cluster.image).request(request).deadline(began + TIMEOUT).await;
         assert!(began.elapsed() < TIMEOUT + OVERSHOOT, "{script:?}: it took {:?}", began.elapsed());
         tokio::time::sleep(SETTLED).await;
-        (told, world.taken.load(Ordering::SeqCst))
+        (result, cluster.taken.load(Ordering::SeqCst))
     })
 }
 
 fn check(script: &[Act]) {
-    let (told, taken) = told(script);
-    let holds = match &told {
+    let (result, taken) = result_of(script);
+    let holds = match &result {
         Ok(_) => taken == 1,
         Err(ClientError::OutcomeUnknown { .. }) => taken <= 1,
         Err(_) => taken == 0,
     };
-    assert!(holds, "{script:?}: the client said {told:?}, and {taken} views were taken");
+    assert!(holds, "{script:?}: the client said {result:?}, and {taken} views were taken");
 }
 
 #[test]
@@ -344,11 +344,11 @@ fn what_a_client_says_is_so_whatever_becomes_of_three_attempts() {
 fn a_client_of_one_node_is_told_in_time() {
     for first in ACTS {
         for second in ACTS {
-            let _ = told_by(1, &[first, second, Act::Swallow]);
+            let _ = result_with(1, &[first, second, Act::Swallow]);
         }
     }
-    let (told, taken) = told_by(1, &[Act::LoseAnswer(0), Act::SessionEnded]);
-    assert!(matches!(told, Err(ClientError::OutcomeUnknown { .. })), "{told:?}");
+    let (result, taken) = result_with(1, &[Act::LoseAnswer(0), Act::SessionEnded]);
+    assert!(matches!(result, Err(ClientError::OutcomeUnknown { .. })), "{result:?}");
     assert_eq!(taken, 1);
 }
 
@@ -368,18 +368,18 @@ proptest! {
 #[test]
 fn who_can_be_told_for_certain_is() {
     // No attempt can have taken effect.
-    let (declined, _) = told(&[Act::Busy, Act::NotLeader(0), Act::Decline(0)]);
+    let (declined, _) = result_of(&[Act::Busy, Act::NotLeader(0), Act::Decline(0)]);
     assert_eq!(declined, Err(ClientError::Refused(Refusal::OperatorsOnly)));
     // Every attempt would get the same refusal.
-    let (refused, _) = told(&[Act::Swallow, Act::Revoked]);
+    let (refused, _) = result_of(&[Act::Swallow, Act::Revoked]);
     assert!(matches!(refused, Err(ClientError::Refused(Refusal::QuotaUsedUp { .. }))), "{refused:?}");
     // The retry gets the first answer.
-    let (opened, _) = told(&[Act::LoseAnswer(0), Act::Answer(0)]);
+    let (opened, _) = result_of(&[Act::LoseAnswer(0), Act::Answer(0)]);
     assert_eq!(opened.map(|opened| opened.views_left), Ok(Some(4)));
     // A second node had the request as well, and reports that it did nothing.
-    let (declined, _) = told(&[Act::Decline(170), Act::NotLeader(300)]);
+    let (declined, _) = result_of(&[Act::Decline(170), Act::NotLeader(300)]);
     assert_eq!(declined, Err(ClientError::Refused(Refusal::OperatorsOnly)));
     // The second node had the request as well, and applied it.
-    let (opened, _) = told(&[Act::Decline(170), Act::Answer(300)]);
+    let (opened, _) = result_of(&[Act::Decline(170), Act::Answer(300)]);
     assert_eq!(opened.map(|opened| opened.views_left), Ok(Some(4)));
 }

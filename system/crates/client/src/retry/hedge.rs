@@ -1,6 +1,7 @@
 //! Sends a request to a second node if the first one is slow to answer.
 
 use std::{
+    collections::BTreeSet,
     future::pending,
     pin::pin,
     sync::{
@@ -10,11 +11,15 @@ use std::{
     time::Duration,
 };
 
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::client::{Asked, Change, Request};
 
-use super::{attempt::Attempted, tried::Attempts};
-use crate::Inner;
+use super::{
+    attempt::{Attempted, Next},
+    tried::Attempts,
+};
+use crate::{Client, Inner};
 
 /// The time after which a request is also sent to a second node.
 pub(super) const HEDGE: Duration = Duration::from_millis(100);
@@ -85,5 +90,49 @@ fn is_hedged(request: &Request) -> bool {
     match request {
         Request::Execute { change, .. } => !matches!(change, Change::Restore(_)),
         request => request.payload() == 0 && request.timeout_ms() == 0,
+    }
+}
+
+impl Client {
+    /// Makes this client and all its clones ask every node at once, and use the first valid answer. By default, a
+    /// client asks the leader. Files are still sent to one node only, and so are requests that take long.
+    ///
+    /// This is for comparisons: it costs the cluster several times as many messages.
+    ///
+    /// ```
+    /// # use crate::{Client, ClientError};
+    /// # async fn example(client: Client) -> Result<(), ClientError> {
+    /// client.multicast();
+    /// println!("{} groups", client.groups(None).await?.len());
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn multicast(&self) {
+        self.inner.multicast.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Inner {
+    /// Makes an attempt at every known node. The first final answer counts.
+    pub(super) async fn attempt_everywhere(
+        self: &Arc<Self>,
+        attempts: &Attempts,
+        request: &Asked,
+    ) -> Attempted {
+        let addresses: BTreeSet<String> = self.nodes.iter().chain(self.met.lock().keys()).cloned().collect();
+        let timeout = attempts.time_left();
+        let asking = addresses.iter().map(|address| self.attempt(attempts, address, request, timeout));
+        let mut asking: FuturesUnordered<_> = asking.collect();
+        let (mut declined, mut last) = (None, String::new());
+        while let Some(attempted) = asking.next().await {
+            match attempted {
+                settled @ Attempted::Settled(_) => return settled,
+                // The answers of the others only matter if one of them may have carried out the request.
+                Attempted::Declined(error) if attempts.open() == 0 => return Attempted::Declined(error),
+                Attempted::Declined(error) => declined = Some(error),
+                Attempted::Again { what, .. } => last = what,
+            }
+        }
+        declined.map_or_else(|| Attempted::again(last, Next::Later), Attempted::Declined)
     }
 }

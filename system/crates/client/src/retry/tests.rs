@@ -22,7 +22,7 @@ use veil_wire::{
     server::{Caller, Service, serve},
 };
 
-use super::{hedge::HEDGE, patience::ATTEMPT, tried::PAUSE_MIN, *};
+use super::{hedge::HEDGE, timeouts::ATTEMPT, tried::PAUSE_MIN, *};
 use crate::Client;
 
 fn member(id: NodeId) -> Member {

@@ -1,7 +1,8 @@
-//! Errors when Raft starts.
+//! Why Raft does not start, or must stop.
 
-use std::io;
+use std::{io, sync::Arc};
 
+use tokio::sync::watch;
 use veil_types::NodeId;
 
 use super::{
@@ -84,5 +85,23 @@ impl OpenError {
             Self::OtherVersion(reason) => StartError::OtherVersion { reason },
             Self::Damaged(reason) => StartError::Damaged { node, reason },
         }
+    }
+}
+
+/// The reason why this node must stop, once there is one. Clones share state.
+#[derive(Clone, Default)]
+pub(super) struct Ending(Arc<watch::Sender<Option<String>>>);
+
+impl Ending {
+    /// Records that the node must stop. The first reason is kept.
+    pub(super) fn tell(&self, reason: &str) {
+        self.0.send_if_modified(|known| known.is_none() && known.replace(reason.to_owned()).is_none());
+    }
+
+    pub(super) async fn reason(&self) -> String {
+        let mut known = self.0.subscribe();
+        let reason = known.wait_for(Option::is_some).await;
+        // Cannot fail: `self` owns the sender.
+        reason.ok().and_then(|reason| reason.clone()).unwrap_or_default()
     }
 }

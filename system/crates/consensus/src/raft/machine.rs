@@ -294,11 +294,11 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.snapshots.newest().map(handed_on))
+        Ok(self.snapshots.newest().map(for_openraft))
     }
 }
 
-fn handed_on(stored: StoredSnapshot) -> Snapshot {
+fn for_openraft(stored: StoredSnapshot) -> Snapshot {
     Snapshot { meta: stored.meta.clone(), snapshot: SnapshotData::Stored(stored) }
 }
 
@@ -312,6 +312,6 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
         }
         let gone = || io::Error::new(io::ErrorKind::NotFound, "there is no snapshot");
         // Raft purges what the snapshot covers.
-        self.snapshots.newest_on_disk().await.map(handed_on).ok_or_else(gone)
+        self.snapshots.newest_on_disk().await.map(for_openraft).ok_or_else(gone)
     }
 }

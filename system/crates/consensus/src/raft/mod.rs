@@ -1,38 +1,16 @@
 //! A replicated log that uses Raft. This module adapts openraft, which nothing outside it uses.
 
-mod age;
-mod answering;
-mod arriving;
-mod ballots;
-mod campaign;
-mod changes;
 mod clocks;
-mod contacts;
-mod ending;
+mod election;
 mod error;
-mod forwarding;
-mod founding;
-mod housekeeping;
-mod identity;
 mod invariants;
-mod leadership;
 mod log;
 mod machine;
-mod membership;
-mod message;
+mod members;
 mod network;
 mod opening;
-mod pace;
-mod promise;
-mod proposing;
-mod read_index;
-mod recover;
-mod replicated_log;
-mod retention;
+mod requests;
 mod snapshot;
-mod suspicion;
-mod tenure;
-mod timing;
 mod types;
 
 #[cfg(test)]
@@ -50,35 +28,34 @@ use tokio::{
     time::Instant,
 };
 
+use self::{members::changes, requests::read_index};
+
 #[cfg(feature = "sql")]
-pub(crate) use self::identity::who_answers_nodes;
+pub(crate) use self::members::identity::who_answers_nodes;
 use self::{
-    age::Reports,
-    arriving::ArrivingSnapshot,
-    ballots::Ballots,
     clocks::Clocks,
-    contacts::Contacts,
-    ending::Ending,
-    housekeeping::Housekeeping,
-    leadership::watch_leadership,
-    log::Closed,
+    election::{
+        ballots::Ballots, leadership::watch_leadership, pace::Pace, suspicion::Evidence, tenure::Acting,
+    },
+    error::Ending,
+    log::{
+        Closed,
+        housekeeping::Housekeeping,
+        retention::{FirstKept, Retention, Transfers},
+    },
     machine::{Machine, Raft},
-    network::MemberNetwork,
+    members::promise::Promises,
+    network::{MemberNetwork, arriving::ArrivingSnapshot, contacts::Contacts},
     opening::{check_consistent, open},
-    pace::Pace,
-    promise::Promises,
-    read_index::IndexQueue,
-    retention::{FirstKept, Retention, Transfers},
-    suspicion::Evidence,
-    tenure::Acting,
+    requests::{age::Reports, read_index::IndexQueue},
     types::Vote,
 };
 pub use self::{
-    ballots::{BALLOT_NAMES, Tally},
+    election::ballots::{BALLOT_NAMES, Tally},
     error::StartError,
     log::{Journal, LogRecord, SEGMENT},
-    message::{ClusterAnswer, ClusterRequest, NodeIdentity},
-    recover::{RecoverError, Survivor, SurvivorContents},
+    members::recover::{RecoverError, Survivor, SurvivorContents},
+    network::message::{ClusterAnswer, ClusterRequest, NodeIdentity},
 };
 pub use veil_config::Timing;
 use veil_env::{UnixClock, disk::Disk, executor, network::Network};
@@ -153,7 +130,7 @@ impl Consensus {
         clock: UnixClock,
         tally: Arc<dyn Tally>,
     ) -> Result<Self, StartError> {
-        let config = timing::config(&timing)?;
+        let config = types::config(&timing)?;
         let ballots = Ballots::new(tally);
         let stages = Stages::new();
         let alarms = Alarms::default();
@@ -311,7 +288,7 @@ impl Consensus {
         let mut metrics = self.raft.server_metrics();
         tokio::select! {
             () = async { while metrics.changed().await.is_ok() {} } => {}
-            reason = self.ending.told() => return reason,
+            reason = self.ending.reason() => return reason,
         }
         match &self.raft.metrics().borrow_watched().running_state {
             Err(fatal) => fatal.to_string(),

@@ -1,7 +1,11 @@
 //! The connections over which Raft reaches other nodes. There are separate ones for log entries, heartbeats
 //! and snapshots, so that a long transfer never delays a heartbeat.
 
+pub(super) mod answering;
 mod appending;
+pub(super) mod arriving;
+pub(super) mod contacts;
+pub(super) mod message;
 mod sending;
 
 #[cfg(test)]
@@ -32,17 +36,17 @@ use veil_wire::{
     frame::Link,
 };
 
-use self::appending::{Appended, Appending};
-use super::{
-    ballots::Ballots,
+use self::{
+    appending::{Appended, Appending},
     contacts::{ClusterConnection, Contacts},
-    ending::Ending,
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
-    retention::{FirstKept, Transfers},
+};
+use super::{
+    election::{ballots::Ballots, suspicion::election_timeout},
+    error::Ending,
+    log::retention::{FirstKept, Transfers},
     snapshot::{Snapshot, SnapshotData, SnapshotStore},
-    suspicion::election_timeout,
-    timing::LONGEST_ELECTION,
-    types::{MemberRecord, TypeConfig, Vote},
+    types::{LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
 };
 use crate::Stages;
 

@@ -11,9 +11,8 @@ use veil_types::RequestId;
 use super::{
     log::LogStore,
     machine::Machine,
-    message::{RaftMessage, SnapshotPiece},
-    timing::LONGEST_ELECTION,
-    types::TypeConfig,
+    network::message::{RaftMessage, SnapshotPiece},
+    types::{LONGEST_ELECTION, TypeConfig},
     *,
 };
 use crate::{Judgement, PROPOSAL_LIMIT, ProposeError, TransferFailure};
@@ -23,8 +22,8 @@ mod decoding;
 mod durable;
 mod leadership;
 mod member_records;
-mod put_back;
 mod recovery;
+mod restored;
 mod retention;
 mod snapshots;
 mod survival;

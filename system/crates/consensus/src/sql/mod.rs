@@ -5,24 +5,23 @@
 //! their own disks.
 //!
 //! `store` defines what the log needs from a database, `mysql` says it in SQL, and `servers` connects. `lease` decides
-//! who leads, `tail` follows the log, and `keeper` does the work of a node with both.
+//! who leads, `tail` follows the log, and `worker` does the work of a node with both.
 
 mod batch;
 mod clock;
-mod keeper;
 mod lease;
 mod looks;
 mod machine;
 mod members;
 mod mysql;
 mod port;
-mod proposal;
 mod proposing;
 mod replicated_log;
 mod servers;
 mod snapshot;
 mod store;
 mod tail;
+mod worker;
 
 #[cfg(test)]
 mod tests;
@@ -39,7 +38,7 @@ use tokio::{
 };
 
 pub use self::mysql::Database;
-use self::{clock::Clock, keeper::Keeper, looks::Looks, machine::Machine, proposal::Proposal, store::Store};
+use self::{clock::Clock, looks::Looks, machine::Machine, proposing::Proposal, store::Store, worker::Worker};
 pub use veil_config::database::DatabaseError;
 use veil_env::{UnixClock, network::Network};
 use veil_types::{Member, NodeId};
@@ -159,7 +158,7 @@ impl SqlLog {
         let Some(proposed) = self.proposed.lock().take() else { return };
         let voter = |member| MemberRole { member, voter: true };
         let founding = founding.map(|members| members.into_iter().map(voter).collect());
-        Keeper::new(self, proposed, founding).run().await;
+        Worker::new(self, proposed, founding).run().await;
     }
 
     /// The number of this process. There is no disk.

@@ -6,10 +6,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use veil_directory::{Action, Actor, Applied, Command, Refusal, in_time};
 use veil_types::{Member, RequestId, codec};
 
-use super::{
-    SqlLog,
-    proposal::{Proposal, Waiting},
-};
+use super::SqlLog;
 use crate::{
     COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
     raft::{ClusterAnswer, ClusterRequest},
@@ -74,4 +71,33 @@ impl SqlLog {
 
 fn take(from: &Arc<Semaphore>, count: u32) -> Option<OwnedSemaphorePermit> {
     from.clone().try_acquire_many_owned(count).ok()
+}
+
+/// A command that should be appended.
+pub(super) struct Proposal {
+    pub command: Command,
+    /// The encoded command.
+    pub encoded: Vec<u8>,
+    pub waiting: Waiting,
+}
+
+/// The sender for the answer. The receiver may have given up.
+pub(super) struct Waiting {
+    pub answer: oneshot::Sender<Result<Applied, ProposeError>>,
+    /// The permits for the proposal and its memory. Dropping them makes room for others.
+    pub _room: [OwnedSemaphorePermit; 2],
+}
+
+impl Waiting {
+    pub(super) fn tell(self, answer: Result<Applied, ProposeError>) {
+        // The receiver may have given up.
+        let _ = self.answer.send(answer);
+    }
+}
+
+/// Answers the proposals of a batch that was applied.
+pub(super) fn answer_all(waiting: Vec<Waiting>, applied: Vec<Applied>) {
+    for (waiting, applied) in waiting.into_iter().zip(applied) {
+        waiting.tell(Ok(applied));
+    }
 }

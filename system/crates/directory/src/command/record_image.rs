@@ -5,7 +5,7 @@ use veil_crypto::{
     identity::{PublicKey, WrappedKey},
     seal::{BodyHash, ContentKey, MAX_ORIGINAL_BYTES},
 };
-use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec::foreign};
+use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec::untrusted};
 
 use super::Execute;
 use crate::{
@@ -35,10 +35,10 @@ pub struct SealedByOwner {
     /// The hash of the body.
     pub body: BodyHash,
     /// The number of views for each user.
-    #[serde(deserialize_with = "foreign::map::<_, _, _, GRANTS_READ>")]
+    #[serde(deserialize_with = "untrusted::map::<_, _, _, GRANTS_READ>")]
     pub grants: BTreeMap<UserName, u32>,
     /// The number of views for each group. The owner must be a member of these groups.
-    #[serde(deserialize_with = "foreign::map::<_, _, _, GRANTS_READ>")]
+    #[serde(deserialize_with = "untrusted::map::<_, _, _, GRANTS_READ>")]
     pub group_grants: BTreeMap<GroupName, u32>,
     /// The title; may be empty.
     pub title: String,

@@ -1,5 +1,5 @@
 use serde::{Deserialize, Serialize};
-use veil_types::{RequestId, codec::foreign};
+use veil_types::{RequestId, codec::untrusted};
 
 use super::Execute;
 use crate::{Applied, Directory, Effect, MAX_RECORDS, Permission, Quota, Record, UserRequest};
@@ -10,7 +10,7 @@ use crate::{Applied, Directory, Effect, MAX_RECORDS, Permission, Quota, Record, 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     /// Users come before records about them, and groups before images that are granted to them.
-    #[serde(deserialize_with = "foreign::list::<_, _, { 2 * MAX_RECORDS }>")]
+    #[serde(deserialize_with = "untrusted::list::<_, _, { 2 * MAX_RECORDS }>")]
     pub records: Vec<Record>,
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use veil_types::{GroupName, RequestId, UserName, codec::foreign};
+use veil_types::{GroupName, RequestId, UserName, codec::untrusted};
 
 use super::Execute;
 use crate::{Applied, Directory, Effect, MAX_KEEPERS, Permission, UserRequest, at_most};
@@ -18,7 +18,7 @@ pub struct SetKeeperGroups {
     /// The user whose images are kept.
     pub user: UserName,
     /// At most [`MAX_KEEPERS`].
-    #[serde(deserialize_with = "foreign::list::<_, _, NAMES_MAX>")]
+    #[serde(deserialize_with = "untrusted::list::<_, _, NAMES_MAX>")]
     pub groups: Vec<GroupName>,
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use veil_types::{RequestId, UserName, codec::foreign};
+use veil_types::{RequestId, UserName, codec::untrusted};
 
 use super::Execute;
 use crate::{Applied, Directory, Effect, MAX_KEEPERS, Permission, Refusal, UserRequest, at_most};
@@ -19,7 +19,7 @@ pub struct SetKeepers {
     /// The user whose images are kept.
     pub user: UserName,
     /// At most [`MAX_KEEPERS`].
-    #[serde(deserialize_with = "foreign::list::<_, _, NAMES_MAX>")]
+    #[serde(deserialize_with = "untrusted::list::<_, _, NAMES_MAX>")]
     pub keepers: Vec<UserName>,
 }
 

@@ -42,7 +42,7 @@ pub const MAX_WEIGHT: u64 = 2 * MAX_NOTICES;
 
 /// The start of a page of records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum DumpPlace {
+pub enum DumpCursor {
     /// The cluster's settings, which come first.
     Settings,
     /// The first user after this one.
@@ -61,26 +61,26 @@ impl Directory {
     ///
     /// # Errors
     /// If a record cannot be encoded, which does not happen in practice.
-    pub fn dump(&self, from: &DumpPlace) -> Result<Vec<Record>, CodecError> {
+    pub fn dump(&self, from: &DumpCursor) -> Result<Vec<Record>, CodecError> {
         let records: Box<dyn Iterator<Item = Result<Record, CodecError>>> = match from {
-            DumpPlace::Settings => {
+            DumpCursor::Settings => {
                 let settings = [Record::Settings(self.settings_record())];
                 Box::new(settings.into_iter().chain(self.registration.map(Record::Registration)).map(Ok))
             }
-            DumpPlace::Users(after) => {
+            DumpCursor::Users(after) => {
                 let users = self.users.range((bound(after), Unbounded));
                 Box::new(users.map(|(name, user)| self.user_record(name, user).map(Record::User)))
             }
-            DumpPlace::Groups(after) => {
+            DumpCursor::Groups(after) => {
                 let groups = self.groups.range((bound(after), Unbounded));
                 let groups = groups.filter(|(_, group)| !group.has_ended());
                 Box::new(groups.map(|(name, group)| Ok(Record::Group(group_record(name, group)))))
             }
-            DumpPlace::Images(after) => {
+            DumpCursor::Images(after) => {
                 let images = self.images.range((bound(after), Unbounded));
                 Box::new(images.map(|(id, image)| self.record_of_image(*id, image)))
             }
-            DumpPlace::Inboxes(after) => {
+            DumpCursor::Inboxes(after) => {
                 let inboxes = self.mailboxes.range((bound(after), Unbounded));
                 Box::new(inboxes.filter_map(|(name, _)| Some(Ok(Record::Inbox(self.inbox_record(name)?)))))
             }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use veil_crypto::identity::{KeyNumber, WrappedKey};
 use veil_types::{GroupName, ImageId, Media, UserName, codec};
 
-use super::{DumpPlace, hex::Hex};
+use super::{DumpCursor, hex::Hex};
 use crate::{Posted, Quotas, RegistrationPolicy, Role};
 
 /// A record of a dump.
@@ -28,13 +28,13 @@ pub enum Record {
 
 impl Record {
     /// The start of the page after the one that ends with this record.
-    pub fn next(&self) -> DumpPlace {
+    pub fn next(&self) -> DumpCursor {
         match self {
-            Self::Settings(_) | Self::Registration(_) => DumpPlace::Users(None),
-            Self::User(record) => DumpPlace::Users(Some(record.user.clone())),
-            Self::Group(record) => DumpPlace::Groups(Some(record.group.clone())),
-            Self::Image(record) | Self::Sealed(record, _) => DumpPlace::Images(Some(record.image)),
-            Self::Inbox(record) => DumpPlace::Inboxes(Some(record.user.clone())),
+            Self::Settings(_) | Self::Registration(_) => DumpCursor::Users(None),
+            Self::User(record) => DumpCursor::Users(Some(record.user.clone())),
+            Self::Group(record) => DumpCursor::Groups(Some(record.group.clone())),
+            Self::Image(record) | Self::Sealed(record, _) => DumpCursor::Images(Some(record.image)),
+            Self::Inbox(record) => DumpCursor::Inboxes(Some(record.user.clone())),
         }
     }
 

@@ -20,7 +20,7 @@ const LOOKED_AT: usize = 4 * PAGE_LIMIT;
 
 /// The position after a page of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ListPlace {
+pub struct ListCursor {
     /// Whether the position is among the images of strangers, which come last.
     pub strangers: bool,
     /// The last image that was examined.
@@ -34,7 +34,7 @@ pub struct ListPage {
     /// those of strangers. Both parts are sorted by id.
     pub lines: Vec<Listing>,
     /// The start of the next page, if there is one.
-    pub next: Option<ListPlace>,
+    pub next: Option<ListCursor>,
 }
 
 /// Merges several sorted lists of ids, without duplicates.
@@ -64,7 +64,7 @@ enum Source {
 impl Directory {
     /// Lists the images that `user` owns, was granted, or may view through a group, after `after`; at most
     /// [`PAGE_LIMIT`]. Images of blocked users are left out.
-    pub fn list(&self, user: &UserName, after: Option<ListPlace>, limit: usize) -> ListPage {
+    pub fn list(&self, user: &UserName, after: Option<ListCursor>, limit: usize) -> ListPage {
         let limit = limit.min(PAGE_LIMIT);
         let mut page = ListPage::default();
         // Each owner is looked up only once.
@@ -83,7 +83,7 @@ impl Directory {
                     return page;
                 }
                 looked_at += 1;
-                page.next = Some(ListPlace { strangers, image: id });
+                page.next = Some(ListCursor { strangers, image: id });
                 let Some(image) = self.images.get(&id) else { continue };
                 if self.source(user, image, &mut owners) == wanted {
                     let own = image.owner == *user;

@@ -2,14 +2,11 @@
 
 mod group;
 mod image;
-mod inbox;
 mod list;
-mod user;
 
 pub use self::{
-    image::{ImageDetails, Listing},
-    inbox::InboxPage,
-    list::{ListPage, ListPlace},
+    image::{ImageDetails, InboxPage, Listing},
+    list::{ListCursor, ListPage},
 };
 use veil_types::ImageId;
 

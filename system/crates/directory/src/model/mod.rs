@@ -1,28 +1,27 @@
 //! The data in the directory, without behaviour.
 
-mod ask;
 mod grants;
 mod group;
 mod image;
 mod notice;
 mod registration;
-mod session;
 mod user;
 
 pub(crate) use self::notice::Topic;
 pub use self::{
-    ask::{Ask, MAX_ASKS, MAX_ASKS_OF_ONE, MAX_NOTE_LEN, check_note},
     grants::{Grant, Grants, MAX_GRANTS, MAX_VIEWS},
     group::{
         Group, JoinRequest, MAX_ADMINS, MAX_GROUP_GRANTS, MAX_GROUP_IMAGES, MAX_JOIN_REQUESTS, MAX_MEMBERS,
         Membership, Role,
     },
-    image::{About, Image, MAX_DESCRIPTION_LEN, MAX_TITLE_LEN, VIEWS_KEPT, View, check_title, title_of},
+    image::{
+        About, Ask, Image, MAX_ASKS, MAX_ASKS_OF_ONE, MAX_DESCRIPTION_LEN, MAX_NOTE_LEN, MAX_TITLE_LEN,
+        VIEWS_KEPT, View, check_note, check_title, title_of,
+    },
     notice::{MAX_NOTICES, MAX_NOTICES_OF_ONE, Mailbox, Notice, Posted},
     registration::{
         MAX_INVITATION_S, MAX_INVITATIONS, MIN_INVITATION_S, OpenInvitation, RegistrationMode,
         RegistrationPolicy,
     },
-    session::{MAX_DEVICE_LEN, MAX_SESSION_MS, MAX_SESSIONS, Session},
-    user::User,
+    user::{MAX_DEVICE_LEN, MAX_SESSION_MS, MAX_SESSIONS, Session, User},
 };

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use veil_types::{ImageId, UserName};
 
 use super::{Context, Question, QuestionError};
-use crate::{self as directory, Directory, DumpPlace, PAGE_LIMIT, Permission, Record, UserRequest};
+use crate::{Directory, DumpCursor, PAGE_LIMIT, Permission, Record, UserRequest};
 
 /// Lists all users.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub struct ImageSummary {
 }
 
 impl ImageSummary {
-    fn new(image: ImageId, record: &directory::Image) -> Self {
+    fn new(image: ImageId, record: &crate::Image) -> Self {
         let grants = record.grants.iter().map(|(viewer, grant)| (viewer.clone(), grant.left, grant.used));
         Self { image, owner: record.owner.clone(), digest: record.digest, grants: grants.collect() }
     }
@@ -94,7 +94,7 @@ impl Question for Hash {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dump {
     /// The start of the page.
-    pub from: DumpPlace,
+    pub from: DumpCursor,
 }
 
 impl UserRequest for Dump {
@@ -119,7 +119,7 @@ pub struct Limits;
 
 impl UserRequest for Limits {
     const NAME: &'static str = "limits";
-    type Reply = directory::QuotaStatus;
+    type Reply = crate::QuotaStatus;
 }
 
 impl Question for Limits {

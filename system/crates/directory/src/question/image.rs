@@ -6,8 +6,8 @@ use veil_types::{ImageId, UserName};
 
 use super::{Context, Question, QuestionError};
 use crate::{
-    self as directory, Directory, ImageDetails, ListPage, ListPlace, Listing, PAGE_LIMIT, Permission,
-    Refusal, UserRequest, View,
+    Directory, ImageDetails, ListCursor, ListPage, Listing, PAGE_LIMIT, Permission, Refusal, UserRequest,
+    View,
 };
 
 /// Lists the images that a user owns or may view.
@@ -16,7 +16,7 @@ use crate::{
 pub struct List {
     pub user: UserName,
     /// The end of the previous page.
-    pub after: Option<ListPlace>,
+    pub after: Option<ListCursor>,
 }
 
 impl UserRequest for List {
@@ -128,7 +128,7 @@ impl Question for Block {
     fn answer(self, directory: &Directory, context: &Context) -> Result<Self::Reply, QuestionError> {
         let Self { image } = self;
         let record = directory.image(image).ok_or(Refusal::UnknownImage { image })?;
-        let directory::Image { owner, key, media, length, digest, revision, grants, owner_key, body, .. } =
+        let crate::Image { owner, key, media, length, digest, revision, grants, owner_key, body, .. } =
             record;
         let key = context.keys.ring().unwrap(image, key)?;
         let subject = Subject {

@@ -5,9 +5,9 @@ use veil_crypto::identity::SessionId;
 use veil_types::UserName;
 
 use super::{Context, Question, QuestionError};
-use crate::{self as directory, Directory, Permission, Quotas, Session, UserRequest};
+use crate::{Directory, Permission, Quotas, Session, UserRequest};
 
-/// Lists a user's sessions; at most [`MAX_SESSIONS`](directory::MAX_SESSIONS).
+/// Lists a user's sessions; at most [`MAX_SESSIONS`](crate::MAX_SESSIONS).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sessions {
     /// The user whose sessions are listed.
@@ -38,7 +38,7 @@ pub struct Usage {
 
 impl UserRequest for Usage {
     const NAME: &'static str = "usage";
-    type Reply = (directory::Usage, Quotas);
+    type Reply = (crate::Usage, Quotas);
 }
 
 impl Question for Usage {
@@ -51,7 +51,7 @@ impl Question for Usage {
     }
 }
 
-/// Lists the users whom a user has blocked; at most [`MAX_BLOCKED`](directory::MAX_BLOCKED).
+/// Lists the users whom a user has blocked; at most [`MAX_BLOCKED`](crate::MAX_BLOCKED).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Blocked {
     /// The user who has blocked them.

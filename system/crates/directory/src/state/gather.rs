@@ -7,8 +7,8 @@ use imbl::{OrdMap, OrdSet};
 use veil_types::{ImageId, UserName};
 
 use super::{
-    familiar::Ties,
-    packed::insert_packed,
+    groups::Ties,
+    sections::insert_packed,
     usage::{Accounts, Usage},
 };
 use crate::Image;

@@ -1,4 +1,4 @@
-//! The inboxes of users.
+//! Notices, and open requests for views.
 
 use veil_types::{
     GroupName, ImageId, UserName,
@@ -6,7 +6,7 @@ use veil_types::{
 };
 
 use super::{Directory, usage::Usage};
-use crate::{MAX_NOTICES, MAX_NOTICES_OF_ONE, Notice, Posted, Topic};
+use crate::{Ask, MAX_NOTICES, MAX_NOTICES_OF_ONE, Notice, Posted, Topic};
 
 impl Directory {
     /// Adds a notice to an inbox, unless the reader has blocked its sender.
@@ -127,5 +127,67 @@ impl Directory {
     ) -> impl Iterator<Item = (u64, &'a Posted)> + use<'a> {
         let range = self.notices.range((user.clone(), first)..=(user.clone(), u64::MAX));
         range.map(|((_, number), posted)| (*number, posted))
+    }
+}
+
+/// The users whom the last command has notified, so that clients that wait for news can be answered. It is not part of
+/// the state, because nothing depends on it.
+#[derive(Debug, Clone, Default)]
+pub struct Notified(Vec<UserName>);
+
+impl Notified {
+    pub fn add(&mut self, user: &UserName) {
+        self.0.push(user.clone());
+    }
+
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    pub fn users(&self) -> &[UserName] {
+        &self.0
+    }
+}
+
+impl PartialEq for Notified {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Directory {
+    pub(crate) fn insert_ask(&mut self, key: (UserName, ImageId, UserName), ask: Ask) {
+        self.work.touch(1);
+        // Remove the old request first: two requests within one millisecond have the same place in the index.
+        if let Some(replaced) = self.asks.remove(&key) {
+            self.index.remove_ask(&key, &replaced);
+        }
+        self.index.add_ask(&key, &ask);
+        self.asks.insert(key, ask);
+    }
+
+    /// Deletes a request for views and the notice about it. Returns whether it existed.
+    pub(crate) fn settle_ask(&mut self, owner: &UserName, image: ImageId, user: &UserName) -> bool {
+        let key = (owner.clone(), image, user.clone());
+        let Some(settled) = self.asks.remove(&key) else { return false };
+        self.work.touch(1);
+        self.index.remove_ask(&key, &settled);
+        // What remains to be deleted follows from the state, so this must be exact. Otherwise nodes would do different
+        // work.
+        if self.index.withdrawn.contains_key(&image) && self.asks_for(owner, image).next().is_none() {
+            self.index.withdrawn.remove(&image);
+        }
+        self.forget_notice(owner, Topic::Ask(image, user.clone()));
+        true
+    }
+
+    pub(crate) fn asks_for<'a>(
+        &'a self,
+        owner: &UserName,
+        image: ImageId,
+    ) -> impl Iterator<Item = (&'a UserName, &'a Ask)> + use<'a> {
+        let (first, last) = UserName::bounds();
+        let asks = self.asks.range((owner.clone(), image, first)..=(owner.clone(), image, last));
+        asks.map(|((_, _, user), ask)| (user, ask))
     }
 }

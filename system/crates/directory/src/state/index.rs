@@ -9,8 +9,8 @@ use veil_types::{GroupName, ImageId, UserName};
 
 use super::{
     crowd::{Crowd, Entry},
-    familiar::Ties,
     gather::Gathering,
+    groups::Ties,
     usage::{Accounts, Usage},
 };
 use crate::{Ask, Image, JoinRequest, Membership, OpenInvitation, Posted, Role, Topic, View};

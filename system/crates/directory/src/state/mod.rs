@@ -1,26 +1,18 @@
 //! The state of the directory, and changes that several commands have in common.
 
 mod answers;
-mod asks;
-mod blocks;
 mod crowd;
-mod familiar;
 mod forgotten;
 mod gather;
 mod groups;
 mod inbox;
 mod index;
-mod invitations;
-mod keepers;
-mod packed;
 mod quotas;
 mod sections;
 mod sessions;
-mod told;
 mod upkeep;
 mod usage;
 mod view_log;
-mod work;
 
 use std::sync::Arc;
 
@@ -28,19 +20,17 @@ use imbl::{OrdMap, OrdSet};
 
 pub use self::{
     answers::in_time,
-    blocks::MAX_BLOCKED,
-    keepers::MAX_KEEPERS,
+    groups::{MAX_BLOCKED, MAX_KEEPERS},
     quotas::{QuotaStatus, Quotas},
     sections::{Export, Import, ImportError},
-    upkeep::CLEARED_AT_ONCE,
+    upkeep::{CLEARED_AT_ONCE, MAX_WORK},
     usage::Usage,
-    work::MAX_WORK,
 };
 pub(crate) use self::{
     answers::{Answers, Fingerprint, Payer},
+    inbox::Notified,
     index::Index,
-    told::Told,
-    work::Work,
+    upkeep::Work,
 };
 #[cfg(test)]
 pub(crate) use self::{forgotten::Forgotten, sections::EarlierImage};
@@ -87,7 +77,7 @@ pub struct Directory {
     /// The work of the last command.
     pub(crate) work: Work,
     /// The users whom the last command has notified.
-    pub(crate) told: Told,
+    pub(crate) told: Notified,
     /// Users with their sessions. Follows from `sessions`.
     pub(crate) sessions_by_user: OrdSet<(UserName, SessionId)>,
     /// Sessions, sorted by when they expire. Follows from `sessions`.
@@ -116,7 +106,7 @@ impl Default for Directory {
             keeper_groups: OrdSet::new(),
             index: Index::default(),
             work: Work::default(),
-            told: Told::default(),
+            told: Notified::default(),
             sessions_by_user: OrdSet::new(),
             sessions_by_expiry: OrdSet::new(),
         }

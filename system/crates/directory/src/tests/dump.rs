@@ -6,11 +6,11 @@ use super::{
 /// All records, page by page.
 fn dumped(directory: &Directory) -> Vec<Record> {
     let starts = [
-        DumpPlace::Settings,
-        DumpPlace::Users(None),
-        DumpPlace::Groups(None),
-        DumpPlace::Images(None),
-        DumpPlace::Inboxes(None),
+        DumpCursor::Settings,
+        DumpCursor::Users(None),
+        DumpCursor::Groups(None),
+        DumpCursor::Images(None),
+        DumpCursor::Inboxes(None),
     ];
     let mut records = Vec::new();
     for mut place in starts {
@@ -19,7 +19,7 @@ fn dumped(directory: &Directory) -> Vec<Record> {
             let Some(last) = page.last() else { break };
             place = last.next();
             records.extend(page);
-            if matches!(place, DumpPlace::Users(None)) {
+            if matches!(place, DumpCursor::Users(None)) {
                 break;
             }
         }
@@ -202,7 +202,7 @@ fn a_page_of_a_dump_is_bounded_by_what_its_records_list() {
             fixture.directory.notify(&name(user), Notice::Refused { image, owner });
         }
     }
-    let page = fixture.directory.dump(&DumpPlace::Inboxes(None)).unwrap();
+    let page = fixture.directory.dump(&DumpCursor::Inboxes(None)).unwrap();
     assert_eq!(page.len(), 2);
     let weight: u64 = page.iter().map(Record::weight).sum();
     assert!(weight <= MAX_WEIGHT);

@@ -158,7 +158,7 @@ fn lists_of_what_one_owns_and_may_view_are_merged_page_by_page() {
         }
     }
     assert_eq!(seen, images);
-    let last = ListPlace { strangers: true, image: ImageId(u128::MAX) };
+    let last = ListCursor { strangers: true, image: ImageId(u128::MAX) };
     assert_eq!(fixture.directory.list(&name("ben"), Some(last), 3), ListPage::default());
     assert_eq!(fixture.directory.owned(&name("ben"), None, 10).len(), 4);
 }

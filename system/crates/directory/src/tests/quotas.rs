@@ -168,7 +168,7 @@ fn what_is_brought_back_counts_and_only_the_quotas_of_the_cluster_refuse_it() {
         fixture.image("anna", &[("ben", 1)]);
     }
     fixture.sets(Quota::ImagesPerUser, 1);
-    let records: Vec<Record> = [DumpPlace::Settings, DumpPlace::Users(None), DumpPlace::Images(None)]
+    let records: Vec<Record> = [DumpCursor::Settings, DumpCursor::Users(None), DumpCursor::Images(None)]
         .iter()
         .flat_map(|place| fixture.directory.dump(place).unwrap())
         .collect();

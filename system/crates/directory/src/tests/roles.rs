@@ -153,7 +153,7 @@ fn query_after(last: Option<&Query>, me: &UserName, image: ImageId) -> Option<(Q
         Some(Query::MyGroups(_)) => (question::GroupMembers { user, group, after: None }.into(), MEMBERS),
         Some(Query::GroupMembers(_)) => (question::JoinRequests { user, group, after: None }.into(), ADMINS),
         Some(Query::JoinRequests(_)) => (question::GroupImages { user, group, after: None }.into(), MEMBERS),
-        Some(Query::GroupImages(_)) => (question::Dump { from: DumpPlace::Settings }.into(), OPERATORS),
+        Some(Query::GroupImages(_)) => (question::Dump { from: DumpCursor::Settings }.into(), OPERATORS),
         Some(Query::Dump(_)) => (question::Limits.into(), OPERATORS),
         Some(Query::Limits(_)) => (question::Usage { user }.into(), USERS),
         Some(Query::Usage(_)) => (question::Blocked { user }.into(), USERS),

@@ -1,7 +1,7 @@
 //! Questions to the coordinator about sealing tasks.
 
 use serde::{Deserialize, Serialize};
-use veil_types::{NodeId, RequestId, codec::foreign};
+use veil_types::{NodeId, RequestId, codec::untrusted};
 
 use super::TaskRecord;
 
@@ -18,7 +18,7 @@ pub enum TaskRequest {
         /// The id of the request to seal. A task without one is not remembered.
         task: Option<RequestId>,
         /// Workers that just failed for this task.
-        #[serde(deserialize_with = "foreign::list::<_, _, AVOID_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, AVOID_MAX>")]
         avoid: Vec<NodeId>,
     },
     /// Waits for a limited time until a task is given to another worker.
@@ -31,7 +31,7 @@ pub enum TaskRequest {
     /// The clients have the results of these tasks.
     End {
         /// The ids of the requests to seal.
-        #[serde(deserialize_with = "foreign::list::<_, _, ENDED_MAX>")]
+        #[serde(deserialize_with = "untrusted::list::<_, _, ENDED_MAX>")]
         tasks: Vec<RequestId>,
     },
     /// Lists the tasks.

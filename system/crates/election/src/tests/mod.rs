@@ -4,7 +4,7 @@ mod search;
 
 use veil_types::codec;
 
-use self::search::{Machine, World, follow_one};
+use self::search::{ClusterState, Machine, follow_one};
 use super::*;
 use crate::mutant::{Mutant, is_found_by};
 
@@ -38,8 +38,8 @@ const LONG: Duration = Duration::from_secs(30);
 /// coordinator.
 fn search<M: Machine>() {
     for (loads, steps) in [(THREE, 6), (FOUR, 5)] {
-        World::<M>::new(loads).search(steps).unwrap();
-        let mut settled = World::<M>::new(loads);
+        ClusterState::<M>::new(loads).search(steps).unwrap();
+        let mut settled = ClusterState::<M>::new(loads);
         settled.pass(LONG, &[]).unwrap();
         let states = settled.search(steps).unwrap();
         assert!(states > 100, "only {states} states");
@@ -76,7 +76,7 @@ fn nothing_makes_a_node_coordinate_in_the_epoch_of_another() {
 /// The search above ends after a few steps. This begins with the states that nodes can be in after any number of them.
 fn recover<M: Machine>(elections: u64, step_of_four: usize) {
     for (loads, elections, step) in [(THREE, elections, 1), (FOUR, 1, step_of_four)] {
-        let combinations = World::<M>::recover(loads, elections, step).unwrap();
+        let combinations = ClusterState::<M>::recover(loads, elections, step).unwrap();
         assert!(combinations > 200, "only {combinations} combinations");
     }
 }
@@ -134,11 +134,11 @@ impl<const EAGER: bool> Machine for Broken<EAGER> {
 
 #[test]
 fn the_search_finds_strategies_that_elect_two_or_nobody() {
-    let searched = World::<Broken<false>>::new(THREE).search(1);
-    for nobody in [searched, World::<Broken<false>>::recover(THREE, 1, 1)].map(Result::unwrap_err) {
+    let searched = ClusterState::<Broken<false>>::new(THREE).search(1);
+    for nobody in [searched, ClusterState::<Broken<false>>::recover(THREE, 1, 1)].map(Result::unwrap_err) {
         assert!(nobody.contains("nobody is elected"), "{nobody}");
     }
-    let mut world = World::<Broken<true>>::new(THREE);
+    let mut world = ClusterState::<Broken<true>>::new(THREE);
     world.pass(LONG, &[]).unwrap();
     let two = world.search(1).unwrap_err();
     assert!(two.contains("two nodes coordinate"), "{two}");
@@ -159,7 +159,7 @@ fn planted_bugs_are_found() {
 
 /// The coordinator after the start, the one after its death, and how many nodes asked for votes meanwhile.
 fn succession<M: Machine>() -> (NodeId, NodeId, usize) {
-    let mut world = World::<M>::new(THREE);
+    let mut world = ClusterState::<M>::new(THREE);
     world.pass(LONG, &[]).unwrap();
     let first = world.coordinator().unwrap();
     world.crash(first.node);
@@ -180,7 +180,7 @@ fn the_least_loaded_node_coordinates_and_then_the_next_one() {
 
 #[test]
 fn whoever_is_next_in_line_and_dead_is_passed_over() {
-    let mut world = World::<NextInLine>::new(FOUR);
+    let mut world = ClusterState::<NextInLine>::new(FOUR);
     world.pass(LONG, &[]).unwrap();
     assert_eq!(world.coordinator().unwrap().node, 2);
     // Node 4 is next, and then node 3.
@@ -198,7 +198,7 @@ fn whoever_is_next_in_line_and_dead_is_passed_over() {
 #[test]
 fn nobody_waits_for_the_heartbeats_of_a_process_that_has_ended() {
     fn pause<M: Machine>() -> Duration {
-        let mut world = World::<M>::new(THREE);
+        let mut world = ClusterState::<M>::new(THREE);
         world.pass(LONG, &[]).unwrap();
         let first = world.coordinator().unwrap();
         world.crash(first.node);
@@ -216,7 +216,7 @@ fn nobody_waits_for_the_heartbeats_of_a_process_that_has_ended() {
 }
 
 fn split<M: Machine>() {
-    let mut world = World::<M>::new(THREE);
+    let mut world = ClusterState::<M>::new(THREE);
     world.pass(LONG, &[]).unwrap();
     world.pass(LONG, &[1]).unwrap();
     let mut both = world.coordinators();
@@ -249,14 +249,14 @@ fn messages_keep_their_format() {
         (Message::Probe { epoch }, &[4, 7, 2]),
     ] {
         assert_eq!(codec::encode(&message).unwrap(), bytes, "{message:?}");
-        assert_eq!(codec::foreign::decode::<Message>(bytes).unwrap(), message);
+        assert_eq!(codec::untrusted::decode::<Message>(bytes).unwrap(), message);
     }
 }
 
 #[test]
 fn a_line_of_successors_has_a_limit() {
     let line = |count| Message::Coordinator { epoch: Epoch::default(), line: vec![1; count] };
-    let decoded = |count| codec::foreign::decode::<Message>(&codec::encode(&line(count)).unwrap());
+    let decoded = |count| codec::untrusted::decode::<Message>(&codec::encode(&line(count)).unwrap());
     assert!(decoded(NODES_MAX).is_ok());
     assert!(decoded(NODES_MAX + 1).is_err());
 }

@@ -22,7 +22,7 @@ const EXPIRED: Duration = Duration::from_secs(3_600);
 /// Longer than a node waits for the coordinator.
 const A_WHILE: Duration = Duration::from_secs(4);
 /// More messages without a pause mean that the nodes never stop.
-const MOST_MESSAGES: usize = 10_000;
+const MAX_MESSAGES: usize = 10_000;
 
 /// A strategy that can be searched.
 pub trait Machine: Election + Clone + Eq + Hash {
@@ -38,7 +38,7 @@ pub type Sent = BTreeMap<&'static str, usize>;
 
 /// A cluster at one moment. Nodes are numbered from 1.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct World<M> {
+pub struct ClusterState<M> {
     /// The load of each node.
     loads: &'static [u32],
     timing: ElectionTiming,
@@ -62,7 +62,7 @@ fn index(node: NodeId) -> usize {
     node as usize - 1
 }
 
-impl<M: Machine> World<M> {
+impl<M: Machine> ClusterState<M> {
     /// All nodes have just started.
     pub fn new(loads: &'static [u32]) -> Self {
         Self {
@@ -137,7 +137,7 @@ impl<M: Machine> World<M> {
                     self.act(index(to), |machine, at| machine.hear(from, message, at))?;
                 }
             }
-            if count > MOST_MESSAGES {
+            if count > MAX_MESSAGES {
                 return Err("the nodes never stop talking".to_owned());
             }
         }

@@ -3,7 +3,6 @@
 
 mod change;
 mod content;
-mod trouble;
 
 use std::{
     collections::BTreeMap,
@@ -20,9 +19,9 @@ use std::{
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use rustix::io::Errno;
 use tokio::time::Instant;
 
-pub use self::trouble::DiskTrouble;
 use self::{
     change::{Fate, Pending},
     content::{Bytes, Content, Write},
@@ -180,7 +179,7 @@ impl SimulatedFiles {
 
     fn meet_trouble(&self) -> io::Result<()> {
         let trouble = *self.0.trouble.lock();
-        trouble::meet(trouble, &self.0.random).map_err(|error| self.fail(error))
+        meet(trouble, &self.0.random).map_err(|error| self.fail(error))
     }
 
     fn fail(&self, error: io::Error) -> io::Error {
@@ -361,3 +360,28 @@ impl StoredFile for Handle {
 
 #[cfg(test)]
 mod tests;
+
+/// One in this many writes and syncs is affected. A log writes and syncs in turn, so if all were affected, no sync
+/// would ever fail, because the write before it would have.
+const MET: u32 = 2;
+
+/// The trouble of a simulated disk. It affects half of the writes and syncs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskTrouble {
+    /// The operation takes this much longer.
+    Hangs(Duration),
+    /// The operation reports an error.
+    Fails,
+}
+
+/// Must be called before each write and sync.
+fn meet(trouble: Option<DiskTrouble>, random: &Mutex<ChaCha8Rng>) -> io::Result<()> {
+    // A healthy disk draws no random number, so that its world stays the same.
+    let met = trouble.filter(|_| random.lock().random_ratio(1, MET));
+    match met {
+        Some(DiskTrouble::Hangs(takes)) => executor::sleep(takes),
+        Some(DiskTrouble::Fails) => return Err(Errno::IO.into()),
+        None => {}
+    }
+    Ok(())
+}

@@ -157,7 +157,7 @@ fn ending() -> [SignalKind; 4] {
 
 /// For programs that shut down in an orderly way: waits until the program should end, or its terminal is
 /// closed.
-pub fn told_to_end() -> io::Result<impl Future<Output = ()>> {
+pub fn shutdown_signal() -> io::Result<impl Future<Output = ()>> {
     outlive_file_size_limit()?;
     let hang_up_is_ignored = ignored_signals() & (1 << (SignalKind::hangup().as_raw_value() - 1)) != 0;
     let mut waiting = Vec::new();

@@ -1,12 +1,12 @@
 //! Writes users' files. They are either complete or do not exist, however the program ends.
 
-mod beside;
 pub mod interrupt;
 pub mod secret;
+mod temporary;
 
 use std::{io, path::Path};
 
-pub use self::beside::{Beside, Existing, Readers, folder_of};
+pub use self::temporary::{Existing, Readers, TemporaryFile, folder_of};
 use veil_types::shown;
 
 /// A file that cannot be read or written.

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use super::{Beside, Existing, FileError, Readers};
+use super::{Existing, FileError, Readers, TemporaryFile};
 
 /// Maximum number of bytes that are read: a key of 64 digits, and some line breaks.
 const LIMIT: u64 = 1024;
@@ -24,7 +24,7 @@ pub fn create(path: &Path, text: &str) -> Result<Option<File>, FileError> {
 
 /// Creates a file with this mode, in the same way.
 pub fn create_with(path: &Path, text: &str, mode: u32) -> Result<Option<File>, FileError> {
-    let make = || match beside(path, text, mode)?.take_place(Existing::Kept) {
+    let make = || match beside(path, text, mode)?.persist(Existing::Kept) {
         Ok(file) => Ok(Some(file)),
         Err(taken) if taken.kind() == ErrorKind::AlreadyExists => Ok(None),
         Err(failed) => Err(failed),
@@ -34,7 +34,7 @@ pub fn create_with(path: &Path, text: &str, mode: u32) -> Result<Option<File>, F
 
 /// Atomically creates or replaces a file, and writes it to disk.
 pub fn replace(path: &Path, text: &str, mode: u32) -> Result<(), FileError> {
-    let make = || beside(path, text, mode)?.take_place(Existing::Replaced).map(drop);
+    let make = || beside(path, text, mode)?.persist(Existing::Replaced).map(drop);
     make().map_err(FileError::at(path))
 }
 
@@ -49,8 +49,8 @@ pub fn read_if_there(path: &Path) -> Result<Option<String>, FileError> {
 
 /// Creates the temporary file. It has the right mode from the beginning, and an interruption never leaves an
 /// incomplete key.
-fn beside(path: &Path, text: &str, mode: u32) -> std::io::Result<Beside> {
-    let mut beside = Beside::new(path, Readers::Owner)?;
+fn beside(path: &Path, text: &str, mode: u32) -> std::io::Result<TemporaryFile> {
+    let mut beside = TemporaryFile::new(path, Readers::Owner)?;
     writeln!(beside.file(), "{text}")?;
     if mode != PRIVATE {
         beside.set_mode(mode)?;

@@ -30,8 +30,8 @@ use veil_wire::{
     server::{Caller, Service},
 };
 
-use super::TASK_TIMEOUT;
-use crate::{cluster_port::CoordinatorLinks, health::Health, metrics::Metrics, tasks::Tasks};
+use super::{TASK_TIMEOUT, cluster_port::CoordinatorLinks, health::Health, tasks::Tasks};
+use crate::metrics::Metrics;
 
 /// How long another node may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(400);

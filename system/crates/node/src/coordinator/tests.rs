@@ -17,10 +17,8 @@ use veil_wire::{
     server::{Caller, Service, serve},
 };
 
-use super::*;
-use crate::{
-    cluster_port::CoordinatorLinks, health::Health, memory_log::SingleNode, metrics::Metrics, pool::Pool,
-};
+use super::{cluster_port::CoordinatorLinks, health::Health, *};
+use crate::{memory_log::SingleNode, metrics::Metrics, sealing::pool::Pool};
 
 const ASSIGN: TaskRequest = TaskRequest::Assign { task: Some(RequestId(9)), avoid: Vec::new() };
 

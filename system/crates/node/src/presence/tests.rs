@@ -4,7 +4,7 @@ use veil_crypto::identity::SessionToken;
 use veil_wire::client::Request;
 
 use super::*;
-use crate::size::memory_of_answer;
+use crate::service::size::memory_of_answer;
 
 const SECOND: Duration = Duration::from_secs(1);
 

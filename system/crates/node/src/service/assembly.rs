@@ -15,11 +15,14 @@ use veil_wire::{
     links::Links,
 };
 
-use super::ClientService;
+use super::{ClientService, admission::Admission, forward::Forwarder, newcomer::Newcomers};
 use crate::{
-    SharedKeys, admission::Admission, buffers::Buffers, coordinator::Coordinator, forward::Forwarder,
-    health::Health, metrics::Metrics, newcomer::Newcomers, pool::Pool, primary::Primary,
-    registrations::Registrations, rewrap::Rewrapper, sealing::Sealing, working::Working,
+    SharedKeys,
+    coordinator::{Coordinator, health::Health, primary::Primary},
+    limits::registrations::Registrations,
+    metrics::Metrics,
+    rewrap::Rewrapper,
+    sealing::{Sealing, Working, buffers::Buffers, pool::Pool},
 };
 
 /// What the service needs from the rest of the node.

@@ -12,10 +12,10 @@ use veil_directory::{Action, Actor, Change, Effect, InvitedRegistration, OpenVie
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::{Answer, Reply, ServiceError};
 
-use super::ClientService;
-use crate::{
+use super::{
+    ClientService,
     admission::{Known, Principal},
-    failure::{done_and_not_told, not_taken, refused},
+    failure::{done_without_result, not_taken, refused},
 };
 
 /// How long a change may wait for its commit before the client is told that its outcome is unknown.
@@ -76,7 +76,7 @@ impl ClientService {
                 Ok(Reply::Recorded { key, owner_key })
             }
             // No change that clients can request has this effect.
-            Effect::Rewrapped { .. } => Err(done_and_not_told(&"the answer belongs to another change")),
+            Effect::Rewrapped { .. } => Err(done_without_result(&"the answer belongs to another change")),
         }
     }
 
@@ -106,7 +106,7 @@ impl ClientService {
         if self.consensus.directory().image(image).is_none() {
             return Err(ServiceError::Declined(Refusal::AnsweredBefore { request }));
         }
-        self.keys.get().ring().unwrap(image, key).map_err(|error| done_and_not_told(&error))
+        self.keys.get().ring().unwrap(image, key).map_err(|error| done_without_result(&error))
     }
 
     /// Refuses a view if this node cannot release the key. Another node will lead soon, unless none can release it.

@@ -1,14 +1,18 @@
-//! Requests about the members of the cluster and its leader.
+//! Requests about the cluster: its members, its leader, the status of this node, and sealing tasks.
 
-use std::time::Duration;
+use std::{future::Future, time::Duration};
 
 use tokio::time::Instant;
-use veil_consensus::{ChangeError, TransferFailure};
+use veil_consensus::{BarrierError, ChangeError, TransferFailure};
 use veil_directory::{Actor, Permission};
+use veil_election::balance::{TaskAnswer, TaskRequest};
 use veil_types::{Member, NodeId};
-use veil_wire::client::{ADD_TIMEOUT_MAX_MS, Answer, Leadership, Reply, ServiceError, WATCH_TIMEOUT_MS};
+use veil_wire::client::{
+    ADD_TIMEOUT_MAX_MS, Answer, Leadership, NodeStatus, Reply, ServiceError, WATCH_TIMEOUT_MS,
+};
 
-use super::ClientService;
+use super::{ClientService, failure::not_leader};
+use crate::coordinator::primary::PrimaryTenure;
 
 impl ClientService {
     pub(super) async fn members(&self) -> Answer {
@@ -80,5 +84,96 @@ impl ClientService {
             ChangeError::OutcomeUnknown(reason) => ServiceError::OutcomeUnknown(reason),
             ChangeError::Unconfirmed(reason) => ServiceError::Unconfirmed(reason),
         }
+    }
+}
+
+impl ClientService {
+    pub(crate) fn status(&self) -> NodeStatus {
+        let progress = self.consensus.progress();
+        let (users, images) = self.consensus.directory().counts();
+        NodeStatus {
+            node: self.id,
+            disk: self.disk.to_string(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            leadership: self.consensus.leadership().borrow().clone(),
+            members: self.consensus.members(),
+            applied: progress.applied,
+            first_log: progress.first_log,
+            last_log: progress.last_log,
+            snapshot: progress.snapshot,
+            health: self.health.own(),
+            users: users as u64,
+            images: images as u64,
+            wrapping_keys: self.keys.get().ring().numbers().collect(),
+            alarms: self.alarms.active(),
+            clock_off_ms: self.consensus.clock().off_ms(),
+        }
+    }
+}
+
+/// How long a linearizable read may wait for a majority.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl ClientService {
+    /// Whether this node leads the log. For other tasks of a single node, ask the [primary](crate::coordinator::primary).
+    pub(super) fn leads(&self) -> bool {
+        self.consensus.leads()
+    }
+
+    /// Waits until a majority confirms that this node leads, and the local directory reflects every change acknowledged
+    /// before.
+    pub(super) async fn confirm(&self) -> Result<(), ServiceError> {
+        self.within_timeout(self.consensus.leader_barrier()).await
+    }
+
+    pub(super) async fn within_timeout(
+        &self,
+        barrier: impl Future<Output = Result<(), BarrierError>>,
+    ) -> Result<(), ServiceError> {
+        match tokio::time::timeout(READ_TIMEOUT, barrier).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(error)) => Err(self.not_confirmed(error).await),
+            Err(_) => Err(ServiceError::Unconfirmed(format!("no majority within {READ_TIMEOUT:?}"))),
+        }
+    }
+
+    pub(super) async fn not_leader(&self) -> ServiceError {
+        not_leader(self.id, self.consensus.leadership()).await
+    }
+
+    pub(super) async fn not_confirmed(&self, error: BarrierError) -> ServiceError {
+        match error {
+            BarrierError::NotLeader => self.not_leader().await,
+            BarrierError::Unconfirmed(reason) => ServiceError::Unconfirmed(reason),
+        }
+    }
+}
+
+impl ClientService {
+    /// Tells a coordinator which tasks this node is working on.
+    pub(super) async fn tell_work(&self, actor: Actor) -> Answer {
+        self.authorise(actor, &Permission::Operator).await?;
+        Ok(Reply::Working(self.sealing.working.tasks()))
+    }
+
+    /// Answers a client that asks this node as the leader.
+    pub(super) async fn ask_coordinator(&self, actor: Actor, request: TaskRequest) -> Answer {
+        let PrimaryTenure { node, .. } = self.primary.tenure().await?;
+        let permission = match request {
+            TaskRequest::Assign { .. } | TaskRequest::Await { .. } | TaskRequest::End { .. } => {
+                &Permission::AnyUser
+            }
+            TaskRequest::List => &Permission::Operator,
+        };
+        self.authorise(actor, permission).await?;
+        Ok(match self.coordinator.ask(request).await? {
+            TaskAnswer::Worker { node: worker } => {
+                let worker = self.consensus.members().into_iter().find(|member| member.id == worker);
+                // If the worker was just removed from the cluster, this node does the task.
+                Reply::Worker(worker.unwrap_or(node))
+            }
+            TaskAnswer::Ended => Reply::Done,
+            TaskAnswer::Tasks(tasks) => Reply::Tasks(tasks),
+        })
     }
 }

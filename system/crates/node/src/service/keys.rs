@@ -8,8 +8,7 @@ use veil_types::{
 };
 use veil_wire::client::{Answer, Reply, ServiceError};
 
-use super::ClientService;
-use crate::loading;
+use super::{ClientService, loading};
 
 impl ClientService {
     pub(super) async fn tell_keys(&self, actor: Actor) -> Answer {

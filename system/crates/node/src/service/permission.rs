@@ -2,7 +2,7 @@
 
 use veil_consensus::Time;
 use veil_crypto::identity::SessionToken;
-use veil_directory::{self as directory, Actor, Directory, Permission};
+use veil_directory::{Actor, Directory, Permission};
 use veil_types::UserName;
 use veil_wire::client::ServiceError;
 
@@ -51,7 +51,7 @@ impl ClientService {
         directory: &Directory,
         actor: Actor,
         up_to_date: bool,
-    ) -> Result<directory::Identity, ServiceError> {
+    ) -> Result<veil_directory::Identity, ServiceError> {
         let Time { now_ms, agreed } = self.consensus.time();
         // As long as it is unknown which clock is wrong, a session must be valid according to both.
         let now_ms = if agreed { now_ms } else { now_ms.max(directory.clock_ms()) };

@@ -8,11 +8,10 @@ use veil_directory::{Actor, Identity, Permission, Refusal};
 use veil_types::{ImageId, UserName};
 use veil_wire::client::{Answer, Holder, OnlinePeer, Reply, ServiceError};
 
-use super::ClientService;
+use super::{ClientService, admission::Principal};
 use crate::{
-    admission::Principal,
+    coordinator::primary::PrimaryTenure,
     presence::{Offer, Presence},
-    primary::PrimaryTenure,
 };
 
 /// Maximum number of peers that are named for one image.

@@ -31,7 +31,9 @@ use veil_wire::{
 
 use super::*;
 use crate::{
-    cluster_port::CoordinatorLinks, coordinator::Elections, memory_log::SingleNode, pool::Pool, tasks::Tasks,
+    coordinator::{Elections, cluster_port::CoordinatorLinks, tasks::Tasks},
+    memory_log::SingleNode,
+    sealing::pool::Pool,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -11,8 +11,8 @@ use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition}
 use serde::{Deserialize, Serialize};
 use veil_types::{ImageId, UserName, codec, shown};
 
-use super::{Item, Stamp};
-use crate::{database, transfer::SignedManifest};
+use super::{Item, Stamp, database};
+use crate::transfer::SignedManifest;
 
 const NAME: &str = "index.redb";
 /// The files by path. A new format needs a new name.

@@ -4,10 +4,14 @@
 //! that the peer knows is in the hidden folder `.veil`, and can be restored from the files.
 
 mod bell;
+pub(super) mod database;
 mod fetched_thumbnails;
 mod index;
+pub(super) mod live;
+pub(super) mod lock;
 mod originals;
 mod scan;
+pub(super) mod store;
 mod thumbnails;
 
 use std::{
@@ -30,7 +34,7 @@ pub use self::{
 };
 use veil_env::{
     FileError,
-    files::{Beside, Existing, Readers},
+    files::{Existing, Readers, TemporaryFile},
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{Home, UserError};
@@ -149,9 +153,9 @@ impl Library {
     pub fn put(&self, image: ImageId, title: &str, sealed: &[u8]) -> Result<PathBuf, FileError> {
         let path = self.path_for(image, title);
         let write = || -> io::Result<()> {
-            let mut file = Beside::new(&path, Readers::Usual)?;
+            let mut file = TemporaryFile::new(&path, Readers::Usual)?;
             file.file().write_all(sealed)?;
-            file.take_place(Existing::Replaced).map(drop)
+            file.persist(Existing::Replaced).map(drop)
         };
         write().map_err(FileError::at(&path))?;
         self.ring();

@@ -52,7 +52,6 @@ mod tests {
     use std::io::Cursor;
 
     use image::{ImageFormat, RgbImage};
-    
 
     use super::*;
 

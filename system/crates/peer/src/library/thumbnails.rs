@@ -12,7 +12,7 @@ use bytes::Bytes;
 use veil_crypto::{identity::KeyPair, seal::thumbnail};
 use veil_env::{
     FileError,
-    files::{Beside, Existing, Readers},
+    files::{Existing, Readers, TemporaryFile},
 };
 use veil_types::ImageId;
 use veil_user::UserError;
@@ -113,9 +113,9 @@ impl Library {
 /// Writes a file that only the user can read.
 pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
-        let mut file = Beside::new(path, Readers::Owner)?;
+        let mut file = TemporaryFile::new(path, Readers::Owner)?;
         file.file().write_all(bytes)?;
-        file.take_place(Existing::Replaced).map(drop)
+        file.persist(Existing::Replaced).map(drop)
     };
     write().map_err(FileError::at(path))
 }

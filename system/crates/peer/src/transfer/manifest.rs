@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::{KeyPair, PublicKey, SIGNATURE_LEN};
-use veil_env::files::{Beside, Existing, Readers, folder_of};
+use veil_env::files::{Existing, Readers, TemporaryFile, folder_of};
 use veil_types::{ImageId, codec};
 use veil_user::MAX_FILE_BYTES;
 
@@ -109,9 +109,9 @@ impl SignedManifest {
     /// If the file cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         fs::create_dir_all(folder_of(path))?;
-        let mut file = Beside::new(path, Readers::Owner)?;
+        let mut file = TemporaryFile::new(path, Readers::Owner)?;
         file.file().write_all(&codec::encode(self).map_err(io::Error::other)?)?;
-        file.take_place(Existing::Replaced).map(drop)
+        file.persist(Existing::Replaced).map(drop)
     }
 
     /// Reads it back. `None` if the file does not exist, or contains something else.

@@ -19,7 +19,6 @@ mod hash_cache;
 mod holding;
 mod incoming;
 mod manifest;
-mod outgoing;
 mod partial;
 mod permit;
 mod pieces;
@@ -28,19 +27,18 @@ mod rate;
 mod serve;
 mod source;
 mod thumbnail;
-mod wanted;
 
 #[cfg(test)]
 mod tests;
 
 use self::pieces::{piece_bytes, piece_count};
 pub use self::{
-    fetch::{Failure, FetchError, FetchProgress, Fetched, Fetching, fetch},
+    fetch::{Failure, FetchError, FetchProgress, Fetched, Fetching, Wanted, fetch},
     file_name::{file_name, image_in},
     hash_cache::HashCache,
     holding::{Holding, HoldingError},
     manifest::{BadManifest, Manifest, SignedManifest},
-    partial::{PartialError, foreign_part},
+    partial::{PartialError, unrelated_part},
     permit::Permit,
     pieces::{PIECE_LEN, PieceHashes},
     protocol::{MAX_PERMIT, TransferRefusal},
@@ -48,7 +46,6 @@ pub use self::{
     serve::{Holdings, ServeError, Serving, serve},
     source::{Connection, Source, SourceError},
     thumbnail::{BadThumbnail, SignedThumbnail},
-    wanted::Wanted,
 };
 pub use veil_wire::tls::peer::{
     KeysByName, LinkError, OtherKey, accept, accept_by_name, connect, connect_by_name,

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use veil_types::{ImageId, codec::foreign};
+use veil_types::{ImageId, codec::untrusted};
 
 use super::{SignedManifest, SignedThumbnail, piece_count};
 
@@ -25,7 +25,7 @@ pub(super) struct Request {
     pub permit: Bytes,
     pub want: Want,
     /// The pieces, in the order in which they are wanted. What is beyond the end of the file is left out.
-    #[serde(deserialize_with = "foreign::list::<_, _, MAX_RANGES>")]
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_RANGES>")]
     pub pieces: Vec<Range<u32>>,
 }
 

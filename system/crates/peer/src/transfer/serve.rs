@@ -6,15 +6,14 @@ use futures_util::{
     FutureExt as _, SinkExt as _, StreamExt as _,
     future::{BoxFuture, ready},
 };
-use tokio::{task::JoinHandle, time::timeout};
+use tokio::{io::AsyncWriteExt as _, task::JoinHandle, time::timeout};
 use veil_crypto::identity::PublicKey;
 use veil_env::{executor::spawn_blocking, network::BoxedStream};
 use veil_types::ImageId;
-use veil_wire::frame::{FrameStream, Link, WireError, from_frame, handshake, to_frame};
+use veil_wire::frame::{FrameStream, HEAD, Link, WireError, from_frame, handshake, head_of, to_frame};
 
 use super::{
-    Holding, RateLimit, SignedThumbnail,
-    outgoing::Outgoing,
+    Holding, PIECE_LEN, RateLimit, SignedThumbnail,
     protocol::{MAX_PERMIT, Request, SourceAnswer, TransferRefusal, Want},
 };
 
@@ -187,4 +186,49 @@ async fn in_turn(
     }
     let sent = timeout(options.timeout, sending).await.map_err(|_| ServeError::Stalled(options.timeout))?;
     Ok(sent.map_err(WireError::Io)?)
+}
+
+/// Some pieces of a file as they are sent, in memory that is used again for the next ones.
+#[derive(Debug, Default)]
+pub struct Outgoing {
+    /// Begins with a frame for each piece.
+    memory: Vec<u8>,
+    /// Length of these frames, bytes.
+    length: usize,
+}
+
+impl Outgoing {
+    /// Reads pieces, instead of those that are here. Returns `false` if the file cannot be read any more. Then the last
+    /// frame is empty, which tells the other side.
+    pub fn read(&mut self, holding: &Holding, pieces: &[u32]) -> bool {
+        self.length = 0;
+        let room = pieces.len() * (HEAD + PIECE_LEN);
+        if self.memory.len() < room {
+            self.memory = vec![0; room];
+        }
+        for &piece in pieces {
+            let (head, content) = self.memory[self.length..].split_at_mut(HEAD);
+            let length = holding.read(piece, content).unwrap_or(0);
+            head.copy_from_slice(&head_of(length));
+            self.length += HEAD + length;
+            if length == 0 {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Length of all frames, bytes.
+    pub fn length(&self) -> usize {
+        self.length
+    }
+
+    /// Sends the frames. Everything before them must have been sent.
+    ///
+    /// # Errors
+    /// If the connection breaks.
+    pub async fn send(&self, stream: &mut BoxedStream) -> io::Result<()> {
+        stream.write_all(&self.memory[..self.length]).await?;
+        stream.flush().await
+    }
 }

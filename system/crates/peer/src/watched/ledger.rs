@@ -15,7 +15,7 @@ use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition,
 use serde::{Deserialize, Serialize};
 use veil_types::{RequestId, codec};
 
-use crate::{database, library::Stamp};
+use crate::library::{Stamp, database};
 
 const NAME: &str = "watched.redb";
 /// The folders that were ever watched. Another format gets another name, here and below.

@@ -5,7 +5,6 @@
 
 mod ledger;
 mod look;
-mod not_now;
 mod notices;
 mod photo;
 
@@ -24,13 +23,12 @@ use veil_wire::client::NewImage;
 use self::{
     ledger::{Begun, Entry, Fate, Ledger, PhotoHash},
     look::{Found, Look, Memory, QUIET, before, list},
-    not_now::NotNow,
     notices::Notices,
-    photo::{Examined, Photo, examine},
+    photo::{Examined, NotNow, Photo, examine},
 };
 use crate::{
     Audience, Event, OnEvent, PeerError,
-    shelf::{Shelf, off_thread},
+    library::live::{LiveLibrary, off_thread},
 };
 
 /// How often the folder is checked without a notice from the system.
@@ -57,7 +55,7 @@ pub struct WatchRule {
 pub struct WatchedFolder {
     rule: WatchRule,
     me: LoggedIn,
-    shelf: Shelf,
+    live_library: LiveLibrary,
     ledger: Arc<Ledger>,
     cover: Arc<Cover>,
     on_event: OnEvent,
@@ -74,13 +72,13 @@ impl WatchedFolder {
     pub async fn new(
         rule: WatchRule,
         me: LoggedIn,
-        shelf: Shelf,
+        live_library: LiveLibrary,
         on_event: OnEvent,
     ) -> Result<Self, PeerError> {
         off_thread(move || {
             let folder = rule.folder.canonicalize().map_err(FileError::at(&rule.folder))?;
             list(&folder).map_err(FileError::at(&folder))?;
-            let library = shelf.library();
+            let library = live_library.library();
             if library.folder().canonicalize().is_ok_and(|library| library == folder) {
                 return Err(PeerError::WatchedLibrary { folder });
             }
@@ -89,7 +87,7 @@ impl WatchedFolder {
                 reason: format!("the list of sealed photos cannot be opened: {error}"),
             })?;
             let (ledger, cover) = (Arc::new(ledger), Arc::new(Cover::standard()));
-            Ok(Self { rule: WatchRule { folder, ..rule }, me, shelf, ledger, cover, on_event })
+            Ok(Self { rule: WatchRule { folder, ..rule }, me, live_library, ledger, cover, on_event })
         })
         .await?
     }
@@ -234,7 +232,7 @@ impl WatchedFolder {
         };
         let sealed = loop {
             let image_id = ImageId(noted.request.0);
-            if noted.again && self.shelf.find(image_id).is_some() {
+            if noted.again && self.live_library.find(image_id).is_some() {
                 // The peer was killed after it had saved the file.
                 break None;
             }
@@ -248,7 +246,7 @@ impl WatchedFolder {
             }
         };
         if let Some(Sealed { image, png }) = sealed {
-            let (library, title) = (self.shelf.library().clone(), title.clone());
+            let (library, title) = (self.live_library.library().clone(), title.clone());
             let put = move || library.put(image, &title, &png).map_err(|error| with_causes(&error));
             blocking(put).await?;
         }
@@ -262,7 +260,7 @@ impl WatchedFolder {
 
     /// Makes the thumbnail. The image is sealed even if this fails.
     async fn make_thumbnail(&self, image: ImageId, original: Bytes) {
-        let (library, me) = (self.shelf.library().clone(), self.me.clone());
+        let (library, me) = (self.live_library.library().clone(), self.me.clone());
         let shows_thumbnails = self.rule.shows_thumbnails;
         let make = move || match shows_thumbnails {
             true => {

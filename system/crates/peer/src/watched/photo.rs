@@ -8,11 +8,14 @@ use std::{
 
 use bytes::Bytes;
 use rustix::fs::OFlags;
+use veil_client::ClientError;
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, Original, OriginalError, SealedFile, without_metadata};
 use veil_env::os_error::with_causes;
-use veil_types::Media;
+use veil_types::{Media, shown};
+use veil_user::{NotSealed, UserError};
 
 use super::{
+    Problem,
     ledger::PhotoHash,
     look::{Found, Kind},
 };
@@ -101,6 +104,37 @@ fn read(found: &Found) -> io::Result<Option<Bytes>> {
     let mut bytes = Vec::with_capacity(found.stamp.bytes() as usize);
     (&mut file).take(found.stamp.bytes()).read_to_end(&mut bytes)?;
     Ok(is_same(file.metadata()?).then(|| bytes.into()))
+}
+
+/// Why photos are not sealed yet.
+pub enum NotNow {
+    /// The cluster does not answer. The task that watches the inbox informs the user.
+    Away,
+    /// Something is wrong with one photo.
+    Photo(Problem),
+    /// Something else is wrong, and would be with the other photos.
+    All(Problem),
+}
+
+impl From<Problem> for NotNow {
+    fn from(problem: Problem) -> Self {
+        Self::All(problem)
+    }
+}
+
+impl NotNow {
+    pub fn of((NotSealed::Nothing(error) | NotSealed::Unknown(error)): NotSealed, found: &Found) -> Self {
+        let reason = with_causes(&error);
+        match error {
+            UserError::Client(ClientError::BadOriginal(_) | ClientError::TooLarge { .. })
+            | UserError::Seal(_) => Self::Photo(format!("{}: {reason}", shown(&found.path))),
+            UserError::Client(error) if error.is_unanswered() => {
+                veil_env::debug!("{} is sealed later: {reason}", shown(&found.path));
+                Self::Away
+            }
+            _ => Self::All(reason),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Encodes and decodes everything that is stored or sent: bincode 2 in its standard configuration, with a
 //! size limit.
 
-pub mod foreign;
+pub mod untrusted;
 
 use serde::{Serialize, de::DeserializeOwned};
 

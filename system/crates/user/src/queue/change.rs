@@ -8,7 +8,7 @@ use veil_client::{Client, ClientError};
 use veil_directory::{AnswerRequest, AskForViews, SetGrant, SetGroupGrant};
 use veil_types::count_of;
 
-use crate::pending::Turn;
+use crate::device::pending::Turn;
 
 /// A change that can wait for the cluster. It is displayed as what the user wants, such as `grant ben 3 views of image …`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

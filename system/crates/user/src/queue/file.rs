@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use veil_env::files::{Beside, Existing, FileError, Readers};
+use veil_env::files::{Existing, FileError, Readers, TemporaryFile};
 use veil_types::{RequestId, codec};
 
 use super::QueuedChange;
@@ -80,10 +80,10 @@ pub(super) fn change<T>(folder: &Path, change: impl FnOnce(&mut Content) -> T) -
 
 fn write(path: &Path, content: &Content) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
-        let mut file = Beside::new(path, Readers::Owner)?;
+        let mut file = TemporaryFile::new(path, Readers::Owner)?;
         file.file().write_all(&[VERSION])?;
         file.file().write_all(&codec::encode(content).map_err(io::Error::other)?)?;
-        file.take_place(Existing::Replaced).map(drop)
+        file.persist(Existing::Replaced).map(drop)
     };
     write().map_err(FileError::at(path))
 }

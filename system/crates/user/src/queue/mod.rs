@@ -20,7 +20,7 @@ use veil_types::RequestId;
 
 use crate::{
     LoggedIn, UserError,
-    pending::{Outcome, Turn, is_out_of_time, lock, outcome},
+    device::pending::{Outcome, Turn, is_out_of_time, lock, outcome},
 };
 
 /// The changes of a user that wait for the cluster.

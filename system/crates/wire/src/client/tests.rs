@@ -166,7 +166,7 @@ fn golden_bytes_of_what_is_said_about_keys() {
 fn golden_bytes_of_what_is_asked_about_groups_images_and_inboxes() {
     let (user, group, image): (UserName, GroupName, _) =
         ("a".parse().unwrap(), "g".parse().unwrap(), ImageId(9));
-    let place = veil_directory::DumpPlace::Images(Some(image));
+    let place = veil_directory::DumpCursor::Images(Some(image));
     for (query, bytes) in [
         (Query::Owned(question::Owned { user: user.clone(), after: None }), &b"\x06\x01a\0"[..]),
         (Query::Details(question::Details { user: user.clone(), image }), b"\x07\x01a\x09"),

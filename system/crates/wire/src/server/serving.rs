@@ -20,7 +20,7 @@ use tokio::{
 };
 use tokio_util::codec::FramedRead;
 use veil_env::{executor, network::Standing};
-use veil_types::codec::{CodecError, foreign};
+use veil_types::codec::{CodecError, untrusted};
 
 use super::{Caller, HELLO_TIMEOUT, Opened, Service};
 use crate::{
@@ -229,7 +229,7 @@ impl<S: Service> Asking<S> {
                 },
                 Arrived::Announced { length, beginning } => {
                     let mut rest = &beginning[..];
-                    let id = foreign::decode_first(&mut rest)?;
+                    let id = untrusted::decode_first(&mut rest)?;
                     let admitted = Box::pin(self.clone().admit(beginning.slice_ref(rest), length));
                     waiting = Some(Waiting { id, length, admitted });
                     continue;

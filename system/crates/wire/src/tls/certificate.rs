@@ -146,9 +146,9 @@ impl PartialEq for Certificate {
 
 /// The certificate that is currently presented.
 #[derive(Debug)]
-pub(super) struct Shown(RwLock<Certificate>);
+pub(super) struct Presented(RwLock<Certificate>);
 
-impl Shown {
+impl Presented {
     pub(super) fn new(certificate: Certificate) -> Self {
         Self(RwLock::new(certificate))
     }
@@ -158,13 +158,13 @@ impl Shown {
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for Presented {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.now())
     }
 }
 
-impl ResolvesClientCert for Shown {
+impl ResolvesClientCert for Presented {
     fn resolve(&self, _hints: &[&[u8]], _schemes: &[rustls::SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.now())
     }
@@ -178,7 +178,7 @@ impl ResolvesClientCert for Shown {
 #[derive(Debug, Clone)]
 pub struct NodeTls {
     pub(super) authority: AuthorityCertificate,
-    pub(super) shown: Arc<Shown>,
+    pub(super) shown: Arc<Presented>,
 }
 
 impl NodeTls {
@@ -192,7 +192,7 @@ impl NodeTls {
         at: SystemTime,
     ) -> Result<Self, TlsError> {
         certificate.check_node(&authority, at)?;
-        Ok(Self { authority, shown: Arc::new(Shown::new(certificate)) })
+        Ok(Self { authority, shown: Arc::new(Presented::new(certificate)) })
     }
 
     /// Presents another certificate on new connections. Returns whether it differs from the current one.

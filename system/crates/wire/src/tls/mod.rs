@@ -27,7 +27,7 @@ use rustls::{
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::{
-    certificate::Shown,
+    certificate::Presented,
     trust::{Callers, NodeVerifier},
     verify::role_of,
 };
@@ -57,7 +57,7 @@ enum Dialling {
     /// In the same way for every address.
     Alike(Arc<ClientConfig>),
     /// By the authority that is remembered for the address.
-    FirstUse { known: Arc<dyn KnownNodes>, shown: Option<Arc<Shown>> },
+    FirstUse { known: Arc<dyn KnownNodes>, shown: Option<Arc<Presented>> },
 }
 
 impl Tls {
@@ -99,7 +99,7 @@ impl Tls {
         trust: Trust,
         certificate: Option<Certificate>,
     ) -> Result<Self, TlsError> {
-        let shown = certificate.map(Shown::new).map(Arc::new);
+        let shown = certificate.map(Presented::new).map(Arc::new);
         let verifier = match trust {
             Trust::Authority(authority) => NodeVerifier::Authority(authority),
             Trust::Fingerprint(fingerprint) => NodeVerifier::Fingerprint(fingerprint),
@@ -112,7 +112,7 @@ impl Tls {
     }
 }
 
-fn dialling(verifier: NodeVerifier, shown: Option<Arc<Shown>>) -> Result<ClientConfig, TlsError> {
+fn dialling(verifier: NodeVerifier, shown: Option<Arc<Presented>>) -> Result<ClientConfig, TlsError> {
     let config = ClientConfig::builder_with_provider(PROVIDER.clone())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()

@@ -167,7 +167,7 @@ async fn an_operator_cannot_pass_for_a_node() {
     assert!(refused.ends_with("its certificate is not a node's"), "{refused}");
     // Not even by a caller that does not verify the node.
     let node = scene.node(1);
-    let impostor = NodeTls { authority: node.authority, shown: Arc::new(Shown::new(shown)) };
+    let impostor = NodeTls { authority: node.authority, shown: Arc::new(Presented::new(shown)) };
     let impostor = Tls::clients(scene.inner(), &impostor).unwrap();
     let client = scene.client(Trust::Authority(scene.trusted()), None);
     assert_eq!(meet(&impostor, &client).await.1, Err("its certificate is not a node's".to_owned()));
@@ -184,7 +184,7 @@ async fn a_certificate_that_has_expired_or_does_not_hold_yet_is_refused() {
         let certificate = read(&scene.issue_from(CertificateRole::Node(1), from));
         let refused = NodeTls::new(scene.trusted(), certificate.clone(), SystemTime::now()).unwrap_err();
         assert!(refused.to_string().ends_with(said), "{refused}");
-        let late = NodeTls { authority: scene.trusted(), shown: Arc::new(Shown::new(certificate)) };
+        let late = NodeTls { authority: scene.trusted(), shown: Arc::new(Presented::new(certificate)) };
         let late = Tls::cluster(scene.inner(), &late).unwrap();
         let good = scene.cluster(2);
         assert!(meet(&late, &good).await.1.unwrap_err().ends_with(said));
@@ -246,7 +246,7 @@ async fn a_fingerprint_is_enough_to_know_a_cluster_by() {
     let mut issued = other.issue(CertificateRole::Node(1));
     let own = issued.certificate.find("-----END CERTIFICATE-----\n").unwrap() + 26;
     issued.certificate.replace_range(own.., &scene.authority.to_pem().certificate);
-    let shown = Arc::new(Shown::new(read(&issued)));
+    let shown = Arc::new(Presented::new(read(&issued)));
     let impostor = NodeTls { authority: scene.trusted(), shown };
     let impostor = Tls::clients(scene.inner(), &impostor).unwrap();
     let said = "its certificate is not valid: it is not of this cluster's authority";

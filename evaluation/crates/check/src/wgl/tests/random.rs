@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The most operations of a history: seven have 5,040 orders.
-const MOST: usize = 7;
+const MAX_OPERATIONS: usize = 7;
 
 /// How an object is played with.
 struct Game<M: Model> {
@@ -60,7 +60,7 @@ fn sketches<C: Clone + std::fmt::Debug>(
             wrong,
         },
     );
-    prop::collection::vec(sketch, 1..MOST)
+    prop::collection::vec(sketch, 1..MAX_OPERATIONS)
 }
 
 impl<M: Model + std::fmt::Debug> Game<M> {

@@ -65,18 +65,18 @@ impl StandIns {
         self.leadership.send_replace(Leadership { term: id, leader: Some(leader) });
     }
 
-    async fn play(&self, faults: &[Fault]) -> FaultLog {
-        self.play_and_tell(faults, mpsc::unbounded_channel().0).await
+    async fn inject_all(&self, faults: &[Fault]) -> FaultLog {
+        self.run_with_events(faults, mpsc::unbounded_channel().0).await
     }
 
-    async fn play_and_tell(&self, faults: &[Fault], told: mpsc::UnboundedSender<Event>) -> FaultLog {
+    async fn run_with_events(&self, faults: &[Fault], told: mpsc::UnboundedSender<Event>) -> FaultLog {
         let (cluster, leadership) = (self.cluster.clone(), self.leadership.subscribe());
         let targets = Targets { nodes: cluster, workers: 0, peers: None, database: None };
         inject_all(faults, 1, &targets, leadership, Instant::now(), self.load.subscribe(), told).await
     }
 
     /// Injects these faults, and ends the load when this many nodes were affected.
-    async fn play_until(&self, faults: &[Fault], affected: usize) -> FaultLog {
+    async fn run_until(&self, faults: &[Fault], affected: usize) -> FaultLog {
         let (told, mut events) = mpsc::unbounded_channel::<Event>();
         let ending = async {
             let mut seen = 0;
@@ -86,7 +86,7 @@ impl StandIns {
             }
             self.load.send_replace(Progress::Over);
         };
-        tokio::join!(self.play_and_tell(faults, told), ending).0
+        tokio::join!(self.run_with_events(faults, told), ending).0
     }
 }
 
@@ -123,7 +123,7 @@ async fn a_fault_that_is_not_injected_when_the_load_is_over_never_is() {
     // There is no leader, so the second fault waits for one.
     let leaderless = Fault { heal: None, ..kill(Target::Leader, 0, HOUR) };
     let faults = [late, leaderless];
-    let (log, ()) = tokio::join!(stage.play(&faults), end_when(&stage, || true));
+    let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, || true));
     assert_eq!((log.events, log.failures), (vec![], vec![]));
     assert!(began.elapsed() < HOUR);
 }
@@ -133,7 +133,7 @@ async fn without_a_coordinator_there_is_nobody_to_kill() {
     // The stand-ins do not answer, so no coordinator is known.
     let stage = StandIns::new(1).await;
     let faults = [kill(Target::Coordinator, 0, HOUR)];
-    let (log, ()) = tokio::join!(stage.play(&faults), end_when(&stage, || true));
+    let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, || true));
     assert_eq!((log.events, log.failures), (vec![], vec![]));
 }
 
@@ -142,7 +142,7 @@ async fn a_fault_that_was_due_a_moment_before_the_load_was_over_is_injected() {
     let stage = StandIns::new(1).await;
     stage.lead(1);
     stage.load.send_replace(Progress::Over);
-    let log = stage.play(&[kill(Target::Leader, 0, HOUR)]).await;
+    let log = stage.inject_all(&[kill(Target::Leader, 0, HOUR)]).await;
     assert_eq!(nodes_of(&log, EventKind::Fault), [1], "{log:?}");
     assert_eq!(nodes_of(&log, EventKind::Heal), [1], "{log:?}");
 }
@@ -152,7 +152,7 @@ async fn nothing_is_injected_once_the_load_was_cut_short() {
     let stage = StandIns::new(1).await;
     stage.lead(1);
     stage.load.send_replace(Progress::CutShort);
-    let log = stage.play(&[kill(Target::Leader, 0, HOUR)]).await;
+    let log = stage.inject_all(&[kill(Target::Leader, 0, HOUR)]).await;
     assert_eq!((log.events, log.failures), (vec![], vec![]));
 }
 
@@ -161,7 +161,7 @@ async fn a_fault_that_is_active_is_healed_at_once_when_the_load_is_over() {
     let stage = StandIns::new(1).await;
     let injected = || stage.cluster.is_down(1);
     let faults = [kill(Target::Node(1), 0, HOUR)];
-    let (log, ()) = tokio::join!(stage.play(&faults), end_when(&stage, injected));
+    let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, injected));
     assert_eq!(nodes_of(&log, EventKind::Fault), [1]);
     assert_eq!(nodes_of(&log, EventKind::Heal), [1]);
     assert!(log.failures.is_empty() && !stage.cluster.is_down(1));
@@ -178,7 +178,7 @@ async fn overlapping_random_faults_affect_different_nodes_and_wait_until_one_is_
     let stage = StandIns::new(3).await;
     let mut faults: Vec<_> = (0..4).map(|i| kill(Target::Random, i * 50, HOUR)).collect();
     faults[1].heal = Some(Duration::from_millis(300));
-    let log = stage.play_until(&faults, 4).await;
+    let log = stage.run_until(&faults, 4).await;
     let nodes: Vec<_> = injected(&log).into_iter().map(|(_, node)| node).collect();
     assert_eq!(nodes_of(&log, EventKind::Heal).len(), 4, "{log:?}");
     assert_eq!(BTreeSet::from_iter(&nodes[..3]).len(), 3, "{log:?}");
@@ -191,7 +191,7 @@ async fn overlapping_random_faults_affect_different_nodes_and_wait_until_one_is_
 async fn what_finds_no_free_node_until_the_load_is_over_is_not_injected() {
     let stage = StandIns::new(2).await;
     let faults: Vec<_> = (0..3).map(|_| kill(Target::Random, 0, HOUR)).collect();
-    let log = stage.play_until(&faults, 2).await;
+    let log = stage.run_until(&faults, 2).await;
     assert_eq!(nodes_of(&log, EventKind::Fault), [1, 2], "{log:?}");
     assert!(log.failures.is_empty(), "{log:?}");
 }
@@ -205,7 +205,7 @@ async fn a_fault_does_not_wait_for_ever_until_its_node_is_free() {
         kill(Target::Node(1), 0, HOUR),
         kill(Target::Node(2), long.as_millis() as u64, HOUR),
     ];
-    let log = stage.play_until(&faults, 2).await;
+    let log = stage.run_until(&faults, 2).await;
     assert_eq!(log.failures.len(), 1, "{log:?}");
     assert!(log.failures[0].contains("another fault affected n1 for 5 s after it was due"), "{log:?}");
 }
@@ -227,7 +227,7 @@ async fn all_leaves_out_who_is_down_and_the_leader_is_one_who_is_up() {
         tokio::time::sleep(Duration::from_millis(200)).await;
         stage.lead(2);
     };
-    let (log, ()) = tokio::join!(stage.play_until(&faults, 3), leading);
+    let (log, ()) = tokio::join!(stage.run_until(&faults, 3), leading);
     assert_eq!(injected(&log), [(0, 1), (1, 2), (2, 3)], "{:?}", log.failures);
     assert!(log.failures.is_empty(), "{log:?}");
 }
@@ -243,7 +243,7 @@ async fn a_minority_and_a_majority_are_drawn_from_the_seed() {
         let stage = StandIns::new(nodes).await;
         let down = || (1..=u64::from(nodes)).filter(|node| stage.cluster.is_down(*node)).count();
         let faults = [kill(target, 0, HOUR)];
-        let (log, ()) = tokio::join!(stage.play(&faults), end_when(&stage, || down() == count));
+        let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, || down() == count));
         assert_eq!(nodes_of(&log, EventKind::Fault).len(), count, "{target} of {nodes}");
         assert!(log.failures.is_empty(), "{:?}", log.failures);
     }
@@ -258,7 +258,7 @@ async fn a_fault_that_waits_for_a_healthy_cluster_spares_one_that_does_not_answe
         tokio::time::sleep(Duration::from_millis(300)).await;
         stage.load.send_replace(Progress::Over);
     };
-    let (log, ()) = tokio::join!(stage.play(&waiting), ending);
+    let (log, ()) = tokio::join!(stage.inject_all(&waiting), ending);
     assert_eq!((log.events, log.failures), (vec![], vec![]));
     assert!(!stage.cluster.is_down(1));
 }
@@ -267,7 +267,7 @@ async fn a_fault_that_waits_for_a_healthy_cluster_spares_one_that_does_not_answe
 async fn who_is_restarted_is_back_as_soon_as_it_has_ended() {
     let stage = StandIns::new(1).await;
     let restart = Fault { kind: Restart.into(), heal: None, ..kill(Target::Node(1), 0, HOUR) };
-    let log = stage.play(&[restart]).await;
+    let log = stage.inject_all(&[restart]).await;
     assert!(log.failures.is_empty(), "{:?}", log.failures);
     let [injected, healed] = &log.events[..] else { panic!("{:?}", log.events) };
     assert_eq!((injected.event, healed.event), (EventKind::Fault, EventKind::Heal));

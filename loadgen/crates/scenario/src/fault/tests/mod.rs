@@ -1,6 +1,6 @@
 //! Faults of links, tested with a fake cluster.
 
-mod paper;
+mod fake;
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use tokio::time::sleep;
 use veil_types::NodeId;
 
 use super::*;
-use paper::Paper;
+use fake::FakeCluster;
 
 const SILENT: Cut = Cut::Silent;
 
-fn effect_of(kind: impl Into<FaultKind>, paper: &Paper, node: NodeId) -> Box<dyn Effect> {
-    let nodes: Vec<NodeId> = paper.members().iter().map(|member| member.id).collect();
+fn effect_of(kind: impl Into<FaultKind>, fake: &FakeCluster, node: NodeId) -> Box<dyn Effect> {
+    let nodes: Vec<NodeId> = fake.members().iter().map(|member| member.id).collect();
     kind.into().effect(&nodes, node)
 }
 
@@ -61,38 +61,38 @@ async fn each_fault_disturbs_its_own_links_and_leaves_them_as_they_were() {
         (3, Bridge { cut: SILENT }.into(), both(&[(3, 2)])),
     ];
     for (nodes, kind, expected) in cases {
-        let paper = Paper::new(nodes);
-        let effect = effect_of(kind, &paper, if nodes == 5 { 4 } else { 3 });
-        effect.inject(&paper).await.unwrap();
-        assert_eq!(paper.disturbed(), expected, "{kind:?}");
-        effect.stay(&paper, Box::pin(async {})).await.unwrap();
-        effect.heal(&paper).await.unwrap();
-        assert_eq!(paper.disturbed(), [], "{kind:?}");
+        let fake = FakeCluster::new(nodes);
+        let effect = effect_of(kind, &fake, if nodes == 5 { 4 } else { 3 });
+        effect.inject(&fake).await.unwrap();
+        assert_eq!(fake.disturbed(), expected, "{kind:?}");
+        effect.stay(&fake, Box::pin(async {})).await.unwrap();
+        effect.heal(&fake).await.unwrap();
+        assert_eq!(fake.disturbed(), [], "{kind:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cut_is_silent_or_resets_as_it_is_told() {
     for (cut, cuts, resets) in [(Cut::Silent, 1, 0), (Cut::Reset, 0, 1)] {
-        let paper = Paper::new(3);
-        effect_of(Partition { cut }, &paper, 1).inject(&paper).await.unwrap();
-        assert_eq!(paper.links.shape((1, 2)), Shape { cuts, resets, ..Shape::default() });
+        let fake = FakeCluster::new(3);
+        effect_of(Partition { cut }, &fake, 1).inject(&fake).await.unwrap();
+        assert_eq!(fake.links.shape((1, 2)), Shape { cuts, resets, ..Shape::default() });
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_two_faults_cut_is_open_when_both_are_healed() {
-    let paper = Paper::new(3);
-    let first = effect_of(Partition { cut: SILENT }, &paper, 1);
-    let second = effect_of(Ignore { cut: SILENT }, &paper, 2);
-    first.inject(&paper).await.unwrap();
-    second.inject(&paper).await.unwrap();
-    first.heal(&paper).await.unwrap();
+    let fake = FakeCluster::new(3);
+    let first = effect_of(Partition { cut: SILENT }, &fake, 1);
+    let second = effect_of(Ignore { cut: SILENT }, &fake, 2);
+    first.inject(&fake).await.unwrap();
+    second.inject(&fake).await.unwrap();
+    first.heal(&fake).await.unwrap();
     // The other fault only affects n1 and n2, so n1 and n3 must be connected again.
-    first.verify_healed(&paper, &healthy).await.unwrap();
-    assert!(paper.links.shape((1, 2)).is_cut() && !paper.links.shape((1, 3)).is_cut());
-    second.heal(&paper).await.unwrap();
-    assert_eq!(paper.disturbed(), []);
+    first.verify_healed(&fake, &healthy).await.unwrap();
+    assert!(fake.links.shape((1, 2)).is_cut() && !fake.links.shape((1, 3)).is_cut());
+    second.heal(&fake).await.unwrap();
+    assert_eq!(fake.disturbed(), []);
 }
 
 #[tokio::test(start_paused = true)]
@@ -106,26 +106,26 @@ async fn a_cut_that_lets_a_connection_through_is_found() {
         Bridge { cut: SILENT }.into(),
     ];
     for kind in kinds {
-        let mut paper = Paper::new(5);
-        let effect = effect_of(kind, &paper, 1);
-        let before = effect.verify(&paper, &healthy).await;
+        let mut fake = FakeCluster::new(5);
+        let effect = effect_of(kind, &fake, 1);
+        let before = effect.verify(&fake, &healthy).await;
         assert!(matches!(before, Err(FaultError::NotCut { .. })), "{kind:?}: {before:?}");
-        effect.inject(&paper).await.unwrap();
-        effect.verify(&paper, &healthy).await.unwrap();
-        paper.lie = Some(true);
-        assert!(matches!(effect.verify(&paper, &healthy).await, Err(FaultError::NotCut { .. })), "{kind:?}");
+        effect.inject(&fake).await.unwrap();
+        effect.verify(&fake, &healthy).await.unwrap();
+        fake.lie = Some(true);
+        assert!(matches!(effect.verify(&fake, &healthy).await, Err(FaultError::NotCut { .. })), "{kind:?}");
     }
 }
 
 /// Each probe is a TLS handshake. Several at once would delay users, which would look like an effect of the fault.
 #[tokio::test(start_paused = true)]
 async fn links_are_probed_one_shortly_after_the_other() {
-    let paper = Paper::new(5);
-    let partition = effect_of(Partition { cut: SILENT }, &paper, 1);
-    partition.inject(&paper).await.unwrap();
-    partition.heal(&paper).await.unwrap();
-    partition.verify_healed(&paper, &healthy).await.unwrap();
-    let probed = paper.probed.lock();
+    let fake = FakeCluster::new(5);
+    let partition = effect_of(Partition { cut: SILENT }, &fake, 1);
+    partition.inject(&fake).await.unwrap();
+    partition.heal(&fake).await.unwrap();
+    partition.verify_healed(&fake, &healthy).await.unwrap();
+    let probed = fake.probed.lock();
     assert_eq!(probed.len(), 8);
     let apart: Vec<_> = probed.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert!(apart.iter().all(|apart| *apart >= Duration::from_millis(10)), "{apart:?}");
@@ -133,49 +133,49 @@ async fn links_are_probed_one_shortly_after_the_other() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cut_that_takes_other_links_along_is_found() {
-    let mut paper = Paper::new(5);
-    let halves = effect_of(Halves { cut: SILENT }, &paper, 1);
-    halves.inject(&paper).await.unwrap();
-    halves.verify(&paper, &healthy).await.unwrap();
+    let mut fake = FakeCluster::new(5);
+    let halves = effect_of(Halves { cut: SILENT }, &fake, 1);
+    halves.inject(&fake).await.unwrap();
+    halves.verify(&fake, &healthy).await.unwrap();
     // n5, in the larger half, does not answer, although no fault affects it.
-    paper.lie = Some(false);
-    let error = halves.verify(&paper, &healthy).await.unwrap_err();
+    fake.lie = Some(false);
+    let error = halves.verify(&fake, &healthy).await.unwrap_err();
     assert!(matches!(error, FaultError::StillCut { .. }), "{error}");
     // The effects of other faults are not reported as errors.
-    halves.verify(&paper, &|_| false).await.unwrap();
+    halves.verify(&fake, &|_| false).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_heal_that_does_not_heal_is_found_unless_something_else_is_wrong() {
     for kind in [Partition { cut: SILENT }.into(), slow(50)] {
-        let mut paper = Paper::new(3);
-        let effect = effect_of(kind, &paper, 1);
-        effect.inject(&paper).await.unwrap();
-        effect.heal(&paper).await.unwrap();
-        effect.verify_healed(&paper, &healthy).await.unwrap();
-        paper.lie = Some(false);
-        let error = effect.verify_healed(&paper, &healthy).await.unwrap_err();
+        let mut fake = FakeCluster::new(3);
+        let effect = effect_of(kind, &fake, 1);
+        effect.inject(&fake).await.unwrap();
+        effect.heal(&fake).await.unwrap();
+        effect.verify_healed(&fake, &healthy).await.unwrap();
+        fake.lie = Some(false);
+        let error = effect.verify_healed(&fake, &healthy).await.unwrap_err();
         assert!(matches!(error, FaultError::StillCut { .. }), "{error}");
-        effect.verify_healed(&paper, &|node| node == 1).await.unwrap();
+        effect.verify_healed(&fake, &|node| node == 1).await.unwrap();
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_link_is_timed() {
-    let mut paper = Paper::new(3);
-    let effect = effect_of(slow(50), &paper, 1);
-    effect.inject(&paper).await.unwrap();
-    effect.verify(&paper, &healthy).await.unwrap();
-    paper.lie = Some(true);
-    let error = effect.verify(&paper, &healthy).await.unwrap_err();
+    let mut fake = FakeCluster::new(3);
+    let effect = effect_of(slow(50), &fake, 1);
+    effect.inject(&fake).await.unwrap();
+    effect.verify(&fake, &healthy).await.unwrap();
+    fake.lie = Some(true);
+    let error = effect.verify(&fake, &healthy).await.unwrap_err();
     assert!(matches!(error, FaultError::NotSlow { took: Duration::ZERO, .. }), "{error}");
 
-    paper.lie = None;
-    effect.heal(&paper).await.unwrap();
-    effect.verify_healed(&paper, &healthy).await.unwrap();
+    fake.lie = None;
+    effect.heal(&fake).await.unwrap();
+    effect.verify_healed(&fake, &healthy).await.unwrap();
     // Something unknown still causes a delay.
-    paper.lag = Duration::from_millis(60);
-    let error = effect.verify_healed(&paper, &healthy).await.unwrap_err();
+    fake.lag = Duration::from_millis(60);
+    let error = effect.verify_healed(&fake, &healthy).await.unwrap_err();
     assert!(matches!(error, FaultError::StillSlow { .. }), "{error}");
 }
 
@@ -183,24 +183,24 @@ async fn a_slow_link_is_timed() {
 async fn flapping_links_are_cut_half_of_the_time_and_open_in_the_end() {
     let period = Duration::from_secs(1);
     for lasts_ms in [300, 700, 9_700, 10_200] {
-        let paper = Paper::new(3);
-        let effect = effect_of(Flapping { period: Period(period), cut: SILENT }, &paper, 2);
-        effect.inject(&paper).await.unwrap();
+        let fake = FakeCluster::new(3);
+        let effect = effect_of(Flapping { period: Period(period), cut: SILENT }, &fake, 2);
+        effect.inject(&fake).await.unwrap();
         let (mut cut, mut looks) = (0, 0);
         let watching = async {
             loop {
                 sleep(Duration::from_millis(10)).await;
                 looks += 1;
-                cut += u32::from(paper.links.shape((1, 2)).is_cut());
+                cut += u32::from(fake.links.shape((1, 2)).is_cut());
             }
         };
         let lasts = Box::pin(sleep(Duration::from_millis(lasts_ms)));
         tokio::select! {
-            stood = effect.stay(&paper, lasts) => stood.unwrap(),
+            stood = effect.stay(&fake, lasts) => stood.unwrap(),
             () = watching => {}
         }
-        effect.heal(&paper).await.unwrap();
-        assert_eq!(paper.disturbed(), [], "after {lasts_ms} ms");
+        effect.heal(&fake).await.unwrap();
+        assert_eq!(fake.disturbed(), [], "after {lasts_ms} ms");
         if lasts_ms > 9_000 {
             let share = f64::from(cut) / f64::from(looks);
             assert!((0.45..0.55).contains(&share), "cut for {share} of the time");
@@ -212,19 +212,19 @@ async fn flapping_links_are_cut_half_of_the_time_and_open_in_the_end() {
 async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     for period_ms in [100, 400, 1_000, 5_000] {
         let kind = Flapping { period: Period(Duration::from_millis(period_ms)), cut: SILENT };
-        let paper = Paper::new(3);
-        let effect = effect_of(kind, &paper, 2);
-        effect.inject(&paper).await.unwrap();
+        let fake = FakeCluster::new(3);
+        let effect = effect_of(kind, &fake, 2);
+        effect.inject(&fake).await.unwrap();
         let mut verified = Ok(());
-        let until = async { verified = effect.verify(&paper, &healthy).await };
-        effect.stay(&paper, Box::pin(until)).await.unwrap();
+        let until = async { verified = effect.verify(&fake, &healthy).await };
+        effect.stay(&fake, Box::pin(until)).await.unwrap();
         verified.unwrap_or_else(|error| panic!("every {period_ms} ms: {error}"));
     }
     let kind = Flapping { period: Period(Duration::from_secs(1)), cut: SILENT };
     for (lie, expected) in [(true, "still came through"), (false, "connections still fail")] {
-        let mut paper = Paper::new(3);
-        paper.lie = Some(lie);
-        let error = effect_of(kind, &paper, 2).verify(&paper, &healthy).await.unwrap_err().to_string();
+        let mut fake = FakeCluster::new(3);
+        fake.lie = Some(lie);
+        let error = effect_of(kind, &fake, 2).verify(&fake, &healthy).await.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -10,7 +10,7 @@ use veil_env::disk::SegmentFile;
 use super::{
     batch,
     error::LogError,
-    keeper::Segment,
+    maintenance::Segment,
     record::{Damage, Span},
 };
 

@@ -19,7 +19,7 @@ use super::{
     batch::{BatchWriter, RESERVE},
     error::LogError,
     index::{EntryLocation, Index, IndexChange},
-    keeper::{Keeper, Segment, make},
+    maintenance::{Maintenance, Segment, make},
     record::{Damage, HEAD, LogRecord, Span},
 };
 use crate::raft::types::{DiskId, LogId, Vote};
@@ -99,7 +99,7 @@ fn change(record: &LogRecord<'_>, segment: u64, span: Span) -> Option<IndexChang
 
 /// The log on disk, opened for writing.
 pub struct Journal {
-    keeper: Keeper,
+    maintenance: Maintenance,
     index: Arc<RwLock<Index>>,
     /// Includes the records in `batch`.
     state: State,
@@ -128,7 +128,7 @@ impl Journal {
         let mut found = Found::default();
         found.read_all(&*segments)?;
         let Found { state, mut index, newest, sequence, left } = found;
-        let keeper = Keeper::start(segments.clone(), length)?;
+        let maintenance = Maintenance::start(segments.clone(), length)?;
         let is_new = newest.is_none();
         let (segment, end, continued) = match newest {
             Some(newest) => {
@@ -141,10 +141,10 @@ impl Journal {
                 (segment, HEAD as u64, false)
             }
         };
-        keeper.remove(left);
-        keeper.prepare(segment.number + 1);
+        maintenance.remove(left);
+        maintenance.prepare(segment.number + 1);
         let mut journal = Self {
-            keeper,
+            maintenance,
             index: Arc::new(RwLock::new(index)),
             state,
             segment,
@@ -240,13 +240,13 @@ impl Journal {
             let reason = format!("an entry of {record} bytes, a segment has at most {LARGEST}");
             return Err(io::Error::other(reason));
         }
-        self.keeper.take(self.segment.number + 1, least)
+        self.maintenance.take(self.segment.number + 1, least)
     }
 
     /// Continues in this segment.
     fn begin(&mut self, segment: Segment) -> io::Result<()> {
         self.index.write().add_file(segment.clone());
-        self.keeper.prepare(segment.number + 1);
+        self.maintenance.prepare(segment.number + 1);
         (self.segment, self.end) = (segment, HEAD as u64);
         let state = self.state.clone();
         state.opening().try_for_each(|record| self.put(&record))
@@ -293,7 +293,7 @@ impl Journal {
             }
         };
         if !unused.is_empty() {
-            self.keeper.remove(unused);
+            self.maintenance.remove(unused);
         }
         Ok(())
     }

@@ -6,10 +6,12 @@
 mod batch;
 mod error;
 mod extent;
+pub(super) mod housekeeping;
 mod index;
 mod journal;
-mod keeper;
+mod maintenance;
 mod record;
+pub(super) mod retention;
 mod storage;
 mod tail;
 #[cfg(test)]
@@ -41,7 +43,7 @@ use self::{
     writer::{Flushed, Write, write_orders},
 };
 use super::{
-    pace::Pace,
+    election::pace::Pace,
     types::{DiskId, Entry, LogId},
 };
 use crate::stages::Stages;

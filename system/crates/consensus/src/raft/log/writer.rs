@@ -13,7 +13,7 @@ use veil_env::executor;
 use super::{journal::Journal, record::LogRecord, tail::Tail};
 use crate::{
     raft::{
-        pace::Pace,
+        election::pace::Pace,
         types::{LogId, TypeConfig, Vote},
     },
     stages::{Moment, Stages, WriteStage},

@@ -14,13 +14,14 @@ use openraft::{
 use tokio::time::Instant;
 use veil_wire::connection::CallError;
 
-use super::{MemberLink, RpcError, failed, unexpected};
+use super::{
+    MemberLink, RpcError, failed,
+    message::{ClusterAnswer, RaftMessage},
+    unexpected,
+};
 use crate::{
     WriteStage,
-    raft::{
-        message::{ClusterAnswer, RaftMessage},
-        types::{LogId, TypeConfig},
-    },
+    raft::types::{LogId, TypeConfig},
 };
 
 /// Time limit for a follower to write a batch of entries. Heartbeats have a shorter limit, set by Raft.

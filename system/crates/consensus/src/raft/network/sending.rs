@@ -10,9 +10,12 @@ use openraft::{
 use veil_env::executor;
 use veil_wire::alarm::Alarm;
 
-use super::{MemberLink, PIECE_TIMEOUT, RpcError, unexpected};
-use crate::raft::{
+use super::{
+    MemberLink, PIECE_TIMEOUT, RpcError,
     message::{ClusterAnswer, RaftMessage, SnapshotPiece},
+    unexpected,
+};
+use crate::raft::{
     snapshot::{Chunks, SnapshotError, StoredSnapshot, header},
     types::{TypeConfig, Vote},
 };

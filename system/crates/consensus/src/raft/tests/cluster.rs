@@ -52,7 +52,7 @@ impl Ways {
         });
     }
 
-    pub fn mend(&self) {
+    pub fn heal(&self) {
         self.shape.send_replace(Shape::default());
     }
 
@@ -197,7 +197,7 @@ impl Cluster {
     }
 
     /// Replaces the disk of a stopped node with a copy.
-    pub fn put_back(&mut self, id: NodeId, copy: Memory) {
+    pub fn restore(&mut self, id: NodeId, copy: Memory) {
         self.disks.insert(id, copy);
     }
 

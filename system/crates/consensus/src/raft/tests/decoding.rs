@@ -9,7 +9,7 @@ use veil_types::{
     ImageId, Member, RequestId, UserName,
     codec::{
         self,
-        foreign::{DEPTH, Malformed, decode},
+        untrusted::{DEPTH, Malformed, decode},
     },
 };
 use veil_wire::{

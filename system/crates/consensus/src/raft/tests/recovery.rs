@@ -9,7 +9,7 @@ use veil_types::{Member, NodeId, codec};
 use super::{cluster::Cluster, *};
 use crate::raft::{
     log::{Journal, LogRecord, State},
-    message::ClusterAnswer,
+    network::message::ClusterAnswer,
     snapshot::{MachineState, SnapshotStore},
     types::{Entry, LogId, MemberRecord, Membership, Proposal, StoredMembership},
 };
@@ -135,7 +135,7 @@ async fn only_who_means_the_disk_from_before_a_recovery_is_told_of_it() {
     }
     let disk = cluster.copy_of_disk(1);
     survivor(&disk).unwrap().recover(disk_id(7)).unwrap();
-    cluster.put_back(1, disk);
+    cluster.restore(1, disk);
     cluster.start_node(1).await;
     cluster.write(100).await;
     let node = &cluster.nodes[&1].consensus;

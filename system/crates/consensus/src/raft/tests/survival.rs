@@ -122,7 +122,7 @@ async fn a_leader_that_hears_nobody_says_so_and_another_one_is_elected() {
     let request = RequestId::new(system_clock()(), 7);
     let refused = cluster.nodes[&deaf].consensus.propose(request, Actor::Operator, rewrap()).await;
     assert_eq!(refused, Err(ProposeError::NotLeader));
-    cluster.ways.mend();
+    cluster.ways.heal();
     cluster.write(100).await;
     cluster.converge().await;
 }
@@ -148,7 +148,7 @@ async fn a_leader_that_hears_again_before_another_was_elected_leads_on() {
     until(|| (leader.progress().last_log > before).then_some(())).await;
     cluster.ways.deafen(deaf);
     until(|| leader.is_silent().then_some(())).await;
-    cluster.ways.mend();
+    cluster.ways.heal();
     writing.await.unwrap();
     cluster.write(100).await;
     assert_eq!(cluster.leader(), Some((term, deaf)));
@@ -170,7 +170,7 @@ async fn where_the_successor_is_lost_as_it_takes_over_another_one_is_elected_at_
     let elected = tokio::time::timeout(NO_LEASE, cluster.leader_after(term)).await;
     assert_eq!(elected.expect("the old leader holds on to its lease").1, last);
     cluster.write(100).await;
-    cluster.ways.mend();
+    cluster.ways.heal();
     cluster.converge().await;
 }
 
@@ -300,7 +300,7 @@ async fn a_follower_that_reads_slowly_gets_a_snapshot_when_the_leader_has_let_go
     until(|| (consensus.housekeeping.log.first()? > slow.progress().last_log + 1).then_some(())).await;
     assert!(slow.progress().last_log > 100, "it was served from the log");
     // From now on, only a snapshot helps.
-    cluster.ways.mend();
+    cluster.ways.heal();
     drop(load);
     cluster.converge().await;
 }

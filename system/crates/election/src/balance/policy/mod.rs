@@ -2,20 +2,9 @@
 //!
 //! To add a policy, write its file, and add it to [`PolicyName`].
 
-mod cpu_load_average;
-mod health;
-mod least_loaded;
-mod random;
-mod round_robin;
-mod two_choices;
-
 use serde::{Deserialize, Serialize};
 use veil_types::NodeId;
 
-use self::{
-    cpu_load_average::CpuLoadAverage, health::Health, least_loaded::LeastLoaded, random::Random,
-    round_robin::RoundRobin, two_choices::TwoChoices,
-};
 use super::HealthSample;
 
 /// A node that can do a task.
@@ -116,3 +105,103 @@ fn place(random: u64, count: usize) -> usize {
 
 #[cfg(test)]
 mod tests;
+
+/// Chooses the lowest processor time in the last seconds for each sealing thread, and ignores everything else. By
+/// default, a node has one thread for each processor that it may use, even in a container. So a small node is not
+/// mistaken for an idle one.
+///
+/// This is how simple systems balance their load. All tasks go to the same node until its average has risen. This
+/// policy exists for comparisons.
+struct CpuLoadAverage;
+
+impl Policy for CpuLoadAverage {
+    fn choose(&mut self, candidates: &[Candidate], _random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        lowest(candidates, |candidate| candidate.cpu_average / candidate.sample.workers.max(1) as f32)
+    }
+}
+
+/// Chooses by the [health score](super::HealthSample::score), and by the tasks that were assigned since it was
+/// measured.
+///
+/// Two rules keep a burst of tasks from all going to the node that looked best before. Old measurements count less:
+/// with age, the average of all nodes gradually replaces them. And every task since the measurement worsens the score
+/// of its node by the average duration of a seal on all nodes. The duration on the node itself includes the time in the
+/// queue, so with it, the other nodes would get too many tasks.
+struct Health;
+
+impl Policy for Health {
+    fn choose(&mut self, candidates: &[Candidate], _random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        let average = |value: fn(&Candidate) -> f32| {
+            candidates.iter().map(value).sum::<f32>() / candidates.len().max(1) as f32
+        };
+        let (score, latency) =
+            (average(|candidate| candidate.sample.score()), average(|candidate| candidate.sample.latency()));
+        lowest(candidates, |candidate| {
+            let Candidate { sample, trust, assigned, .. } = *candidate;
+            sample.score() * trust + score * (1.0 - trust) + latency * sample.each_thread(assigned)
+        })
+    }
+}
+
+/// Chooses the fewest tasks for each sealing thread. If several are equal, one of them is chosen at random.
+struct LeastLoaded;
+
+impl Policy for LeastLoaded {
+    fn choose(&mut self, candidates: &[Candidate], random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        let fewest = candidates.iter().map(Candidate::tasks).min_by(f32::total_cmp)?;
+        let equals: Vec<NodeId> = candidates
+            .iter()
+            .filter(|candidate| candidate.tasks() <= fewest)
+            .map(|candidate| candidate.node)
+            .collect();
+        match equals.as_slice() {
+            [] => None,
+            [only] => Some(*only),
+            equals => Some(equals[place(random(), equals.len())]),
+        }
+    }
+}
+
+/// Chooses each node with the same probability, however busy it is.
+struct Random;
+
+impl Policy for Random {
+    fn choose(&mut self, candidates: &[Candidate], random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        if candidates.is_empty() {
+            return None;
+        }
+        Some(candidates[place(random(), candidates.len())].node)
+    }
+}
+
+/// Chooses the nodes in turn, in the order of their numbers, however busy they are.
+#[derive(Default)]
+struct RoundRobin {
+    last: NodeId,
+}
+
+impl Policy for RoundRobin {
+    fn choose(&mut self, candidates: &[Candidate], _random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        let next = candidates.iter().find(|candidate| candidate.node > self.last).or(candidates.first())?;
+        self.last = next.node;
+        Some(next.node)
+    }
+}
+
+/// Draws two different nodes, and chooses the one with fewer tasks for each sealing thread.
+///
+/// Even with old measurements, no node gets most of the tasks, because it is only drawn now and then.
+struct TwoChoices;
+
+impl Policy for TwoChoices {
+    fn choose(&mut self, candidates: &[Candidate], random: &mut dyn FnMut() -> u64) -> Option<NodeId> {
+        let count = candidates.len();
+        if count < 2 {
+            return candidates.first().map(|candidate| candidate.node);
+        }
+        let first = place(random(), count);
+        let second = (first + 1 + place(random(), count - 1)) % count;
+        let (first, second) = (&candidates[first], &candidates[second]);
+        Some(if second.tasks() < first.tasks() { second.node } else { first.node })
+    }
+}

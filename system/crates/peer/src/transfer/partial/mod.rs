@@ -320,7 +320,7 @@ impl PartialFile {
 
 /// The file that a transfer to `path` would overwrite, if no earlier transfer has left it. Browsers, too, call their incomplete
 /// downloads `NAME.part`. This only matters for names that users choose.
-pub fn foreign_part(path: &Path) -> Option<PathBuf> {
+pub fn unrelated_part(path: &Path) -> Option<PathBuf> {
     let part = beside(path, ".part");
     let has_content = fs::symlink_metadata(&part).is_ok_and(|found| found.len() > 0);
     (has_content && !beside(path, ".part.info").exists()).then_some(part)

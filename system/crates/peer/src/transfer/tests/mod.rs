@@ -126,9 +126,9 @@ impl Scene {
 }
 
 /// Serves one file to anybody, or refuses it.
-struct Shelf(Result<Holding, TransferRefusal>);
+struct OneFile(Result<Holding, TransferRefusal>);
 
-impl Holdings for Shelf {
+impl Holdings for OneFile {
     fn open<'a>(
         &'a self,
         caller: &'a PublicKey,
@@ -158,9 +158,11 @@ fn peer(connect: impl Fn() -> BoxedStream + Send + Sync + 'static) -> Arc<dyn So
 }
 
 /// Serves a connection, and returns its other end.
-fn served(shelf: Result<Holding, TransferRefusal>) -> DuplexStream {
+fn served(live_library: Result<Holding, TransferRefusal>) -> DuplexStream {
     let (near, far) = duplex(64 << 10);
-    tokio::spawn(async move { serve(Box::new(far), caller(), &Shelf(shelf), &Serving::default()).await });
+    tokio::spawn(
+        async move { serve(Box::new(far), caller(), &OneFile(live_library), &Serving::default()).await },
+    );
     near
 }
 
@@ -174,9 +176,9 @@ fn limited(holding: &Holding, rate: &Arc<RateLimit>) -> Arc<dyn Source> {
     let (holding, rate) = (holding.clone(), rate.clone());
     peer(move || {
         let (near, far) = duplex(64 << 10);
-        let (shelf, rate) = (Shelf(Ok(holding.clone())), Some(rate.clone()));
+        let (live_library, rate) = (OneFile(Ok(holding.clone())), Some(rate.clone()));
         tokio::spawn(async move {
-            serve(Box::new(far), caller(), &shelf, &Serving { rate, ..Serving::default() }).await
+            serve(Box::new(far), caller(), &live_library, &Serving { rate, ..Serving::default() }).await
         });
         Box::new(near)
     })

@@ -16,10 +16,10 @@ async fn served_to<F: Future<Output = ()>>(
     caller: impl FnOnce(FrameStream) -> F,
 ) -> Result<(), ServeError> {
     let (near, far) = duplex(1 << 10);
-    let shelf = Shelf(Ok(scene.holding.clone()));
+    let live_library = OneFile(Ok(scene.holding.clone()));
     let options = Serving::default();
     let calling = async { caller(handshake(Box::new(near), Link::Peer).await.unwrap()).await };
-    tokio::join!(serve(Box::new(far), super::caller(), &shelf, &options), calling).0
+    tokio::join!(serve(Box::new(far), super::caller(), &live_library, &options), calling).0
 }
 
 #[test]

@@ -34,13 +34,13 @@ async fn a_file_goes_through_iroh_and_only_from_the_right_user() {
     let mut listener = IrohListener::open("127.0.0.1:0".parse().unwrap(), &Relay::None).await.unwrap();
     let address = listener.address(&[]).unwrap();
     assert!(address.starts_with("iroh:") && address.contains("@127.0.0.1:"), "{address}");
-    let (shelf, endpoint) = (Shelf(Ok(scene.holding.clone())), listener.clone());
+    let (live_library, endpoint) = (OneFile(Ok(scene.holding.clone())), listener.clone());
     tokio::spawn(async move {
         while let Ok((opening, _)) = listener.accept().await {
             let (stream, _) = opening.await.unwrap();
             // A caller that expects another user disconnects.
             if let Ok((stream, caller)) = accept(stream, &owner()).await {
-                let _ = serve(stream, caller, &shelf, &Serving::default()).await;
+                let _ = serve(stream, caller, &live_library, &Serving::default()).await;
             }
         }
     });

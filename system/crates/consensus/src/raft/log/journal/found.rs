@@ -10,7 +10,7 @@ use crate::raft::log::{
     batch::{BatchReader, Next},
     error::LogError,
     index::Index,
-    keeper::Segment,
+    maintenance::Segment,
     record::{Damage, HEAD, LogRecord, check_head},
 };
 

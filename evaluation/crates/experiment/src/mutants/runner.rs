@@ -1,0 +1,256 @@
+//! One run, with a bug or without. It runs in a child process, so that its clients and nodes have the bug, but this
+//! process does not.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::Context as _;
+use serde::Deserialize;
+use veil_types::mutant::{Mutant, VARIABLE};
+
+use super::{Fate, Finding, Scene, Witness};
+use crate::simulate::Played;
+
+/// How the last message of a failing node begins.
+const LAST_WORDS: [&str; 2] = ["panicked at", "this node cannot continue"];
+
+/// The scenario's file in the source tree of this program, so that it can be changed without a new build.
+pub(super) fn file(scene: Scene) -> PathBuf {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../loadgen/scenarios/mutants");
+    folder.join(scene.name()).with_extension("toml")
+}
+
+/// The default number of simulated worlds.
+const SIMULATED: u64 = 40;
+
+/// Plays scenarios.
+pub(super) struct Runner {
+    program: PathBuf,
+    out: PathBuf,
+    seeds: Option<u64>,
+}
+
+impl Runner {
+    /// Runs are stored in `out`, with a folder for each bug. `seeds` is the number of simulated worlds, if requested.
+    pub(super) fn new(out: PathBuf, seeds: Option<u64>) -> anyhow::Result<Self> {
+        let program = env::current_exe().context("cannot find this executable")?;
+        Ok(Self { program, out, seeds })
+    }
+
+    /// Runs a scenario, and returns what its report says about the bug.
+    pub(super) fn run_once(&self, scene: Scene, mutant: Option<Mutant>) -> anyhow::Result<Fate> {
+        let out = match mutant {
+            Some(mutant) => self.out.join(mutant.name()),
+            None => self.out.join(format!("control-{}", scene.name())),
+        };
+        let seeds = self.seeds.or(scene.is_simulated().then_some(SIMULATED));
+        let mut command = Command::new(&self.program);
+        command.arg(if seeds.is_some() { "simulate" } else { "run" });
+        command.arg(file(scene)).arg("--json").arg("--out").arg(&out).stdin(Stdio::null());
+        match mutant {
+            Some(mutant) => command.env(VARIABLE, mutant.name()),
+            None => command.env_remove(VARIABLE),
+        };
+        if let Some(seeds) = seeds {
+            command.args(["--all", "--seeds", &format!("1..{seeds}")]);
+            let output = command.output().context("cannot start the simulation")?;
+            let seeds = serde_json::from_slice::<Seeds>(&output.stdout);
+            let said = || format!("there is no result: {}", String::from_utf8_lossy(&output.stderr));
+            return Ok(seeds.with_context(said)?.fate());
+        }
+        let output = command.output().context("cannot start a run")?;
+        let Ok(summary) = serde_json::from_slice::<Summary>(&output.stdout) else {
+            let said = String::from_utf8_lossy(&output.stderr);
+            let reason = said.lines().last().unwrap_or("there was no output");
+            return Ok(Fate::Inconclusive { reason: format!("there is no report: {reason}") });
+        };
+        let ended = last_words(&out.join(&summary.run).join("nodes"));
+        Ok(summary.fate(ended))
+    }
+}
+
+/// The last message of a node that has ended by itself, if there is one.
+fn last_words(nodes: &Path) -> Option<String> {
+    let logs = fs::read_dir(nodes).ok()?.flatten().map(|node| node.path().join("log.txt"));
+    let mut said = logs.filter_map(|log| Some(String::from_utf8_lossy(&fs::read(log).ok()?).into_owned()));
+    said.find_map(|log| {
+        let mut lines = log.lines().skip_while(|line| !LAST_WORDS.iter().any(|last| line.contains(last)));
+        // The message of a panic is on the next line.
+        let (first, next) = (lines.next()?, lines.next().unwrap_or_default());
+        Some(format!("{first} {next}").trim_end().to_owned())
+    })
+}
+
+/// What `evaluation simulate` prints.
+#[derive(Debug, Deserialize)]
+struct Seeds {
+    seeds: usize,
+    broken: usize,
+    by_checks: u64,
+    #[serde(default)]
+    interrupted: bool,
+    first: Option<Played>,
+}
+
+impl Seeds {
+    fn fate(self) -> Fate {
+        if self.interrupted {
+            return Fate::Inconclusive {
+                reason: format!("the worlds were interrupted after {}", self.seeds),
+            };
+        }
+        let Some(Played { seed, findings, .. }) = self.first else { return Fate::Survived };
+        let count = Finding {
+            witness: Witness::Seeds,
+            by: format!("{} of {} worlds", self.broken, self.seeds),
+            violations: self.by_checks,
+            example: format!("seed {seed}"),
+        };
+        let findings = findings.into_iter().map(|finding| Finding {
+            witness: if finding.is_of_run() { Witness::Node } else { Witness::Check },
+            by: finding.by,
+            violations: finding.violations,
+            example: finding.example,
+        });
+        let mut findings: Vec<_> = findings.chain([count]).collect();
+        // A run can fail in several ways.
+        findings.dedup_by(|later, earlier| later.by == earlier.by);
+        match findings.iter().any(|finding| finding.witness == Witness::Check) {
+            true => Fate::Found { findings },
+            false => Fate::Noticed { findings },
+        }
+    }
+}
+
+/// The parts of `summary.json` that are needed here.
+#[derive(Debug, Deserialize)]
+struct Summary {
+    run: String,
+    verdict: String,
+    reasons: Vec<String>,
+    checks: Vec<Check>,
+    limits: Vec<Limit>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Check {
+    name: String,
+    result: String,
+    violations: u64,
+    details: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Limit {
+    text: String,
+    holds: bool,
+    undecided: bool,
+    shown: String,
+}
+
+impl Summary {
+    /// The result for the bug. `ended` is the last message of a node that has ended by itself.
+    fn fate(self, ended: Option<String>) -> Fate {
+        let checks = self.checks.into_iter().filter(|check| check.result == "fail").map(|check| Finding {
+            witness: Witness::Check,
+            by: check.name,
+            violations: check.violations,
+            example: check.details.into_iter().next().unwrap_or_default(),
+        });
+        let limits = self.limits.into_iter().filter(|limit| !limit.holds && !limit.undecided);
+        let limits = limits.map(|limit| Finding {
+            witness: Witness::Limit,
+            by: limit.text,
+            violations: 0,
+            example: limit.shown,
+        });
+        let ended = ended.map(|words| Finding {
+            witness: Witness::Node,
+            by: "node ended by itself".to_owned(),
+            violations: 0,
+            example: words,
+        });
+        let findings: Vec<Finding> = checks.chain(limits).chain(ended).collect();
+        match self.verdict.as_str() {
+            _ if findings.iter().any(|finding| finding.witness == Witness::Check) => Fate::Found { findings },
+            _ if !findings.is_empty() => Fate::Noticed { findings },
+            "pass" => Fate::Survived,
+            _ => Fate::Inconclusive { reason: self.reasons.join("; ") },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn summary(verdict: &str, check: &str, holds: bool, undecided: bool) -> Summary {
+        let text = format!(
+            r#"{{
+                "run": "load-1", "verdict": "{verdict}", "reasons": ["so it is"], "more": 1,
+                "checks": [{{ "name": "quota", "result": "{check}", "violations": 2, "details": ["one", "two"] }}],
+                "limits": [{{ "text": "recovered", "holds": {holds}, "undecided": {undecided}, "shown": "0 of 1" }}]
+            }}"#
+        );
+        serde_json::from_str(&text).unwrap()
+    }
+
+    #[test]
+    fn worlds_are_counted_and_those_that_no_check_has_found_are_merely_noticed() {
+        let seeds = |by_checks: u64, by: &str| {
+            let text = format!(
+                r#"{{
+                    "seeds": 40, "seconds": 21.5, "broken": 3, "by_checks": {by_checks},
+                    "first": {{
+                        "seed": 7, "history": "aa", "operations": 900, "faults": 4,
+                        "findings": [{{ "by": "{by}", "violations": 2, "example": "one" }}]
+                    }}
+                }}"#
+            );
+            serde_json::from_str::<Seeds>(&text).unwrap().fate()
+        };
+        let Fate::Found { findings } = seeds(2, "quota") else { panic!("not found") };
+        let found: Vec<_> =
+            findings.iter().map(|f| (f.by.as_str(), f.violations, f.example.as_str())).collect();
+        assert_eq!(found, [("quota", 2, "one"), ("3 of 40 worlds", 2, "seed 7")]);
+        assert!(matches!(seeds(0, "run"), Fate::Noticed { .. }));
+        let none = serde_json::from_str::<Seeds>(r#"{ "seeds": 40, "broken": 0, "by_checks": 0 }"#).unwrap();
+        assert_eq!(none.fate(), Fate::Survived);
+        let interrupted = r#"{ "seeds": 2, "broken": 0, "by_checks": 0, "interrupted": true }"#;
+        assert!(matches!(
+            serde_json::from_str::<Seeds>(interrupted).unwrap().fate(),
+            Fate::Inconclusive { .. }
+        ));
+    }
+
+    #[test]
+    fn a_limit_that_fails_alone_finds_no_bug() {
+        let fate =
+            |ended: Option<&str>, holds| summary("fail", "pass", holds, false).fate(ended.map(str::to_owned));
+        for (fate, witness) in
+            [(fate(None, false), Witness::Limit), (fate(Some("panicked"), true), Witness::Node)]
+        {
+            let Fate::Noticed { findings } = fate else { panic!("{fate:?}") };
+            assert_eq!(findings.iter().map(|finding| finding.witness).collect::<Vec<_>>(), [witness]);
+        }
+    }
+
+    #[test]
+    fn a_bug_is_found_by_what_failed_and_by_nothing_that_was_not_seen() {
+        let Fate::Found { findings } = summary("fail", "fail", false, false).fate(Some("panicked".into()))
+        else {
+            panic!("not found")
+        };
+        let found: Vec<_> =
+            findings.iter().map(|f| (f.by.as_str(), f.violations, f.example.as_str())).collect();
+        let expected =
+            [("quota", 2, "one"), ("recovered", 0, "0 of 1"), ("node ended by itself", 0, "panicked")];
+        assert_eq!(found, expected);
+        assert_eq!(summary("pass", "pass", true, false).fate(None), Fate::Survived);
+        let unseen = summary("inconclusive", "inconclusive", false, true).fate(None);
+        assert_eq!(unseen, Fate::Inconclusive { reason: "so it is".to_owned() });
+    }
+}

@@ -1,0 +1,190 @@
+//! Sends requests to an engine that uses TLS and requires a client certificate.
+//!
+//! The TLS support of `bollard` would add another cryptography library, and trust every public authority.
+//!
+//! Each request has its own connection. An interrupted run cleans up on a new runtime, which could not use the
+//! connections of the old one.
+
+use std::{fmt::Display, io, path::Path, sync::Arc, time::Duration};
+
+use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker, errors::Error};
+use hyper::{
+    Response, Uri,
+    body::Incoming,
+    client::conn::http1::handshake,
+    header::{HOST, HeaderValue},
+};
+use hyper_util::rt::TokioIo;
+use loadgen_cluster::DriverError;
+use tokio::net::TcpStream;
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{
+        ClientConfig, RootCertStore,
+        crypto::ring,
+        pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+        version::TLS13,
+    },
+};
+
+use crate::error::EngineError;
+
+/// How an engine is reached, and how both sides identify themselves.
+#[derive(Clone)]
+pub(crate) struct SecureEngine {
+    /// Its host and port.
+    address: String,
+    /// The host name that its certificate must contain.
+    name: ServerName<'static>,
+    connector: TlsConnector,
+}
+
+impl SecureEngine {
+    /// An engine at a `tcp://` address. The folder contains the files that `docker` expects in `DOCKER_CERT_PATH`.
+    ///
+    /// # Errors
+    /// If one of these files is missing or cannot be used, or the address has no host.
+    pub(crate) fn new(engine: &str, certificates: &Path) -> Result<Self, DriverError> {
+        let address = engine.strip_prefix("tcp://").unwrap_or(engine);
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+        let name = ServerName::try_from(host.to_owned()).map_err(|error| EngineError::NoAnswer {
+            engine: engine.to_owned(),
+            reason: error.to_string(),
+        })?;
+        let authority = certificates.join("ca.pem");
+        let mut roots = RootCertStore::empty();
+        for certificate in read(&authority)? {
+            roots.add(certificate).map_err(|error| unusable(&authority, &error))?;
+        }
+        let key = certificates.join("key.pem");
+        let secret = PrivateKeyDer::from_pem_file(&key).map_err(|error| unusable(&key, &error))?;
+        let own = certificates.join("cert.pem");
+        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_protocol_versions(&[&TLS13])
+            .map_err(DriverError::new)?
+            .with_root_certificates(roots)
+            .with_client_auth_cert(read(&own)?, secret)
+            .map_err(|error| unusable(&own, &error))?;
+        Ok(Self { address: address.to_owned(), name, connector: Arc::new(config).into() })
+    }
+
+    /// A client for this engine, which may take so long to answer. Nothing is sent yet.
+    pub(crate) fn connect(self, timeout: Duration) -> Result<Docker, Error> {
+        let address = format!("tcp://{}", self.address);
+        let transport = move |request: BollardRequest| {
+            let engine = self.clone();
+            async move { engine.send(request).await }
+        };
+        Docker::connect_with_custom_transport(
+            transport,
+            Some(address),
+            timeout.as_secs(),
+            API_DEFAULT_VERSION,
+        )
+    }
+
+    async fn send(&self, mut request: BollardRequest) -> Result<Response<Incoming>, Error> {
+        let stream = TcpStream::connect(&self.address).await?;
+        // Load generators get short messages, and the round-trip time limits how precisely their clocks can be
+        // compared.
+        stream.set_nodelay(true)?;
+        let stream = self.connector.connect(self.name.clone(), stream).await?;
+        let host = HeaderValue::from_str(&self.address).map_err(io::Error::other)?;
+        request.headers_mut().insert(HOST, host);
+        let path = request.uri().path_and_query().cloned();
+        *request.uri_mut() = path.map(Uri::from).unwrap_or_default();
+        let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
+        let answer = sender.send_request(request);
+        // This task ends with the connection. Its errors are also returned to the caller that waits for the answer.
+        tokio::spawn(connection.with_upgrades());
+        Ok(answer.await?)
+    }
+}
+
+/// The certificates in a file.
+fn read(path: &Path) -> Result<Vec<CertificateDer<'static>>, DriverError> {
+    let certificates = CertificateDer::pem_file_iter(path).map_err(|error| unusable(path, &error))?;
+    certificates.collect::<Result<_, _>>().map_err(|error| unusable(path, &error))
+}
+
+fn unusable(path: &Path, reason: &dyn Display) -> DriverError {
+    EngineError::Certificate { path: path.to_owned(), reason: reason.to_string() }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use bollard::container::AttachContainerResults;
+    use futures_util::StreamExt as _;
+    use loadgen_drivers::credentials::Credentials;
+    use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+    use veil_crypto::identity::NODE_NAME;
+    use veil_env::network::{BoxedStream, Listener, Tcp};
+
+    use super::*;
+
+    /// The head of the next request, and the connection on which it arrived.
+    async fn request(listener: &mut dyn Listener) -> (String, BufReader<BoxedStream>) {
+        let stream = loop {
+            let (opening, _) = listener.accept().await.unwrap();
+            // The other side may hang up when it sees the certificate.
+            if let Ok((stream, _)) = opening.await {
+                break stream;
+            }
+        };
+        let (mut stream, mut head) = (BufReader::new(stream), String::new());
+        while !head.ends_with("\r\n\r\n") {
+            let length = stream.read_line(&mut head).await.unwrap();
+            assert!(length > 0, "cut off: {head}");
+        }
+        (head, stream)
+    }
+
+    async fn answer(stream: &mut BufReader<BoxedStream>, answer: &[u8]) {
+        stream.write_all(answer).await.unwrap();
+        stream.flush().await.unwrap();
+    }
+
+    /// The engine uses the certificate of a cluster's node, and requires one from the same authority.
+    #[tokio::test]
+    async fn an_engine_is_asked_and_attached_to_if_its_certificate_names_the_host() {
+        let folder = tempfile::tempdir().unwrap();
+        let credentials = Credentials::create(&folder.path().join("nodes"), [1], true, false).unwrap();
+        for (file, name) in credentials.files(1).iter().zip(["cert.pem", "key.pem", "ca.pem"]) {
+            fs::copy(file, folder.path().join(name)).unwrap();
+        }
+        let network = credentials.as_a_node(Arc::new(Tcp::default()));
+        let mut listener = network.listen("127.0.0.1:0").await.unwrap();
+        let address = format!("tcp://{}", listener.local_address());
+        let unnamed = SecureEngine::new(&address, folder.path()).unwrap();
+        let named = SecureEngine { name: ServerName::try_from(NODE_NAME).unwrap(), ..unnamed.clone() };
+
+        let serving = async {
+            let (head, mut stream) = request(&mut *listener).await;
+            assert!(head.starts_with("GET /_ping HTTP/1.1\r\n"), "{head}");
+            answer(&mut stream, b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nOK").await;
+            let (head, mut stream) = request(&mut *listener).await;
+            assert!(head.starts_with("POST /containers/n1/attach HTTP/1.1\r\n"), "{head}");
+            answer(&mut stream, b"HTTP/1.1 101 UPGRADED\r\nconnection: Upgrade\r\nupgrade: tcp\r\n\r\n")
+                .await;
+            let mut beat = [0; 5];
+            stream.read_exact(&mut beat).await.unwrap();
+            answer(&mut stream, &beat).await;
+        };
+        let asking = async {
+            let refused =
+                unnamed.connect(Duration::from_secs(60)).unwrap().ping().await.unwrap_err().to_string();
+            assert!(refused.contains("not valid for name"), "{refused}");
+            let docker = named.connect(Duration::from_secs(60)).unwrap();
+            assert_eq!(docker.ping().await.unwrap(), "OK");
+            let attached = docker.attach_container("n1", None).await.unwrap();
+            let AttachContainerResults { mut output, mut input } = attached;
+            input.write_all(b"beat\n").await.unwrap();
+            input.flush().await.unwrap();
+            let logs_of = output.next().await.unwrap().unwrap().into_bytes();
+            assert_eq!(&logs_of[..], b"beat\n");
+        };
+        tokio::join!(serving, asking);
+    }
+}

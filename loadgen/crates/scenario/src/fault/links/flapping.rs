@@ -1,0 +1,172 @@
+//! `flapping`: the node is repeatedly cut off from the other nodes and reconnected.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use loadgen_cluster::{Cluster, LinkNeeds};
+use tokio::time::{Instant, MissedTickBehavior};
+use veil_types::NodeId;
+
+use super::{
+    cut::Cutting,
+    partition,
+    probe::{PAUSE, probe},
+};
+use crate::{
+    document::{Invalid, Item, time},
+    fault::{Cut, Definition, Dice, Effect, FaultError, FaultFuture, Healthy, Setting, Settings},
+};
+
+/// The number of periods within which the fault must be observed, both cut and not cut, and the maximum time for that
+/// if the periods are short.
+const PERIODS: u32 = 3;
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often the links are cut, and how.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct Flapping {
+    /// The time from one cut to the next. Each cut lasts half of it.
+    pub period: Period,
+    /// Silently or with resets.
+    pub cut: Cut,
+}
+
+impl Definition for Flapping {
+    fn name(&self) -> &'static str {
+        "flapping"
+    }
+
+    fn about(&self) -> &'static str {
+        "its links to nodes are cut and healed repeatedly"
+    }
+
+    fn participle(&self) -> &'static str {
+        "cut off repeatedly"
+    }
+
+    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        let cutting = Cutting::new(partition::links(nodes, node), self.cut);
+        Box::new(Alternating { cutting, period: self.period.0 })
+    }
+
+    fn settings(&mut self) -> Settings<'_> {
+        vec![("period", Box::new(&mut self.period)), ("cut", Box::new(&mut self.cut))]
+    }
+
+    fn link_needs(&self) -> LinkNeeds {
+        LinkNeeds::Cuts
+    }
+}
+
+/// At least 100 ms, because probes have to recognise each state.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Period(pub Duration);
+
+impl Period {
+    const LEAST: Duration = Duration::from_millis(100);
+}
+
+impl Default for Period {
+    fn default() -> Self {
+        Self(Duration::from_secs(1))
+    }
+}
+
+impl Setting for Period {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        match item.duration()? {
+            period if period >= Self::LEAST => *self = Self(period),
+            period => {
+                return Err(item.invalid(
+                    format_args!("{} is too short", humantime::format_duration(period)),
+                    format_args!("at least \"{}\"", humantime::format_duration(Self::LEAST)),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        Some(time(self.0))
+    }
+
+    fn draw(&mut self, dice: &mut Dice) {
+        *self = Self(Duration::from_millis(100 * (2 + dice.below(19) as u64)));
+    }
+}
+
+/// Cuts that come and go.
+struct Alternating {
+    cutting: Cutting,
+    period: Duration,
+}
+
+impl Effect for Alternating {
+    /// Cuts the links for the first time.
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        self.cutting.inject(cluster)
+    }
+
+    /// Restores and cuts the links in turn. In the end, they are restored.
+    fn stay<'a>(&'a self, cluster: &'a dyn Cluster, mut until: BoxFuture<'a, ()>) -> FaultFuture<'a> {
+        Box::pin(async move {
+            let mut turns = tokio::time::interval(self.period / 2);
+            turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            turns.tick().await;
+            let mut cut = true;
+            loop {
+                tokio::select! {
+                    () = &mut until => break,
+                    _ = turns.tick() => {}
+                }
+                let turned = match cut {
+                    true => self.cutting.heal(cluster).await,
+                    false => self.cutting.inject(cluster).await,
+                };
+                if turned.is_err() {
+                    // Keep the state for its full duration.
+                    until.await;
+                    return turned;
+                }
+                cut = !cut;
+            }
+            match cut {
+                true => self.cutting.heal(cluster).await,
+                false => Ok(()),
+            }
+        })
+    }
+
+    /// Does nothing, because the links were restored after the last cut.
+    fn heal<'a>(&'a self, _: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Checks that connections are sometimes held up and sometimes opened. A short cut only delays a connection.
+    fn verify<'a>(&'a self, cluster: &'a dyn Cluster, healthy: Healthy<'a>) -> FaultFuture<'a> {
+        Box::pin(async move {
+            let links = self.cutting.links().iter().copied();
+            let Some((from, to)) = links.into_iter().find(|(from, to)| healthy(*from) && healthy(*to)) else {
+                return Ok(());
+            };
+            let deadline = Instant::now() + TIMEOUT.max(self.period * PERIODS);
+            let (mut held_up, mut came_through) = (false, false);
+            while !(held_up && came_through) {
+                for probe in probe(cluster, [(from, to)]).await? {
+                    came_through |= probe.took.is_some();
+                    held_up |= probe.took.is_none_or(|took| took >= self.period / 4);
+                }
+                match Instant::now() >= deadline {
+                    true if !held_up => return Err(FaultError::NotCut { from, to }),
+                    true if !came_through => return Err(FaultError::StillCut { from, to }),
+                    true | false => tokio::time::sleep(PAUSE.min(self.period / 8)).await,
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn verify_healed<'a>(&'a self, cluster: &'a dyn Cluster, healthy: Healthy<'a>) -> FaultFuture<'a> {
+        self.cutting.verify_healed(cluster, healthy)
+    }
+}

@@ -1,0 +1,11 @@
+//! Faults of the links between nodes.
+
+pub(super) mod bridge;
+pub(super) mod cut;
+pub(super) mod flapping;
+pub(super) mod halves;
+pub(super) mod ignore;
+pub(super) mod link;
+pub(super) mod one_way;
+pub(super) mod partition;
+pub(super) mod probe;

@@ -1,0 +1,49 @@
+//! `partition`: the node is cut off from the other nodes in both directions. Clients still reach it.
+
+use loadgen_cluster::{LinkNeeds, link::DirectedLink};
+use veil_types::NodeId;
+
+use super::{cut::Cutting, probe::both_ways};
+use crate::fault::{Cut, Definition, Effect, Settings};
+
+/// How the links are cut.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct Partition {
+    /// Silently or with resets.
+    pub cut: Cut,
+}
+
+impl Definition for Partition {
+    fn name(&self) -> &'static str {
+        "partition"
+    }
+
+    fn about(&self) -> &'static str {
+        "its links to nodes are cut both ways"
+    }
+
+    fn participle(&self) -> &'static str {
+        "cut off"
+    }
+
+    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        Box::new(Cutting::new(links(nodes, node), self.cut))
+    }
+
+    fn settings(&mut self) -> Settings<'_> {
+        vec![("cut", Box::new(&mut self.cut))]
+    }
+
+    fn link_needs(&self) -> LinkNeeds {
+        LinkNeeds::Cuts
+    }
+
+    fn may_hit_majority(&self) -> bool {
+        true
+    }
+}
+
+/// The node's links to other nodes.
+pub(crate) fn links(nodes: &[NodeId], node: NodeId) -> Vec<DirectedLink> {
+    both_ways(node, nodes.iter().copied())
+}

@@ -1,0 +1,134 @@
+//! `clock`: the node's clocks are wrong, run too fast or too slowly, or stand still; healed by correcting them.
+
+use std::time::Duration;
+
+use loadgen_cluster::{ClockControl, Cluster, Driver, WrongClock};
+use veil_types::NodeId;
+
+use crate::{
+    document::{Invalid, Item},
+    fault::{Definition, Dice, Effect, FaultError, FaultFuture, Setting, Settings, links::link::Time},
+};
+
+/// How the clocks are wrong. The default has no effect, and is not allowed in scenarios.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct Clock {
+    /// How far the time of day is ahead.
+    pub ahead: Duration,
+    /// How far it is behind.
+    pub behind: Duration,
+    /// How fast time passes.
+    pub speed: Speed,
+    /// Whether the time of day stands still.
+    pub stopped: bool,
+}
+
+impl Definition for Clock {
+    fn name(&self) -> &'static str {
+        "clock"
+    }
+
+    fn about(&self) -> &'static str {
+        "its clocks are wrong, too fast or too slow, or stand still"
+    }
+
+    fn participle(&self) -> &'static str {
+        "given wrong clocks"
+    }
+
+    fn is_tolerable(&self) -> bool {
+        true
+    }
+
+    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        let off_ms = self.ahead.as_millis() as i64 - self.behind.as_millis() as i64;
+        Box::new(ClockSkew { node, wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped } })
+    }
+
+    fn settings(&mut self) -> Settings<'_> {
+        vec![
+            ("ahead", Box::new(Time(&mut self.ahead))),
+            ("behind", Box::new(Time(&mut self.behind))),
+            ("speed", Box::new(&mut self.speed)),
+            ("stopped", Box::new(Stopped(&mut self.stopped))),
+        ]
+    }
+
+    fn contradiction(&self) -> Option<(&'static str, &'static str)> {
+        let is_right = self.ahead == self.behind && self.speed == Speed::default() && !self.stopped;
+        is_right.then_some(("does not change the clocks", "ahead, behind, stopped, or a speed that is not 1"))
+    }
+
+    fn draw(&mut self, dice: &mut Dice) {
+        let off = Duration::from_secs(dice.among([0, 1, 10]));
+        (self.ahead, self.behind) = dice.among([(off, Duration::ZERO), (Duration::ZERO, off)]);
+        // The clock always gets an error.
+        self.speed = Speed(if off.is_zero() { dice.among([0.9, 1.1]) } else { dice.among([0.9, 1.0, 1.1]) });
+        self.stopped = dice.among([false, false, true]);
+    }
+
+    fn unavailable(&self, driver: Driver) -> Option<&'static str> {
+        let reason = "its nodes share the clocks of this machine";
+        (driver != Driver::Simulated).then_some(reason)
+    }
+}
+
+/// How fast a clock runs, from 0.1 to 10; 1 is correct.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Speed(pub f64);
+
+impl Default for Speed {
+    fn default() -> Self {
+        Self(1.0)
+    }
+}
+
+impl Setting for Speed {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        const EXPECTED: &str = "how fast the clock runs, from 0.1 to 10";
+        match item.number(EXPECTED)? {
+            speed if (0.1..=10.0).contains(&speed) => *self = Self(speed),
+            speed => return Err(item.invalid(format_args!("{speed} is not possible"), EXPECTED)),
+        }
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        (*self != Self::default()).then(|| self.0.to_string())
+    }
+}
+
+/// Whether the time of day stands still. Left out if it does not.
+struct Stopped<'a>(&'a mut bool);
+
+impl Setting for Stopped<'_> {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        *self.0 = item.boolean()?;
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        self.0.then(|| "true".to_owned())
+    }
+}
+
+struct ClockSkew {
+    node: NodeId,
+    wrong: WrongClock,
+}
+
+impl ClockSkew {
+    fn clocks<'a>(&self, cluster: &'a dyn Cluster) -> Result<&'a dyn ClockControl, FaultError> {
+        cluster.clocks().ok_or(FaultError::NoClock { node: self.node })
+    }
+}
+
+impl Effect for ClockSkew {
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move { Ok(self.clocks(cluster)?.set_clock(self.node, self.wrong).await?) })
+    }
+
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move { Ok(self.clocks(cluster)?.set_clock(self.node, WrongClock::RIGHT).await?) })
+    }
+}

@@ -1,0 +1,53 @@
+//! `disk_error`: the node's disk reports errors, so that the node ends; healed by repairing the disk and restarting the
+//! node.
+
+use loadgen_cluster::{Cluster, Driver};
+use veil_env::disk::DiskTrouble;
+use veil_types::NodeId;
+
+use super::machine::{self, machines};
+use crate::fault::{Definition, Effect, FaultFuture};
+
+/// It has no settings.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct DiskError;
+
+impl Definition for DiskError {
+    fn name(&self) -> &'static str {
+        "disk_error"
+    }
+
+    fn about(&self) -> &'static str {
+        "its disk reports errors; started again when it is well"
+    }
+
+    fn participle(&self) -> &'static str {
+        "given a disk that fails"
+    }
+
+    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        Box::new(Failing(node))
+    }
+
+    fn unavailable(&self, driver: Driver) -> Option<&'static str> {
+        machine::unavailable(driver)
+    }
+}
+
+struct Failing(NodeId);
+
+impl Effect for Failing {
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        let fails = Some(DiskTrouble::Fails);
+        Box::pin(async move { Ok(machines(cluster, self.0)?.disturb_disk(self.0, fails).await?) })
+    }
+
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move {
+            machines(cluster, self.0)?.disturb_disk(self.0, None).await?;
+            // The node may still be about to end.
+            cluster.stop(self.0).await?;
+            Ok(cluster.restart(self.0).await?)
+        })
+    }
+}

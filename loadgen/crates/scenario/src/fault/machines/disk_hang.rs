@@ -1,0 +1,105 @@
+//! `disk_hang`: writes to the node's disk hang for a while before they return; healed by a disk that works normally.
+
+use std::time::Duration;
+
+use loadgen_cluster::{Cluster, Driver};
+use veil_env::disk::DiskTrouble;
+use veil_types::NodeId;
+
+use super::machine::{self, machines};
+use crate::{
+    document::{Invalid, Item, time},
+    fault::{Definition, Dice, Effect, FaultFuture, Setting, Settings},
+};
+
+/// How long writes hang.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct DiskHang {
+    /// How much longer writes and syncs take. This affects half of them, at random.
+    pub stall: Stall,
+}
+
+impl Definition for DiskHang {
+    fn name(&self) -> &'static str {
+        "disk_hang"
+    }
+
+    fn about(&self) -> &'static str {
+        "writes to its disk hang for a while"
+    }
+
+    fn participle(&self) -> &'static str {
+        "kept waiting by its disk"
+    }
+
+    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        Box::new(Stalling { node, stall: self.stall.0 })
+    }
+
+    fn settings(&mut self) -> Settings<'_> {
+        vec![("stall", Box::new(&mut self.stall))]
+    }
+
+    fn unavailable(&self, driver: Driver) -> Option<&'static str> {
+        machine::unavailable(driver)
+    }
+
+    /// When the disk is healed, the last write and its sync may both still hang.
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually + 2 * self.stall.0
+    }
+}
+
+/// How long a write hangs: above zero, and at most 10 s.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Stall(pub Duration);
+
+impl Stall {
+    const MAX_STALL: Duration = Duration::from_secs(10);
+}
+
+impl Default for Stall {
+    /// Longer than the disk of a leader may take by default.
+    fn default() -> Self {
+        Self(Duration::from_millis(1500))
+    }
+}
+
+impl Setting for Stall {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        match item.duration_above_zero()? {
+            stall if stall <= Self::MAX_STALL => *self = Self(stall),
+            stall => {
+                return Err(item.invalid(
+                    format_args!("{} is too long", humantime::format_duration(stall)),
+                    format_args!("at most \"{}\"", humantime::format_duration(Self::MAX_STALL)),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        Some(time(self.0))
+    }
+
+    fn draw(&mut self, dice: &mut Dice) {
+        *self = Self(Duration::from_millis(dice.among([200, 1500])));
+    }
+}
+
+struct Stalling {
+    node: NodeId,
+    stall: Duration,
+}
+
+impl Effect for Stalling {
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        let hangs = Some(DiskTrouble::Hangs(self.stall));
+        Box::pin(async move { Ok(machines(cluster, self.node)?.disturb_disk(self.node, hangs).await?) })
+    }
+
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move { Ok(machines(cluster, self.node)?.disturb_disk(self.node, None).await?) })
+    }
+}

@@ -1,0 +1,8 @@
+//! Faults of a node's process.
+
+pub(super) mod kill;
+pub(super) mod pause;
+pub(super) mod replace;
+pub(super) mod restart;
+pub(super) mod stop;
+pub(super) mod throttle;

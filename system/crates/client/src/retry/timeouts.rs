@@ -1,0 +1,148 @@
+//! Decides how long an attempt waits for its answer.
+//!
+//! A node that is silent must be given up soon. But a request that waits in the queue of a busy node must not: the node
+//! would do the work all the same, and then once more for the next attempt. It would get ever busier, and finish nothing
+//! that anybody still waits for.
+
+use std::{
+    future::{Future, pending},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep_until, timeout_at};
+use veil_election::balance::HealthSample;
+use veil_wire::{
+    client::{Answer, Asked, Reply, Request},
+    connection::Connection,
+};
+
+use super::{attempt::Next, tried::Attempts};
+use crate::{Inner, follow::leads};
+
+/// The timeout of an attempt, after which the request is repeated. The time for transferring the data is added.
+pub(super) const ATTEMPT: Duration = Duration::from_millis(1_000);
+/// The minimum speed at which a file is expected to be transferred and sealed, in bytes per second.
+const SLOWEST: f64 = 1e6;
+/// How long before the end of an attempt the node is asked whether it is at work.
+const PROBE: Duration = Duration::from_millis(500);
+
+/// Completes when an attempt that begins now is to be given up. A request that needs a sealing thread gets another
+/// [`ATTEMPT`] whenever the node shows on the same connection that these threads make progress.
+pub(super) async fn runs_out(connection: &Connection<Asked, Answer>, request: &Request) {
+    let transfer = Duration::from_secs_f64(request.payload() as f64 / SLOWEST);
+    let mut end = Instant::now() + ATTEMPT + transfer + Duration::from_millis(request.timeout_ms());
+    let mut progress = Progress::default();
+    while request.takes_thread() {
+        sleep_until(end - PROBE).await;
+        // Boxed, because it is rarely needed and would make the future of every request larger.
+        let load = Box::pin(ask_load(connection, end)).await;
+        if !load.is_some_and(|load| progress.goes_on(&load, Instant::now())) {
+            break;
+        }
+        end += ATTEMPT;
+    }
+    sleep_until(end).await;
+}
+
+/// The load of the node, if it tells before `end`.
+async fn ask_load(connection: &Connection<Asked, Answer>, end: Instant) -> Option<HealthSample> {
+    match timeout_at(end, connection.call(&Asked::unauthenticated(Request::Status))).await {
+        Ok(Ok(Ok(Reply::Status(status)))) => Some(status.health),
+        _ => None,
+    }
+}
+
+/// The average latency that a node has reported last, and since when. It changes whenever a task ends.
+#[derive(Default)]
+struct Progress(Option<(f32, Instant)>);
+
+impl Progress {
+    /// Whether the node's threads have tasks and are not stuck: one has ended within twice the usual latency.
+    fn goes_on(&mut self, load: &HealthSample, now: Instant) -> bool {
+        let unchanged = self.0.filter(|(latency_ms, _)| *latency_ms == load.latency_ms);
+        let (latency_ms, since) = *self.0.insert(unchanged.unwrap_or((load.latency_ms, now)));
+        let has_tasks = load.active > 0 || load.queued > 0;
+        has_tasks && (now - since).as_secs_f32() * 1_000.0 <= 2.0 * latency_ms
+    }
+}
+
+/// How long a request waits for news of a leader before it asks any node. Lost nodes are followed again within this
+/// time.
+const NEWS_PAUSE: Duration = Duration::from_millis(150);
+/// The number of redirects in a row that are followed without a pause.
+const REDIRECTS: u32 = 2;
+
+impl Inner {
+    /// Waits until it is time for the next attempt. The previous one was sent to `address` and began in `term`.
+    pub(super) async fn wait(&self, attempts: &mut Attempts, next: Next, address: &str, term: u64) {
+        let led = self.leads_elsewhere(address, Some(term));
+        let again = match next {
+            Next::Now => false,
+            Next::Anew => std::mem::replace(&mut attempts.lost, true),
+            Next::There => {
+                attempts.redirects += 1;
+                attempts.redirects > REDIRECTS
+            }
+            Next::News => {
+                attempts.lost = false;
+                let pause = self.jittered(NEWS_PAUSE).min(attempts.time_left());
+                // Continue whether or not there was news.
+                let _ = tokio::time::timeout(pause, led).await;
+                return;
+            }
+            Next::Later => return self.back_off(attempts, led).await,
+        };
+        if again {
+            attempts.lost = false;
+            // The named node may have died. Pause, so that this is no busy loop.
+            self.back_off(attempts, pending()).await;
+        }
+    }
+
+    /// Pauses, longer each time, or until `early` completes.
+    pub(super) async fn back_off(&self, attempts: &mut Attempts, early: impl Future<Output = ()>) {
+        let pause = self.jittered(attempts.next_pause()).min(attempts.time_left());
+        let _ = tokio::time::timeout(pause, early).await;
+    }
+
+    /// Waits until another node than the one at `address` leads, or the same one in a term after `term`.
+    pub(super) async fn leads_elsewhere(&self, address: &str, term: Option<u64>) {
+        let mut leadership = self.leadership.subscribe();
+        let elsewhere = leadership.wait_for(|now| {
+            let elsewhere = !leads(now, address) || term.is_some_and(|term| now.term > term);
+            now.leader.is_some() && elsewhere && !self.is_denied(now)
+        });
+        // The sender lives at least as long as this borrow.
+        let _ = elsewhere.await;
+    }
+
+    /// A random time between half and one and a half times `time`, so that waiting requests do not all return at once.
+    fn jittered(&self, time: Duration) -> Duration {
+        time.mul_f64(0.5 + (self.entropy.bits() as u8 as f64) / 256.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a node is waited for, if it reports these active tasks and latencies, one each second.
+    fn waited_for<const N: usize>(reports: [(u32, f32); N]) -> [bool; N] {
+        let (mut progress, mut now) = (Progress::default(), Instant::now());
+        reports.map(|(active, latency_ms)| {
+            now += ATTEMPT;
+            progress.goes_on(&HealthSample { active, latency_ms, ..HealthSample::default() }, now)
+        })
+    }
+
+    #[test]
+    fn a_node_is_waited_for_while_its_tasks_end() {
+        assert_eq!(waited_for([(1, 0.0), (1, 60.0), (1, 70.0), (0, 80.0)]), [true, true, true, false]);
+    }
+
+    #[test]
+    fn a_node_whose_threads_are_stuck_is_given_up_and_one_that_is_always_slow_is_not() {
+        assert_eq!(waited_for([(1, 5.0); 2]), [true, false]);
+        assert_eq!(waited_for([(1, 1_200.0); 4]), [true, true, true, false]);
+    }
+}

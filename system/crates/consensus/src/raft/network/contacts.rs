@@ -1,0 +1,290 @@
+//! Keeps a connection to every other member. Vote requests use it without delay, and when it closes, this
+//! node learns that the other one may have died.
+
+use std::{
+    collections::BTreeMap,
+    io::ErrorKind,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
+use tokio::{
+    sync::watch,
+    task::JoinHandle,
+    time::{Instant, MissedTickBehavior, interval, sleep, timeout},
+};
+use veil_env::{executor, network::Network};
+use veil_types::NodeId;
+use veil_wire::{
+    connection::{CallError, Connection},
+    frame::{Link, WireError},
+};
+
+use super::message::{ClusterAnswer, ClusterRequest};
+use crate::raft::{
+    clocks::Clocks,
+    election::suspicion::Evidence,
+    members::promise::Promises,
+    requests::age::Reports,
+    types::{MemberRecord, ServerMetrics},
+};
+
+/// How often the other side is asked and how long it waits before it answers; and how much longer the answer
+/// may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has
+/// died.
+pub(crate) const HOLD: Duration = Duration::from_millis(50);
+const GRACE: Duration = Duration::from_millis(300);
+/// Time limit for opening a connection.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause after a failed connection attempt. It doubles up to [`PAUSE_MAX`].
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+/// The longest pause between attempts.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+pub(crate) type ClusterConnection = Connection<ClusterRequest, ClusterAnswer>;
+
+/// The connections to the other members, and what is known about these. Clones share state.
+#[derive(Clone)]
+pub(crate) struct Contacts {
+    network: Arc<dyn Network>,
+    open: Arc<Mutex<BTreeMap<NodeId, (MemberRecord, ClusterConnection)>>>,
+    evidence: Arc<Mutex<Evidence>>,
+    /// What the leader reports about how far the log is acknowledged.
+    reports: Arc<Mutex<Reports>>,
+    /// What the other nodes' clocks show.
+    clocks: Clocks,
+    /// What the other members have promised.
+    pub(crate) promises: Promises,
+    /// How often another node refused this node's Pre-Vote.
+    refusals: Arc<AtomicU64>,
+    /// Wakes [`campaign`](crate::raft::election::campaign) when there is new evidence.
+    news: watch::Sender<()>,
+}
+
+impl Contacts {
+    pub(crate) fn new(
+        network: Arc<dyn Network>,
+        reports: Arc<Mutex<Reports>>,
+        clocks: Clocks,
+        promises: Promises,
+    ) -> Self {
+        let news = watch::Sender::new(());
+        Self {
+            reports,
+            clocks,
+            promises,
+            network,
+            open: Arc::default(),
+            evidence: Arc::default(),
+            refusals: Arc::default(),
+            news,
+        }
+    }
+
+    /// The open connection to a member, if there is one.
+    pub(crate) fn get(&self, id: NodeId, record: &MemberRecord) -> Option<ClusterConnection> {
+        let open = self.open.lock();
+        let (_, connection) = open.get(&id).filter(|(known, _)| known == record)?;
+        (!connection.is_closed()).then(|| connection.clone())
+    }
+
+    /// All open connections.
+    pub(crate) fn all(&self) -> Vec<(MemberRecord, ClusterConnection)> {
+        self.open.lock().values().cloned().collect()
+    }
+
+    /// A node has answered a request of this one.
+    pub(crate) fn answered(&self, id: NodeId) {
+        self.evidence.lock().answer(id, Instant::now());
+    }
+
+    /// `leader` has announced that it no longer leads in this term.
+    pub(crate) fn resign(&self, leader: NodeId, term: u64) {
+        self.evidence.lock().resign(leader, term, Instant::now());
+        self.news.send_replace(());
+    }
+
+    /// `leader` has withdrawn its resignation in this term.
+    pub(crate) fn lead_on(&self, leader: NodeId, term: u64) {
+        self.evidence.lock().lead_on(leader, term);
+    }
+
+    /// Reads the evidence about the other nodes.
+    pub(crate) fn evidence<T>(&self, look: impl FnOnce(&Evidence) -> T) -> T {
+        look(&self.evidence.lock())
+    }
+
+    /// Notifies of new evidence.
+    pub(crate) fn news(&self) -> watch::Receiver<()> {
+        self.news.subscribe()
+    }
+
+    /// Another node refused to vote for this one.
+    pub(crate) fn count_refusal(&self) {
+        self.refusals.fetch_add(1, Ordering::Relaxed);
+        self.news.send_replace(());
+    }
+
+    /// How often another node refused to vote for this one.
+    pub(crate) fn refusals(&self) -> u64 {
+        self.refusals.load(Ordering::Relaxed)
+    }
+
+    /// A leader sent a message on this incoming connection.
+    pub(crate) fn hear(&self, leader: NodeId, connection: u64) {
+        self.evidence.lock().hear(leader, connection, Instant::now());
+    }
+
+    /// An incoming connection has closed.
+    pub(crate) fn end(&self, connection: u64) {
+        if self.evidence.lock().end(connection) {
+            self.news.send_replace(());
+        }
+    }
+
+    /// Keeps a connection to every member except `own` until Raft stops.
+    pub(crate) async fn keep_up(self, own: NodeId, mut metrics: ServerMetrics) {
+        let mut kept: BTreeMap<NodeId, (MemberRecord, Kept)> = BTreeMap::new();
+        loop {
+            let records: BTreeMap<NodeId, MemberRecord> = {
+                let metrics = metrics.borrow_watched();
+                let members = metrics.membership_config.nodes().filter(|(id, _)| **id != own);
+                members.map(|(id, record)| (*id, record.clone())).collect()
+            };
+            let gone =
+                kept.iter().filter(|(id, (record, _))| records.get(*id) != Some(record)).map(|(id, _)| *id);
+            for id in gone.collect::<Vec<_>>() {
+                if let Some((_, keeping)) = kept.remove(&id) {
+                    // Wait for the task: it may be recording a promise, which has to be forgotten below.
+                    keeping.end().await;
+                }
+                self.promises.forget(id);
+            }
+            for (id, record) in records {
+                kept.entry(id).or_insert_with(|| {
+                    let keeping = executor::spawn(self.clone().keep(id, record.clone()));
+                    (record, Kept(keeping))
+                });
+            }
+            if metrics.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Sends a request every [`HOLD`] until the connection closes or an answer is late. Requests overlap, so
+    /// that answers arrive just as often over a slow link.
+    async fn hold(&self, id: NodeId, record: &MemberRecord, connection: &ClusterConnection) {
+        let ask = async || {
+            let before = self.promises.of(id, record.disk);
+            (Instant::now(), before, timeout(HOLD + GRACE, connection.call(&ClusterRequest::Hold)).await)
+        };
+        let (mut asked, mut often) = (FuturesUnordered::new(), interval(HOLD));
+        often.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let (at, before, answer) = tokio::select! {
+                _ = often.tick() => {
+                    asked.push(ask());
+                    continue;
+                }
+                Some(answered) = asked.next() => answered,
+            };
+            let Ok(Ok(answer)) = answer else { return };
+            self.answered(id);
+            if let ClusterAnswer::Held { acknowledged, pace, clock_ms, disk, stand } = answer {
+                self.evidence.lock().set_pace(id, Some(pace));
+                self.clocks.note(id, clock_ms);
+                if disk == record.disk {
+                    self.promises.note(id, disk, &stand, &before);
+                }
+                if let Some(report) = acknowledged {
+                    self.reports.lock().note(at, report);
+                }
+            }
+        }
+    }
+
+    /// Keeps a connection to one member. Never returns.
+    pub(crate) async fn keep(self, id: NodeId, record: MemberRecord) {
+        let mut pause = PAUSE_MIN;
+        loop {
+            let address = &record.member.cluster;
+            match Connection::open(&*self.network, address, Link::Cluster, OPEN_TIMEOUT).await {
+                Ok(connection) => {
+                    if self.evidence.lock().reach(id) {
+                        veil_env::info!(node = id, "reached again");
+                    }
+                    let _listed = Listed::enter(&self, id, &record, &connection);
+                    pause = PAUSE_MIN;
+                    self.hold(id, &record, &connection).await;
+                    // Reconnect without a pause: the question is whether the node still accepts connections.
+                }
+                Err(error) => {
+                    if is_refusal(&error) && self.evidence.lock().refuse(id) {
+                        veil_env::info!(node = id, %error, "not reached any more");
+                        self.news.send_replace(());
+                    }
+                    sleep(pause).await;
+                    pause = (2 * pause).min(PAUSE_MAX);
+                }
+            }
+        }
+    }
+}
+
+/// A task that ends when this is dropped.
+struct Kept(JoinHandle<()>);
+
+impl Kept {
+    async fn end(mut self) {
+        self.0.abort();
+        // An error would be the abort itself, or a panic that leaves nothing to clean up.
+        let _ = (&mut self.0).await;
+    }
+}
+
+impl Drop for Kept {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// An entry in the list of open connections, removed when dropped.
+struct Listed<'a> {
+    contacts: &'a Contacts,
+    id: NodeId,
+}
+
+impl<'a> Listed<'a> {
+    fn enter(
+        contacts: &'a Contacts,
+        id: NodeId,
+        record: &MemberRecord,
+        connection: &ClusterConnection,
+    ) -> Self {
+        contacts.open.lock().insert(id, (record.clone(), connection.clone()));
+        Self { contacts, id }
+    }
+}
+
+impl Drop for Listed<'_> {
+    fn drop(&mut self) {
+        self.contacts.open.lock().remove(&self.id);
+        self.contacts.evidence.lock().set_pace(self.id, None);
+    }
+}
+
+/// Whether nothing listens at the address, as opposed to a node that does not answer or is not a node.
+fn is_refusal(error: &CallError) -> bool {
+    let CallError::Connect { source: WireError::Dial(error), .. } = error else { return false };
+    matches!(
+        error.kind(),
+        ErrorKind::ConnectionRefused | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable
+    )
+}

@@ -1,0 +1,70 @@
+//! Shows the nodes of the cluster, and what the user's peer does.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{extract::State, response::Response};
+use futures_util::future::join_all;
+use maud::{Markup, html};
+use veil_election::balance::HealthSample;
+use veil_types::one_line;
+use veil_user::LoggedIn;
+
+use super::{
+    frame::{self, Tab},
+    happened::wanted,
+    image::time,
+    problem::Problem,
+};
+use crate::{
+    app::App,
+    words::{filled, text},
+};
+
+/// Time limit for a node's answer.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+pub async fn show(State(app): State<Arc<App>>) -> Response {
+    let events = app.news.events();
+    frame::show(&app, Tab::Cluster, move |me| view(me, events)).await
+}
+
+async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Problem> {
+    let nodes = me.client.nodes();
+    let answers = join_all(nodes.iter().map(|address| me.client.node(address).status(TIMEOUT))).await;
+    let waiting = me.queue().waiting()?;
+    Ok(html! {
+        h2 { (text("cluster.nodes")) }
+        ul.rows {
+            @for (address, answer) in nodes.iter().zip(&answers) {
+                li {
+                    span {
+                        b { (address) } " "
+                        @match answer {
+                            Ok(status) => {
+                                @let leader = status.leadership.leader.as_ref();
+                                @if leader.is_some_and(|leader| leader.id == status.node) { (text("cluster.leads")) }
+                                @else { (text("cluster.follows")) }
+                                ", " (load(&status.health))
+                                @for alarm in &status.alarms { " " (filled("cluster.alarm", &[("reason", &one_line(&alarm.reason))])) }
+                            }
+                            Err(_) => { (text("cluster.silent")) }
+                        }
+                    }
+                }
+            }
+        }
+        @if !waiting.is_empty() {
+            h2 { (text("cluster.waiting")) }
+            ul.rows { @for one in &waiting { li { (wanted(&one.change)) " " (time(one.since_ms)) } } }
+        }
+        h2 { (text("cluster.peer")) }
+        ul.rows { @for (at_ms, event) in &events { li { (event) " " (time(*at_ms)) } } }
+    })
+}
+
+/// How busy the machine of a node is.
+fn load(health: &HealthSample) -> String {
+    let [cpu, memory] =
+        [health.machine_cpu_percent, health.machine_memory_percent].map(|percent| percent.round() as u32);
+    filled("cluster.load", &[("cpu", &cpu), ("memory", &memory)])
+}

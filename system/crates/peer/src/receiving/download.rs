@@ -1,0 +1,342 @@
+//! Fetches sealed images from other users' peers.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use futures_util::{FutureExt as _, future::BoxFuture};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+use veil_client::{Client, ClientError};
+use veil_crypto::{
+    identity::{KeyPair, PublicKey},
+    seal::Ticket,
+};
+use veil_env::{
+    network::{Network, first_of, first_with_head_start, iroh},
+    os_error::with_causes,
+};
+use veil_types::{ImageId, UserName};
+use veil_user::{LoggedIn, UserError};
+use veil_wire::client::Holder;
+
+use super::bans::{BAN, Bans};
+use crate::{
+    DownloadError, Event, Library, OnEvent,
+    lan::Lan,
+    library::live::off_thread,
+    running::{addresses::of_one, own_key::OwnKey},
+    transfer::{
+        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, Source, SourceError, Wanted,
+        connect_by_name, fetch,
+    },
+};
+
+/// How long it may take until a peer is ready to send.
+const CONNECT: Duration = Duration::from_secs(5);
+/// How long a peer may take to answer directly before it is looked for through iroh as well, which needs a relay.
+const HEAD_START: Duration = Duration::from_secs(1);
+
+/// What is needed to fetch images for a user.
+#[derive(Clone)]
+pub struct Downloads {
+    pub(crate) client: Client,
+    pub(crate) user: UserName,
+    pub(crate) key: OwnKey,
+    /// Verifies the cluster's signatures.
+    pub(crate) cluster: PublicKey,
+    pub(crate) network: Arc<dyn Network>,
+    /// The local network, which is also searched for peers.
+    lan: Option<Lan>,
+    pub(crate) timeout: Duration,
+    bans: Arc<Bans>,
+    on_event: OnEvent,
+}
+
+/// An image that was fetched.
+#[derive(Debug)]
+pub struct Downloaded {
+    /// Where it is now.
+    pub path: PathBuf,
+    /// Its size, bytes.
+    pub bytes: u64,
+    /// The peers that sent it: their users, their addresses, and how much each has sent, bytes.
+    pub from: Vec<(UserName, String, u64)>,
+}
+
+impl Downloads {
+    /// Fetches images for a user over this network. Asks the cluster for its key.
+    ///
+    /// # Errors
+    /// If the cluster does not answer.
+    pub async fn of(me: &LoggedIn, network: Arc<dyn Network>) -> Result<Self, UserError> {
+        let cluster = me.client.keys().timeout(me.timeout).await?.cluster;
+        Ok(Self::new(me, cluster, network))
+    }
+
+    /// The same, if the key of the cluster is known.
+    pub(crate) fn new(me: &LoggedIn, cluster: PublicKey, network: Arc<dyn Network>) -> Self {
+        let LoggedIn { client, user, home, timeout, .. } = me;
+        let key = OwnKey::new(home.clone(), user.clone());
+        let (client, user, timeout) = (client.clone(), user.clone(), *timeout);
+        let (bans, on_event) = (Arc::default(), OnEvent::new(|_| {}));
+        Self { client, user, key, cluster, network, lan: None, timeout, bans, on_event }
+    }
+
+    /// Reports misbehaving peers with [`Event::Banned`].
+    #[must_use]
+    pub fn telling(self, on_event: OnEvent) -> Self {
+        Self { on_event, ..self }
+    }
+
+    /// Also looks for peers on the local network.
+    pub(crate) fn with_lan(self, lan: Option<Lan>) -> Self {
+        Self { lan, ..self }
+    }
+
+    /// Fetches images for a user without files of their own on this device. `client` asks in the user's session; each
+    /// request may take `timeout`.
+    pub fn with_key(
+        client: Client,
+        user: UserName,
+        key: KeyPair,
+        cluster: PublicKey,
+        network: Arc<dyn Network>,
+        timeout: Duration,
+    ) -> Self {
+        let (bans, on_event) = (Arc::default(), OnEvent::new(|_| {}));
+        Self { client, user, key: OwnKey::Given(key), cluster, network, lan: None, timeout, bans, on_event }
+    }
+
+    /// Fetches an image from the peers that have it and are online. Continues an earlier attempt. If the file goes into
+    /// a library, the library's peer can pass it on, and the file keeps the name under which it was begun. Peers that
+    /// misbehave are not asked again for a while.
+    ///
+    /// # Errors
+    /// If the user's key is not on this device, the user may not have the image, nobody who has it is online, or none of
+    /// them delivers it.
+    pub fn download<'a>(
+        &'a self,
+        image: ImageId,
+        path: PathBuf,
+        library: Option<&'a Library>,
+        progress: &'a mut (dyn FnMut(FetchProgress) + Send),
+    ) -> BoxFuture<'a, Result<Downloaded, DownloadError>> {
+        self.download_from_any(image, path, library, progress).boxed()
+    }
+
+    async fn download_from_any(
+        &self,
+        image: ImageId,
+        path: PathBuf,
+        library: Option<&Library>,
+        progress: &mut (dyn FnMut(FetchProgress) + Send),
+    ) -> Result<Downloaded, DownloadError> {
+        let Self { client, user, timeout, .. } = self;
+        let own = self.key.read()?;
+        // A peer may repeat this for many images for a long time, so it has to be cheap.
+        let is_asked = |holder: &Holder| !self.bans.include(holder, Instant::now());
+        let mut holders = who_has(client, image, *timeout, is_asked).await?;
+        let mut anybody = !holders.is_empty();
+        let is_alone = self.lan.as_ref().is_none_or(Lan::is_empty);
+        if holders.is_empty() && is_alone {
+            return Err(DownloadError::NobodyOnline { image });
+        }
+        self.leave_out_banned(&mut holders);
+        if holders.is_empty() && is_alone {
+            return Err(DownloadError::AllBanned { image });
+        }
+        let (ticket, block) = tokio::try_join!(
+            client.ticket(user.clone(), image).timeout(*timeout).into_future(),
+            client.block(image).timeout(*timeout).into_future(),
+        )?;
+        let permit = Ticket::verify(&ticket, &self.cluster)?;
+        if let Some(lan) = &self.lan {
+            holders = lan.complete(holders, &permit);
+            anybody |= !holders.is_empty();
+            self.leave_out_banned(&mut holders);
+        }
+        match holders.is_empty() {
+            true if anybody => return Err(DownloadError::AllBanned { image }),
+            true => return Err(DownloadError::NobodyOnline { image }),
+            false => {}
+        }
+        let Ticket { owner_key, sealing_key, .. } = permit;
+        block.verify(&self.cluster)?;
+        let path = match library.cloned() {
+            // Otherwise, owners who change the title could fill the disk with incomplete files.
+            Some(library) => off_thread(move || library.begun(image)).await.ok().flatten().unwrap_or(path),
+            None => path,
+        };
+        let has_new_key = sealing_key != owner_key;
+        let dial = |holder: &Holder| self.dialled(holder, &own, has_new_key);
+        let mut dialled: Vec<_> = holders.iter().map(dial).collect();
+        let mut wanted = Wanted { image, owner: owner_key, permit: ticket.into(), block };
+        let manifest = library.map(|library| library.manifest_file(image));
+        let options = Fetching { manifest, ..Fetching::default() };
+        let sources = |dialled: &[Arc<Dialled>]| -> Vec<Arc<dyn Source>> {
+            dialled.iter().map(|one| one.clone() as Arc<dyn Source>).collect()
+        };
+        let mut fetched = fetch(&wanted, &path, &sources(&dialled), &options, progress).await;
+        // The manifest may be older than the owner's present key.
+        if matches!(fetched, Err(FetchError::NoSource { .. })) && has_new_key {
+            wanted.owner = sealing_key;
+            self.leave_out_banned(&mut holders);
+            dialled = holders.iter().map(dial).collect();
+            fetched = fetch(&wanted, &path, &sources(&dialled), &options, progress).await;
+        }
+        let Fetched { manifest, delivered, .. } = fetched.map_err(|error| match error {
+            FetchError::File(reason) => DownloadError::File { path: path.clone(), reason },
+            error => error.into(),
+        })?;
+        let from = dialled.iter().zip(delivered).filter(|(_, bytes)| *bytes > 0);
+        let from = from.map(|(source, bytes)| (source.holder.user.clone(), source.reached(), bytes));
+        if let Some(library) = library {
+            library.ring();
+        }
+        Ok(Downloaded { path, bytes: manifest.unverified().length, from: from.collect() })
+    }
+
+    fn leave_out_banned(&self, holders: &mut Vec<Holder>) {
+        let now = Instant::now();
+        holders.retain(|holder| !self.bans.include(holder, now));
+    }
+
+    fn dialled(&self, holder: &Holder, own: &KeyPair, owner_has_new_key: bool) -> Arc<Dialled> {
+        Arc::new(Dialled {
+            name: format!("{} at {}", holder.user, holder.address),
+            reached: Mutex::default(),
+            holder: holder.clone(),
+            network: self.network.clone(),
+            own: own.clone(),
+            owner_has_new_key,
+            bans: self.bans.clone(),
+            on_event: self.on_event.clone(),
+        })
+    }
+}
+
+/// Connects to another user's peer, at whichever of its addresses answers first. Also returns that address.
+pub(crate) async fn reach(
+    network: &dyn Network,
+    own: &KeyPair,
+    holder: &Holder,
+) -> Result<(Connection, String), SourceError> {
+    let connect = move |address: String| async move {
+        let (name, stream) = match of_one(&address) {
+            _ if address.starts_with(iroh::SCHEME) => (None, iroh::dial(&address).await?),
+            (name, listener) => (name, network.dial(listener).await?),
+        };
+        let stream = connect_by_name(stream, own, &holder.key, name).await?;
+        Ok::<_, SourceError>((Connection::open(stream, CONNECT).await?, address))
+    };
+    let addresses = holder.address.split(',').map(str::to_owned);
+    let (through_iroh, direct): (Vec<_>, Vec<_>) =
+        addresses.partition(|address| address.starts_with(iroh::SCHEME));
+    let mut ways = vec![direct];
+    // If one of the two ways has no addresses, skip it, because its error would hide that of the other one.
+    if cfg!(feature = "iroh") && !through_iroh.is_empty() {
+        ways.push(through_iroh);
+    }
+    // In another network, the same address may belong to somebody else. So the first peer with the right key counts.
+    let reached = first_with_head_start(HEAD_START, ways, |way| first_of(way, connect));
+    timeout(CONNECT, reached).await.map_err(|_| SourceError::Silent(CONNECT))?
+}
+
+/// Another user's peer.
+struct Dialled {
+    name: String,
+    holder: Holder,
+    /// The address at which it has answered.
+    reached: Mutex<Option<String>>,
+    network: Arc<dyn Network>,
+    own: KeyPair,
+    /// Whether the owner of the image has another key than when it was sealed.
+    owner_has_new_key: bool,
+    bans: Arc<Bans>,
+    on_event: OnEvent,
+}
+
+impl Dialled {
+    fn reached(&self) -> String {
+        self.reached.lock().clone().unwrap_or_else(|| self.holder.address.clone())
+    }
+}
+
+impl Source for Dialled {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn connect(&self) -> BoxFuture<'_, Result<Connection, SourceError>> {
+        async move {
+            let (connection, address) = reach(&*self.network, &self.own, &self.holder).await?;
+            *self.reached.lock() = Some(address);
+            Ok(connection)
+        }
+        .boxed()
+    }
+
+    fn failed(&self, error: &SourceError) {
+        // An honest peer may have a manifest that was signed with one of the owner's earlier keys.
+        if self.owner_has_new_key && matches!(error, SourceError::Manifest(BadManifest::Forged)) {
+            return;
+        }
+        if self.bans.judge(&self.holder, error, Instant::now()) {
+            let (user, address) = (self.holder.user.clone(), self.reached());
+            self.on_event.call(Event::Banned { user, address, reason: with_causes(error), lasts: BAN });
+        }
+    }
+}
+
+/// The first pause before a new leader is asked again. Each one is twice as long as the one before.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The longest pause.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Asks the leader who has an image and is online. Right after its election, the leader does not know this yet. Then it
+/// is asked again until it does, or until it names a user for whom `who_counts` is true, but not longer than `limit`.
+pub async fn who_has(
+    client: &Client,
+    image: ImageId,
+    limit: Duration,
+    who_counts: impl Fn(&Holder) -> bool,
+) -> Result<Vec<Holder>, ClientError> {
+    let (deadline, mut pause) = (Instant::now() + limit, FIRST_PAUSE);
+    loop {
+        let (holders, settled) = client.holders(image).deadline(deadline).await?;
+        if settled || holders.iter().any(&who_counts) || Instant::now() + pause >= deadline {
+            return Ok(holders);
+        }
+        veil_env::debug!("a new leader does not know yet who has image {image}");
+        sleep(pause).await;
+        pause = LONGEST_PAUSE.min(2 * pause);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use veil_env::network::Pipes;
+    use veil_wire::frame::{Link, handshake};
+
+    use super::*;
+    use crate::transfer::accept;
+
+    #[tokio::test]
+    async fn a_peer_is_reached_directly_whatever_else_it_announces() {
+        let (anna, ben) = (KeyPair::from_seed([1; 32]), KeyPair::from_seed([2; 32]));
+        let (network, key) = (Pipes::default(), anna.public());
+        let mut listener = network.listen("anna:1").await.unwrap();
+        tokio::spawn(async move {
+            let mut greeted = Vec::new();
+            while let Ok((opening, _)) = listener.accept().await {
+                let (stream, _) = accept(opening.await.unwrap().0, &anna).await.unwrap();
+                greeted.push(handshake(stream, Link::Peer).await.unwrap());
+            }
+        });
+        for more in ["iroh:", "iroh:7@127.0.0.1:9", "nobody:1"] {
+            let address = format!("{more},anna:1");
+            let holder = Holder { user: "anna".parse().unwrap(), key, address, offers: true };
+            let (_, reached) = reach(&network, &ben, &holder).await.unwrap();
+            assert_eq!(reached, "anna:1");
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Gets images and thumbnails from other peers.
+
+pub(super) mod accept;
+pub(super) mod arrivals;
+pub(super) mod awaited;
+pub(super) mod bans;
+pub(super) mod download;
+pub(super) mod inbox;
+pub(super) mod keeping;
+pub(super) mod progress;
+pub(super) mod restoring;
+#[doc(hidden)]
+pub mod thumbnails;

@@ -1,0 +1,77 @@
+//! Finds the image that a command is about.
+
+use std::{ffi::OsStr, fs, path::Path};
+
+use anyhow::Context;
+use veil_crypto::seal::SealedFile;
+use veil_peer::{FindError, Named, find};
+use veil_types::{ImageId, UserName};
+use veil_user::LoggedIn;
+
+use super::file::LOCK_TIMEOUT;
+use crate::cli::{
+    read_sealed,
+    terminal::{escape::shown, output::STANDARD},
+};
+
+/// The image with this id, in this sealed file, or with this title. If several have the title, those of `owner` count
+/// first.
+pub(crate) async fn image_of(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Result<ImageId> {
+    // An id is always valid text.
+    if let Ok(id) = named.to_string_lossy().parse::<ImageId>() {
+        return Ok(id);
+    }
+    let path = Path::new(named);
+    if is_file(path) {
+        let bytes = read_sealed(path, LOCK_TIMEOUT)?;
+        let sealed = match named == STANDARD {
+            true => SealedFile::read(&bytes).map(Some),
+            // This may be the photo from which the image was sealed, and whose name is its title.
+            false => SealedFile::read_unless_plain(&bytes),
+        };
+        if let Some(file) = sealed.with_context(|| shown(path))? {
+            return Ok(file.block.unverified().image);
+        }
+    }
+    Ok(find_named(me, named, Some(owner)).await?.image)
+}
+
+/// The image with this id or title. No sealed file has this name.
+pub(crate) async fn find_named(
+    me: &LoggedIn,
+    named: &OsStr,
+    owner: Option<&UserName>,
+) -> anyhow::Result<Named> {
+    let found = find(me, &named.to_string_lossy(), owner).await;
+    found.map_err(|error| match error {
+        FindError::Unknown { .. } => anyhow::anyhow!(
+            "{}: there is no such sealed file, and you have no image of this title",
+            shown(named.as_ref())
+        ),
+        error => error.into(),
+    })
+}
+
+/// Whether a text means a file, because the file exists, or because it cannot mean anything else.
+pub(crate) fn is_file(path: &Path) -> bool {
+    // Even a broken link means that the user has named a file.
+    path.as_os_str() == STANDARD
+        || fs::symlink_metadata(path).is_ok()
+        || path.components().count() != 1
+        || path.is_absolute()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_no_title() {
+        for path in ["-", "./lake", "/lake", "photos/lake.png", "src"] {
+            assert!(is_file(Path::new(path)), "{path}");
+        }
+        for title in ["lake.jpg", "The lake", "..."] {
+            assert!(!is_file(Path::new(title)), "{title}");
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The options of commands that act for a user: the home folder and the session.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::Args;
+use veil_env::os_error::with_causes;
+use veil_types::UserName;
+use veil_user::{Home, LoggedIn, UserError};
+
+use crate::cli::{ClusterArgs, complain, help::CONNECTION, terminal::escape::shown};
+
+/// How long a command tries to send what was queued before it does its own work.
+const DELIVERY: Duration = Duration::from_secs(2);
+
+/// Options of all commands that act for a user who is logged in.
+#[derive(Debug, Args)]
+pub(crate) struct UserArgs {
+    /// Your name. The default is the user who logged in last on this device.
+    #[arg(long, env = "VEIL_USER", value_name = "USER")]
+    pub(crate) user: Option<UserName>,
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+}
+
+impl UserArgs {
+    /// The user's session on this device. Sends what was queued while the cluster was away.
+    pub(crate) async fn logged_in(&self) -> anyhow::Result<LoggedIn> {
+        let me = self.session().await?;
+        let delivered = me.queue().deliver(DELIVERY.min(me.timeout), complain).await;
+        match delivered {
+            Ok(()) | Err(UserError::Client(_) | UserError::Delivering { .. }) => {}
+            Err(error) => complain(with_causes(&error)),
+        }
+        Ok(me)
+    }
+
+    /// The user's session on this device, without sending anything.
+    pub(crate) async fn session(&self) -> anyhow::Result<LoggedIn> {
+        Ok(self.cluster.device()?.logged_in(self.user.clone()).await?)
+    }
+}
+
+/// A sentence about a file that contains a secret.
+pub(crate) fn kept_in(path: &Path) -> String {
+    format!("the session is kept in {}", shown(path))
+}
+
+/// The option for the home folder.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct HomeArgs {
+    /// The folder for users' keys and sessions (DIR/users) and known nodes (DIR/known_nodes). The default is
+    /// the configuration folder of this account, such as ~/.config/veil.
+    #[arg(long, env = "VEIL_HOME", value_name = "DIR", help_heading = CONNECTION)]
+    home: Option<PathBuf>,
+}
+
+impl HomeArgs {
+    pub(crate) fn home(&self) -> anyhow::Result<Home> {
+        let home = self.home.clone().map(Home::new).or_else(Home::of_account);
+        home.context("this account has no home folder: say where keys are kept, with --home DIR")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_says_where_keys_are_kept_finds_them_there() {
+        let folder = PathBuf::from("keys");
+        assert_eq!(HomeArgs { home: Some(folder.clone()) }.home().unwrap().folder(), folder);
+    }
+}

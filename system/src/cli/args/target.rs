@@ -1,0 +1,71 @@
+//! Which cluster a command talks to: the one that options or variables describe, otherwise one that was joined.
+
+use std::sync::Arc;
+
+use veil_client::Client;
+use veil_crypto::identity::Fingerprint;
+use veil_env::network::Tcp;
+use veil_user::{Device, JoinedCluster, OnProgress};
+
+use crate::cli::{ClusterArgs, TrustArgs, complain, terminal::unreachable};
+
+/// The nodes of a cluster on this machine, as `veil cluster init` makes it.
+const ON_THIS_MACHINE: [&str; 3] = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
+
+impl ClusterArgs {
+    /// The joined cluster that is meant, if options and variables do not describe one.
+    fn joined(&self) -> anyhow::Result<Option<JoinedCluster>> {
+        if self.nodes.is_some() || self.trust.describes_a_cluster() {
+            return Ok(None);
+        }
+        match (self.home.home(), &self.joined) {
+            (Ok(home), name) => Ok(home.clusters().find(name.as_ref())?),
+            // Without a home, nothing was joined.
+            (Err(_), None) => Ok(None),
+            (Err(error), Some(_)) => Err(error),
+        }
+    }
+
+    /// The addresses, and how nodes are verified.
+    fn reach(&self, joined: Option<&JoinedCluster>) -> (Vec<String>, TrustArgs) {
+        let trust = self.trust.clone();
+        match (joined, &self.nodes) {
+            (Some(joined), _) => {
+                (joined.nodes.clone(), TrustArgs { fingerprint: Some(joined.fingerprint), ..trust })
+            }
+            (None, Some(nodes)) => (nodes.as_slice().to_vec(), trust),
+            (None, None) => (Vec::from(ON_THIS_MACHINE.map(str::to_owned)), trust),
+        }
+    }
+
+    fn client_of(&self, joined: Option<&JoinedCluster>) -> anyhow::Result<Client> {
+        let (nodes, trust) = self.reach(joined);
+        let network = trust.network(Arc::new(Tcp::default()), &nodes, &self.home)?;
+        let client = Client::new(network, nodes, 1)?;
+        unreachable::tell(&client, self.timeout, joined.map(|joined| &joined.name));
+        Ok(client)
+    }
+
+    pub(crate) fn client(&self) -> anyhow::Result<Client> {
+        self.client_of(self.joined()?.as_ref())
+    }
+
+    /// The client and home folder of this device.
+    pub(crate) fn device(&self) -> anyhow::Result<Device> {
+        self.device_of(self.joined()?.as_ref())
+    }
+
+    /// The same for a certain cluster.
+    pub(crate) fn device_of(&self, joined: Option<&JoinedCluster>) -> anyhow::Result<Device> {
+        let home = self.home.home()?;
+        let home = joined.map_or(home.clone(), |joined| home.of_cluster(&joined.name));
+        let (client, timeout) = (self.client_of(joined)?, self.timeout);
+        Ok(Device { home, client, timeout, on_progress: OnProgress::new(complain) })
+    }
+
+    /// The fingerprint of the cluster's authority. At least one of its nodes must have answered.
+    pub(crate) fn authority(&self) -> anyhow::Result<Fingerprint> {
+        let (nodes, trust) = self.reach(self.joined()?.as_ref());
+        trust.fingerprint_of(&nodes, &self.home)
+    }
+}

@@ -1,0 +1,16 @@
+//! Commands that seal, share and view images.
+
+pub(super) mod describe;
+pub(super) mod grant;
+pub(super) mod inbox;
+pub(super) mod inspect;
+pub(super) mod list;
+pub(super) mod queue;
+pub(super) mod repair;
+pub(super) mod request;
+pub(super) mod restore;
+pub(super) mod rules;
+pub(super) mod seal;
+pub(super) mod several;
+pub(super) mod show;
+pub(super) mod view;

@@ -1,0 +1,97 @@
+//! `veil queue`: what waits for the cluster. Also queues the changes of other commands.
+
+use std::{fmt, process::ExitCode};
+
+use clap::Args;
+use serde_json::{Value, json};
+use veil_env::moment;
+use veil_user::{LoggedIn, QueuedChange, Submitted, Waiting};
+
+use crate::cli::{ClusterArgs, args::session::UserArgs, complain, fail, say, say_json};
+
+/// The exit code if a change waits for the cluster: that of sysexits.h for a temporary failure. It is not 0, so that no
+/// script assumes that the change was made.
+const QUEUED: u8 = 75;
+
+/// A change was queued.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "queued, because the cluster does not answer: {change}. It is done once, as soon as the cluster answers: by your \
+     running peer, or else before your next command. `veil queue` lists what waits"
+)]
+pub(crate) struct Queued {
+    change: QueuedChange,
+}
+
+impl Queued {
+    /// The exit code. Prints first what is queued, also with `--quiet`: a queued revocation has no effect yet.
+    pub(crate) fn exit(&self) -> ExitCode {
+        fail(self);
+        ExitCode::from(QUEUED)
+    }
+}
+
+/// Makes a change for the user, and prints what was done. If the cluster does not answer, queues the change.
+pub(crate) async fn submit(
+    me: &LoggedIn,
+    cluster: &ClusterArgs,
+    change: QueuedChange,
+    text: impl fmt::Display,
+    json: Value,
+) -> anyhow::Result<()> {
+    match me.submit(change.clone(), complain).await? {
+        Submitted::Done => cluster.done(text, json),
+        Submitted::Queued => {
+            if cluster.json {
+                say_json(&json!({ "queued": change.to_string() }))?;
+            }
+            Err(Queued { change }.into())
+        }
+    }
+}
+
+/// List the changes that wait for the cluster, or cancel one.
+///
+/// Grants, revocations, requests for views and the answers to them are queued if the cluster does not answer. Each is
+/// done once, in the order in which you asked for it, as soon as the cluster answers: by your running peer, or else
+/// before your next command.
+#[derive(Debug, Args)]
+pub(crate) struct QueueArgs {
+    /// Cancel the change with this number.
+    #[arg(long, value_name = "NUMBER")]
+    cancel: Option<u64>,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn run(args: QueueArgs) -> anyhow::Result<()> {
+    let QueueArgs { cancel, who } = args;
+    let queue = who.session().await?.queue();
+    if let Some(number) = cancel {
+        let Some(waiting) = queue.cancel(number)? else {
+            anyhow::bail!("no change {number} is queued: it is done, or was cancelled");
+        };
+        let late = if waiting.is_open() { "; it may already have taken effect" } else { "" };
+        return who.cluster.done(format_args!("cancelled: {}{late}", waiting.change), row(&waiting));
+    }
+    let waiting = queue.waiting()?;
+    if who.cluster.json {
+        return Ok(say_json(&Value::from_iter(waiting.iter().map(row)))?);
+    }
+    if waiting.is_empty() {
+        say("nothing waits for the cluster")?;
+    }
+    for Waiting { number, since_ms, change, .. } in &waiting {
+        say(format_args!("{number:>6}  {}  {change}", moment(*since_ms)))?;
+    }
+    Ok(())
+}
+
+fn row(waiting: &Waiting) -> Value {
+    json!({
+        "number": waiting.number,
+        "since_ms": waiting.since_ms,
+        "change": waiting.change.to_string(),
+        "may_be_done": waiting.is_open(),
+    })
+}

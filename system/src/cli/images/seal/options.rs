@@ -1,0 +1,120 @@
+//! The options of `veil seal`.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use clap::Args;
+use veil_peer::{Extras, ThumbnailFor};
+use veil_types::{GroupName, UserName};
+
+use super::{parse_grant, parse_group_grant, sealed_name};
+use crate::cli::{
+    args::file::ensure_read_once,
+    terminal::{escape::shown, output::ForceArgs},
+};
+
+/// How photos are sealed.
+#[derive(Debug, Default, Args)]
+pub(crate) struct SealOptions {
+    /// Grant a user this many views. Can be given several times.
+    #[arg(long = "for", value_name = "USER=VIEWS", value_parser = parse_grant)]
+    pub(super) grants: Vec<(UserName, u32)>,
+    /// Grant a group this many views, which its members share. Can be given several times. You have to be a
+    /// member.
+    #[arg(long, value_name = "GROUP=VIEWS", value_parser = parse_group_grant)]
+    pub(super) for_group: Vec<(GroupName, u32)>,
+    /// The title of a single photo, for everybody who may view the image: at most 100 characters. The default is the
+    /// photo's file name; '' sets no title.
+    #[arg(long, value_name = "TEXT")]
+    pub(super) title: Option<String>,
+    /// Where to write the sealed file of a single photo; - for standard output. The default is NAME.sealed.png beside the
+    /// photo.
+    #[arg(short, long, value_name = "FILE")]
+    pub(super) output: Option<PathBuf>,
+    /// Remove metadata from the photo before it is sealed, such as the place, the time and the camera. Pixels,
+    /// orientation and colour profile stay. The file name is not used as the title.
+    #[arg(long)]
+    pub(super) strip_metadata: bool,
+    /// The cover picture that everybody else sees, PNG or JPEG. The default is the standard cover. Implies
+    /// --local.
+    #[arg(long, value_name = "FILE", conflicts_with = "by_node")]
+    pub(super) cover: Option<PathBuf>,
+    /// Fail if the cluster does not allow sealing on this device, instead of sending the photo to a node.
+    #[arg(long, conflicts_with = "by_node")]
+    pub(super) local: bool,
+    /// Have a node of the cluster seal the photo. It sees the photo.
+    #[arg(long)]
+    pub(super) by_node: bool,
+    /// Show a small, marked preview to everybody who may view the image, before they use a view. Without this option,
+    /// only you see one (`veil gallery`), because a preview can be seen any number of times.
+    #[arg(long, conflicts_with = "no_thumbnail")]
+    thumbnail: bool,
+    /// Make no preview at all.
+    #[arg(long)]
+    no_thumbnail: bool,
+    /// Also keep the photo in your library, in the folder `originals`, as it was sealed. Any program of yours can open it
+    /// there. Your peer does not hand it on.
+    #[arg(long)]
+    keep_original: bool,
+    #[command(flatten)]
+    pub(super) force: ForceArgs,
+}
+
+impl SealOptions {
+    /// The defaults, with these grants.
+    pub(crate) fn granting(grants: &BTreeMap<UserName, u32>) -> Self {
+        Self { grants: grants.clone().into_iter().collect(), ..Self::default() }
+    }
+
+    /// Checks that these photos can be sealed together.
+    pub(super) fn check(&self, photos: &[PathBuf]) -> anyhow::Result<()> {
+        let inputs = photos.iter().chain(&self.cover);
+        ensure_read_once(inputs.map(PathBuf::as_path))?;
+        if photos.len() == 1 {
+            return Ok(());
+        }
+        for (option, is_given) in [("--output", self.output.is_some()), ("--title", self.title.is_some())] {
+            anyhow::ensure!(!is_given, "{option} is for a single photo, and there are {}", photos.len());
+        }
+        let mut outputs = BTreeMap::new();
+        for photo in photos {
+            if let Some(other) = outputs.insert(sealed_name(photo), photo) {
+                let (other, photo) = (shown(other), shown(photo));
+                anyhow::bail!("{other} and {photo} would be sealed in the same file: seal one with --output");
+            }
+        }
+        Ok(())
+    }
+
+    /// What is kept beside the sealed file.
+    pub(super) fn extras(&self) -> Extras {
+        let thumbnail = match (self.thumbnail, self.no_thumbnail) {
+            (true, _) => ThumbnailFor::Viewers,
+            (false, true) => ThumbnailFor::Nobody,
+            (false, false) => ThumbnailFor::Owner,
+        };
+        Extras { thumbnail, original: self.keep_original }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_fits_one_photo_is_refused_with_several() {
+        let check = |options: &SealOptions, photos: &[&str]| {
+            let photos: Vec<PathBuf> = photos.iter().map(PathBuf::from).collect();
+            options.check(&photos).map_err(|error| error.to_string())
+        };
+        let named = SealOptions { output: Some("s.png".into()), ..SealOptions::default() };
+        let titled = SealOptions { title: Some("Lake".to_owned()), ..SealOptions::default() };
+        for (options, option) in [(named, "--output"), (titled, "--title")] {
+            assert_eq!(check(&options, &["a.png"]), Ok(()));
+            let said = format!("{option} is for a single photo, and there are 2");
+            assert_eq!(check(&options, &["a.png", "b.png"]), Err(said));
+        }
+        assert_eq!(check(&SealOptions::default(), &["a.png", "b.png", "c/a.png"]), Ok(()));
+        let said = check(&SealOptions::default(), &["a.png", "a.jpg"]).unwrap_err();
+        assert_eq!(said, "a.png and a.jpg would be sealed in the same file: seal one with --output");
+    }
+}

@@ -1,0 +1,223 @@
+//! `veil view`: opens a sealed image, which uses a view.
+
+use std::{
+    convert::identity,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::Args;
+use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_crypto::seal::{PermissionBlock, SealedFile};
+use veil_env::{
+    files::{Existing, Readers},
+    os_error::with_causes,
+};
+use veil_peer::{Named, file_of, newest_to_view, transfer::file_name};
+use veil_user::{LoggedIn, Sight, UserError};
+
+use super::show::Show;
+use crate::cli::{
+    args::{
+        image::{find_named, is_file},
+        session::UserArgs,
+    },
+    ensure_apart, read_sealed,
+    terminal::{
+        escape::{in_json, shown},
+        output::{ForceArgs, Output, STANDARD, Taken},
+        print::{Form, Stream},
+    },
+};
+
+/// Open a sealed image. Uses one view.
+///
+/// Writes the original photo beside the sealed file, or into the current folder if the sealed file is in your library.
+/// Updates the permissions in the sealed file. No view is used if the cluster did not sign the file's permissions, if the
+/// photo cannot be written, or if its file already exists. If there was no answer, or the photo could not be saved, repeat
+/// the command within five minutes to get the same view.
+///
+/// Your own images open without the cluster if you have sealed or opened them on this device before.
+///
+/// If no view is left, writes the cover instead, as NAME.cover.png in the same place, and exits with 1.
+#[derive(Debug, Args)]
+pub(crate) struct ViewArgs {
+    /// The sealed file; - for standard input. Or the id or title of an image in your library. The default is the newest
+    /// one there of which somebody has given you views. A stranger's has to be named if there are images of others, too.
+    sealed: Option<PathBuf>,
+    /// Where to write the photo; only you can read the file. - for standard output. The default is
+    /// NAME.opened.jpg or .png.
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+    #[command(flatten)]
+    force: ForceArgs,
+    /// Show the photo in a viewer, from a file that is removed afterwards. VEIL_VIEWER can contain the viewer
+    /// with its arguments; it must run until the photo is closed. The default is the viewer of this desktop.
+    #[arg(long, conflicts_with_all = ["output", "force"])]
+    show: bool,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+/// The destination of the picture.
+enum Target {
+    File(Output),
+    Viewer(Show),
+}
+
+impl Target {
+    /// Prepares the destination, before a view is used.
+    fn prepare(args: &ViewArgs, place: &SealedPath, file: &SealedFile) -> anyhow::Result<Self> {
+        let extension = file.block.unverified().media.extension();
+        // The original cannot be longer than the hidden data, whatever the file claims.
+        let room = u64::from(file.header.body_len);
+        if args.show {
+            return Show::prepare(extension, room).map(Self::Viewer);
+        }
+        let output = match &args.output {
+            Some(output) => output.clone(),
+            None if place.sealed.as_os_str() == STANDARD => {
+                anyhow::bail!(
+                    "-: a picture from standard input has no name: give one with --output, or --show it"
+                )
+            }
+            None => place.near.with_extension(format!("opened.{extension}")),
+        };
+        ensure_apart(&place.sealed, &output)?;
+        Output::prepare(&output, args.force.existing(), Readers::Owner, room).map(Self::File)
+    }
+
+    fn ensure_free(&self) -> anyhow::Result<()> {
+        match self {
+            Self::File(output) => output.ensure_free(),
+            Self::Viewer(_) => Ok(()),
+        }
+    }
+}
+
+/// Where the sealed file is.
+struct SealedPath {
+    sealed: PathBuf,
+    /// From this path, the names of new files are derived.
+    near: PathBuf,
+}
+
+impl SealedPath {
+    async fn of(args: &ViewArgs) -> anyhow::Result<Self> {
+        let Some(named) = &args.sealed else {
+            let me = args.who.session().await?;
+            let newest = newest_to_view(&me).await?;
+            let newest = newest.context("you have no views left of any image of others in your library")?;
+            return Self::in_library(&me, newest);
+        };
+        if is_file(named) {
+            return Ok(Self { sealed: named.clone(), near: named.clone() });
+        }
+        let no_file = || format!("{}: there is no such file", shown(named));
+        let me = args.who.session().await.with_context(no_file)?;
+        Self::in_library(&me, find_named(&me, named.as_os_str(), None).await?)
+    }
+
+    fn in_library(me: &LoggedIn, Named { image, title }: Named) -> anyhow::Result<Self> {
+        let sealed = file_of(me, image)?;
+        let sealed =
+            sealed.with_context(|| format!("image {image} is not in your library: `veil fetch {image}`"))?;
+        // Without the id, which file names only need in a library.
+        let stem = Path::new(&title).file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let name = file_name(image, &stem);
+        let plain = name.strip_suffix(&format!(" {image}.png")).map(|name| format!("{name}.png"));
+        let near = PathBuf::from(plain.unwrap_or(name));
+        Ok(Self { sealed, near })
+    }
+}
+
+pub(crate) async fn run(args: ViewArgs) -> anyhow::Result<()> {
+    let place = SealedPath::of(&args).await?;
+    let sealed = &place.sealed;
+    let in_file = |error: UserError| {
+        match error {
+        UserError::Seal(_) => anyhow::Error::new(error).context(shown(sealed)),
+        UserError::Client(ClientError::TimedOut { .. } | ClientError::Unreachable { .. }) => {
+            anyhow::Error::new(error).context(format!(
+                "{}: only the cluster can open this image, and it does not answer. This attempt used no view; \
+                 repeat the command when it answers again",
+                shown(sealed)
+            ))
+        }
+        other => other.into(),
+    }
+    };
+    let bytes = read_sealed(sealed, args.who.cluster.timeout)?;
+    let file = SealedFile::read(&bytes).with_context(|| shown(sealed))?;
+    let target = Target::prepare(&args, &place, &file)?;
+    let ViewArgs { who, .. } = &args;
+    let me = who.logged_in().await?;
+    let block = file.block.unverified();
+    // This program may have to wait for another one, which may write the same picture.
+    let sight = me.view(&file, || target.ensure_free()).await;
+    let viewed = match sight.map_err(|error| error.downcast().map_or_else(identity, in_file))? {
+        Sight::Original(viewed) => viewed,
+        Sight::Cover(refusal) => anyhow::bail!("{refusal}{}", cover(&place.near, &bytes, block)),
+    };
+    let (to, output, on, looked_at) = match target {
+        Target::File(output) => {
+            let (name, path, on) = (output.name(), in_json(output.path()), output.beside());
+            output.write(&viewed.original)?;
+            (format!("opened in {name}"), path, on, None)
+        }
+        Target::Viewer(show) => {
+            let looked_at = show.start(&viewed.original)?;
+            ("shown".to_owned(), Value::Null, Stream::Output, Some(looked_at))
+        }
+    };
+    let (views_left, key) = (viewed.views_left, viewed.key_source());
+    viewed.settle()?;
+    if sealed.as_os_str() != STANDARD
+        && let Err(error) = me.refresh_after_view(sealed, block, key).await
+    {
+        // The photo was saved. Only the permissions in the sealed file are not updated.
+        tracing::warn!("{}: cannot write the new permission block: {}", shown(sealed), with_causes(&error));
+    }
+    let left = views_left.map_or("you are the owner: not counted".to_owned(), |left| match left {
+        1 => "1 view left".to_owned(),
+        left => format!("{left} views left"),
+    });
+    let json = json!({ "image": block.image.to_string(), "file": output, "views_left": views_left });
+    let said = Form::json_if(who.cluster.json).say_done(on, format_args!("{to} ({left})"), &json);
+    // Wait even if the message could not be printed.
+    looked_at.map_or(Ok(()), |looked_at| looked_at.wait())?;
+    Ok(said?)
+}
+
+/// Writes the cover beside the sealed file and returns a message. Existing files are not replaced.
+fn cover(sealed: &Path, bytes: &[u8], block: &PermissionBlock) -> String {
+    if sealed.as_os_str() == STANDARD {
+        return String::new();
+    }
+    let path = sealed.with_extension("cover.png");
+    let name = shown(&path);
+    // Reading a FIFO would block.
+    let same = fs::symlink_metadata(&path).is_ok_and(|present| present.is_file())
+        && read_sealed(&path, Duration::ZERO).is_ok_and(|bytes| {
+            SealedFile::read(&bytes).is_ok_and(|file| file.block.unverified().image == block.image)
+        });
+    if same {
+        return format!("; the cover is in {name} already");
+    }
+    let written = Output::prepare(&path, Existing::Kept, Readers::Usual, bytes.len() as u64)
+        .and_then(|output| output.write(bytes));
+    match written {
+        Ok(()) => format!("; the cover is in {name}"),
+        Err(error) => {
+            // Neither --output nor --force applies to the cover.
+            let why = match error.downcast_ref() {
+                Some(Taken { name }) => format!("{name} already exists"),
+                None => with_causes(error.as_ref()),
+            };
+            format!("; the cover was not written ({why}): the sealed file shows it")
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! `veil status`: shows all nodes.
+
+use std::time::Duration;
+
+use clap::Args;
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::time::Instant;
+use veil_env::os_error::plain;
+use veil_wire::alarm::ActiveAlarm;
+
+use crate::cli::{ClusterArgs, say, say_json};
+
+/// Time limit for a node's answer.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Show all nodes: the leader, the state of their logs, their load, and active alarms.
+///
+/// Exits with 1 if no node answers.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
+    let StatusArgs { cluster } = args;
+    let client = &cluster.client()?;
+    let asking = client.nodes().iter().map(|address| async move {
+        let asked = Instant::now();
+        (client.node(address).status(TIMEOUT).await, asked.elapsed())
+    });
+    let (answers, delays): (Vec<_>, Vec<_>) = join_all(asking).await.into_iter().unzip();
+    if cluster.json {
+        let answers = answers.iter().zip(&delays);
+        let rows = client.nodes().iter().zip(answers).map(|(address, (answer, delay))| match answer {
+            Ok(status) => json!({
+                "address": address,
+                "answer_ms": delay.as_secs_f64() * 1e3,
+                "score": status.health.score(),
+                "status": status,
+            }),
+            Err(error) => json!({ "address": address, "error": plain(&error.to_string()) }),
+        });
+        say_json(&serde_json::Value::from_iter(rows))?;
+    } else {
+        say(format_args!(
+            "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}",
+            "NODE", "ADDRESS", "TERM", "LEADER", "APPLIED", "SNAPSHOT", "USERS", "IMAGES", "SCORE"
+        ))?;
+        for (address, answer) in client.nodes().iter().zip(&answers) {
+            match answer {
+                Ok(s) => say(format_args!(
+                    "{:>4}  {address:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6.1}",
+                    s.node,
+                    s.leadership.term,
+                    s.leadership.leader.as_ref().map_or("-".to_owned(), |leader| leader.id.to_string()),
+                    s.applied,
+                    s.snapshot,
+                    s.users,
+                    s.images,
+                    s.health.score(),
+                ))?,
+                Err(error) => say(format_args!("   ?  {address:21}  {}", plain(&error.to_string())))?,
+            }
+        }
+        for status in answers.iter().flatten() {
+            for ActiveAlarm { alarm, reason } in &status.alarms {
+                say(format_args!("alarm {} of node {}: {reason}", alarm.name(), status.node))?;
+            }
+        }
+    }
+    anyhow::ensure!(answers.iter().any(Result::is_ok), "no node answers");
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! `veil open`: opens the page of the user's peer in the browser.
+
+use std::{
+    io,
+    process::{Command, Stdio},
+};
+
+use anyhow::Context;
+use clap::Args;
+use maud::{DOCTYPE, html};
+use serde_json::json;
+use veil_client::Credential;
+use veil_env::{
+    files::secret::{self, PRIVATE},
+    os_error::with_causes,
+    system_clock,
+};
+use veil_page::PageAddress;
+use veil_peer::Settings;
+use veil_user::{Home, LoggedIn, UserError};
+
+use super::peer::keep;
+use crate::cli::{args::session::UserArgs, complain};
+
+/// Open your images, and those of others for you, in the browser.
+///
+/// The page is served by your peer, on this machine only. If no `veil peer` of yours runs, this command is your peer until
+/// Ctrl-C.
+#[derive(Debug, Args)]
+pub(crate) struct OpenArgs {
+    /// Print the address instead of opening it. It lets one browser in, within a minute. Whoever has it can act for you.
+    #[arg(long)]
+    print: bool,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
+    let OpenArgs { print, who } = args;
+    let me = session(&who).await?;
+    let home = me.home.clone();
+    let open = |place: &PageAddress| match print {
+        true => {
+            let address = place.entrance();
+            who.cluster.print(&address, json!({ "address": address }))
+        }
+        false => show(place, &home),
+    };
+    if let Some(place) = PageAddress::of(&me.home, &me.user).await? {
+        return open(&place);
+    }
+    let on_page = |place: &PageAddress| {
+        if let Err(error) = open(place) {
+            complain(with_causes(error.as_ref()));
+        }
+    };
+    keep(me, Settings::default(), &who, on_page).await
+}
+
+/// The user's session. If it has expired, the key on this device begins another one: whoever uses the page alone does not
+/// know `veil login`.
+async fn session(who: &UserArgs) -> anyhow::Result<LoggedIn> {
+    let me = who.session().await?;
+    if me.session.expires_ms > system_clock()() {
+        return Ok(me);
+    }
+    let Some(key) = me.home.key(&me.user)? else { return Ok(me) };
+    match who.cluster.device()?.log_in(&me.user, &Credential::Key(key)).await {
+        // The page can show the user's own images without it.
+        Err(UserError::Client(error)) if error.is_unanswered() => Ok(me),
+        begun => {
+            begun?;
+            who.session().await
+        }
+    }
+}
+
+/// Opens the page in the browser of this desktop.
+fn show(place: &PageAddress, home: &Home) -> anyhow::Result<()> {
+    // All users of this machine see the arguments of programs, so the address is in a file.
+    let file = home.folder().join("open.html");
+    let forward = html! {
+        (DOCTYPE)
+        meta charset="utf-8";
+        title { "Veil" }
+        meta http-equiv="refresh" content={ "0; url=" (place.entrance()) };
+    };
+    secret::replace(&file, &forward.into_string(), PRIVATE)?;
+    let opener = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+    // The browser's output is not part of this program's answer.
+    let opened = Command::new(opener).arg(&file).stdin(Stdio::null()).stdout(io::stderr()).spawn();
+    let mut opened =
+        opened.with_context(|| format!("{opener} does not start: `veil open --print` prints the address"))?;
+    // It may run as long as the browser.
+    std::thread::spawn(move || opened.wait());
+    Ok(())
+}

@@ -1,0 +1,226 @@
+//! `veil peer`: runs the user's peer.
+
+mod printer;
+
+use std::{convert::Infallible, future::pending, path::PathBuf};
+
+use anyhow::Context;
+use clap::{Args, ValueEnum};
+use veil_directory::{MAX_GRANTS, MAX_GROUP_GRANTS};
+use veil_env::{
+    files::interrupt::shutdown_signal,
+    network::{
+        address::{AddressList, NoAddress},
+        iroh::Relay,
+    },
+    os_error::with_causes,
+};
+use veil_page::{News, PageAddress};
+use veil_peer::{Accept, OnEvent, Settings, WatchRule};
+use veil_types::{GroupName, UserName};
+use veil_user::LoggedIn;
+use veil_wire::client::MAX_ADDRESSES;
+
+use self::printer::Printer;
+use crate::cli::{
+    args::{
+        rate,
+        session::UserArgs,
+        user_or_group::{UserOrGroup, apart},
+    },
+    images::seal::{granted, unique},
+    terminal::{log, print::Form},
+};
+
+/// Keep your sealed images, hand them to those who may have them, and fetch what others grant you.
+///
+/// Runs until Ctrl-C, SIGTERM or the end of the terminal. Images that are granted to you arrive by themselves, and
+/// `veil view` opens them. What you seal goes to the viewers' peers at once, or as soon as they are online.
+#[derive(Debug, Args)]
+pub(crate) struct PeerArgs {
+    /// The folder with your library. It is remembered. The default is library/NAME in the home folder.
+    #[arg(long, value_name = "DIR")]
+    folder: Option<PathBuf>,
+    /// Where to listen for other peers. The default is a free port, where the nodes of the cluster could reach you.
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+    /// Tell others this address instead of those of this machine and the one from which the cluster sees you, for
+    /// instance if a router forwards another port to you. Up to 8 addresses, separated by commas, best first.
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_addresses)]
+    address: Option<AddressList>,
+    /// Send no more than this to all others together, for instance 5MB/s. At least 100kB/s.
+    #[arg(long, value_name = "RATE", value_parser = rate::parse)]
+    limit: Option<u64>,
+    /// Find other peers on the local network, and be found there by users of this cluster. Anybody on the network can see
+    /// that a peer is here, but not whose it is.
+    #[arg(long)]
+    lan: bool,
+    /// Let peers reach you although a router is in the way, through iroh. Without --iroh-relay, this uses the public
+    /// relays of its makers. They see your address, which addresses connect to you, and how much is sent, but not what.
+    #[arg(long, hide = cfg!(not(feature = "iroh")))]
+    iroh: bool,
+    /// The relay for --iroh: the URL of your own, such as https://relay.example.org, or none. Without a relay, others
+    /// have to reach your UDP port.
+    #[arg(long, value_name = "URL", requires = "iroh", hide = cfg!(not(feature = "iroh")))]
+    iroh_relay: Option<Relay>,
+    /// Whose images to fetch by themselves.
+    #[arg(long, value_enum, default_value_t, value_name = "WHOM")]
+    accept: Whom,
+    /// Only fetch images of these users, and those that --accept-for-group names. Separated by commas.
+    #[arg(long, value_name = "USERS", value_delimiter = ',', conflicts_with = "accept")]
+    accept_from: Vec<UserName>,
+    /// Only fetch images for these groups, and those that --accept-from names. Separated by commas.
+    #[arg(long, value_name = "GROUPS", value_delimiter = ',', conflicts_with = "accept")]
+    accept_for_group: Vec<GroupName>,
+    /// Also keep the sealed images of these users, so that viewers get them while their owners are offline. They have to
+    /// name you, or a group that you share, with `veil keepers add`. Separated by commas; @family stands for all members of
+    /// the group family.
+    #[arg(long, value_name = "USERS", value_delimiter = ',')]
+    keep_for: Vec<UserOrGroup>,
+    /// Seal each new photo that comes into this folder, once. Photos that are there already are left alone.
+    #[arg(long, value_name = "DIR")]
+    watch: Option<PathBuf>,
+    /// Who may view the photos of --watch, and how often: users, and groups with an @, for instance ben=3,@family=10.
+    /// Without this, only you.
+    #[arg(long, value_name = "GRANTS", value_delimiter = ',', value_parser = parse_grant, requires = "watch")]
+    watch_for: Vec<ToWhom>,
+    /// Show a small, marked preview of the photos of --watch to everybody who may view them, before they use a view.
+    /// Without this, only you see one (`veil gallery`).
+    #[arg(long, requires = "watch")]
+    watch_thumbnail: bool,
+    /// Remove metadata from the photos of --watch before they are sealed, such as the place, the time and the camera. The
+    /// images have no titles then, because cameras write the time into the names of files.
+    #[arg(long, requires = "watch")]
+    watch_strip_metadata: bool,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+/// Parses the addresses that are announced to others. The cluster limits their number.
+fn parse_addresses(text: &str) -> Result<AddressList, String> {
+    let addresses: AddressList = text.parse().map_err(|error: NoAddress| error.to_string())?;
+    match addresses.as_slice().len() {
+        count if count > MAX_ADDRESSES => Err(format!("{count} addresses, the limit is {MAX_ADDRESSES}")),
+        _ => Ok(addresses),
+    }
+}
+
+/// A grant to a user or a group.
+#[derive(Debug, Clone)]
+enum ToWhom {
+    User(UserName, u32),
+    Group(GroupName, u32),
+}
+
+fn parse_grant(text: &str) -> Result<ToWhom, String> {
+    let expected = "expected USER=VIEWS or @GROUP=VIEWS, for instance ben=3,@family=10";
+    match text.strip_prefix('@') {
+        Some(group) => granted(group, expected).map(|(group, views)| ToWhom::Group(group, views)),
+        None => granted(text, expected).map(|(user, views)| ToWhom::User(user, views)),
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, ValueEnum)]
+enum Whom {
+    /// Everybody's. Images of strangers may take up to 1 GiB.
+    #[default]
+    Everybody,
+    /// Those of users to whom you have granted something, of whom you have opened something, or with whom you share a
+    /// group.
+    Contacts,
+    /// None. `veil fetch` gets single images.
+    Nobody,
+}
+
+impl PeerArgs {
+    fn accept(&self) -> Accept {
+        match self.accept {
+            _ if !self.accept_from.is_empty() || !self.accept_for_group.is_empty() => Accept::Only {
+                users: self.accept_from.iter().cloned().collect(),
+                groups: self.accept_for_group.iter().cloned().collect(),
+            },
+            Whom::Everybody => Accept::Everybody,
+            Whom::Contacts => Accept::Contacts,
+            Whom::Nobody => Accept::Nobody,
+        }
+    }
+}
+
+/// The rule for the watched folder, with the defaults for thumbnails and metadata.
+fn watch_rule(folder: PathBuf, to: Vec<ToWhom>) -> anyhow::Result<WatchRule> {
+    let (mut users, mut groups) = (Vec::new(), Vec::new());
+    for whom in to {
+        match whom {
+            ToWhom::User(user, views) => users.push((user, views)),
+            ToWhom::Group(group, views) => groups.push((group, views)),
+        }
+    }
+    for (whom, count, limit) in
+        [("users", users.len(), MAX_GRANTS), ("groups", groups.len(), MAX_GROUP_GRANTS)]
+    {
+        anyhow::ensure!(count <= limit, "--watch-for names {count} {whom}, the limit is {limit}");
+    }
+    Ok(WatchRule {
+        folder,
+        grants: unique(users)?,
+        group_grants: unique(groups)?,
+        shows_thumbnails: false,
+        strips_metadata: false,
+    })
+}
+
+pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
+    let accept = args.accept();
+    let PeerArgs { folder, listen, address, limit, lan, iroh, iroh_relay, keep_for, .. } = args;
+    let PeerArgs { watch, watch_for, watch_thumbnail, watch_strip_metadata, who, .. } = args;
+    let iroh = iroh.then(|| iroh_relay.unwrap_or_default());
+    let told = address.as_ref().map_or(0, |addresses| addresses.as_slice().len());
+    anyhow::ensure!(
+        iroh.is_none() || told < MAX_ADDRESSES,
+        "--address: {told} addresses, the limit is {} beside that of --iroh",
+        MAX_ADDRESSES - 1
+    );
+    let watch = watch.map(|folder| watch_rule(folder, watch_for)).transpose()?.map(|rule| WatchRule {
+        shows_thumbnails: watch_thumbnail,
+        strips_metadata: watch_strip_metadata,
+        ..rule
+    });
+    let me = who.logged_in().await?;
+    let address = address.map(|addresses| addresses.to_string());
+    let (keep_for, keep_for_groups) = apart(keep_for);
+    let settings =
+        Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
+    keep(me, settings, &who, |_| {}).await
+}
+
+/// Runs a peer with its page until the user ends it. `on_page` is called when the page can be opened.
+pub(crate) async fn keep(
+    me: LoggedIn,
+    settings: Settings,
+    who: &UserArgs,
+    on_page: impl FnOnce(&PageAddress),
+) -> anyhow::Result<()> {
+    let end = shutdown_signal().context("signals cannot be watched")?;
+    log::detach().context("cannot start a thread")?;
+    let printer = Printer::start(Form::json_if(who.cluster.json)).context("cannot start a thread")?;
+    let (news, said) = (News::default(), printer.on_event());
+    let (authority, told) = (who.cluster.authority().ok(), news.clone());
+    let on_event = OnEvent::new(move |event| {
+        told.note(&event);
+        said.call(event);
+    });
+    let page = veil_page::serve(me.clone(), authority, news, on_page);
+    let page = async {
+        let Err(error) = page.await;
+        // The peer also works without a page.
+        tracing::warn!("the peer has no page: {}", with_causes(&error));
+        pending::<Infallible>().await
+    };
+    let ended = tokio::select! {
+        ended = veil_peer::run(me, settings, on_event, end) => ended,
+        never = page => match never {},
+    };
+    printer.settle();
+    log::settle();
+    Ok(ended?)
+}

@@ -1,0 +1,8 @@
+//! What commands print, log and write.
+
+pub(super) mod escape;
+pub(super) mod log;
+pub(super) mod output;
+pub(super) mod print;
+pub(super) mod qr;
+pub(super) mod unreachable;

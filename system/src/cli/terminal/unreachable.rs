@@ -1,0 +1,72 @@
+//! Tells the user early, and only once, that a cluster cannot be reached.
+
+use std::{
+    sync::{
+        Once,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use veil_client::{Client, ClientError};
+use veil_env::{executor, os_error::plain};
+use veil_types::ClusterName;
+
+use crate::cli::complain;
+
+/// How long to wait for an answer of any node before the user is told.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// How much longer to wait for a leader.
+const ELECTION: Duration = Duration::from_secs(1);
+
+/// What the user can do.
+const REMEDY: &str = "is the cluster running, and are these its addresses (--nodes, VEIL_NODES)?";
+
+/// Whether the remedy was already printed.
+static IS_PRINTED: AtomicBool = AtomicBool::new(false);
+
+/// Prints a message if no node answers, or no node leads, while the program continues to try.
+pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterName>) {
+    static ONCE: Once = Once::new();
+    let (mut reached, mut leadership) = (client.reached(), client.leadership());
+    let nodes = client.nodes().join(", ");
+    let of = joined.map_or(String::new(), |name| format!(" of cluster {name}"));
+    // This task ends with the program.
+    executor::spawn(async move {
+        let answered = async { reached.wait_for(|reach| reach.is_reached()).await.is_ok() };
+        let answers = tokio::time::timeout(TIMEOUT, answered).await;
+        if answers == Ok(false) || (answers.is_err() && timeout <= TIMEOUT) {
+            return;
+        }
+        if answers.is_err() {
+            let why = reached.borrow().failure().map(|why| format!(" ({})", plain(why)));
+            let (why, left) = (why.unwrap_or_default(), humantime::format_duration(timeout - TIMEOUT));
+            ONCE.call_once(|| {
+                complain(format_args!(
+                    "no node{of} answers at {nodes}{why}: {REMEDY} Trying for another {left}; Ctrl-C stops"
+                ));
+            });
+            IS_PRINTED.store(true, Ordering::Relaxed);
+            return;
+        }
+        let led = async { leadership.wait_for(|known| known.leader.is_some()).await.is_ok() };
+        if tokio::time::timeout(ELECTION, led).await.is_err() && timeout > TIMEOUT + ELECTION {
+            ONCE.call_once(|| {
+                complain(format_args!(
+                    "nodes answer, but none of them is the leader: a majority of the nodes must be running and \
+                     connected (`veil status`). Still trying; Ctrl-C stops"
+                ));
+            });
+        }
+    });
+}
+
+/// What to add to the final error, unless it was already said.
+pub(crate) fn hint(error: &anyhow::Error) -> String {
+    let unreachable =
+        error.chain().any(|cause| matches!(cause.downcast_ref(), Some(ClientError::Unreachable { .. })));
+    match unreachable && !IS_PRINTED.load(Ordering::Relaxed) {
+        true => format!("; {REMEDY}"),
+        false => String::new(),
+    }
+}

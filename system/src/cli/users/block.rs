@@ -1,0 +1,67 @@
+//! `veil block`, `veil unblock` and `veil blocked`.
+
+use clap::Args;
+use serde_json::{Value, json};
+use veil_directory::{Block, Unblock};
+use veil_types::UserName;
+
+use crate::cli::{args::session::UserArgs, say, say_json};
+
+/// Block a user.
+///
+/// They can no longer ask you for views or grant you anything, and are told so when they try. What they have
+/// granted you is not in your list, and their notices are not in your inbox, until you unblock them.
+#[derive(Debug, Args)]
+pub(crate) struct BlockArgs {
+    /// The user to block.
+    blocked: UserName,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn block(BlockArgs { blocked, who }: BlockArgs) -> anyhow::Result<()> {
+    let me = who.logged_in().await?;
+    let block = Block { user: me.user, blocked: blocked.clone() };
+    me.client.block_user(block).deadline(who.cluster.deadline()).await?;
+    let json = json!({ "user": blocked.as_str(), "blocked": true });
+    who.cluster.done(format_args!("{blocked} is blocked"), json)?;
+    Ok(())
+}
+
+/// Unblock a user.
+#[derive(Debug, Args)]
+pub(crate) struct UnblockArgs {
+    /// The user to unblock.
+    blocked: UserName,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn unblock(UnblockArgs { blocked, who }: UnblockArgs) -> anyhow::Result<()> {
+    let me = who.logged_in().await?;
+    let unblock = Unblock { user: me.user, blocked: blocked.clone() };
+    me.client.unblock_user(unblock).deadline(who.cluster.deadline()).await?;
+    let json = json!({ "user": blocked.as_str(), "blocked": false });
+    who.cluster.done(format_args!("{blocked} is not blocked"), json)?;
+    Ok(())
+}
+
+/// List the users that you have blocked.
+#[derive(Debug, Args)]
+pub(crate) struct BlockedArgs {
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn blocked(BlockedArgs { who }: BlockedArgs) -> anyhow::Result<()> {
+    let me = who.logged_in().await?;
+    let blocked = me.client.blocked(me.user).deadline(who.cluster.deadline()).await?;
+    if who.cluster.json {
+        say_json(&Value::from_iter(blocked.iter().map(UserName::as_str)))?;
+        return Ok(());
+    }
+    if blocked.is_empty() {
+        say("nobody is blocked")?;
+    }
+    Ok(blocked.iter().try_for_each(say)?)
+}

@@ -1,0 +1,127 @@
+//! `veil join`: joins a cluster with an invitation.
+
+use std::{
+    io::{BufRead, IsTerminal, Read, Write},
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::Args;
+use serde_json::json;
+use veil_client::Credential;
+use veil_types::{ClusterName, UserName};
+use veil_user::{Invitation, Joined, JoinedCluster};
+
+use crate::cli::{
+    ClusterArgs, TrustArgs,
+    args::{duration, password::PasswordArgs, session::HomeArgs},
+    complain,
+    terminal::escape::{in_json, shown},
+};
+
+/// Reads the invitation from standard input.
+const STANDARD: &str = "-";
+/// Maximum length of a line from standard input, bytes.
+const LONGEST_LINE: u64 = 64 << 10;
+/// Variables that describe another cluster than the one that was joined.
+const VARIABLES: [&str; 4] = ["VEIL_NODES", "VEIL_CA", "VEIL_FINGERPRINT", "VEIL_PLAIN"];
+
+/// Join a cluster: create an account with an invitation, and log in.
+///
+/// Remembers the cluster on this device, so that all other commands use it from now on. If you have joined
+/// several, choose one with `veil cluster use`.
+#[derive(Debug, Args)]
+pub(crate) struct JoinArgs {
+    /// The invitation, as `veil invite` prints it, or - to read it from standard input.
+    invitation: String,
+    /// The name that you want to have there: up to 64 of a-z 0-9 . _ -. By default, you are asked for it.
+    user: Option<UserName>,
+    /// What to call the cluster on this device. The default is the host of its first node.
+    #[arg(long = "as", value_name = "NAME")]
+    name: Option<ClusterName>,
+    /// You have an account there already: log in, with your password.
+    #[arg(long, conflicts_with = "no_password")]
+    login: bool,
+    /// Set no password: you can only log in with the key.
+    #[arg(long, conflicts_with = "password_file")]
+    no_password: bool,
+    #[command(flatten)]
+    password: PasswordArgs,
+    #[command(flatten)]
+    home: HomeArgs,
+    /// How long to keep trying: seconds, or a time such as 10s, 500ms or 2m.
+    #[arg(long, value_parser = duration::parse, default_value = "10s", value_name = "TIME")]
+    timeout: Duration,
+    /// Print JSON, for scripts.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
+    let JoinArgs { invitation, user, name, login, no_password, password, home, timeout, json } = args;
+    let invitation: Invitation = match invitation.as_str() {
+        STANDARD => line()?.parse()?,
+        text => text.parse()?,
+    };
+    let clusters = home.home()?.clusters();
+    let joined = clusters.propose(&invitation, name)?;
+    let user = match user {
+        Some(user) => user,
+        None => ask_for_name()?,
+    };
+    // The invitation defines the cluster, even if variables describe another one.
+    let cluster = ClusterArgs { nodes: None, trust: TrustArgs::default(), home, joined: None, timeout, json };
+    let device = cluster.device_of(Some(&joined))?;
+    let (done, key, session) = match login {
+        true => {
+            let credential = Credential::Password(password.read()?);
+            ("logged in", None, device.log_in(&user, &credential).await?)
+        }
+        false => {
+            let password = if no_password { None } else { Some(password.read_new()?) };
+            let Joined { key, session } = device.join(&user, password, invitation.token).await?;
+            ("registered and logged in", Some(key), session)
+        }
+    };
+    let remembered = clusters.remember(&joined);
+    remembered.with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
+    let JoinedCluster { name, nodes, fingerprint } = joined;
+    cluster.done(
+        format_args!(
+            "{user} is {done}; this cluster is called {name} here, and keys are in {}",
+            shown(device.home.folder())
+        ),
+        json!({
+            "user": user.as_str(),
+            "public_key": key.map(|key| key.to_string()),
+            "session_file": in_json(&session),
+            "cluster": name.as_str(),
+            "nodes": nodes,
+            "fingerprint": fingerprint.to_string(),
+        }),
+    )?;
+    if let Some(set) = VARIABLES.into_iter().find(|name| std::env::var_os(name).is_some()) {
+        complain(format_args!(
+            "{set} is set, and other commands use the cluster that it describes: unset it first"
+        ));
+    }
+    Ok(())
+}
+
+/// A line from standard input.
+fn line() -> anyhow::Result<String> {
+    let mut line = String::new();
+    std::io::stdin().lock().take(LONGEST_LINE).read_line(&mut line).context("standard input")?;
+    Ok(line)
+}
+
+fn ask_for_name() -> anyhow::Result<UserName> {
+    anyhow::ensure!(
+        std::io::stdin().is_terminal(),
+        "which name do you want to have there? `veil join INVITATION NAME`"
+    );
+    // Standard output is reserved for the answer.
+    let mut terminal = std::io::stderr();
+    terminal.write_all(b"Your name in this cluster: ").and_then(|()| terminal.flush())?;
+    Ok(line()?.trim().parse()?)
+}
