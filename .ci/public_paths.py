@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints Rust code that names every public path of some crates, so that it stops compiling if one is removed.
 
-    .ci/public_paths.py CRATE.json... > evaluation/tests/released/COMMIT.rs
+    .ci/public_paths.py CRATE.json... > evaluation/tests/it/released/COMMIT.rs
 
 The files are rustdoc's JSON; CONTRIBUTING.md says how to make them.
 """

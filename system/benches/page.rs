@@ -10,14 +10,15 @@
 #![expect(clippy::unwrap_used, reason = "without a cluster and a peer, there is nothing to measure")]
 
 #[allow(dead_code, reason = "tests use more of it")]
-#[path = "../tests/commands/peers/page/client.rs"]
+#[path = "../tests/it/commands/peers/page/client.rs"]
 mod client;
 #[allow(dead_code, reason = "tests use more of it")]
-#[path = "../tests/commands/driver.rs"]
-mod driver;
-#[allow(dead_code, reason = "tests use more of it")]
-#[path = "../tests/commands/scene.rs"]
+#[path = "../tests/it/commands/scene.rs"]
 mod scene;
+/// Where `client` finds it among the tests.
+mod commands {
+    pub(crate) use crate::scene;
+}
 
 use std::{
     collections::BTreeMap,
@@ -31,12 +32,12 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use image::{Rgb, RgbImage};
 use serde_json::json;
+use test_support::browser::{Driver, text};
 use tokio::runtime::Runtime;
 
 use self::{
     Budget::{AtLeast, AtMost},
     client::{Page, entrance},
-    driver::{Driver, text},
     scene::{Scene, VEIL, until},
 };
 

@@ -33,7 +33,7 @@ pub use veil_wire::{self as wire, alarm};
 
 /// Basic types that all other modules use: ids, names, nodes and keys. No I/O.
 pub mod types {
-    pub use veil_crypto::seal::ContentKey;
+    pub use veil_crypto::ContentKey;
     pub use veil_types::{
         ClusterName, GroupName, ImageId, InvalidId, InvalidName, Media, Member, NodeId, RequestId, UserName,
         in_json,

@@ -3,7 +3,7 @@
 #![no_main]
 
 #[allow(dead_code, reason = "the tests use more of it")]
-#[path = "../../tests/foreign/small.rs"]
+#[path = "../../tests/it/untrusted/small.rs"]
 mod small;
 
 use std::{path::Path, sync::LazyLock};

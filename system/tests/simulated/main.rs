@@ -3,9 +3,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
+mod cluster;
 #[cfg(target_os = "linux")]
 mod randomness;
-mod world;
 
 use std::{
     collections::BTreeMap,
@@ -20,14 +20,14 @@ use veil::{
     types::UserName,
 };
 
-use self::world::{TIMEOUT, World};
+use self::cluster::{Cluster, TIMEOUT};
 
 /// Set for a process that runs one world.
 const SEED: &str = "VEIL_TEST_SEED";
 
 fn main() {
     if let Ok(seed) = env::var(SEED) {
-        return world::simulate(kill_the_leader(seed.parse().unwrap()));
+        return cluster::simulate(kill_the_leader(seed.parse().unwrap()));
     }
     let trace = trace_of(1);
     println!("{trace}");
@@ -46,30 +46,30 @@ fn trace_of(seed: u64) -> String {
 
 /// Writes and reads, kills the leader, and goes on under its successor.
 async fn kill_the_leader(seed: u64) {
-    let mut world = World::start(seed, 3).await;
-    let client = world.client();
+    let mut cluster = Cluster::start(seed, 3).await;
+    let client = cluster.client();
     let anna: UserName = "anna".parse().unwrap();
     let key = KeyPair::from_seed([7; 32]);
 
     client.register(anna.clone(), key.public(), None).timeout(TIMEOUT).await.unwrap();
-    world.print("registered", &client).await;
+    cluster.print("registered", &client).await;
     let session =
         NewSession { token: client.draw_token(), device: "test".to_owned(), lifetime_ms: 3_600_000 };
     client.log_in(anna.clone(), &Credential::Key(key), &session).timeout(TIMEOUT).await.unwrap();
     let session = client.in_session(session.token);
     let sealed = session.seal(anna.clone(), BTreeMap::new(), photo().into()).timeout(TIMEOUT).await.unwrap();
-    let killed = world.print("sealed", &client).await;
+    let killed = cluster.print("sealed", &client).await;
 
-    world.kill(killed);
+    cluster.kill(killed);
     let opened = session.open_view(anna.clone(), sealed.image).timeout(TIMEOUT).await.unwrap();
     assert_eq!(SealedFile::read(&sealed.png).unwrap().open(&opened.key).unwrap(), photo());
-    assert_ne!(world.print("viewed", &client).await, killed);
+    assert_ne!(cluster.print("viewed", &client).await, killed);
 
-    world.start_node(killed).await;
-    world.wait_until_equal(&client).await;
+    cluster.start_node(killed).await;
+    cluster.wait_until_equal(&client).await;
     let listed = session.list(anna, None).timeout(TIMEOUT).await.unwrap().lines;
     assert_eq!(listed.len(), 1);
-    world.print("caught up", &client).await;
+    cluster.print("caught up", &client).await;
     #[cfg(target_os = "linux")]
     assert_eq!(std::fs::read_dir("/proc/self/task").unwrap().count(), 1, "a thread was started");
 }

@@ -5,7 +5,7 @@ use loadgen_record::Outcome;
 use crate::{
     answer::{LongAnswer, Observed, PackedAnswer},
     call::{Call, PackedCall},
-    history::Sample,
+    sample::Sample,
     sort::sort,
     words::{Glossary, Words},
 };

@@ -17,6 +17,7 @@ pub mod parallel;
 mod phases;
 mod quotes;
 mod reading;
+mod sample;
 mod sort;
 #[cfg(any(test, feature = "synthetic"))]
 #[doc(hidden)]
@@ -44,13 +45,13 @@ pub use call::Call;
 pub use errors::ErrorCount;
 #[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
-pub use history::Sample;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
 pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use phases::Phases;
 pub use quotes::{LogLine, is_around};
+pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.
 const MAX_SCENARIO: u64 = 1 << 20;

@@ -2,7 +2,7 @@
 
 use veil_types::ImageId;
 
-use crate::{history::Sample, words::Numbering};
+use crate::{sample::Sample, words::Numbering};
 
 /// Maximum number of lines that are kept: 8 bytes each, 128 MiB in total. If there are more, whole listings are left
 /// out.

@@ -12,15 +12,13 @@ pub mod options;
 pub mod pool;
 mod server;
 
-pub use driver::Containers;
 pub use driver::{
-    ClockControl, Cluster, Description, DiskControl, DriverFuture, LinkControl, MachineControl, NodeControl,
-    NodeState, NodeStates, WrongClock,
+    ClockControl, Cluster, Containers, Description, DiskControl, DriverFuture, LinkControl, MachineControl,
+    NodeControl, NodeState, NodeStates, WrongClock,
 };
-pub use driver::{FIRST_DATABASE, FIRST_PEER, process_name};
 pub use error::DriverError;
-pub use options::Host;
-pub use options::NodeLimits;
-pub use options::{Driver, LinkNeeds, SlowDisk, StartOptions};
+pub use options::{
+    Driver, FIRST_DATABASE, FIRST_PEER, Host, LinkNeeds, NodeLimits, SlowDisk, StartOptions, process_name,
+};
 
 pub use server::{FirstRun, Program, Server};

@@ -1,5 +1,8 @@
 //! The functions of the container engine that a cluster needs.
 
+pub(crate) mod secure;
+pub(crate) mod tunnel;
+
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bollard::{
@@ -16,10 +19,8 @@ use loadgen_cluster::{DriverError, Host};
 use tokio::process::Command;
 use veil_env::os_error::with_causes;
 
-use crate::{
-    error::{EngineError, failed},
-    remote::{secure::SecureEngine, tunnel::Tunnel},
-};
+use self::{secure::SecureEngine, tunnel::Tunnel};
+use crate::error::{EngineError, failed};
 
 /// The status if an object does not exist.
 const NOT_FOUND: u16 = 404;

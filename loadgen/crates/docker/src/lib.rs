@@ -6,13 +6,15 @@ mod control;
 mod disk;
 mod engine;
 mod error;
+pub(crate) mod files;
 mod generators;
+pub(crate) mod hosts;
 mod image;
 mod mount;
 mod network;
 mod nodes;
 mod owner;
-mod remote;
+pub(crate) mod watchdog;
 
 use std::{
     collections::BTreeSet,
@@ -29,7 +31,7 @@ use veil_config::NodeConfig;
 use veil_types::{Member, NodeId};
 
 #[doc(hidden)]
-pub use self::remote::watchdog::watch;
+pub use self::watchdog::watch;
 use loadgen_cluster::{
     Cluster, Containers, Description, DiskControl, DriverError, NodeControl, NodeLimits, StartOptions,
     access::NodeAccess,

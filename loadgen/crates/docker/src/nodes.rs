@@ -34,9 +34,10 @@ use crate::{
     disk,
     engine::{Engine, how_it_ended},
     error::failed,
+    files,
     image::NodeImage,
     network::{filter, namespace::Namespace, netem, routing::Routing, subnet::Addresses},
-    remote::{files, watchdog::Watchdog},
+    watchdog::Watchdog,
 };
 
 /// How long a node may take from its start until it listens; it may have a long log to replay.

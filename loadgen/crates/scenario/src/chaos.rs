@@ -9,7 +9,7 @@ use crate::{
     Cluster, Fault, Target, When,
     fault::{Dice, FaultKind},
     random::exponential,
-    read::{fault::MAX_FAULTS, kind::lacks},
+    target::{MAX_FAULTS, lacks},
 };
 
 /// The random numbers of chaos have their own stream, so that they do not depend on anything else that the seed

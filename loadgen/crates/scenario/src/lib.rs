@@ -34,20 +34,17 @@ pub use check::HistoryCheck;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
 pub use file::ScenarioText;
-pub use limit::Implied;
-pub use limit::{Comparison, FailoverFigure, Limit, Metric, Window};
+pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 pub use limit_text::LimitError;
 #[doc(hidden)]
 pub use limit_text::is_time;
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use loadgen_cluster::{Driver, Host, NodeLimits, SlowDisk};
 pub use operation::{OperationKind, OutcomeKind};
-pub use system::Database;
 pub use system::{
-    EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
+    Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
-pub use target::Target;
-pub use target::{Fault, When};
+pub use target::{Fault, Target, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
 

@@ -3,7 +3,7 @@
 pub(super) mod chaos;
 pub(super) mod fault;
 pub(super) mod hosts;
-pub(super) mod kind;
+mod kind;
 pub(super) mod matrix;
 pub(super) mod mix;
 pub(super) mod system;

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use crate::fault::FaultKind;
+use crate::{Cluster, System, fault::FaultKind};
 
 /// The nodes at which a fault is injected. They are selected when it is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,4 +101,26 @@ impl When {
             Self::Healthy => "healthy",
         }
     }
+}
+
+/// The maximum number of faults. More are probably due to a wrong unit in `every`.
+pub(crate) const MAX_FAULTS: usize = 1000;
+
+/// The minimum number of nodes for faults that split the cluster or replace a node.
+const LEAST_NODES: u32 = 3;
+
+/// What the cluster lacks for a fault, and what was expected; `None` if it lacks nothing.
+pub(crate) fn lacks(kind: FaultKind, cluster: &Cluster) -> Option<(&'static str, String)> {
+    if kind.has_one_target() && cluster.nodes < LEAST_NODES {
+        return Some(("needs other nodes", format!("cluster.nodes to be at least {LEAST_NODES}")));
+    }
+    if kind.has_one_target() && cluster.workers > 0 {
+        return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
+    }
+    if cluster.system != System::Veil && !kind.suits_any_system() {
+        let suited = FaultKind::each().into_iter().filter(|kind| kind.suits_any_system());
+        let suited: Vec<_> = suited.map(|kind| kind.name()).collect();
+        return Some(("needs nodes of Veil", format!("one of {}", suited.join(", "))));
+    }
+    kind.lacks(&cluster.limits).map(|(wrong, expected)| (wrong, expected.to_owned()))
 }

@@ -6,7 +6,7 @@ use loadgen_record::{Call, Reply};
 use rand::Rng;
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
-use veil_crypto::seal::ContentKey;
+use veil_crypto::ContentKey;
 use veil_directory::Refusal;
 use veil_env::executor;
 use veil_types::UserName;

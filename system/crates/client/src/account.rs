@@ -1,11 +1,11 @@
 //! Accounts: registration, sessions, invitations and blocked users.
 
 use veil_crypto::{
+    ContentKey,
     identity::{
         Challenge, FinderKey, InvitationId, InvitationToken, KeyPair, Password, PublicKey, Purpose,
         SessionId, SessionToken,
     },
-    seal::ContentKey,
 };
 use veil_directory::{
     Block, EndSession, EndSessions, Invite, InvitedRegistration, Login, NewKey, NewPassword, OpenInvitation,

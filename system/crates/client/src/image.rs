@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use veil_crypto::{
-    identity::PublicKey,
-    seal::{ContentKey, SignedBlock},
-};
+use veil_crypto::{ContentKey, identity::PublicKey, seal::SignedBlock};
 use veil_directory::{
     Describe, ImageDetails, ListCursor, ListPage, Listing, OpenView, Opened, SealedByOwner, SetGrant,
     SetKeeperGroups, SetKeepers, View, Withdraw,

@@ -12,6 +12,7 @@
 
 mod attempt;
 mod hedge;
+mod pause;
 mod task;
 mod timeouts;
 mod tried;

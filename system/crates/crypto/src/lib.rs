@@ -2,5 +2,8 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod content_key;
 pub mod identity;
 pub mod seal;
+
+pub use content_key::ContentKey;

@@ -5,6 +5,8 @@
 mod clock;
 mod coordinator;
 mod environment;
+pub(crate) mod failure;
+pub(crate) mod forward;
 pub mod http;
 mod keys;
 mod limits;
@@ -13,6 +15,7 @@ mod log;
 #[cfg(test)]
 mod memory_log;
 mod metrics;
+pub(crate) mod pool;
 mod presence;
 mod process;
 mod rewrap;
@@ -58,12 +61,13 @@ use self::{
         health::Health,
         tasks::Tasks,
     },
+    forward::Forwarder,
     http::{Hosts, Pages},
     liveness::Liveness,
     log::Log,
     metrics::Metrics,
-    sealing::pool::Pool,
-    service::{ClientService, Parts, forward::Forwarder, in_flight::InFlight},
+    pool::Pool,
+    service::{ClientService, Parts, in_flight::InFlight},
 };
 
 /// How long a node that is stopping may take to answer the requests in flight.

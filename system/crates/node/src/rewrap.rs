@@ -12,11 +12,9 @@ use veil_wire::{
 };
 
 use crate::{
+    failure::{done_without_result, not_taken, refused},
+    forward::Forwarder,
     keys::SharedKeys,
-    service::{
-        failure::{done_without_result, not_taken, refused},
-        forward::Forwarder,
-    },
 };
 
 /// How long a member may take to report its keys.

@@ -1,7 +1,6 @@
 //! Seals images: checks and encrypts an original, hides it in a cover, and records it in the directory.
 
 pub(super) mod buffers;
-pub(super) mod pool;
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,8 +12,9 @@ use stego::Cover;
 use tokio::{sync::Semaphore, time::Instant};
 use veil_consensus::ReplicatedLog;
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, PublicKey, WrapError},
-    seal::{BodyHash, ContentKey, Original, Scratch, SealError, SignedBlock, Subject, seal_image},
+    seal::{BodyHash, Original, Scratch, SealError, SignedBlock, Subject, seal_image},
 };
 use veil_directory::{
     Action, Actor, Effect, MAX_GRANTS, MAX_GROUP_GRANTS, RecordImage, Refusal, check_title,
@@ -26,13 +26,12 @@ use veil_types::{
 };
 use veil_wire::client::{NewImage, Reply, ServiceError};
 
-use self::{buffers::Buffers, pool::Pool};
+use self::buffers::Buffers;
 use crate::{
+    failure::{self, done_without_result, not_run},
+    forward::Forwarder,
     keys::SharedKeys,
-    service::{
-        failure::{self, done_without_result, not_run},
-        forward::Forwarder,
-    },
+    pool::Pool,
 };
 
 /// How long recording a sealed image may take, including elections.

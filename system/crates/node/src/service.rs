@@ -4,8 +4,6 @@ pub(super) mod admission;
 mod assembly;
 mod change;
 mod cluster;
-pub(super) mod failure;
-pub(super) mod forward;
 pub(super) mod in_flight;
 mod keys;
 pub(super) mod loading;

@@ -19,9 +19,9 @@ use veil_user::{LoggedIn, QueuedChange, Submitted};
 use crate::{
     news::{News, PageEvent},
     pictures::Pictures,
+    problem::Problem,
     remembered::Remembered,
     session::access::Access,
-    views::problem::Problem,
     words::text,
 };
 

@@ -7,8 +7,10 @@
 
 mod app;
 mod events;
+pub(crate) mod happened;
 mod news;
 mod pictures;
+pub(crate) mod problem;
 mod remembered;
 mod routes;
 mod serve;

@@ -7,7 +7,7 @@ use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
 use veil_peer::Event;
 
-use crate::views::happened::sentence;
+use crate::happened::sentence;
 
 /// How many events of the peer a page can list.
 const LISTED: usize = 50;

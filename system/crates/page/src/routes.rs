@@ -14,8 +14,8 @@ use axum::{
 use crate::{
     app::App,
     events,
-    session::{access::guard, entrance},
-    views::{cards, cluster, for_me, image, inbox, mine, people, seal},
+    session::access::guard,
+    views::{cards, cluster, entrance, for_me, image, inbox, mine, people, seal},
 };
 
 /// All pages and changes, behind the guard.

@@ -6,14 +6,20 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+pub(crate) mod addresses;
+pub(crate) mod bans;
 mod error;
 mod event;
 mod find;
 mod lan;
 mod library;
 mod listed;
+pub(crate) mod live_library;
+pub(crate) mod lock;
+pub(crate) mod own_key;
 mod receiving;
 mod running;
+pub(crate) mod sending;
 mod sharing;
 pub mod transfer;
 mod watched;
@@ -33,9 +39,7 @@ pub use self::{
         thumbnails::{GalleryImage, ThumbnailError, Thumbnails, fetch_thumbnails, gallery},
     },
     running::{Settings, run},
-    sharing::{
-        delivery::{Delivery, deliveries},
-        sending::{Deliveries, SendError, SendProgress, deliver, grant_views, offer},
-    },
+    sending::{Deliveries, SendError, SendProgress, deliver, grant_views, offer},
+    sharing::delivery::{Delivery, deliveries},
     watched::WatchRule,
 };

@@ -1,9 +1,5 @@
 //! The running peer: keeps the library, tells the cluster what is in it, serves it, and fetches what others grant.
 
-pub(super) mod addresses;
-pub(super) mod outbox;
-pub(super) mod own_key;
-
 use std::{
     collections::BTreeSet, convert::Infallible, fs, io, net::IpAddr, path::PathBuf, sync::Arc, time::Duration,
 };
@@ -27,17 +23,15 @@ use veil_types::{GroupName, ImageId, UserName};
 use veil_user::LoggedIn;
 use veil_wire::client::with_seen;
 
-use self::{
-    addresses::{listen_at, own_addresses},
-    outbox::keep_delivering,
-    own_key::OwnKey,
-};
 use crate::{
     Accept, Downloads, Event, Library, OnEvent, PeerError,
+    addresses::{self, listen_at, own_addresses},
     lan::Lan,
-    library::{live::LiveLibrary, lock::PeerLock},
+    live_library::LiveLibrary,
+    lock::PeerLock,
+    own_key::OwnKey,
     receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping},
-    sharing::{announced::Announced, answers::Answers, serving::serve_all},
+    sharing::{announced::Announced, answers::Answers, outbox::keep_delivering, serving::serve_all},
     watched::{WatchRule, WatchedFolder},
 };
 

@@ -1,6 +1,25 @@
 //! What the tests of several packages share.
 
-use std::{fmt::Display, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path};
+#![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
+
+#[cfg(feature = "browser")]
+pub mod browser;
+pub mod delays;
+pub mod ports;
+pub mod processes;
+pub mod symbols;
+
+use std::{
+    fmt::Display, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path, pin::Pin, sync::Arc,
+    time::Duration,
+};
+
+pub use test_macros::simulated;
+use tokio::{
+    runtime::Builder,
+    time::{Instant, timeout},
+};
+use veil_env::{executor, replace_system_clock, system_clock};
 
 /// Says that the calling test cannot run, because a tool is missing. The test then returns.
 ///
@@ -26,6 +45,27 @@ pub fn announce_skip(why: impl Display) {
 /// If there is no such file.
 pub fn mode(path: &Path) -> u32 {
     std::fs::metadata(path).expect("the file exists").permissions().mode() & 0o7777
+}
+
+/// Runs a test on a simulated clock, on one thread. Time only passes when every task waits, so a busy machine changes
+/// nothing. Use it through [`macro@simulated`].
+///
+/// # Panics
+/// If the test has not ended after a simulated hour.
+pub fn simulate(test: impl Future<Output = ()>) {
+    let test: Pin<Box<dyn Future<Output = ()>>> = Box::pin(test);
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let real = system_clock();
+    let (began_ms, began) = (real(), runtime.block_on(async { Instant::now() }));
+    replace_system_clock(Arc::new(move || began_ms + began.elapsed().as_millis() as u64));
+    let ended = executor::simulate(|| {
+        let ended = runtime.block_on(async { timeout(Duration::from_secs(3_600), test).await });
+        drop(runtime);
+        ended
+    });
+    // With one test thread, the next test runs on this one.
+    replace_system_clock(real);
+    ended.expect("the test ends within a simulated hour");
 }
 
 #[cfg(test)]

@@ -7,8 +7,9 @@ use stego::Cover;
 use tokio::time::Instant;
 use veil_client::{Client, ClientError, Sealed};
 use veil_crypto::{
+    ContentKey,
     identity::PublicKey,
-    seal::{BodyHash, ContentKey, Scratch, SealError, SignedBlock, Subject, seal_image},
+    seal::{BodyHash, Scratch, SealError, SignedBlock, Subject, seal_image},
 };
 use veil_directory::{Refusal, SealedByOwner};
 use veil_env::executor::spawn_blocking;

@@ -19,6 +19,7 @@ mod join;
 mod lists;
 mod logged_in;
 mod noted_seal;
+pub(crate) mod own_images;
 mod progress;
 mod queue;
 mod register;

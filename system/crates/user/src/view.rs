@@ -4,8 +4,9 @@ use std::path::Path;
 
 use veil_client::{ClientError, Opened};
 use veil_crypto::{
+    ContentKey,
     identity::FinderKey,
-    seal::{ContentKey, Original, PermissionBlock, SealError, SealedFile},
+    seal::{Original, PermissionBlock, SealError, SealedFile},
 };
 use veil_directory::Refusal;
 use veil_env::files::interrupt::undisturbed;

@@ -226,8 +226,9 @@ impl InspectedImage {
 mod tests {
     use stego::{Cover, Raster};
     use veil_crypto::{
+        ContentKey,
         identity::ClusterKeys,
-        seal::{ContentKey, Scratch, Subject, hide, seal_image},
+        seal::{Scratch, Subject, hide, seal_image},
     };
     use veil_types::{ImageId, Media};
 

@@ -7,9 +7,10 @@ mod windows;
 
 use std::cell::OnceCell;
 
-use evaluation_run::RunDirectory;
+use evaluation_run::{Operation, RunDirectory};
 pub use loadgen_record::limit::LimitReport;
 use loadgen_record::limit::{Exclusions, Population, Stalls, unstalled_elections};
+use loadgen_scenario::OutcomeKind;
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
 use self::{
@@ -20,6 +21,31 @@ use crate::failover::Failover;
 
 /// Evaluates the scenario's limits, followed by those that it implies.
 pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+    let mut reports = evaluate_as_recorded(run, failovers);
+    let is_broken = |report: &LimitReport| !report.holds && !report.undecided;
+    let is_in_flight = |operation: &Operation| operation.sent_ns().is_some() && operation.done_ns().is_none();
+    let in_flight = run.history.operations.iter().filter(|operation| is_in_flight(operation)).count();
+    if in_flight == 0 || !reports.iter().any(is_broken) {
+        return reports;
+    }
+    // The recording has ended early. A limit is only broken if it would be even if all of these had been answered.
+    let mut at_best = run.clone();
+    for operation in at_best.history.operations.iter_mut().filter(|operation| is_in_flight(operation)) {
+        *operation = operation.at(operation.sent_ns(), operation.sent_ns());
+        operation.outcome = OutcomeKind::Ok;
+    }
+    for (report, at_best) in reports.iter_mut().zip(evaluate_as_recorded(&at_best, failovers)) {
+        if is_broken(report) && !is_broken(&at_best) {
+            report.undecided = true;
+            report
+                .shown
+                .push_str(&format!(", but {in_flight} were still in flight when the recording ended"));
+        }
+    }
+    reports
+}
+
+fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
     let exclusions = Exclusions::of(&stalls);
     // For each window.

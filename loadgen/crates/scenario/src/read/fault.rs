@@ -7,12 +7,11 @@ use crate::{
     Cluster, Fault, Load, When,
     document::{Invalid, Item, Keys, Section},
     fault::FaultKind,
+    target::MAX_FAULTS,
 };
 
 /// How long after the last stage a fault may still be healed.
 pub(crate) const HEAL_GRACE: Duration = Duration::from_secs(60);
-/// The maximum number of faults. More are probably due to a wrong unit in `every`.
-pub(crate) const MAX_FAULTS: usize = 1000;
 
 pub(crate) const BETWEEN: &str = "two times such as [\"30s\", \"50s\"]";
 

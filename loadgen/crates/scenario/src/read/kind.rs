@@ -4,10 +4,8 @@ use crate::{
     Cluster, Database, Load, System, Target,
     document::{Invalid, Item, Section},
     fault::FaultKind,
+    target::lacks,
 };
-
-/// The minimum number of nodes for faults that split the cluster or replace a node.
-const LEAST_NODES: u32 = 3;
 
 /// Every fault by its name.
 pub(crate) fn named() -> [(&'static str, FaultKind); FaultKind::COUNT] {
@@ -38,22 +36,6 @@ pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<FaultKind, In
         }
         None => Ok(kind),
     }
-}
-
-/// What the cluster lacks for a fault, and what was expected; `None` if it lacks nothing.
-pub(crate) fn lacks(kind: FaultKind, cluster: &Cluster) -> Option<(&'static str, String)> {
-    if kind.has_one_target() && cluster.nodes < LEAST_NODES {
-        return Some(("needs other nodes", format!("cluster.nodes to be at least {LEAST_NODES}")));
-    }
-    if kind.has_one_target() && cluster.workers > 0 {
-        return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
-    }
-    if cluster.system != System::Veil && !kind.suits_any_system() {
-        let suited = FaultKind::each().into_iter().filter(|kind| kind.suits_any_system());
-        let suited: Vec<_> = suited.map(|kind| kind.name()).collect();
-        return Some(("needs nodes of Veil", format!("one of {}", suited.join(", "))));
-    }
-    kind.lacks(&cluster.limits).map(|(wrong, expected)| (wrong, expected.to_owned()))
 }
 
 /// Returns an error about `item` if this fault cannot be injected into the cluster.

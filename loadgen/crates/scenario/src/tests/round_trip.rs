@@ -11,7 +11,7 @@ use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use veil_election::balance::PolicyName;
 
-use super::{read::kind::lacks, *};
+use super::{target::lacks, *};
 use crate::fault::{Cut, Dice, FaultKind, Flapping, Kill, Link, Period, Reach, Share, Throttle};
 
 /// Up to 20 minutes, down to the nanosecond.

@@ -13,8 +13,9 @@ use parking_lot::Mutex;
 use proptest::prelude::*;
 use tokio::{sync::watch, task::JoinHandle};
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, FIRST_KEY, PublicKey, SessionToken},
-    seal::{BodyHash, ContentKey},
+    seal::BodyHash,
 };
 use veil_directory::{
     Action, Actor, Applied, Command, Directory, Effect, EndSession, LogIn, OpenView, RecordImage, Refusal,

@@ -12,21 +12,23 @@ use std::{
 
 use futures_util::{Stream, StreamExt};
 use openraft::{
-    EntryPayload, OptionalSend, RaftSnapshotBuilder,
+    Config, EntryPayload, OptionalSend, RaftSnapshotBuilder, SnapshotPolicy,
     errors::Fatal,
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
 };
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::{oneshot, watch};
+use veil_config::Timing;
 use veil_directory::Command;
 use veil_env::{disk::Disk, executor, priority};
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::alarm::{Alarm, Alarms};
 
 use super::{
+    error::StartError,
     invariants::check_applied,
     snapshot::{MachineState, Snapshot, SnapshotData, SnapshotError, SnapshotStore, StoredSnapshot},
-    types::{LogId, Membership, SnapshotMeta, StoredMembership, TypeConfig},
+    types::{LONGEST_ELECTION, LogId, Membership, SnapshotMeta, StoredMembership, TypeConfig},
 };
 use crate::{
     LocalDirectory, News,
@@ -314,4 +316,31 @@ impl RaftSnapshotBuilder<TypeConfig> for Machine {
         // Raft purges what the snapshot covers.
         self.snapshots.newest_on_disk().await.map(for_openraft).ok_or_else(gone)
     }
+}
+
+/// The configuration of openraft.
+pub(super) fn config(timing: &Timing) -> Result<Arc<Config>, StartError> {
+    let millis = |duration: Duration| duration.as_millis() as u64;
+    let config = Config {
+        cluster_name: "veil".to_owned(),
+        heartbeat_interval: millis(timing.heartbeat),
+        election_timeout_min: millis(timing.lease.max(LONGEST_ELECTION)).saturating_sub(1),
+        election_timeout_max: millis(timing.lease.max(LONGEST_ELECTION)),
+        enable_pre_vote: Some(true),
+        // See `campaign`.
+        enable_elect: false,
+        // A member that was restored from a copy has to receive again what it lacks. See `promise`.
+        allow_log_reversion: Some(true),
+        // A leader that was restarted has to be elected again, so that each tenure has its own term.
+        enable_leader_restore: Some(false),
+        // See `Consensus::make_snapshots`.
+        snapshot_policy: SnapshotPolicy::Never,
+        // See `housekeeping`.
+        max_in_snapshot_log_to_keep: u64::MAX,
+        max_payload_entries: 512,
+        backoff: "20ms 40ms 80ms ...160ms".to_owned(),
+        ..Config::default()
+    };
+    let config = config.validate().map_err(|error| StartError::Config(error.to_string()))?;
+    Ok(Arc::new(config))
 }

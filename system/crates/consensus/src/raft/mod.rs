@@ -1,6 +1,5 @@
 //! A replicated log that uses Raft. This module adapts openraft, which nothing outside it uses.
 
-mod clocks;
 mod election;
 mod error;
 mod invariants;
@@ -11,6 +10,7 @@ mod network;
 mod opening;
 mod requests;
 mod snapshot;
+mod tracking;
 mod types;
 
 #[cfg(test)]
@@ -33,29 +33,29 @@ use self::{members::changes, requests::read_index};
 #[cfg(feature = "sql")]
 pub(crate) use self::members::identity::who_answers_nodes;
 use self::{
-    clocks::Clocks,
-    election::{
-        ballots::Ballots, leadership::watch_leadership, pace::Pace, suspicion::Evidence, tenure::Acting,
-    },
+    election::{leadership::watch_leadership, tenure::Acting},
     error::Ending,
     log::{
         Closed,
         housekeeping::Housekeeping,
+        pace::Pace,
         retention::{FirstKept, Retention, Transfers},
     },
     machine::{Machine, Raft},
-    members::promise::Promises,
-    network::{MemberNetwork, arriving::ArrivingSnapshot, contacts::Contacts},
+    network::{MemberNetwork, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts},
     opening::{check_consistent, open},
-    requests::{age::Reports, read_index::IndexQueue},
+    requests::read_index::IndexQueue,
+    tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence},
     types::Vote,
 };
 pub use self::{
-    election::ballots::{BALLOT_NAMES, Tally},
     error::StartError,
     log::{Journal, LogRecord, SEGMENT},
     members::recover::{RecoverError, Survivor, SurvivorContents},
-    network::message::{ClusterAnswer, ClusterRequest, NodeIdentity},
+    network::{
+        ballots::{BALLOT_NAMES, Tally},
+        message::{ClusterAnswer, ClusterRequest, NodeIdentity},
+    },
 };
 pub use veil_config::Timing;
 use veil_env::{UnixClock, disk::Disk, executor, network::Network};
@@ -130,7 +130,7 @@ impl Consensus {
         clock: UnixClock,
         tally: Arc<dyn Tally>,
     ) -> Result<Self, StartError> {
-        let config = types::config(&timing)?;
+        let config = machine::config(&timing)?;
         let ballots = Ballots::new(tally);
         let stages = Stages::new();
         let alarms = Alarms::default();

@@ -4,6 +4,7 @@
 pub(super) mod answering;
 mod appending;
 pub(super) mod arriving;
+pub(crate) mod ballots;
 pub(super) mod contacts;
 pub(super) mod message;
 mod sending;
@@ -38,14 +39,15 @@ use veil_wire::{
 
 use self::{
     appending::{Appended, Appending},
+    ballots::Ballots,
     contacts::{ClusterConnection, Contacts},
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
 };
 use super::{
-    election::{ballots::Ballots, suspicion::election_timeout},
     error::Ending,
     log::retention::{FirstKept, Transfers},
     snapshot::{Snapshot, SnapshotData, SnapshotStore},
+    tracking::suspicion::election_timeout,
     types::{LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
 };
 use crate::Stages;

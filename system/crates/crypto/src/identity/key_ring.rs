@@ -7,7 +7,7 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use serde::{Deserialize, Serialize};
 use veil_types::ImageId;
 
-use crate::seal::ContentKey;
+use crate::ContentKey;
 
 /// The number of a key-encryption key in its cluster, starting at 1.
 pub type KeyNumber = u32;

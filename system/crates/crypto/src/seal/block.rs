@@ -22,7 +22,7 @@ pub struct PermissionBlock {
     pub media: Media,
     /// The length of the original, bytes.
     pub original_len: u64,
-    /// [`super::ContentKey::commitment`] of the content key.
+    /// [`crate::ContentKey::commitment`] of the content key.
     pub key_commitment: [u8; 32],
     /// The nonce of the ciphertext.
     pub nonce: Nonce,

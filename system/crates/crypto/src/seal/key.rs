@@ -1,12 +1,10 @@
-//! Content keys, and encryption with them.
+//! Encryption with content keys.
 
-use std::fmt;
-
-use rand::CryptoRng;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, UnboundKey};
 use serde::{Deserialize, Serialize};
 
 use super::SealError;
+use crate::ContentKey;
 
 /// A 96-bit nonce, used for one ciphertext.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,30 +15,9 @@ impl Nonce {
     pub const LEN: usize = NONCE_LEN;
 }
 
-/// The 256-bit key of one original. It is never printed.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct ContentKey([u8; 32]);
-
 impl ContentKey {
     /// Length of the authentication tag, bytes.
     pub const OVERHEAD: usize = 16;
-
-    /// Generates a key.
-    pub fn generate(random: &mut impl CryptoRng) -> Self {
-        let mut bytes = [0; 32];
-        random.fill_bytes(&mut bytes);
-        Self(bytes)
-    }
-
-    /// Creates a key from its bytes.
-    pub fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(bytes)
-    }
-
-    /// The bytes of the key, which must be kept secret.
-    pub fn as_bytes(&self) -> &[u8; 32] {
-        &self.0
-    }
 
     /// A value that identifies the key without revealing anything about it.
     ///
@@ -112,21 +89,6 @@ impl ContentKey {
         let key = UnboundKey::new(&AES_256_GCM, self.as_bytes())
             .expect("AES-256 takes exactly the 32 bytes of a key");
         LessSafeKey::new(key)
-    }
-}
-
-impl PartialEq for ContentKey {
-    /// Compares in constant time.
-    fn eq(&self, other: &Self) -> bool {
-        blake3::Hash::from_bytes(self.0) == blake3::Hash::from_bytes(other.0)
-    }
-}
-
-impl Eq for ContentKey {}
-
-impl fmt::Debug for ContentKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ContentKey(..)")
     }
 }
 

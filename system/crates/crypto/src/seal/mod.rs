@@ -19,7 +19,7 @@ pub use block::{PermissionBlock, SignedBlock};
 pub use body::BodyHash;
 pub use error::SealError;
 pub use grants::MaskedGrants;
-pub use key::{ContentKey, Nonce};
+pub use key::Nonce;
 pub use metadata::without_metadata;
 pub use original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError};
 pub use passphrase::{Lock, MAX_HIDDEN_BYTES, SALT_LEN, check_hidden, hidden_len, hide, reveal};

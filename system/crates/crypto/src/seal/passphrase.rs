@@ -9,7 +9,8 @@ use stego::{
 };
 use veil_types::codec;
 
-use super::{ContentKey, MAX_ORIGINAL_BYTES, Nonce, SealError};
+use super::{MAX_ORIGINAL_BYTES, Nonce, SealError};
+use crate::ContentKey;
 
 /// Maximum size of the hidden data: 16 MiB.
 pub const MAX_HIDDEN_BYTES: u64 = MAX_ORIGINAL_BYTES;

@@ -11,8 +11,11 @@ use veil_types::{
     mutant::{Mutant, is_planted},
 };
 
-use super::{BodyHash, ContentKey, MaskedGrants, Nonce, PermissionBlock, SealError, SignedBlock};
-use crate::identity::{ClusterKeys, PublicKey};
+use super::{BodyHash, MaskedGrants, Nonce, PermissionBlock, SealError, SignedBlock};
+use crate::{
+    ContentKey,
+    identity::{ClusterKeys, PublicKey},
+};
 
 /// Identifies the cipher, the commitment and their parameters. Another choice would need another name.
 const SUITE: &str = "veil 2 AES-256-GCM BLAKE3-commitment";

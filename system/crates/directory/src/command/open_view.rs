@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use veil_crypto::seal::ContentKey;
+use veil_crypto::ContentKey;
 use veil_types::{
     GroupName, ImageId, RequestId, UserName,
     mutant::{Mutant, is_planted},

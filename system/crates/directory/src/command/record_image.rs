@@ -2,8 +2,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use veil_crypto::{
+    ContentKey,
     identity::{PublicKey, WrappedKey},
-    seal::{BodyHash, ContentKey, MAX_ORIGINAL_BYTES},
+    seal::{BodyHash, MAX_ORIGINAL_BYTES},
 };
 use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec::untrusted};
 

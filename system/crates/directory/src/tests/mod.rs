@@ -2,8 +2,9 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, FIRST_KEY, PasswordHash, PublicKey, SessionId, SessionToken, WrappedKey},
-    seal::{BodyHash, ContentKey},
+    seal::BodyHash,
 };
 use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec};
 

@@ -19,7 +19,7 @@ use veil_wire::{
     links::Links,
 };
 
-use crate::sealing::pool::Pool;
+use crate::pool::Pool;
 
 /// The interval at which nodes measure themselves and ask each other.
 const PERIOD: Duration = Duration::from_millis(250);

@@ -11,7 +11,7 @@ use veil_election::Epoch;
 use veil_types::{Member, NodeId};
 use veil_wire::client::{Leadership, ServiceError};
 
-use crate::service::failure::not_leader;
+use crate::failure::not_leader;
 
 /// Knows which node is the primary. Clones share state.
 #[derive(Clone)]

@@ -18,7 +18,7 @@ use veil_wire::{
 };
 
 use super::{cluster_port::CoordinatorLinks, health::Health, *};
-use crate::{memory_log::SingleNode, metrics::Metrics, sealing::pool::Pool};
+use crate::{memory_log::SingleNode, metrics::Metrics, pool::Pool};
 
 const ASSIGN: TaskRequest = TaskRequest::Assign { task: Some(RequestId(9)), avoid: Vec::new() };
 

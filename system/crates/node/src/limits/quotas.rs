@@ -7,7 +7,7 @@ use veil_directory::{Action, Actor, Quota, QuotaStatus, Quotas, REQUEST_WINDOW_M
 use veil_env::Entropy;
 use veil_wire::alarm::{Alarm, Alarms};
 
-use crate::service::forward::Forwarder;
+use crate::forward::Forwarder;
 
 /// Time limit for an attempt, and the pause after it.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -21,11 +21,12 @@ use veil_env::{Entropy, network::Standing};
 use veil_types::{ImageId, RequestId, UserName};
 use veil_wire::{client::ServiceError, origin::Origin, server::Caller};
 
-use super::{failure::not_run, loading};
+use super::loading;
 use crate::{
+    failure::not_run,
     keys::SharedKeys,
     limits::{attempts::Attempts, registrations::Registrations},
-    sealing::pool::Pool,
+    pool::Pool,
 };
 
 /// The principal of a request.

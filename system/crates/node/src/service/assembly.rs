@@ -15,14 +15,16 @@ use veil_wire::{
     links::Links,
 };
 
-use super::{ClientService, admission::Admission, forward::Forwarder, newcomer::Newcomers};
+use super::{ClientService, admission::Admission, newcomer::Newcomers};
 use crate::{
     SharedKeys,
     coordinator::{Coordinator, health::Health, primary::Primary},
+    forward::Forwarder,
     limits::registrations::Registrations,
     metrics::Metrics,
+    pool::Pool,
     rewrap::Rewrapper,
-    sealing::{Sealing, Working, buffers::Buffers, pool::Pool},
+    sealing::{Sealing, Working, buffers::Buffers},
 };
 
 /// What the service needs from the rest of the node.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use veil_consensus::{ProposeError, WriteStage};
 use veil_crypto::{
+    ContentKey,
     identity::{InvitationId, WrappedKey},
-    seal::ContentKey,
 };
 use veil_directory::{Action, Actor, Change, Effect, InvitedRegistration, OpenView, Permission, Refusal};
 use veil_types::{ImageId, RequestId};
@@ -15,8 +15,8 @@ use veil_wire::client::{Answer, Reply, ServiceError};
 use super::{
     ClientService,
     admission::{Known, Principal},
-    failure::{done_without_result, not_taken, refused},
 };
+use crate::failure::{done_without_result, not_taken, refused};
 
 /// How long a change may wait for its commit before the client is told that its outcome is unknown.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);

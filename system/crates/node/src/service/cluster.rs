@@ -11,8 +11,8 @@ use veil_wire::client::{
     ADD_TIMEOUT_MAX_MS, Answer, Leadership, NodeStatus, Reply, ServiceError, WATCH_TIMEOUT_MS,
 };
 
-use super::{ClientService, failure::not_leader};
-use crate::coordinator::primary::PrimaryTenure;
+use super::ClientService;
+use crate::{coordinator::primary::PrimaryTenure, failure::not_leader};
 
 impl ClientService {
     pub(super) async fn members(&self) -> Answer {

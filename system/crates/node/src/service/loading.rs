@@ -71,7 +71,7 @@ fn bad(record: String, reason: String) -> Refusal {
 
 #[cfg(test)]
 mod tests {
-    use veil_crypto::{identity::ClusterKeys, seal::ContentKey};
+    use veil_crypto::{ContentKey, identity::ClusterKeys};
     use veil_directory::SettingsRecord;
     use veil_env::Entropy;
 

@@ -6,8 +6,8 @@ use futures_util::future::BoxFuture;
 use rand::SeedableRng;
 use veil_config::{CoordinatorConfig, LimitsConfig, SealingConfig};
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, Password, PublicKey, SessionToken},
-    seal::ContentKey,
 };
 use veil_directory::{
     Action, Change, EndSession, LogIn, Login, MAX_SESSION_MS, OpenView, Proof, Query, Refusal, Register,
@@ -33,7 +33,7 @@ use super::*;
 use crate::{
     coordinator::{Elections, cluster_port::CoordinatorLinks, tasks::Tasks},
     memory_log::SingleNode,
-    sealing::pool::Pool,
+    pool::Pool,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(5);

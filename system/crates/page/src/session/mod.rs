@@ -2,5 +2,4 @@
 
 pub(super) mod access;
 pub(super) mod address;
-pub(super) mod entrance;
 pub(super) mod key;

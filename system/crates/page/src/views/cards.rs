@@ -16,8 +16,7 @@ use veil_peer::{Library, file_of};
 use veil_types::ImageId;
 use veil_user::{LoggedIn, Reading, UserError};
 
-use super::problem::Problem;
-use crate::app::App;
+use crate::{app::App, problem::Problem};
 
 /// The thumbnail of an image, or a space of the same shape.
 pub fn thumbnail(library: &Library, image: ImageId) -> Markup {

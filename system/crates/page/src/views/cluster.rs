@@ -11,12 +11,12 @@ use veil_user::LoggedIn;
 
 use super::{
     frame::{self, Tab},
-    happened::wanted,
     image::time,
-    problem::Problem,
 };
 use crate::{
     app::App,
+    happened::wanted,
+    problem::Problem,
     words::{filled, text},
 };
 

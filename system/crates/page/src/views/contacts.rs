@@ -8,8 +8,10 @@ use veil_directory::ImageDetails;
 use veil_types::UserName;
 use veil_user::LoggedIn;
 
-use super::problem::Problem;
-use crate::remembered::{NEWEST, Remembered};
+use crate::{
+    problem::Problem,
+    remembered::{NEWEST, Remembered},
+};
 
 /// The contacts, without those who only share a group with the user.
 pub async fn contacts(me: &LoggedIn, remembered: &Remembered) -> Result<BTreeSet<UserName>, Problem> {

@@ -24,12 +24,12 @@ use veil_user::{LoggedIn, QueuedChange, Reading, Sight, UserError};
 use super::{
     cards::thumbnail,
     frame::{self, Tab},
-    happened,
-    problem::Problem,
 };
 use crate::{
     app::App,
+    happened,
     news::{News, PageEvent},
+    problem::Problem,
     words::{filled, spoken, text, title, views},
 };
 

@@ -4,8 +4,7 @@ use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use veil_user::LoggedIn;
 
-use super::problem::Problem;
-use crate::{app::App, words::text};
+use crate::{app::App, problem::Problem, words::text};
 
 /// A view that the navigation lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,11 +19,11 @@ use veil_user::{LoggedIn, QueuedChange};
 use super::{
     cards::thumbnail,
     frame::{self, Tab},
-    problem::Problem,
     whom::Whom,
 };
 use crate::{
     app::App,
+    problem::Problem,
     words::{filled, spoken, text, title, views},
 };
 

@@ -14,10 +14,10 @@ use super::{
     frame::{self, Tab},
     image::time,
     people::member_form,
-    problem::Problem,
 };
 use crate::{
     app::App,
+    problem::Problem,
     words::{filled, spoken, text, title, views},
 };
 

@@ -14,11 +14,11 @@ use veil_user::LoggedIn;
 use super::{
     cards::thumbnail,
     frame::{self, Tab},
-    problem::Problem,
     sharing::{Present, summary},
 };
 use crate::{
     app::App,
+    problem::Problem,
     remembered::{NEWEST, Remembered},
     words::{filled, text, title},
 };

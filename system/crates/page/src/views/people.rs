@@ -19,12 +19,12 @@ use super::{
     contacts::contacts,
     frame::{self, Tab},
     image::time,
-    problem::Problem,
     sharing::Present,
     whom::Whom,
 };
 use crate::{
     app::App,
+    problem::Problem,
     remembered::Remembered,
     words::{filled, spoken, text, views},
 };

@@ -16,8 +16,8 @@ use veil_types::one_line;
 use veil_user::{LoggedIn, Sealer, UserError};
 use veil_wire::client::NewImage;
 
-use super::{problem::Problem, whom::grants};
-use crate::{app::App, words::filled};
+use super::whom::grants;
+use crate::{app::App, problem::Problem, words::filled};
 
 /// How long a request can be, bytes: a photo and a cover in Base64, and a few words.
 pub const MAX_REQUEST: usize = 3 * MAX_ORIGINAL_BYTES as usize;

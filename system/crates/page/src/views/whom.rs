@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use veil_types::{GroupName, UserName};
 
-use super::problem::Problem;
+use crate::problem::Problem;
 
 /// A user, or a group with an `@`.
 #[derive(Debug, Clone, PartialEq, Eq)]

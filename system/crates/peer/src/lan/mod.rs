@@ -15,7 +15,7 @@ use veil_env::{Entropy, UnixClock};
 use veil_wire::client::Holder;
 
 use self::found::FoundPeers;
-use crate::{PeerError, running::own_key::OwnKey};
+use crate::{PeerError, own_key::OwnKey};
 
 /// The type of service, and the domain of the local network.
 const SERVICE: &str = "_veil._tcp.local.";

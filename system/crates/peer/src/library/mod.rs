@@ -7,8 +7,6 @@ mod bell;
 pub(super) mod database;
 mod fetched_thumbnails;
 mod index;
-pub(super) mod live;
-pub(super) mod lock;
 mod originals;
 mod scan;
 pub(super) mod store;

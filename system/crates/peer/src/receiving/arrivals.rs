@@ -20,7 +20,7 @@ use super::{
 use crate::{
     DownloadError, Downloaded, Downloads, Event, OnEvent,
     event::Subject,
-    library::live::{LiveLibrary, off_thread},
+    live_library::{LiveLibrary, off_thread},
     transfer::FetchProgress,
 };
 
@@ -326,7 +326,7 @@ mod tests {
     use veil_user::sealed_copy::fixtures::seal;
 
     use super::*;
-    use crate::{Library, running::own_key::OwnKey};
+    use crate::{Library, own_key::OwnKey};
 
     fn name(user: &str) -> UserName {
         user.parse().unwrap()

@@ -18,12 +18,13 @@ use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, UserError};
 use veil_wire::client::Holder;
 
-use super::bans::{BAN, Bans};
 use crate::{
     DownloadError, Event, Library, OnEvent,
+    addresses::of_one,
+    bans::{BAN, Bans},
     lan::Lan,
-    library::live::off_thread,
-    running::{addresses::of_one, own_key::OwnKey},
+    live_library::off_thread,
+    own_key::OwnKey,
     transfer::{
         BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, Source, SourceError, Wanted,
         connect_by_name, fetch,

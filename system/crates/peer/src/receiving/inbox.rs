@@ -17,8 +17,8 @@ use super::{accept::Granted, arrivals::Arrivals};
 use crate::{
     Accept, Event, OnEvent, PeerError,
     event::Subject,
-    library::live::LiveLibrary,
     listed::{images_of_group, images_of_strangers, members_of},
+    live_library::LiveLibrary,
     sharing::answers::Answers,
 };
 

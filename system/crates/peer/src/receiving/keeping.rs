@@ -16,7 +16,7 @@ use veil_env::os_error::with_causes;
 use veil_types::{GroupName, ImageId, UserName};
 
 use super::arrivals::Arrivals;
-use crate::{event::Subject, library::live::LiveLibrary};
+use crate::{event::Subject, live_library::LiveLibrary};
 
 /// How often the cluster is asked for new images.
 const LOOK: Duration = Duration::from_secs(2);

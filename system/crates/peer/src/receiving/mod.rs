@@ -3,7 +3,6 @@
 pub(super) mod accept;
 pub(super) mod arrivals;
 pub(super) mod awaited;
-pub(super) mod bans;
 pub(super) mod download;
 pub(super) mod inbox;
 pub(super) mod keeping;

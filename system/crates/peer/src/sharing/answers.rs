@@ -13,7 +13,8 @@ use veil_env::os_error::with_causes;
 use veil_types::{ImageId, UserName};
 use veil_user::{Home, LoggedIn, Queue, UserError};
 
-use crate::{Event, OnEvent, event::Subject, listed::members_of, running::outbox::deliver};
+use super::outbox::deliver;
+use crate::{Event, OnEvent, event::Subject, listed::members_of};
 
 /// How often requests are checked without news, because the rules may have changed.
 const LOOK: Duration = Duration::from_secs(60);

@@ -3,5 +3,5 @@
 pub(super) mod announced;
 pub(super) mod answers;
 pub(super) mod delivery;
-pub(super) mod sending;
+pub(crate) mod outbox;
 pub(super) mod serving;

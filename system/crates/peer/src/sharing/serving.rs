@@ -17,9 +17,9 @@ use veil_wire::{
 };
 
 use crate::{
-    library::live::LiveLibrary,
-    receiving::bans::{BAN, Bans},
-    running::own_key::OwnKey,
+    bans::{BAN, Bans},
+    live_library::LiveLibrary,
+    own_key::OwnKey,
     transfer::{Holding, Holdings, RateLimit, Serving, SignedThumbnail, TransferRefusal, accept, serve},
 };
 

@@ -2,11 +2,14 @@
 
 use std::{mem, sync::Arc};
 
+use bytes::Bytes;
 use tokio::{task::JoinHandle, time::timeout};
+use veil_crypto::{identity::PublicKey, seal::SignedBlock};
 use veil_env::executor::spawn_blocking;
+use veil_types::ImageId;
 
 use super::{
-    PartialError, Source, SourceError, TransferRefusal, Wanted,
+    PartialError, Source, SourceError, TransferRefusal,
     incoming::Incoming,
     partial::{Description, PartialFile, StoreError},
     protocol::{MAX_RANGES, Request, SourceAnswer, Want},
@@ -135,4 +138,17 @@ impl Download<'_> {
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Ended> {
     let done = spawn_blocking(work).await.map_err(std::io::Error::other);
     done.map_err(|error| Ended::File(error.into()))
+}
+
+/// The file that is wanted, and the right to have it.
+#[derive(Debug, Clone)]
+pub struct Wanted {
+    /// The image whose file is fetched.
+    pub image: ImageId,
+    /// The public key of its owner, who signed the manifest.
+    pub owner: PublicKey,
+    /// Shows the sources that the caller may have the file. At most [`MAX_PERMIT`](super::MAX_PERMIT) bytes.
+    pub permit: Bytes,
+    /// The present permission block, from the cluster. The finished file contains it.
+    pub block: SignedBlock,
 }

@@ -7,16 +7,14 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
-use veil_crypto::{identity::PublicKey, seal::SignedBlock};
 use veil_types::ImageId;
 
 use super::{
     PartialError, SignedManifest, Source, SourceError, TransferRefusal,
-    download::{Download, Ended, blocking},
+    download::{Download, Ended, Wanted, blocking},
     partial::PartialFile,
     protocol::MAX_PERMIT,
 };
@@ -266,20 +264,4 @@ async fn on_disk<T: Send + 'static>(
         Err(Ended::File(error)) => Err(error.into()),
         Err(Ended::Source(error)) => Err(PartialError::Io(std::io::Error::other(error)).into()),
     }
-}
-
-#[cfg(doc)]
-use super::MAX_PERMIT;
-
-/// The file that is wanted, and the right to have it.
-#[derive(Debug, Clone)]
-pub struct Wanted {
-    /// The image whose file is fetched.
-    pub image: ImageId,
-    /// The public key of its owner, who signed the manifest.
-    pub owner: PublicKey,
-    /// Shows the sources that the caller may have the file. At most [`MAX_PERMIT`] bytes.
-    pub permit: Bytes,
-    /// The present permission block, from the cluster. The finished file contains it.
-    pub block: SignedBlock,
 }

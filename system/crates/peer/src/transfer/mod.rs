@@ -33,7 +33,8 @@ mod tests;
 
 use self::pieces::{piece_bytes, piece_count};
 pub use self::{
-    fetch::{Failure, FetchError, FetchProgress, Fetched, Fetching, Wanted, fetch},
+    download::Wanted,
+    fetch::{Failure, FetchError, FetchProgress, Fetched, Fetching, fetch},
     file_name::{file_name, image_in},
     hash_cache::HashCache,
     holding::{Holding, HoldingError},

@@ -28,7 +28,7 @@ use self::{
 };
 use crate::{
     Audience, Event, OnEvent, PeerError,
-    library::live::{LiveLibrary, off_thread},
+    live_library::{LiveLibrary, off_thread},
 };
 
 /// How often the folder is checked without a notice from the system.

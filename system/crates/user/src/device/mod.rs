@@ -4,7 +4,6 @@ pub(super) mod answer_rules;
 pub(super) mod clusters;
 pub(super) mod home;
 pub(super) mod known_nodes;
-pub(super) mod own_images;
 pub(super) mod pending;
 pub(super) mod refused;
 pub(super) mod toml_text;

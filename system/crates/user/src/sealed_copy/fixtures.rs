@@ -3,8 +3,9 @@
 
 use stego::{Cover, png};
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, PublicKey},
-    seal::{ContentKey, Scratch, SignedBlock, Subject, seal_image},
+    seal::{Scratch, SignedBlock, Subject, seal_image},
 };
 use veil_types::{ImageId, Media};
 

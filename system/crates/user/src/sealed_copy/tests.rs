@@ -1,7 +1,7 @@
 use std::{fs, io::Read as _};
 
 use stego::Cover;
-use veil_crypto::seal::ContentKey;
+use veil_crypto::ContentKey;
 
 use super::{fixtures::*, *};
 

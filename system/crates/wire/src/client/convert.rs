@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use veil_crypto::{
+    ContentKey,
     identity::{Challenge, InvitationId, KeyNumber, PublicKey, SessionId},
-    seal::{ContentKey, SignedBlock},
+    seal::SignedBlock,
 };
 use veil_directory::{
     Ask, ImageDetails, InboxPage, ListPage, Listing, Membership, OpenInvitation, Opened, QuotaStatus, Quotas,

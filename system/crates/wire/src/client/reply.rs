@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 #[cfg(doc)]
 use super::{Change, Query, Request};
 use veil_crypto::{
+    ContentKey,
     identity::{Challenge, FinderKey, InvitationId, KeyNumber, PublicKey, SessionId},
-    seal::ContentKey,
 };
 use veil_directory::{
     Ask, ImageDetails, InboxPage, ListPage, Listing, Membership, OpenInvitation, QuotaStatus, Quotas, Record,

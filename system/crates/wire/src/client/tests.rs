@@ -1,8 +1,9 @@
 //! Golden bytes of requests and replies.
 
 use veil_crypto::{
+    ContentKey,
     identity::{ClusterKeys, PublicKey},
-    seal::{BodyHash, ContentKey},
+    seal::BodyHash,
 };
 use veil_directory::{
     Ask, CreateGroup, ImageDetails, InboxPage, Listing, Membership, Record, Restore, Role, SealedByOwner,

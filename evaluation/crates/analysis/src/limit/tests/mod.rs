@@ -124,3 +124,20 @@ fn outcome(limit: &LimitReport) -> &'static str {
         (false, false) => "fail",
     }
 }
+
+#[test]
+fn operations_in_flight_when_the_recording_ended_break_no_limit() {
+    let outcome_with = |done_ns: fn(&Operation) -> Option<i64>| {
+        let mut run = SyntheticRun::leader_kill().run();
+        let answered = run.history.operations.len() / 4;
+        for operation in &mut run.history.operations[answered..] {
+            *operation = operation.at(operation.sent_ns(), done_ns(operation));
+            operation.outcome = OutcomeKind::Unknown;
+        }
+        run.scenario.pass.limits = vec![limit(Metric::OkRatio, Comparison::AtLeast, 0.9, Window::Measured)];
+        run.scenario.pass.implied = vec![Implied::HalfAnswered];
+        evaluate(&run, &failover::analyse(&run)).iter().map(outcome).collect::<Vec<_>>()
+    };
+    assert_eq!(outcome_with(|_| None), ["inconclusive"; 2]);
+    assert_eq!(outcome_with(Operation::done_ns), ["fail"; 2], "these have timed out");
+}

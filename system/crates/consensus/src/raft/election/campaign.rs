@@ -12,14 +12,14 @@ use openraft::{
 use tokio::time::{Instant, sleep};
 use veil_types::NodeId;
 
-use super::suspicion::{
-    Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, election_timeout, until_next_try,
-};
 use crate::{
     Judgement,
     raft::{
         Consensus,
         network::message::ClusterAnswer,
+        tracking::suspicion::{
+            Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, election_timeout, until_next_try,
+        },
         types::{TypeConfig, Vote},
     },
 };

@@ -1,8 +1,5 @@
 //! Who leads: when a node stands for election, and when a leader resigns.
 
-pub(super) mod ballots;
 pub(super) mod campaign;
 pub(super) mod leadership;
-pub(super) mod pace;
-pub(super) mod suspicion;
 pub(super) mod tenure;

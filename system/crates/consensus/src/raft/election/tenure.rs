@@ -11,7 +11,6 @@ use veil_env::executor;
 use veil_types::NodeId;
 use veil_wire::client::TransferError;
 
-use super::suspicion::Attention;
 use crate::{
     TransferFailure,
     raft::{
@@ -20,6 +19,7 @@ use crate::{
             contacts::HOLD,
             message::{ClusterRequest, RaftMessage},
         },
+        tracking::suspicion::Attention,
         types::Vote,
     },
 };

@@ -10,6 +10,7 @@ pub(super) mod housekeeping;
 mod index;
 mod journal;
 mod maintenance;
+pub(crate) mod pace;
 mod record;
 pub(super) mod retention;
 mod storage;
@@ -39,13 +40,11 @@ use veil_types::codec;
 
 use self::{
     index::{Index, StoredEntry},
+    pace::Pace,
     tail::{Held, Tail},
     writer::{Flushed, Write, write_orders},
 };
-use super::{
-    election::pace::Pace,
-    types::{DiskId, Entry, LogId},
-};
+use super::types::{DiskId, Entry, LogId};
 use crate::stages::Stages;
 
 fn other(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {

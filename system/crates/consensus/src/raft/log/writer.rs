@@ -10,12 +10,9 @@ use tokio::{
 };
 use veil_env::executor;
 
-use super::{journal::Journal, record::LogRecord, tail::Tail};
+use super::{journal::Journal, pace::Pace, record::LogRecord, tail::Tail};
 use crate::{
-    raft::{
-        election::pace::Pace,
-        types::{LogId, TypeConfig, Vote},
-    },
+    raft::types::{LogId, TypeConfig, Vote},
     stages::{Moment, Stages, WriteStage},
 };
 

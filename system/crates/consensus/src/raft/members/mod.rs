@@ -3,5 +3,4 @@
 pub(super) mod changes;
 pub(super) mod identity;
 pub(super) mod membership;
-pub(super) mod promise;
 pub(super) mod recover;

@@ -19,7 +19,7 @@ use crate::{
     raft::{
         Consensus,
         invariants::check_granted,
-        members::promise::{DiskState, Promise},
+        tracking::promise::{DiskState, Promise},
         types::TypeConfig,
     },
 };

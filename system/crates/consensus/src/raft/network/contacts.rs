@@ -28,10 +28,7 @@ use veil_wire::{
 
 use super::message::{ClusterAnswer, ClusterRequest};
 use crate::raft::{
-    clocks::Clocks,
-    election::suspicion::Evidence,
-    members::promise::Promises,
-    requests::age::Reports,
+    tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence},
     types::{MemberRecord, ServerMetrics},
 };
 

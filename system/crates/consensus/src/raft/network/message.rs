@@ -15,8 +15,10 @@ use veil_types::{NodeId, RequestId};
 use crate::{
     BarrierError, ProposeError,
     raft::{
-        members::promise::{DiskState, Promise},
-        requests::age::Report,
+        tracking::{
+            age::Report,
+            promise::{DiskState, Promise},
+        },
         types::{DiskId, LogId, TypeConfig, Vote},
     },
 };

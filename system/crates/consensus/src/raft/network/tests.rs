@@ -17,8 +17,8 @@ use veil_wire::{
 
 use super::{appending::APPENDS, *};
 use crate::raft::{
-    clocks::Clocks,
     snapshot::MachineState,
+    tracking::clocks::Clocks,
     types::{Entry, LogId, SnapshotMeta},
 };
 

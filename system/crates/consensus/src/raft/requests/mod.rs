@@ -1,6 +1,5 @@
 //! Writes and reads of clients.
 
-pub(super) mod age;
 pub(super) mod proposing;
 pub(super) mod read_index;
 pub(super) mod replicated_log;

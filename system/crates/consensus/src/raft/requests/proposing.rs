@@ -18,9 +18,9 @@ use crate::{
     COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
     raft::{
         Consensus,
-        clocks::Unfit,
         election::tenure::Acting,
         network::message::{ClusterAnswer, ClusterRequest},
+        tracking::clocks::Unfit,
         types::{Proposal, TypeConfig},
     },
 };

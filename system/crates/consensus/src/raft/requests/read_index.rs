@@ -20,12 +20,12 @@ use crate::{
     BarrierError,
     raft::{
         Consensus,
-        election::suspicion::Evidence,
         machine::Raft,
         network::{
             contacts::Contacts,
             message::{ClusterAnswer, ClusterRequest},
         },
+        tracking::suspicion::Evidence,
     },
 };
 

@@ -133,7 +133,7 @@ async fn a_follower_far_behind_is_served_in_pieces_that_fit_a_frame() {
 
 pub(super) fn wrapped() -> veil_crypto::identity::WrappedKey {
     let keys = veil_crypto::identity::ClusterKeys::from_secret([1; 32]);
-    let content = veil_crypto::seal::ContentKey::from_bytes([1; 32]);
+    let content = veil_crypto::ContentKey::from_bytes([1; 32]);
     keys.ring().wrap(1, veil_types::ImageId(7), &content, [0; 12]).unwrap()
 }
 

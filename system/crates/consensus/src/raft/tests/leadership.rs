@@ -46,7 +46,7 @@ async fn a_leader_that_has_resigned_says_at_once_that_it_does_not_lead() {
 }
 
 /// Otherwise, it would count as unhealthy.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_node_without_a_vote_hears_the_leader() {
     let mut cluster = Cluster::start(steady(), Duration::ZERO).await;
     cluster.write(100).await;

@@ -124,7 +124,7 @@ fn a_cluster_is_recovered_from_a_disk_twice_and_the_disk_knows_both_its_former_n
     assert_eq!((state(&disk).recovered, state(&disk).disk), (vec![disk_id(1), disk_id(7)], Some(disk_id(8))));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn only_who_means_the_disk_from_before_a_recovery_is_told_of_it() {
     let mut cluster = Cluster::start(Timing::default(), Duration::ZERO).await;
     cluster.leader_after(0).await;

@@ -66,7 +66,7 @@ impl Copied {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_follower_that_was_put_back_gets_what_it_lacks_and_all_are_told() {
     let mut copied = Copied::start().await;
     copied.restore().await;
@@ -87,7 +87,7 @@ async fn a_follower_that_was_put_back_gets_what_it_lacks_and_all_are_told() {
     assert!(!is_told(&cluster, old));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn who_was_put_back_and_is_removed_is_told_of_no_more() {
     let mut copied = Copied::start().await;
     copied.restore().await;
@@ -101,7 +101,7 @@ async fn who_was_put_back_and_is_removed_is_told_of_no_more() {
 }
 
 /// Only the leader and the node with the old copy had an acknowledged entry, and the leader is down.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn who_was_put_back_elects_nobody_who_lacks_what_it_was_heard_to_hold() {
     let Copied { mut cluster, copy, term, leader, old, other: behind } = Copied::start().await;
     cluster.write(100).await;
@@ -134,7 +134,7 @@ async fn who_was_put_back_elects_nobody_who_lacks_what_it_was_heard_to_hold() {
     assert!(held.1 > served.1 && cluster.nodes[&leader].consensus.progress().last_log > goal);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn nodes_that_are_merely_restarted_were_not_put_back() {
     let mut cluster = Cluster::start(Timing::default(), Duration::ZERO).await;
     cluster.leader_after(0).await;

@@ -62,7 +62,7 @@ async fn large(consensus: &Consensus) {
     assert!(answer.is_ok(), "{answer:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn what_a_follower_lacks_is_kept_up_to_the_bound_and_beyond_it_a_snapshot_helps() {
     let timing = Timing { snapshot_every: 64, keep_entries: 400, ..steady() };
     let mut cluster = Cluster::start(timing, Duration::ZERO).await;

@@ -36,7 +36,7 @@ impl Drop for Load {
 }
 
 /// The votes of followers reach the disk only after the lease has expired.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn where_every_sync_takes_longer_than_the_lease_somebody_is_elected_all_the_same_and_serves() {
     let sync = Duration::from_millis(200);
     assert!(Timing::default().lease < sync);
@@ -55,7 +55,7 @@ async fn where_every_sync_takes_longer_than_the_lease_somebody_is_elected_all_th
     cluster.converge().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_leader_whose_disk_hangs_hands_over_and_is_not_elected_before_it_works() {
     let timing = Timing { disk_timeout: Duration::from_millis(300), ..Timing::default() };
     let cluster = Cluster::start(timing, Duration::ZERO).await;
@@ -103,7 +103,7 @@ fn rewrap() -> Action {
     Action::Rewrap(veil_directory::Rewrap { under: 1, keys: Vec::new() })
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_leader_that_hears_nobody_says_so_and_another_one_is_elected() {
     let cluster = Cluster::start(Timing::default(), Duration::ZERO).await;
     let (term, deaf) = cluster.leader_after(0).await;
@@ -129,7 +129,7 @@ async fn a_leader_that_hears_nobody_says_so_and_another_one_is_elected() {
 
 /// If nobody can take over, the leader continues when it receives messages again, in the same term and with
 /// the same proposals.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_leader_that_hears_again_before_another_was_elected_leads_on() {
     let mut cluster = Cluster::start(Timing::default(), Duration::ZERO).await;
     let (term, deaf) = cluster.leader_after(0).await;
@@ -158,7 +158,7 @@ async fn a_leader_that_hears_again_before_another_was_elected_leads_on() {
 const NO_LEASE: Duration = LONGEST_ELECTION.checked_div(2).unwrap();
 
 /// The old leader has made room for a node that is gone, and then votes for the last one.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn where_the_successor_is_lost_as_it_takes_over_another_one_is_elected_at_once() {
     let cluster = Cluster::start(steady(), Duration::ZERO).await;
     let (term, old) = cluster.leader_after(0).await;
@@ -175,7 +175,7 @@ async fn where_the_successor_is_lost_as_it_takes_over_another_one_is_elected_at_
 }
 
 /// A silent leader does not delay an election, even if its vote is needed.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_silent_leader_votes_for_another() {
     let mut cluster = Cluster::start(Timing::default(), Duration::ZERO).await;
     let (term, old) = cluster.leader_after(0).await;
@@ -190,7 +190,7 @@ async fn a_silent_leader_votes_for_another() {
 }
 
 /// If the successor does not stand for election, nobody answers heartbeats any more.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn after_a_transfer_that_failed_the_next_candidate_is_tried() {
     let cluster = Cluster::start(steady(), Duration::ZERO).await;
     let (term, old) = cluster.leader_after(0).await;
@@ -209,7 +209,7 @@ async fn after_a_transfer_that_failed_the_next_candidate_is_tried() {
     assert_eq!(leader, next);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn nobody_makes_room_for_a_node_whose_disk_hangs() {
     let timing = Timing { disk_timeout: Duration::from_millis(300), ..steady() };
     let cluster = Cluster::start(timing, Duration::ZERO).await;
@@ -232,7 +232,7 @@ async fn nobody_makes_room_for_a_node_whose_disk_hangs() {
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_node_whose_clock_is_wrong_does_not_stand_for_election() {
     let mut cluster = Cluster::start(steady(), Duration::ZERO).await;
     let (term, leader) = cluster.leader_after(0).await;
@@ -244,7 +244,7 @@ async fn a_node_whose_clock_is_wrong_does_not_stand_for_election() {
     assert_eq!(cluster.leader_after(term).await.1, 6 - leader - wrong);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_leader_whose_clock_is_wrong_takes_no_change() {
     let cluster = Cluster::start(steady(), Duration::ZERO).await;
     let (_, wrong) = cluster.leader_after(0).await;
@@ -270,7 +270,7 @@ async fn a_leader_whose_clock_is_wrong_takes_no_change() {
     assert_eq!(consensus.progress().last_log, before);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_node_whose_clock_is_wrong_does_not_step_in_for_a_leader_that_makes_room_for_it() {
     let cluster = Cluster::start(steady(), Duration::ZERO).await;
     let (term, old) = cluster.leader_after(0).await;
@@ -286,7 +286,7 @@ fn frugal() -> Timing {
     Timing { snapshot_every: 64, keep_entries: 2_000, ..Timing::default() }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_follower_that_reads_slowly_gets_a_snapshot_when_the_leader_has_let_go_of_what_it_lacks() {
     let cluster = Cluster::start(frugal(), Duration::ZERO).await;
     let (_, leader) = cluster.leader_after(0).await;
@@ -305,7 +305,7 @@ async fn a_follower_that_reads_slowly_gets_a_snapshot_when_the_leader_has_let_go
     cluster.converge().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test_support::simulated]
 async fn a_follower_that_was_away_catches_up_while_writing_goes_on() {
     let timing = frugal();
     let mut cluster = Cluster::start(timing, Duration::ZERO).await;

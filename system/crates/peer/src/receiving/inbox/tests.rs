@@ -20,7 +20,7 @@ use veil_wire::{
 };
 
 use super::*;
-use crate::{Downloads, Library, receiving::awaited::LONGEST_PAUSE, running::own_key::OwnKey};
+use crate::{Downloads, Library, own_key::OwnKey, receiving::awaited::LONGEST_PAUSE};
 
 /// A cluster of one node, without any other peers.
 #[derive(Default)]

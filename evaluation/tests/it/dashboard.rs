@@ -1,0 +1,108 @@
+//! No panel of the dashboard in `docker/` is empty while a run goes on: a real Prometheus answers what they ask.
+#![cfg(target_os = "linux")]
+
+use std::{
+    fs,
+    net::TcpListener,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+};
+
+use rustix::process::Signal;
+use serde_json::Value;
+use test_support::processes::{signal, wait_until};
+
+/// The port of the nodes' metrics in their containers.
+const NODE_PORT: u16 = 7301;
+/// What Grafana makes of it if Prometheus asks every 2 s.
+const RATE_INTERVAL: &str = "8s";
+
+/// Whether everything is installed, and a Docker engine answers. In CI it has to be so.
+fn can_be_asked() -> bool {
+    let lacks = |(program, argument): &(&str, &str)| {
+        let asked = Command::new(program).arg(argument).stdout(Stdio::null()).stderr(Stdio::null()).status();
+        !asked.is_ok_and(|status| status.success())
+    };
+    let missing = [("docker", "version"), ("prometheus", "--version"), ("promtool", "--version")];
+    let missing: Vec<_> = missing.into_iter().filter(lacks).map(|(program, _)| program).collect();
+    if !missing.is_empty() {
+        test_support::skip(format_args!("there is no {missing:?}"));
+    }
+    missing.is_empty()
+}
+
+/// A program that is asked to end when this is dropped.
+struct Running(Child);
+
+impl Running {
+    fn start(command: &mut Command) -> Self {
+        Self(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        signal(self.0.id() as i32, Signal::INT);
+        let _ = self.0.wait();
+    }
+}
+
+/// An address where nobody listens.
+fn free() -> String {
+    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+}
+
+/// Whether the answer to a query has a number in it.
+fn has_number(prometheus: &str, query: &str) -> bool {
+    let asked = Command::new("promtool").args(["query", "instant", prometheus, query]).output().unwrap();
+    let told = String::from_utf8(asked.stdout).unwrap();
+    let number = |line: &str| line.split_once("=> ")?.1.split(' ').next()?.parse::<f64>().ok();
+    told.lines().filter_map(number).any(f64::is_finite)
+}
+
+#[test]
+fn no_panel_of_the_dashboard_is_empty_during_a_run() {
+    if !can_be_asked() {
+        return;
+    }
+    let (folder, load, prometheus) = (tempfile::tempdir().unwrap(), free(), free());
+    let reports = folder.path().join("reports");
+    let run = Running::start(
+        Command::new(env!("CARGO_BIN_EXE_evaluation"))
+            .args(["run", "--driver", "docker", "--rate", "40", "--duration", "1h", "--prometheus", &load])
+            .arg("--output")
+            .arg(&reports),
+    );
+    let nodes =
+        || -> Option<PathBuf> { Some(fs::read_dir(&reports).ok()?.next()?.ok()?.path().join("nodes")) };
+    let config = || fs::read_to_string(nodes()?.join("n1/node.toml")).ok();
+    wait_until("a node is configured", || config().is_some());
+    let config: toml::Table = config().unwrap().parse().unwrap();
+
+    // The configuration of docker/, with the addresses of this run.
+    let docker = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docker");
+    let mut asked = fs::read_to_string(docker.join("prometheus.yml")).unwrap().replace("load:7300", &load);
+    for member in config["member"].as_array().unwrap() {
+        let (host, _) = member["client"].as_str().unwrap().rsplit_once(':').unwrap();
+        asked = asked.replace(&format!("n{}:7300", member["id"]), &format!("{host}:{NODE_PORT}"));
+    }
+    fs::write(folder.path().join("prometheus.yml"), asked).unwrap();
+    fs::copy(docker.join("alerts.yml"), folder.path().join("alerts.yml")).unwrap();
+    let server = Running::start(
+        Command::new("prometheus")
+            .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"])
+            .arg(format!("--web.listen-address={prometheus}"))
+            .current_dir(folder.path()),
+    );
+
+    let dashboard = fs::read_to_string(docker.join("grafana-dashboard.json")).unwrap();
+    let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        for target in panel["targets"].as_array().unwrap() {
+            let query = target["expr"].as_str().unwrap().replace("$__rate_interval", RATE_INTERVAL);
+            let what = format!("{} shows {query}", panel["title"]);
+            wait_until(&what, || has_number(&format!("http://{prometheus}"), &query));
+        }
+    }
+    drop((server, run));
+}

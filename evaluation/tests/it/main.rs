@@ -1,0 +1,22 @@
+//! The tests of the `evaluation` program. They share an executable, because each one links the whole system.
+
+#![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
+
+mod browser;
+mod cli;
+mod containers;
+mod dashboard;
+mod existing;
+mod generators;
+mod hosts;
+mod names;
+mod regress;
+mod released;
+mod run;
+mod shapes;
+mod signals;
+mod simulated;
+mod systems;
+mod terminal;
+mod untrusted;
+mod watching;

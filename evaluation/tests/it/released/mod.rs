@@ -1,0 +1,39 @@
+//! A program that was written against a release still compiles.
+#![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
+
+use ring::digest::{SHA256, digest};
+
+/// Imports names of a module, or variants of an enum.
+macro_rules! names {
+    ($($segment:ident)::+: $($name:ident)*) => {
+        use $($segment)::+::{$($name as _),*};
+    };
+}
+
+/// Names functions and constants of a type, and then its fields.
+macro_rules! members {
+    ($type:ty: $($item:ident)*; $($field:tt)*) => {
+        const _: fn(&$type) = |_value| {
+            $(let _ = <$type>::$item;)*
+            $(let _ = &_value.$field;)*
+        };
+    };
+}
+
+include!("facbc0a.rs");
+
+/// Cargo compiles the examples with the tests.
+#[test]
+fn the_released_examples_are_unchanged() {
+    let examples = [
+        include_str!("../../../../system/examples/own_load.rs"),
+        include_str!("../../../../system/examples/seal_and_view.rs"),
+        include_str!("../../../../system/examples/watch_leader.rs"),
+    ];
+    let hash = digest(&SHA256, examples.concat().as_bytes());
+    let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    assert_eq!(
+        hash, "a9fa0cef291a0de311c7171f3adcbe49aad70b791ef4e77c714cc6aecd5cc8ed",
+        "show what is new in another example"
+    );
+}

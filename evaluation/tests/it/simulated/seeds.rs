@@ -1,0 +1,167 @@
+//! `evaluation simulate`: many seeds, what is told of them, and what is left behind.
+
+use std::{
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+};
+
+use rustix::process::Signal;
+use test_support::processes::{processes, signal, wait_until};
+
+use super::{evaluation, fault, json, scenario};
+
+/// A seed shows a bug in the version that had it. Every later change makes another world of the same seed, so that many more
+/// are played.
+const MORE_SEEDS: u64 = 7;
+
+#[test]
+fn seeds_are_played_until_one_breaks_something() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = scenario(&fault("1s", "kill", "leader", "1s"));
+    let output = evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..3", "--twice"]);
+    let summary = json(&output);
+    assert_eq!(
+        (output.status.code(), &summary["seeds"], &summary["broken"]),
+        (Some(0), &3.into(), &0.into())
+    );
+    assert!(!folder.path().join("reports").exists(), "seeds that break nothing leave something behind");
+}
+
+#[test]
+fn the_first_broken_seed_is_kept_with_the_faults_that_it_takes() {
+    // The second fault waits for the end of the first one, and gives up. The third one does no harm.
+    let faults = [("500ms", "n1", "6s"), ("600ms", "n1", "100ms"), ("1s", "n2", "100ms")];
+    let faults: String = faults.map(|(at, target, heal)| fault(at, "pause", target, heal)).concat();
+    let (folder, scenario) =
+        (tempfile::tempdir().unwrap(), scenario(&faults).replace("for = \"6s\"", "for = \"7s\""));
+    let output = evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..3"]);
+    let summary = json(&output);
+    assert_eq!((output.status.code(), &summary["seeds"]), (Some(1), &1.into()), "{summary:#}");
+    let first = &summary["first"];
+    assert_eq!((&first["seed"], &first["findings"][0]["by"]), (&1.into(), &"run".into()), "{summary:#}");
+    let kept = |name: &str| Path::new(first["kept"][name].as_str().unwrap());
+    assert!(kept("run").join("report.html").exists());
+    let least = std::fs::read_to_string(kept("least")).unwrap();
+    assert_eq!((least.matches("[[fault]]").count(), &first["kept"]["faults"]), (2, &2.into()), "{least}");
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn each_of_a_hundred_seeds_gives_the_same_history_twice() {
+    let scenario = scenario(&fault("300ms", "kill", "leader", "200ms"));
+    let scenario = scenario.replace("for = \"6s\"", "for = \"1s\"").replace("clients = 8", "clients = 4");
+    let folder = tempfile::tempdir().unwrap();
+    let summary = json(&evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..100", "--twice"]));
+    assert_eq!((&summary["seeds"], &summary["broken"]), (&100.into(), &0.into()), "{summary:#}");
+}
+
+#[test]
+fn no_seed_is_begun_after_the_time_limit() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ["--seeds", "1..1000000", "--time-limit", "1s"];
+    let output = evaluation(folder.path(), &scenario(""), "simulate", &options);
+    let summary = json(&output);
+    assert!(summary["seeds"].as_u64().unwrap() < 1_000 && summary["interrupted"] == false, "{summary:#}");
+
+    let output = evaluation(folder.path(), &scenario(""), "simulate", &["--time-limit", "0s"]);
+    assert_eq!((output.status.code(), &json(&output)["seeds"]), (Some(3), &0.into()), "nothing was seen");
+}
+
+#[test]
+fn what_takes_another_process_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let refused = evaluation(folder.path(), &scenario(""), "simulate", &["--generators", "2"]);
+    assert_eq!(refused.status.code(), Some(2));
+    let said = String::from_utf8(refused.stderr).unwrap();
+    assert!(said.contains("load.generators: more than one load generator is not available"), "{said}");
+}
+
+/// Each scenario is named after a bug that a simulated world has found, and has the seed that showed it.
+#[test]
+fn bugs_that_were_found_stay_mended() {
+    let found = Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadgen/scenarios/found");
+    let folder = tempfile::tempdir().unwrap();
+    let mut count = 0;
+    for scenario in std::fs::read_dir(found).unwrap() {
+        let path = scenario.unwrap().path();
+        let text = std::fs::read_to_string(&path).unwrap();
+        let seed = text.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap();
+        let seed: u64 = seed.parse().unwrap();
+        let seeds = format!("{seed}..{}", seed + MORE_SEEDS);
+        let output = evaluation(folder.path(), &text, "simulate", &["--seeds", &seeds]);
+        assert_eq!(output.status.code(), Some(0), "{}: {:#}", path.display(), json(&output));
+        count += 1;
+    }
+    assert!(count > 0);
+}
+
+#[test]
+fn options_of_a_single_run_are_obeyed_or_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = scenario("").replace("for = \"6s\"", "for = \"1s\"");
+    assert_eq!(json(&evaluation(folder.path(), &scenario, "simulate", &["--seed", "7"]))["seeds"], 1);
+    let refused = evaluation(folder.path(), &scenario, "simulate", &["--driver", "docker"]);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--driver docker"));
+}
+
+/// Starts a world that lasts much longer than a test, with temporary files in `folder/tmp`. Returns once it runs.
+fn endless(folder: &Path) -> Child {
+    let (path, tmp) = (folder.join("scenario.toml"), folder.join("tmp"));
+    std::fs::write(&path, scenario("").replace("for = \"6s\"", "for = \"1h\"")).unwrap();
+    std::fs::create_dir(&tmp).unwrap();
+    let mut evaluation = Command::new(env!("CARGO_BIN_EXE_evaluation"));
+    // A single one, so that nothing goes on for long if a test fails.
+    evaluation.args(["simulate", "--json", "--seed", "1"]).arg(path).env("TMPDIR", &tmp);
+    let child = evaluation.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let inside =
+        |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten().map(|e| e.path());
+    // Its run directory is on the third level.
+    wait_until("a world runs", || inside(tmp.clone()).flat_map(inside).flat_map(inside).next().is_some());
+    child
+}
+
+/// The processes that play a seed.
+fn worlds(folder: &Path) -> Vec<i32> {
+    processes(&folder.join("tmp"), |line| line.contains("\0seed\0"))
+}
+
+fn leaves_nothing(folder: &Path) {
+    wait_until("all worlds end", || worlds(folder).is_empty());
+    assert_eq!(std::fs::read_dir(folder.join("tmp")).unwrap().count(), 0, "temporary files are left");
+}
+
+#[test]
+fn a_signal_ends_all_worlds_and_what_was_seen_is_told() {
+    for stop in [Signal::INT, Signal::TERM] {
+        let folder = tempfile::tempdir().unwrap();
+        let child = endless(folder.path());
+        signal(child.id() as i32, stop);
+        let output = child.wait_with_output().unwrap();
+        assert_eq!(output.status.code(), Some(3));
+        let summary = json(&output);
+        assert_eq!((&summary["interrupted"], &summary["broken"]), (&true.into(), &0.into()), "{summary:#}");
+        leaves_nothing(folder.path());
+    }
+}
+
+#[test]
+fn a_world_that_is_killed_from_outside_breaks_no_invariant() {
+    let folder = tempfile::tempdir().unwrap();
+    let child = endless(folder.path());
+    signal(worlds(folder.path())[0], Signal::KILL);
+    let output = child.wait_with_output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!((output.status.code(), &json(&output)["broken"]), (Some(2), &0.into()), "{said}");
+    assert!(said.contains("cannot be played: its process was ended from outside"), "{said}");
+    leaves_nothing(folder.path());
+}
+
+#[test]
+fn no_world_outlives_the_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut child = endless(folder.path());
+    child.kill().unwrap();
+    child.wait().unwrap();
+    wait_until("all worlds end", || worlds(folder.path()).is_empty());
+}

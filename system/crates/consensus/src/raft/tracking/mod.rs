@@ -1,0 +1,6 @@
+//! What this node knows about the others: whether to trust the leader, what they have promised, and their clocks.
+
+pub(crate) mod age;
+pub(super) mod clocks;
+pub(crate) mod promise;
+pub(crate) mod suspicion;

@@ -1,0 +1,100 @@
+//! A real browser for tests, and what keeps people from reading a page in it. Also used by the tests of `evaluation`.
+
+use std::{
+    io::{BufRead, BufReader},
+    path::PathBuf,
+    process::{Child, Command, Stdio},
+    time::{Duration, Instant},
+};
+
+use fantoccini::{Client, ClientBuilder, Locator};
+use hyper_util::client::legacy::connect::HttpConnector;
+use serde_json::json;
+
+/// How long something that has to come may take.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The program that drives the browser.
+pub struct Driver {
+    process: Child,
+    address: String,
+}
+
+impl Driver {
+    /// Nothing, where it is not installed. In CI it has to be.
+    pub fn start() -> Option<Self> {
+        let started = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
+        let Ok(mut process) = started else {
+            crate::skip("there is no chromedriver");
+            return None;
+        };
+        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let port = lines.map_while(Result::ok).find_map(|line| {
+            let port = line.split_once("started successfully on port ")?.1;
+            Some(port.trim_end_matches('.').to_owned())
+        });
+        Some(Self { process, address: format!("http://127.0.0.1:{}", port.unwrap()) })
+    }
+
+    /// A browser with these arguments, besides those that all have. With `--narrow`, pages are as wide as on a phone.
+    pub async fn browser(&self, arguments: &[&str]) -> Client {
+        let all = ["--headless=new", "--no-sandbox", "--window-size=1280,900"];
+        let arguments = [&all[..], arguments].concat();
+        let mut options = json!({ "args": arguments });
+        if arguments.contains(&"--narrow") {
+            // No window is narrower than 500 pixels.
+            let screen =
+                json!({ "width": 390, "height": 844, "pixelRatio": 1.0, "touch": false, "mobile": false });
+            options["mobileEmulation"] = json!({ "deviceMetrics": screen });
+        }
+        let capabilities = [("goog:chromeOptions".to_owned(), options)].into_iter().collect();
+        let mut builder = ClientBuilder::new(HttpConnector::new());
+        builder.capabilities(capabilities).connect(&self.address).await.unwrap()
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        // Whatever has ended need not be ended.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// The script of axe-core, which knows what keeps people from reading a page: the file that `AXE_CORE` names. In CI it has
+/// to name one.
+pub fn axe() -> Option<String> {
+    let Some(file) = std::env::var_os("AXE_CORE").map(PathBuf::from) else {
+        crate::skip("AXE_CORE does not name axe.min.js");
+        return None;
+    };
+    Some(std::fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display())))
+}
+
+/// Hands over what axe-core finds, a sentence each.
+pub const FIND: &str = "
+    const [done] = arguments;
+    const told = ({ help, nodes }) => `${help}: ${nodes.map((node) => node.target).join(', ')}`;
+    axe.run().then(({ violations }) => done(violations.map(told)), (error) => done(String(error)));
+";
+
+/// The text of an element, once it is as it should be.
+pub async fn text(browser: &Client, css: &str, expected: impl Fn(&str) -> bool) -> String {
+    let began = Instant::now();
+    loop {
+        // The page may replace the element just then.
+        let found = async { browser.find(Locator::Css(css)).await?.text().await }.await;
+        match found {
+            Ok(text) if expected(&text) => return text,
+            found => assert!(began.elapsed() < TIMEOUT, "{css} says {found:?}"),
+        }
+    }
+}
+
+/// Waits until a script returns `true`. Browsers handle some events only after the command that causes them has ended.
+pub async fn until_true(browser: &Client, script: &str) {
+    let began = Instant::now();
+    while browser.execute(script, Vec::new()).await.unwrap() != json!(true) {
+        assert!(began.elapsed() < TIMEOUT, "{script} does not become true");
+    }
+}

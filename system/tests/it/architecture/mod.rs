@@ -1,0 +1,81 @@
+//! What Cargo does not check about the structure: sibling modules do not import each other in a cycle, and some crates
+//! never come to depend on others.
+
+mod modules;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use self::modules::{Circle, Import, Modules};
+
+/// The crates of the workspace, each with its folder and the names of its dependencies outside of tests.
+fn crates() -> BTreeMap<String, (PathBuf, Vec<String>)> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let mut folders = vec![root.join("system/stego")];
+    for package in ["system", "loadgen", "evaluation"].map(|name| root.join(name)) {
+        folders.extend(fs::read_dir(package.join("crates")).unwrap().map(|entry| entry.unwrap().path()));
+        folders.push(package);
+    }
+    let read = |folder: PathBuf| {
+        let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml")).ok()?.parse().unwrap();
+        let dependencies = manifest["dependencies"].as_table().unwrap().keys().cloned().collect();
+        Some((manifest["package"]["name"].as_str().unwrap().to_owned(), (folder, dependencies)))
+    };
+    folders.into_iter().filter_map(read).collect()
+}
+
+/// All that a crate depends on, directly or through others of the workspace.
+fn dependencies_of(name: &str) -> BTreeSet<String> {
+    let (crates, mut found) = (crates(), BTreeSet::new());
+    let mut next = crates[name].1.clone();
+    while let Some(name) = next.pop() {
+        if found.insert(name.clone()) {
+            next.extend(crates.get(&name).into_iter().flat_map(|(_, dependencies)| dependencies.clone()));
+        }
+    }
+    found
+}
+
+#[test]
+fn no_modules_import_one_another_in_a_circle() {
+    let mut found = String::new();
+    for (name, (folder, _)) in crates() {
+        for Circle { parent, members, imports } in Modules::read(&folder.join("src/lib.rs")).circles() {
+            found += &format!("{name}::{parent}: {}\n{}", members.join(" "), listed(&imports));
+        }
+    }
+    assert!(found.is_empty(), "circles:\n{found}");
+}
+
+#[test]
+fn only_one_crate_knows_openraft() {
+    let users = crates()
+        .into_iter()
+        .filter(|(_, (_, dependencies))| dependencies.iter().any(|name| name == "openraft"));
+    assert_eq!(users.map(|(name, _)| name).collect::<Vec<_>>(), ["veil-consensus"]);
+}
+
+#[test]
+fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
+    for (name, used, unknown) in [
+        ("loadgen-record", "loadgen-scenario", "loadgen-drivers"),
+        ("loadgen-workload", "loadgen-systems", "loadgen-drivers"),
+        ("evaluation-report", "loadgen-record", "loadgen-drivers"),
+        ("evaluation-report", "loadgen-record", "loadgen-workload"),
+        ("evaluation", "loadgen-drivers", "veil-page"),
+        ("loadgen", "loadgen-drivers", "veil-page"),
+    ] {
+        let dependencies = dependencies_of(name);
+        assert!(dependencies.contains(used) && !dependencies.contains(unknown), "{name}: {dependencies:?}");
+    }
+}
+
+fn listed(imports: &[Import]) -> String {
+    imports
+        .iter()
+        .map(|Import { from, to, file, path }| format!("  {from} -> {to}: {file} uses {path}\n"))
+        .collect()
+}

@@ -1,0 +1,17 @@
+//! `veil` commands under bad conditions: outputs that cannot be written, files that change while they are
+//! read, requests without an answer. No view, file or answer may be lost.
+
+mod away;
+mod examples;
+mod joining;
+mod names;
+mod outputs;
+mod peers;
+mod printing;
+mod retries;
+mod scene;
+mod several;
+mod sharing_a_file;
+mod showing;
+mod stopping;
+mod titles;

@@ -1,0 +1,318 @@
+//! The page of a peer in a real browser.
+
+use std::{
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
+    sync::mpsc::{Receiver, channel},
+    time::Instant,
+};
+
+use fantoccini::{Client, Locator};
+use rustix::process::Signal;
+use serde_json::json;
+use test_support::browser::{Driver, FIND, axe, text, until_true};
+
+use super::{super::seal, Peer, entrance, pictures::picture};
+use crate::commands::scene::{Scene, TIMEOUT, signal};
+
+/// The size of windows that the tutorial shows.
+const SMALL: &str = "--window-size=1000,700";
+
+/// Opens the page of a user, as `veil open` does.
+pub async fn open(browser: &Client, scene: &Scene, user: &str) {
+    browser.goto(&entrance(scene, user)).await.unwrap();
+    text(browser, "h1", |text| text == "Mine").await;
+    // Whoever looks at the address later finds no ticket.
+    assert!(!browser.current_url().await.unwrap().as_str().contains('#'));
+}
+
+/// Clicks on an element, once it is there. The page may replace it just then.
+pub async fn click(browser: &Client, css: &str) {
+    let began = Instant::now();
+    loop {
+        let clicked = async { browser.find(Locator::Css(css)).await?.click().await }.await;
+        match clicked {
+            Ok(()) => return,
+            Err(error) => assert!(began.elapsed() < TIMEOUT, "{css}: {error}"),
+        }
+    }
+}
+
+/// Replaces the content of a field, once it is there. The page may replace the field just then.
+pub async fn fill(browser: &Client, css: &str, content: &str) {
+    let began = Instant::now();
+    loop {
+        let filled = async {
+            let field = browser.find(Locator::Css(css)).await?;
+            field.clear().await?;
+            field.send_keys(content).await
+        };
+        match filled.await {
+            Ok(()) => return,
+            Err(error) => assert!(began.elapsed() < TIMEOUT, "{css}: {error}"),
+        }
+    }
+}
+
+/// Shows another view.
+pub async fn go(browser: &Client, place: &str, name: &str) {
+    click(browser, &format!("nav a[href={place}]")).await;
+    text(browser, "h1", |text| text == name).await;
+}
+
+/// Seals the photo for ben, who gets one view.
+async fn seal_for_ben(annas: &Client, scene: &Scene) {
+    fill(annas, "#photos", scene.at("photo.png").to_str().unwrap()).await;
+    seal_form_for_ben(annas).await;
+    text(annas, "#said", |text| text.contains("is sealed")).await;
+    text(annas, ".gallery", |text| text.contains("photo.png")).await;
+}
+
+/// Says that the chosen photos are for ben, with one view, and has them sealed.
+pub async fn seal_form_for_ben(annas: &Client) {
+    fill(annas, "#whom", "ben").await;
+    fill(annas, "#views", "1").await;
+    click(annas, "#seal button").await;
+}
+
+/// Uses ben's only view.
+pub async fn view(bens: &Client) {
+    click(bens, "form[data-to=view] button").await;
+    text(bens, "#sure p", |text| text.contains("you have 1 view left")).await;
+    click(bens, "#sure button[value=yes]").await;
+    text(bens, "#picture p", |text| text == "0 views left").await;
+    let loaded = "const [done] = arguments; const image = document.querySelector('#picture img'); \
+                  image.decode().then(() => done(image.naturalWidth > 0), (error) => done(String(error)));";
+    assert_eq!(bens.execute_async(loaded, Vec::new()).await.unwrap(), json!(true));
+    click(bens, "#picture button").await;
+    until_true(bens, "return !document.querySelector('#picture img').hasAttribute('src')").await;
+    text(bens, ".gallery", |text| text.contains("Ask for views")).await;
+}
+
+/// The story that the tutorial tells.
+#[tokio::test]
+async fn a_photo_is_sealed_and_viewed_until_no_view_is_left() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
+    let (annas, bens) = (driver.browser(&[SMALL]).await, driver.browser(&[SMALL]).await);
+    open(&annas, &scene, "anna").await;
+    open(&bens, &scene, "ben").await;
+    go(&bens, "for-me", "For me").await;
+    seal_for_ben(&annas, &scene).await;
+    picture(&annas, "tutorial-seal").await;
+    // It appears on a page that is open already.
+    ben.wait_for("arrived");
+    // Whoever says no still has the view.
+    click(&bens, "form[data-to=view] button").await;
+    text(&bens, "#sure p", |text| !text.is_empty()).await;
+    picture(&bens, "tutorial-view").await;
+    click(&bens, "#sure button[value='']").await;
+    view(&bens).await;
+    click(&bens, "a.cover").await;
+    text(&bens, "#picture p", |text| text.starts_with("You have no views left")).await;
+    // The picture is gone at once, and not only when the browser tells of the end of the dialog.
+    let closed = "document.querySelector('#picture button').click();
+        return document.querySelector('#picture img').hasAttribute('src')";
+    assert_eq!(bens.execute(closed, Vec::new()).await.unwrap(), json!(false));
+
+    click(&bens, "form[data-to=request] button").await;
+    text(&bens, "#said", |text| text.starts_with("anna finds your request")).await;
+    go(&annas, "inbox", "Inbox").await;
+    text(&annas, "main", |text| text.contains("ben asks for 1 view")).await;
+    picture(&annas, "tutorial-ask").await;
+    click(&annas, "form[data-to=answer] button").await;
+    text(&annas, "#said", |text| text == "ben has 1 view left.").await;
+    text(&bens, ".gallery", |text| text.contains("View")).await;
+
+    go(&annas, "mine", "Mine").await;
+    click(&annas, ".gallery a").await;
+    text(&annas, "main", |text| text.contains("has used 1 view")).await;
+    picture(&annas, "tutorial-image").await;
+    go(&annas, "people", "People").await;
+    click(&annas, "form[data-to=invite] button").await;
+    text(&annas, "#invitation", |text| text.contains("veil join")).await;
+    // Whoever uses the keyboard goes on from the button.
+    let focused = "return document.activeElement.textContent";
+    assert_eq!(annas.execute(focused, Vec::new()).await.unwrap(), json!("Invite somebody"));
+    picture(&annas, "tutorial-invite").await;
+    annas.close().await.unwrap();
+    bens.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn whoever_has_a_page_open_need_not_know_that_the_leader_is_gone() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
+    let (annas, bens) = (driver.browser(&[]).await, driver.browser(&[SMALL]).await);
+    open(&annas, &scene, "anna").await;
+    open(&bens, &scene, "ben").await;
+    go(&bens, "for-me", "For me").await;
+    let leader = scene.stop_leader();
+    seal_for_ben(&annas, &scene).await;
+    ben.wait_for("arrived");
+    view(&bens).await;
+    go(&bens, "cluster", "Cluster").await;
+    text(&bens, "main", |text| text.contains("does not answer") && text.contains("leads")).await;
+    picture(&bens, "tutorial-cluster").await;
+    signal(&leader, Signal::CONT);
+    annas.close().await.unwrap();
+    bens.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn the_desktop_is_notified_of_news_if_the_user_allows_it() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let (_ben, _) = Peer::start(&scene, "ben", &[]);
+    // This one is old.
+    seal(&scene, &["ben=1"], "old.png");
+    let browser = driver.browser(&[]).await;
+    open(&browser, &scene, "ben").await;
+    go(&browser, "inbox", "Inbox").await;
+    // There is no desktop here.
+    let desktop = "window.shown = [];
+        window.Notification = class extends EventTarget {
+            static permission = 'default';
+            static async requestPermission() { this.permission = 'granted'; }
+            constructor(title, { body }) { super(); window.shown.push(body); }
+        };
+        document.querySelector('#notify').hidden = false;";
+    browser.execute(desktop, Vec::new()).await.unwrap();
+    click(&browser, "#notify").await;
+    // The page knows all notices once it listens, and then tells of a new one.
+    let began = Instant::now();
+    let mut shown = json!([]);
+    for views in 2.. {
+        seal(&scene, &[&format!("ben={views}")], &format!("{views}.png"));
+        shown = browser.execute("return window.shown", Vec::new()).await.unwrap();
+        if shown != json!([]) {
+            break;
+        }
+        assert!(began.elapsed() < TIMEOUT, "there is no notification");
+    }
+    let first = shown[0].as_str().unwrap();
+    assert!(first.starts_with("anna gave you ") && !first.contains("1 view "), "{first}");
+    browser.close().await.unwrap();
+}
+
+/// Answers every request with nothing, and hands on their heads.
+fn overhear(listener: TcpListener) -> Receiver<String> {
+    let (tell, heard) = channel();
+    std::thread::spawn(move || {
+        for stream in listener.incoming().map_while(Result::ok) {
+            let tell = tell.clone();
+            // Browsers also open connections that they may need later.
+            std::thread::spawn(move || {
+                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+                let nothing = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+                // The browser may be gone, and the test over.
+                let _ = (&stream).write_all(nothing.as_bytes());
+                let _ = tell.send(head.join("\n"));
+            });
+        }
+    });
+    heard
+}
+
+#[tokio::test]
+async fn a_program_that_gets_the_port_of_a_peer_is_told_nothing_by_its_pages() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let (anna, _) = Peer::start(&scene, "anna", &[]);
+    let browser = driver.browser(&[]).await;
+    open(&browser, &scene, "anna").await;
+    go(&browser, "people", "People").await;
+    let port = browser.current_url().await.unwrap().port().unwrap();
+    anna.kill();
+    let squatter = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let heard = overhear(squatter);
+    fill(&browser, "form[data-to=group] input[name=group]:not([type=hidden])", "conspiracy").await;
+    click(&browser, "form[data-to=group] button[value=create]").await;
+    text(&browser, "#said", |text| text.starts_with("Your peer has ended")).await;
+    let mut all = String::new();
+    let mut until_heard = |what: &str| {
+        while !all.contains(what) {
+            all += &heard.recv_timeout(TIMEOUT).unwrap();
+        }
+        all.clone()
+    };
+    // The page asks who is there, and goes no further.
+    until_heard("/peer HTTP");
+    let last = "const [done] = arguments; fetch('/last').finally(() => done());";
+    browser.execute_async(last, Vec::new()).await.unwrap();
+    let all = until_heard("/last HTTP");
+    assert!(!all.contains("POST"), "{all}");
+    browser.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn another_site_whose_name_leads_here_gets_nothing() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let browser = driver.browser(&["--host-resolver-rules=MAP evil.example 127.0.0.1"]).await;
+    open(&browser, &scene, "anna").await;
+    let own = browser.current_url().await.unwrap();
+    browser.goto(&own.as_str().replace("127.0.0.1", "evil.example")).await.unwrap();
+    assert_eq!(text(&browser, "body", |_| true).await, "misdirected");
+    browser.close().await.unwrap();
+}
+
+/// Returns the names that several buttons have for those who hear the page.
+const ALIKE: &str = "
+    const buttons = [...document.querySelectorAll('main button')];
+    const names = buttons.map((button) => button.getAttribute('aria-label') ?? button.textContent);
+    return names.filter((name, at) => names.indexOf(name) < at);
+";
+
+/// Fails if something keeps people from using what a browser shows, or if it is wider than the window.
+async fn check(browser: &Client, axe: &str, shown: &str) {
+    browser.execute(axe, Vec::new()).await.unwrap();
+    let found = browser.execute_async(FIND, Vec::new()).await.unwrap();
+    assert_eq!(found, json!([]), "{shown}");
+    let alike = browser.execute(ALIKE, Vec::new()).await.unwrap();
+    assert_eq!(alike, json!([]), "{shown}: several buttons have the same name");
+    let fits = "return document.documentElement.scrollWidth <= innerWidth";
+    assert_eq!(browser.execute(fits, Vec::new()).await.unwrap(), json!(true), "{shown} is too wide");
+}
+
+#[tokio::test]
+async fn nothing_keeps_people_from_using_a_page_bright_or_dark_wide_or_narrow() {
+    let Some(axe) = axe() else { return };
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    // Something for every view, with words that are longer than a phone is wide.
+    let (image, word) = (seal(&scene, &["ben=2"], "s.png"), "w".repeat(64));
+    scene.done(["view", "s.png", "--user", "ben", "-o", "opened.png"]);
+    scene.done(["describe", &image, "--title", &word, "--user", "anna"]);
+    scene.done(["request", "anna", &image, "--views", "1", "--note", &word, "--user", "ben"]);
+    scene.done(["group", "create", &word, "--user", "anna"]);
+    scene.done(["seal", "photo.png", "--title", &word, "--for", "anna=1", "--user", "ben", "-o", "b.png"]);
+    let own_image = format!("image/{image}");
+    for arguments in
+        [vec![], vec!["--force-dark-mode"], vec!["--narrow"], vec!["--narrow", "--force-dark-mode"]]
+    {
+        let browser = driver.browser(&arguments).await;
+        open(&browser, &scene, "anna").await;
+        let own = browser.current_url().await.unwrap();
+        for place in ["open", "mine", "for-me", "inbox", "cluster"] {
+            browser.goto(own.join(place).unwrap().as_str()).await.unwrap();
+            check(&browser, &axe, &format!("{place}, {arguments:?}")).await;
+        }
+        for (place, button, appears) in [
+            ("people", "form[data-to=invite] button", "#invitation"),
+            (&*own_image, "button.danger", "#sure p"),
+        ] {
+            browser.goto(own.join(place).unwrap().as_str()).await.unwrap();
+            check(&browser, &axe, &format!("{place}, {arguments:?}")).await;
+            click(&browser, button).await;
+            text(&browser, appears, |text| !text.is_empty()).await;
+            check(&browser, &axe, &format!("{appears}, {arguments:?}")).await;
+        }
+        browser.close().await.unwrap();
+    }
+}
