@@ -20,7 +20,7 @@ pub use loadgen_record::{quantity, statistics};
 #[deprecated = "use `escape`"]
 pub use self::escape as foreign_text;
 
-/// Plays a scenario in many simulated worlds, one for each seed, and looks for broken invariants.
+/// Simulates a scenario once for each seed, and looks for broken invariants.
 pub mod simulate {
     pub use evaluation_experiment::simulate::*;
 

@@ -185,7 +185,7 @@ enum Command {
     Generate(GenerateArgs),
 }
 
-/// What makes a seed decide the random numbers of a simulated world.
+/// What makes a seed decide the random numbers of a simulation.
 #[cfg(target_os = "linux")]
 const RESEED: Option<Reseed> = Some(randomness::reseed);
 #[cfg(not(target_os = "linux"))]

@@ -1,5 +1,5 @@
 //! Replaces the C library's `getrandom` in this executable, so that a seed determines the random numbers of a simulated
-//! world. Hash maps, tokio's choice between ready branches, and Raft's ticks depend on them, and cannot be seeded
+//! run. Hash maps, tokio's choice between ready branches, and Raft's ticks depend on them, and cannot be seeded
 //! otherwise. Threads without a seed get random numbers from the system.
 
 #![expect(unsafe_code, reason = "it replaces functions of the C library")]

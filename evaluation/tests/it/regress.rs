@@ -1,4 +1,4 @@
-//! Two versions, played in turns by the executable.
+//! Two versions, run in turns by the executable.
 
 use std::{
     os::unix::fs::symlink,

@@ -1,4 +1,4 @@
-//! `loadgen` runs no simulated worlds, and must not replace the source of all random numbers as these do.
+//! `loadgen` runs no simulations, and must not replace the source of all random numbers as these do.
 #![cfg(target_os = "linux")]
 
 #[test]

@@ -1,4 +1,4 @@
-//! Simulated worlds replace the source of all random numbers. No production executable may do that.
+//! Simulations replace the source of all random numbers. No production executable may do that.
 #![cfg(target_os = "linux")]
 
 #[test]

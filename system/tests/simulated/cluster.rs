@@ -23,10 +23,10 @@ use veil::{
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// How long each sync of a disk takes.
 const SYNC: Duration = Duration::from_millis(2);
-/// The time of day at the start of a world, milliseconds since the Unix epoch.
+/// The time of day at the start of a simulation, milliseconds since the Unix epoch.
 const START_MS: u64 = 1_700_000_000_000;
 
-/// Runs a world to its end, which must come within a simulated minute.
+/// Runs a simulation to its end, which must come within a simulated minute.
 pub fn simulate<T>(cluster: impl Future<Output = T>) -> T {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     executor::simulate(|| {

@@ -1,4 +1,4 @@
-//! Three nodes in a simulated world: one thread, a paused clock, and disks and connections in memory. The same seed gives
+//! Three nodes in a simulation: one thread, a paused clock, and disks and connections in memory. The same seed gives
 //! the same run, in another process: numbers of connections and tasks are counted per process.
 
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
@@ -22,7 +22,7 @@ use veil::{
 
 use self::cluster::{Cluster, TIMEOUT};
 
-/// Set for a process that runs one world.
+/// Set for a process that runs one simulation.
 const SEED: &str = "VEIL_TEST_SEED";
 
 fn main() {

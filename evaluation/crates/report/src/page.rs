@@ -1,4 +1,4 @@
-//! The common parts of all pages: head, headings, tables, figures and marks.
+//! The common parts of all pages: head, style, headings, tables, figures and marks.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use evaluation_run::escape;

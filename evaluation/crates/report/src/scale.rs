@@ -48,7 +48,7 @@ fn analyse(folder: &Path) {
     assert!(assessment.checks.iter().all(|report| report.result == CheckResult::Pass));
 }
 
-/// `cargo test --release -p evaluation --lib -- --ignored --nocapture ten_million_operations_of_everything`
+/// `cargo test --release -p evaluation-report --lib -- --ignored --nocapture ten_million_operations_of_everything`
 #[test]
 #[ignore = "takes minutes and gigabytes"]
 fn ten_million_operations_of_everything() {

@@ -1,4 +1,4 @@
-//! Joins the two records that a history has of each operation.
+//! Joins the two records that a history has of each operation, and tells whether the history is complete.
 
 use std::collections::HashMap;
 

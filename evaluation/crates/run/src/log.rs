@@ -52,8 +52,7 @@ pub(crate) fn read_all(folder: &Path, manifest: &Manifest) -> BTreeMap<u64, Node
 }
 
 /// Whether a path stays inside the folder that it is relative to, and is valid in a link. People exchange run
-/// directories, and a
-/// foreign one must not lead a report to other files.
+/// directories, and an untrusted one must not lead a report to other files.
 pub(crate) fn is_plain(path: &str) -> bool {
     let harmless = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
     !path.is_empty()

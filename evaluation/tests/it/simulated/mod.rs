@@ -1,4 +1,4 @@
-//! Runs in a simulated world: the same scenario files, and the same run again for the same seed.
+//! Simulated runs: the same scenario files, and the same run again for the same seed.
 #![cfg(target_os = "linux")]
 
 mod seeds;
@@ -119,7 +119,7 @@ fn nothing_that_was_acknowledged_is_lost_with_a_machine_that_breaks() {
     assert_eq!(kinds, ["power_cut", "disk_error", "clock", "disk_hang", "bit_rot"]);
 }
 
-/// What the nodes have logged in the worlds of three seeds, with ten times as much load. Every run must pass.
+/// What the nodes have logged in the simulations of three seeds, with ten times as much load. Every run must pass.
 fn logged(faults: &str) -> String {
     let (folder, scenario) =
         (tempfile::tempdir().unwrap(), scenario(faults).replace("rate = 40", "rate = 400"));

@@ -10,8 +10,8 @@ use test_support::processes::{processes, signal, wait_until};
 
 use super::{evaluation, fault, json, scenario};
 
-/// A seed shows a bug in the version that had it. Every later change makes another world of the same seed, so that many more
-/// are played.
+/// A seed shows a bug in the version that had it. Every later change makes another simulation of the same seed, so that
+/// many more are run.
 const MORE_SEEDS: u64 = 7;
 
 #[test]
@@ -76,7 +76,7 @@ fn what_takes_another_process_is_refused() {
     assert!(said.contains("load.generators: more than one load generator is not available"), "{said}");
 }
 
-/// Each scenario is named after a bug that a simulated world has found, and has the seed that showed it.
+/// Each scenario is named after a bug that a simulation has found, and has the seed that showed it.
 #[test]
 fn bugs_that_were_found_stay_mended() {
     let found = Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadgen/scenarios/found");
@@ -105,7 +105,7 @@ fn options_of_a_single_run_are_obeyed_or_refused() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--driver docker"));
 }
 
-/// Starts a world that lasts much longer than a test, with temporary files in `folder/tmp`. Returns once it runs.
+/// Starts a simulation that lasts much longer than a test, with temporary files in `folder/tmp`. Returns once it runs.
 fn endless(folder: &Path) -> Child {
     let (path, tmp) = (folder.join("scenario.toml"), folder.join("tmp"));
     std::fs::write(&path, scenario("").replace("for = \"6s\"", "for = \"1h\"")).unwrap();
@@ -121,7 +121,7 @@ fn endless(folder: &Path) -> Child {
     child
 }
 
-/// The processes that play a seed.
+/// The processes that run a seed.
 fn worlds(folder: &Path) -> Vec<i32> {
     processes(&folder.join("tmp"), |line| line.contains("\0seed\0"))
 }

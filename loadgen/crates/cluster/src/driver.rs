@@ -1,5 +1,5 @@
-//! The capabilities of drivers: control of nodes, of the links between them, and of their disks and clocks. Processes,
-//! containers and sockets are not mentioned here.
+//! The capabilities of drivers: control of nodes, of the links between them, and of their disks and clocks. Also the
+//! description that a driver gives of its cluster.
 
 use std::{collections::BTreeMap, fmt, future::ready, path::PathBuf, sync::Arc, time::Duration};
 

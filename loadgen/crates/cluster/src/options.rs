@@ -1,4 +1,4 @@
-//! The settings with which a driver starts a cluster.
+//! The settings with which a driver starts a cluster, and the numbers and names of a run's processes.
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 

@@ -67,7 +67,7 @@ pub use watching::WatchOptions;
 use self::injection::Targets;
 use watching::Watching;
 
-/// The pause between set-up and the first stage, in which the generators get the order to start. In a simulated world,
+/// The pause between set-up and the first stage, in which the generators get the order to start. In a simulation,
 /// they get it immediately.
 fn breath() -> Duration {
     Duration::from_millis(if executor::is_simulated() { 50 } else { 500 })

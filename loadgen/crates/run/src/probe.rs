@@ -1,5 +1,6 @@
 //! Measures the machine during a run: how long a small sync takes, how late a timer fires, and what the kernel says about
-//! pressure. A report can then tell a stall of the machine from one of the system under test.
+//! pressure. A report can then tell a stall of the machine from one of the system under test. Also detects
+//! stalls of the run itself.
 //!
 //! Each probe has a thread of its own, so that a stalled disk delays neither the timer nor the load.
 
@@ -281,15 +282,13 @@ fn descendants(root: u32, all: &[(u32, (u32, u64))]) -> BTreeMap<u32, u64> {
     }
 }
 
-// Detects stalls of the run itself, because it was suspended or got no processor time.
-//
-// The run injects faults, forwards connections through its proxies, and may contain the load generator. So nothing
-// that failed to happen during a stall can be blamed on the cluster.
-
-/// The interval between checks.
+/// The interval between checks for a stall of the run.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// Watches for stalls until it is dropped.
+/// Watches for stalls of the run itself, because it was suspended or got no processor time, until it is dropped.
+///
+/// The run injects faults, forwards connections through its proxies, and may contain the load generator. So nothing
+/// that failed to happen during a stall can be blamed on the cluster.
 pub(crate) struct Stalls {
     longest: watch::Receiver<Duration>,
     _watching: JoinSet<()>,

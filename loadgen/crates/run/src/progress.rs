@@ -15,7 +15,7 @@ pub struct Step(ProgressBar);
 impl Step {
     /// Shows `what` and a spinner.
     pub fn begin(what: impl Into<String>) -> Self {
-        // In a simulated world, everything is over at once.
+        // In a simulation, everything is over at once.
         if console::is_quiet() || executor::is_simulated() {
             return Self(ProgressBar::hidden());
         }

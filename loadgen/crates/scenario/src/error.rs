@@ -94,7 +94,7 @@ pub enum ScenarioError {
         /// The driver's name.
         driver: &'static str,
     },
-    /// The feature is not available in a simulated world, which is a single process in which work with pixels takes no
+    /// The feature is not available in a simulation, which is a single process in which work with pixels takes no
     /// time.
     #[error("{key}: {what} is not available with the simulated driver: everything runs in one process")]
     NotSimulated {

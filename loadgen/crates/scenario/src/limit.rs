@@ -1,4 +1,4 @@
-//! Limits on the figures of a run.
+//! Limits on the figures of a run, and the conditions that every run must meet to pass.
 
 use crate::{OperationKind, OutcomeKind};
 

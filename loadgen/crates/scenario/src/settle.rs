@@ -92,7 +92,7 @@ impl Scenario {
         }
     }
 
-    /// Checks that nothing needs more than the single process of a simulated world.
+    /// Checks that nothing needs more than the single process of a simulation.
     fn fits_in_one_process(&self) -> Result<(), ScenarioError> {
         let outside = |key, what| Err(ScenarioError::NotSimulated { key, what });
         if self.cluster.system != System::Veil {

@@ -48,7 +48,7 @@ use loadgen_scenario::OperationKind;
 
 /// An operation of simulated users. Its user and object are chosen when it is due.
 pub trait Operation: Sized {
-    /// Selects a user and an object from the current state of the world.
+    /// Selects a user and an object from the current state of the workload.
     fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self;
 
     /// The operation for the history.

@@ -1,5 +1,5 @@
 //! What simulated users remember from one operation to the next. Each kind of operation stores its own type here, so
-//! that the world need not know these types.
+//! that the workload state need not know these types.
 
 use std::{
     any::{Any, TypeId},

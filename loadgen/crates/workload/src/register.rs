@@ -16,7 +16,7 @@ pub struct Register {
 }
 
 impl Register {
-    /// The registration of one of the world's own users, by number, before the first stage.
+    /// The registration of one of the workload's own users, by number, before the first stage.
     pub fn own(user: u32, state: &WorkloadState) -> Self {
         Self { user: state.names.user(user) }
     }

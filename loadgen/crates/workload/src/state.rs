@@ -59,7 +59,7 @@ pub struct WorkloadState {
 }
 
 impl WorkloadState {
-    /// The world of one part of `all` users, without images.
+    /// The state of one part of `all` users, without images.
     pub fn new(all: u32, part: Part, names: Names, photos: Photos) -> Self {
         let sessions = Entropy::from_system().draw(|rng| rng.random());
         Self {
@@ -76,12 +76,12 @@ impl WorkloadState {
         }
     }
 
-    /// The same world, with users that an operator registers.
+    /// The same state, with users that an operator registers.
     pub fn registered_by(self, registrar: Option<Client>) -> Self {
         Self { registrar, ..self }
     }
 
-    /// The same world, with libraries for the users' sealed images, and with some users who change their keys.
+    /// The same state, with libraries for the users' sealed images, and with some users who change their keys.
     pub fn with_libraries(self, libraries: Option<Libraries>, changes_keys: bool) -> Self {
         Self { libraries, changes_keys, ..self }
     }

@@ -1,4 +1,4 @@
-//! A call to the cluster, with its request id and deadline.
+//! A call to the cluster, with its request id and deadline; and reads that may be stale.
 
 use std::{
     future::{Future, IntoFuture},
@@ -169,10 +169,10 @@ impl Client {
     }
 }
 
-// Reads that may be stale. Any node answers them from its own copy of the directory, even one that is cut off, and
-// reports how old the copy may be.
-
 /// How old the answers to stale reads may have been.
+///
+/// Any node answers such reads from its own copy of the directory, even one that is cut off, and reports how old the copy
+/// may be.
 #[derive(Debug, Clone, Default)]
 pub struct Staleness(Arc<Mutex<Read>>);
 

@@ -1,4 +1,4 @@
-//! Images: sealing, viewing, granting views, and listing.
+//! Images: sealing, viewing, granting views, listing, and the keepers whose peers hold them.
 
 use std::collections::BTreeMap;
 
@@ -73,7 +73,7 @@ impl Client {
     ///
     /// If they differ from those that were sent, an earlier attempt was recorded: seal the image again with the
     /// returned key. Then embed it in its cover with the [permission block](Self::block).
-    /// [`LoggedIn::begin_seal`](veil_user::LoggedIn::begin_seal) does all of this.
+    /// `veil::user::LoggedIn::begin_seal` does all of this.
     ///
     /// ```
     /// # use veil::{client::{Client, ClientError}, directory::SealedByOwner};

@@ -1,4 +1,4 @@
-//! The functions of the replicated log that a node needs.
+//! The functions of the replicated log that a node needs: also its directory, its time and the number of its disk.
 
 use std::{collections::BTreeMap, fmt, ops::Deref, time::Duration};
 

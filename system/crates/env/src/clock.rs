@@ -11,11 +11,11 @@ use std::{
 pub type UnixClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 thread_local! {
-    /// In a simulated world, the clock of its system.
+    /// In a simulation, the clock of its system.
     static SIMULATED: RefCell<Option<UnixClock>> = const { RefCell::new(None) };
 }
 
-/// Makes this the clock of the system, as this thread sees it. A simulated world does this.
+/// Makes this the clock of the system, as this thread sees it. A simulation does this.
 pub fn replace_system_clock(clock: UnixClock) {
     SIMULATED.set(Some(clock));
 }

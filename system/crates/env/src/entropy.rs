@@ -11,7 +11,7 @@ use crate::executor;
 pub struct Entropy(Mutex<ChaCha20Rng>);
 
 impl Entropy {
-    /// Uses a seed from the operating system. In a simulated world, the seed of that world decides.
+    /// Uses a seed from the operating system. In a simulation, the seed of that simulation decides.
     pub fn from_system() -> Self {
         if executor::is_simulated() {
             #[expect(

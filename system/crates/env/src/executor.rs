@@ -1,6 +1,6 @@
 //! Runs work that blocks or takes long, so that the tasks of a runtime do not wait for it.
 //!
-//! In production, this work runs on threads. In a simulated world, it runs in further tasks of the same runtime: a
+//! In production, this work runs on threads. In a simulation, it runs in further tasks of the same runtime: a
 //! runtime with one thread and a paused clock then runs whole nodes, and the same seed gives the same run. As with the
 //! runtime and its clock, this depends on the current thread; see [`simulate`].
 
@@ -18,11 +18,11 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::{runtime::Handle, task::JoinHandle, time::Instant};
 
 thread_local! {
-    /// `None` in production. In a simulated world, how long work has slept since the last [`catch_up`].
+    /// `None` in production. In a simulation, how long work has slept since the last [`catch_up`].
     static SLEPT: Cell<Option<Duration>> = const { Cell::new(None) };
 }
 
-/// Calls `run` in a simulated world: nothing that it does on this thread starts another one. It usually blocks on a
+/// Calls `run` in a simulation: nothing that it does on this thread starts another one. It usually blocks on a
 /// runtime with a single thread and a paused clock.
 pub fn simulate<T>(run: impl FnOnce() -> T) -> T {
     /// Restores the previous state even after a panic.
@@ -36,7 +36,7 @@ pub fn simulate<T>(run: impl FnOnce() -> T) -> T {
     run()
 }
 
-/// Whether this thread runs a simulated world.
+/// Whether this thread runs a simulation.
 pub fn is_simulated() -> bool {
     SLEPT.get().is_some()
 }
@@ -85,7 +85,7 @@ pub fn spawn_thread(name: &str, work: impl Future<Output = ()> + Send + 'static)
 pub struct Thread(Option<thread::JoinHandle<()>>);
 
 impl Thread {
-    /// Waits until the thread ends. In a simulated world, this returns at once, because nothing else could run in the
+    /// Waits until the thread ends. In a simulation, this returns at once, because nothing else could run in the
     /// meantime.
     pub fn join(self) {
         // A panic was reported when it happened.
@@ -93,7 +93,7 @@ impl Thread {
     }
 }
 
-/// Blocks the thread. In a simulated world, the time passes at the next [`catch_up`].
+/// Blocks the thread. In a simulation, the time passes at the next [`catch_up`].
 pub fn sleep(duration: Duration) {
     match SLEPT.get() {
         Some(slept) => SLEPT.set(Some(slept + duration)),
@@ -108,7 +108,7 @@ pub fn now() -> Instant {
     Instant::now() + SLEPT.get().unwrap_or_default()
 }
 
-/// In a simulated world, lets the time pass for which this work has [slept](sleep). A thread awaits this after it has
+/// In a simulation, lets the time pass for which this work has [slept](sleep). A thread awaits this after it has
 /// blocked, and before it reports a result.
 pub async fn catch_up() {
     if let Some(slept) = SLEPT.get().filter(|slept| !slept.is_zero()) {
@@ -117,7 +117,7 @@ pub async fn catch_up() {
     }
 }
 
-/// Waits until this time, which [`now`] has returned to other work. In a simulated world, the effects of work are
+/// Waits until this time, which [`now`] has returned to other work. In a simulation, the effects of work are
 /// visible before the time for it has passed. In production, this returns at once.
 #[doc(hidden)]
 pub async fn reach(time: Instant) {
@@ -126,7 +126,7 @@ pub async fn reach(time: Instant) {
     }
 }
 
-/// A lock that is held while work blocks. In a simulated world, work that locks it next [sleeps](sleep) until its last holder
+/// A lock that is held while work blocks. In a simulation, work that locks it next [sleeps](sleep) until its last holder
 /// has released it. Never hold it across an await.
 #[derive(Debug)]
 #[doc(hidden)]
@@ -135,7 +135,7 @@ pub struct WorkLock<T>(Mutex<Locked<T>>);
 #[derive(Debug)]
 struct Locked<T> {
     value: T,
-    /// In a simulated world, when the last holder released it.
+    /// In a simulation, when the last holder released it.
     released: Option<Instant>,
 }
 

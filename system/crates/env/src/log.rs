@@ -1,5 +1,5 @@
-//! Logging, with the public path of a module as its target: `veil::peer::inbox`, not `veil_peer::receiving::inbox`. Filters such as
-//! `RUST_LOG=veil::peer=debug` therefore do not depend on how the code is divided into crates.
+//! Logging, with targets that begin with the public path of a crate: `veil::peer::library`, not `veil_peer::library`.
+//! Filters such as `RUST_LOG=veil::peer=debug` therefore use the names of the facade.
 
 pub use tracing;
 

@@ -6,7 +6,7 @@ use crate::executor;
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 10;
 
-/// Permanently lowers the priority of the current thread. In a simulated world, there is only one, which keeps its own.
+/// Permanently lowers the priority of the current thread. In a simulation, there is only one, which keeps its own.
 pub fn step_back() {
     if executor::is_simulated() {
         return;

@@ -27,8 +27,8 @@ pub struct Usage {
 }
 
 impl Process {
-    /// If the system does not tell what the process uses, this counts as 0. The same holds for a node in a simulated
-    /// world, which shares its process with others.
+    /// If the system does not tell what the process uses, this counts as 0. The same holds for a node in a
+    /// simulation, which shares its process with others.
     pub fn this() -> Self {
         if executor::is_simulated() {
             return Self(None);
@@ -67,11 +67,10 @@ fn used_memory(system: &System) -> f32 {
     (used as f64 * 100.0 / total.max(1) as f64) as f32
 }
 
-// Detects whether standard output was closed when the program started.
-//
-// Before `main`, Rust's runtime opens /dev/null in place of closed standard streams, so it is too late to
-// check then. This check runs earlier, as an initialization function of the executable.
-
+/// Whether standard output was closed when the program started.
+///
+/// Before `main`, Rust's runtime opens /dev/null in place of closed standard streams, so it is too late to
+/// check then. This check runs earlier, as an initialization function of the executable.
 static CLOSED: AtomicBool = AtomicBool::new(false);
 
 #[expect(unsafe_code, reason = "an entry in the list of what is called before `main`")]

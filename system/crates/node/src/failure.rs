@@ -1,4 +1,5 @@
-//! Translates errors of consensus and directory into answers for clients.
+//! Translates errors of consensus and directory into answers for clients, and names the leader to those that ask
+//! another node.
 
 use std::time::Duration;
 

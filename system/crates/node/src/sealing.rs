@@ -1,4 +1,5 @@
 //! Seals images: checks and encrypts an original, hides it in a cover, and records it in the directory.
+//! Also lists the tasks in progress, for which a new coordinator asks.
 
 pub(super) mod buffers;
 

@@ -1,7 +1,8 @@
 //! The page of a user's peer, for a browser on the same machine.
 //!
-//! Each view has its own file, uses the data of `user` and `peer`, and can be read without a script. `assets/page.js`
-//! adds changes, and keeps an open page up to date with [`events`]. Only [`access`] decides who can open the page.
+//! Each view has its own file, uses the data of `veil-user` and `veil-peer`, and can be read without a script.
+//! `assets/page.js` adds changes, and keeps an open page up to date with `events`. Only `session::access` decides who can
+//! open the page.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

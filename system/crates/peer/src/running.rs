@@ -295,7 +295,7 @@ async fn stay_online(
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            // Cannot fail: the shelf keeps the sender.
+            // Cannot fail: the library keeps the sender.
             _ = changes.changed() => {}
             _ = looks.tick() => {}
             () = online.ended() => return ClientError::Refused(Refusal::NoSession),

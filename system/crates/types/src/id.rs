@@ -1,4 +1,4 @@
-//! The ids of images, requests and nodes.
+//! The ids of images, requests and nodes, and the addresses of a node.
 
 use std::{fmt, str::FromStr};
 

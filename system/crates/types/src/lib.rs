@@ -1,4 +1,4 @@
-//! Basic types that all other modules use: ids, names and nodes. No I/O.
+//! Basic types that all other crates use: ids, names and nodes. No I/O.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 

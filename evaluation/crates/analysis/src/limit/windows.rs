@@ -1,4 +1,4 @@
-//! Selects the operations that a limit covers.
+//! Selects the operations that a limit covers, and measures how late the load generator was itself.
 
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::statistics::milliseconds;

@@ -102,7 +102,7 @@ pub(super) struct Causes<'a> {
 }
 
 impl<'a> Causes<'a> {
-    /// Collects the causes of the notices on these shelves.
+    /// Collects the causes of the notices in these inboxes.
     pub(super) fn of(seen_inboxes: &BTreeMap<&'a str, SeenInbox<'a>>, evidence: &Evidence<'a>) -> Self {
         let shown = seen_inboxes.iter().flat_map(|(user, seen_inbox)| {
             seen_inbox.notices.values().filter_map(|shown| Cause::of(shown.notice, user))

@@ -1,4 +1,4 @@
-//! `experiment.json`: every run of an experiment in the order in which they are played, and which are recorded.
+//! `experiment.json`: every run of an experiment in the order in which they are executed, and which are recorded.
 
 use std::{
     collections::BTreeMap,
@@ -31,11 +31,11 @@ pub(super) struct Index {
     format: u32,
     /// The name of the scenario.
     pub(super) name: String,
-    /// The SHA-256 of the program that plays the runs.
+    /// The SHA-256 of the program that executes the runs.
     program: String,
-    /// Where they are played.
+    /// Where they are executed.
     machine: Machine,
-    /// In the order in which they are played.
+    /// In the order in which they are executed.
     pub(super) runs: Vec<PlannedRun>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct PlannedRun {
 }
 
 impl Index {
-    /// Draws the order of the runs. Every combination is played once before any is played again, so that a machine that
+    /// Draws the order of the runs. Every combination is executed once before any is executed again, so that a machine that
     /// becomes slower affects all of them. Each time, the seed is the next one, and the same for all.
     pub(super) fn plan(name: String, program: &Path, experiment: &Experiment) -> anyhow::Result<Self> {
         let seed = experiment.combinations.first().map_or(1, |first| first.scenario.seed);
@@ -109,7 +109,7 @@ impl Index {
         Ok(Folder::open(folder)?.put(FILE, text.as_bytes())?)
     }
 
-    /// Makes sure that the next run is played by the same program on the same machine as those before.
+    /// Makes sure that the next run is executed by the same program on the same machine as those before.
     pub(super) fn ensure_same(&self, program: &Path) -> anyhow::Result<()> {
         anyhow::ensure!(
             fingerprint(program)? == self.program,

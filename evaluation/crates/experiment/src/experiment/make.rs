@@ -41,7 +41,7 @@ mod file {
 /// Makes the report of every run of an experiment, and one of all together.
 ///
 /// # Errors
-/// When a run cannot be read or written, or when not all were played by one program on one machine.
+/// When a run cannot be read or written, or when not all were executed by one program on one machine.
 pub fn make(folder: &Path) -> anyhow::Result<Made> {
     let index = Index::read(folder)?;
     let recorded: Vec<_> = index.runs.iter().filter_map(|run| Some((run, run.path(folder)?))).collect();

@@ -100,7 +100,7 @@ pub(super) struct Measured {
     pub(super) interrupted: Option<String>,
     /// A caveat about its latencies, if they are easily misunderstood.
     pub(super) caveat: Option<&'static str>,
-    /// The program that played it, and the machine.
+    /// The program that ran it, and the machine.
     pub(super) circumstances: Facts,
     pub(super) values: BTreeMap<Quantity, f64>,
     /// The steps of the load, without warm-up.

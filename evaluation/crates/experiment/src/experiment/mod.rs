@@ -55,7 +55,7 @@ impl ResumeArgs {
     }
 }
 
-/// How the runs are played.
+/// How the runs are executed.
 struct RunSettings {
     watch: WatchOptions,
     keep_data: bool,
@@ -67,10 +67,10 @@ pub fn is_experiment(folder: &Path) -> bool {
     Index::is_in(folder)
 }
 
-/// Plays all runs that a scenario stands for, and makes the report.
+/// Executes all runs that a scenario stands for, and makes the report.
 ///
 /// # Errors
-/// When a run cannot be played, or the report not be made.
+/// When a run cannot be executed, or the report not be made.
 pub fn begin(
     args: RunArgs,
     experiment: &Experiment,
@@ -79,7 +79,7 @@ pub fn begin(
     junit: Option<&Path>,
 ) -> anyhow::Result<ExitCode> {
     anyhow::ensure!(args.nodes.is_none(), "--nodes: every run of an experiment starts a cluster of its own");
-    // Reject what cannot be played now, and not after an hour of runs.
+    // Reject what cannot be executed now, and not after an hour of runs.
     for combination in &experiment.combinations {
         combination.scenario.clone().settle()?;
     }
@@ -92,10 +92,10 @@ pub fn begin(
     finish(&folder, index, &playing, json, |made| Ok(ci::tell(&made.suites, junit, file.as_deref())?))
 }
 
-/// Plays the runs of an experiment that are missing, and makes the report.
+/// Executes the runs of an experiment that are missing, and makes the report.
 ///
 /// # Errors
-/// When a run cannot be played, another program has played the others, or the report cannot be made.
+/// When a run cannot be executed, another program has executed the others, or the report cannot be made.
 pub fn resume(args: ResumeArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
     let index = Index::read(&args.experiment)?;
     let junit = args.junit.as_deref();
@@ -146,7 +146,7 @@ fn show(
     Ok(made.verdict.into())
 }
 
-/// Plays what is missing. Returns whether all runs are recorded now; otherwise, the user has stopped.
+/// Executes what is missing. Returns whether all runs are recorded now; otherwise, the user has stopped.
 fn run_missing(folder: &Path, index: &mut Index, playing: &RunSettings) -> anyhow::Result<bool> {
     let (program, count) = (program()?, index.runs.len());
     let mut pace = Pace::default();

@@ -28,7 +28,7 @@ pub struct Made {
     pub(super) name: String,
     pub(super) measured: Vec<Measured>,
     pub(super) rows: Vec<Row>,
-    /// How many runs are still to be played.
+    /// How many runs are still to be executed.
     pub(super) missing: usize,
 }
 

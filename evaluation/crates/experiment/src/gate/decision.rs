@@ -117,7 +117,7 @@ fn violations(run: &Numbers) -> Option<String> {
     (!found.is_empty()).then(|| format!("{}: a check found violations: {found}", run.run.display()))
 }
 
-/// Compares pairs of runs, one of the base and one of the head. Each pair must have been played in random order. If the
+/// Compares pairs of runs, one of the base and one of the head. Each pair must have been executed in random order. If the
 /// runs were
 /// `disturbed` by other programs, as described in words, only the findings of checks count.
 ///

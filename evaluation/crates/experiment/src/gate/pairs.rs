@@ -100,7 +100,7 @@ pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
     Ok(Numbers::of(path, &run, &assess(&run)))
 }
 
-/// Reads all runs that a path stands for, in the order in which they were played.
+/// Reads all runs that a path stands for, in the order in which they were executed.
 ///
 /// # Errors
 /// When there are none, or too many, or one cannot be read.
@@ -126,7 +126,7 @@ pub struct Sides {
 }
 
 impl Sides {
-    /// Pairs runs in the order in which they were played.
+    /// Pairs runs in the order in which they were executed.
     pub fn of(base: Vec<Numbers>, mut head: Vec<Numbers>) -> Self {
         let alone = base.len().abs_diff(head.len());
         let unpaired_heads = head.split_off(base.len().min(head.len()));

@@ -54,7 +54,7 @@ impl MutantsArgs {
         }
     }
 
-    /// The scenario for a bug, if any can show it. In simulated worlds, power fails, unless the bug only shows with bad
+    /// The scenario for a bug, if any can show it. In simulations, power fails, unless the bug only shows with bad
     /// links.
     fn scene(&self, mutant: Mutant) -> Option<Scene> {
         match Scene::of(mutant)? {
@@ -81,7 +81,7 @@ enum Scene {
     Crashes,
     /// Links are slow or break, and nodes are cut off.
     BadLinks,
-    /// Power fails, in many simulated worlds.
+    /// Power fails, in many simulations.
     PowerCuts,
     /// Syncs fail, and then power does.
     DiskErrors,
@@ -129,7 +129,7 @@ impl Scene {
         }
     }
 
-    /// Whether it is always played in simulated worlds.
+    /// Whether it is always run in simulations.
     fn is_simulated(self) -> bool {
         !matches!(self, Self::Load | Self::Crashes | Self::BadLinks)
     }
@@ -188,7 +188,7 @@ enum Witness {
     Limit,
     /// A node that has ended by itself.
     Node,
-    /// Simulated worlds: in how many of them something was found.
+    /// Simulations: in how many of them something was found.
     Simulated,
 }
 
@@ -209,7 +209,7 @@ struct Finding {
     witness: Witness,
     /// Which check or limit.
     by: String,
-    /// The number of violations; 0 if they are not counted. For simulated worlds, the number in which a check found the
+    /// The number of violations; 0 if they are not counted. For simulations, the number in which a check found the
     /// bug.
     violations: u64,
     /// The first violation, in words.

@@ -23,10 +23,10 @@ pub(super) fn file(scene: Scene) -> PathBuf {
     folder.join(scene.name()).with_extension("toml")
 }
 
-/// The default number of simulated worlds.
+/// The default number of simulations.
 const SIMULATED: u64 = 40;
 
-/// Plays scenarios.
+/// Runs scenarios.
 pub(super) struct Runner {
     program: PathBuf,
     out: PathBuf,
@@ -34,7 +34,7 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    /// Runs are stored in `out`, with a folder for each bug. `seeds` is the number of simulated worlds, if requested.
+    /// Runs are stored in `out`, with a folder for each bug. `seeds` is the number of simulations, if requested.
     pub(super) fn new(out: PathBuf, seeds: Option<u64>) -> anyhow::Result<Self> {
         let program = env::current_exe().context("cannot find this executable")?;
         Ok(Self { program, out, seeds })

@@ -92,7 +92,7 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `seeds.md`: for each bug, the number of simulated worlds that found it, in the format of `docs/evidence.md`.
+/// `seeds.md`: for each bug, the number of simulations that found it, in the format of `docs/evidence.md`.
 pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =
@@ -102,7 +102,7 @@ pub(super) fn seeds(rows: &[Row], count: u64) -> String {
         let findings = match &line.fate {
             Fate::Found { findings } | Fate::Noticed { findings } => findings.as_slice(),
             Fate::Survived => &[],
-            // There were no worlds.
+            // There were no simulations.
             Fate::Inconclusive { .. } | Fate::NotPlayed { .. } => continue,
         };
         let seeds = findings.iter().find(|finding| finding.witness == Witness::Seeds);

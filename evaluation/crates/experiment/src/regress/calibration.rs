@@ -39,7 +39,7 @@ impl Default for Calibration {
 struct Calibrated {
     /// The scenario and the machine that it is valid for.
     facts: Facts,
-    /// The number of pairs that were played. Comparisons with fewer see less.
+    /// The number of pairs that were run. Comparisons with fewer see less.
     pairs: usize,
     metrics: BTreeMap<String, Resolution>,
 }

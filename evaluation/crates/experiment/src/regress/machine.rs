@@ -8,7 +8,7 @@ use std::{
 use loadgen_record::quantity::percent;
 use loadgen_scenario::Driver;
 
-/// How long the machine is observed before runs are played.
+/// How long the machine is observed before runs are executed.
 const LOOK: Duration = Duration::from_secs(2);
 
 /// Processor time since the machine was started, in ticks of all cores together. The kernel counts both in the same unit.
@@ -42,7 +42,7 @@ impl Times {
     }
 }
 
-/// The processor time that others used while runs were played.
+/// The processor time that others used while runs were executed.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Disturbance {
     /// How the nodes of these runs were started.
@@ -53,7 +53,7 @@ pub(super) struct Disturbance {
 }
 
 impl Disturbance {
-    /// For runs that are yet to be played.
+    /// For runs that are yet to be executed.
     pub(super) fn of(driver: Driver) -> Self {
         Self { driver, total: 0, others: 0, stolen: 0 }
     }

@@ -172,7 +172,7 @@ struct CalibrateArgs {
 /// Carries out `evaluation regress`.
 ///
 /// # Errors
-/// When a version cannot be built or played, runs may not be compared, or the machine is too busy.
+/// When a version cannot be built or executed, runs may not be compared, or the machine is too busy.
 pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         Some(RegressCommand::Calibrate(args)) => calibrate(&args),
@@ -294,7 +294,7 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     tell(&decisions, &args.judging, about)
 }
 
-/// Plays pairs of runs until the results are clear, or were examined for the last time.
+/// Executes pairs of runs until the results are clear, or were examined for the last time.
 fn run_once(
     runner: &Runner,
     plan: &RepeatedScenario,

@@ -19,12 +19,12 @@ pub(super) struct RepeatedScenario {
     pub(super) file: PathBuf,
     /// Replaces the driver in the file.
     driver: Option<Driver>,
-    /// The scenario as it will be played.
+    /// The scenario as it will be executed.
     scenario: Scenario,
 }
 
 impl RepeatedScenario {
-    /// Reads scenarios, and rejects now what cannot be played, and not after an hour of runs.
+    /// Reads scenarios, and rejects now what cannot be executed, and not after an hour of runs.
     pub(super) fn all(files: &[PathBuf], driver: Option<Driver>) -> anyhow::Result<Vec<Self>> {
         let mut names = BTreeSet::new();
         let plans = files.iter().map(|file| {
@@ -48,12 +48,12 @@ impl RepeatedScenario {
         self.scenario.cluster.driver
     }
 
-    /// The known facts about its runs on this machine, before they are played.
+    /// The known facts about its runs on this machine, before they are executed.
     pub(super) fn facts(&self) -> Facts {
         expected(&self.scenario, &describe_machine())
     }
 
-    /// The options of `run` for the pair with this number. In a simulated world, the same seed would give the same run
+    /// The options of `run` for the pair with this number. In a simulation, the same seed would give the same run
     /// again: each pair has one of its own.
     pub(super) fn options(&self, pair: usize) -> Vec<String> {
         let driver = self.driver.map(|driver| format!("--driver={}", driver.name()));

@@ -18,7 +18,7 @@ use crate::gate::{Numbers, read_run, run_folders};
 /// The folders of the runs of each version.
 const SIDES: [&str; 2] = ["base", "head"];
 
-/// Plays pairs of runs.
+/// Executes pairs of runs.
 pub(super) struct Runner {
     /// The program of the base, and that of the head.
     pub(super) programs: [PathBuf; 2],
@@ -34,7 +34,7 @@ impl Runner {
         self.out.join(scenario)
     }
 
-    /// Plays the pair with this number, and records how much other programs disturbed it.
+    /// Runs the pair with this number, and records how much other programs disturbed it.
     pub(super) fn pair(
         &self,
         plan: &RepeatedScenario,

@@ -39,7 +39,7 @@ impl Source {
         Ok(Self::Runs(folder.to_owned()))
     }
 
-    /// The executable that plays runs, built if necessary. If `simulated`, one that can simulate a cluster.
+    /// The executable that carries out runs, built if necessary. If `simulated`, one that can simulate a cluster.
     pub(super) fn program(&self, simulated: bool) -> anyhow::Result<PathBuf> {
         let able: &[&str] = if simulated { &PROGRAMS[1..] } else { &PROGRAMS };
         match self {

@@ -1,6 +1,6 @@
-//! Plays a scenario in many simulated worlds, one for each seed, and looks for broken invariants.
+//! Simulates a scenario once for each seed, and looks for broken invariants.
 //!
-//! Every seed has a process of its own: only a process that has done nothing before repeats a world exactly.
+//! Every seed has a process of its own: only a process that has done nothing before repeats a simulation exactly.
 
 mod progress;
 mod runner;
@@ -80,10 +80,10 @@ impl FromStr for Seeds {
     }
 }
 
-/// Plays the requested seeds, and prints what they have shown. It does so even if a signal or an error ends them early.
+/// Runs the requested seeds, and prints what they have shown. It does so even if a signal or an error ends them early.
 ///
 /// # Errors
-/// If the scenario cannot be simulated, or a seed cannot be played on this machine.
+/// If the scenario cannot be simulated, or a seed cannot be run on this machine.
 pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
     if let Some(driver) = args.scenario.driver.filter(|driver| *driver != Driver::Simulated) {
         anyhow::bail!("--driver {}: `simulate` only has the driver simulated; use `run`", driver.name());
@@ -130,7 +130,7 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
     Ok(summary.verdict().into())
 }
 
-/// Plays seeds, and counts them in `summary`.
+/// Runs seeds, and counts them in `summary`.
 async fn run_seeds(
     args: &SimulateArgs,
     runner: &Runner,
@@ -151,7 +151,7 @@ async fn run_seeds(
     Ok(())
 }
 
-/// Plays a seed once more, with a report, and finds the fewest faults that still break an invariant.
+/// Runs a seed once more, with a report, and finds the fewest faults that still break an invariant.
 async fn keep(runner: &Runner, scenario: &Scenario, result: &SeedResult, out: &Path) -> anyhow::Result<Kept> {
     let settled = Scenario { seed: result.seed, ..scenario.clone() }.settle()?;
     let run = runner.report(&settled, out).await?;

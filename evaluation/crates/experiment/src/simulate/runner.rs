@@ -1,4 +1,4 @@
-//! Plays seeds, each in a process of its own, on all processors.
+//! Runs seeds, each in a process of its own, on all processors.
 
 use std::{
     cell::Cell,
@@ -22,14 +22,15 @@ use tokio::{process::Command, sync::Semaphore, time::timeout};
 use super::SeedResult;
 
 /// The variable in which `cargo run` passes the path of the source tree. Asking git for the commit takes longer than
-/// playing a seed.
+/// running a seed.
 const TREE: &str = "CARGO_MANIFEST_DIR";
-/// A world that takes this much real time, and [`SLOWEST`] times its length, hangs. A task that never waits stops its clock.
+/// A simulation that takes this much real time, and [`SLOWEST`] times its length, hangs. A task that never waits stops
+/// its clock.
 const HUNG_AFTER: Duration = Duration::from_secs(300);
 const SLOWEST: u32 = 20;
-/// For each processor, so many seeds are played ahead while an earlier one has not ended.
+/// For each processor, so many seeds are run ahead while an earlier one has not ended.
 const AHEAD: usize = 16;
-/// The signals with which a user or the kernel ends a process. They say nothing about its world.
+/// The signals with which a user or the kernel ends a process. They say nothing about its simulation.
 const FROM_OUTSIDE: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGKILL, libc::SIGTERM];
 
 /// Starts a process for each seed. Dropping one of its futures kills that process.
@@ -40,7 +41,7 @@ pub(super) struct Runner {
     count: Cell<u64>,
     /// One permit for each processor.
     processors: Semaphore,
-    /// Whether each seed is played a second time, and compared.
+    /// Whether each seed is run a second time, and compared.
     twice: bool,
 }
 
@@ -51,7 +52,7 @@ impl Runner {
         Ok(Self { folder, count: Cell::new(0), processors, twice })
     }
 
-    /// Plays seeds on all processors, and yields them in order. None is begun once it is `late`.
+    /// Runs seeds on all processors, and yields them in order. None is begun once it is `late`.
     pub(super) fn run_all(
         &self,
         scenario: &Scenario,
@@ -69,7 +70,7 @@ impl Runner {
         result.take_while(|result| ready(result.is_some())).filter_map(ready)
     }
 
-    /// Plays a scenario with this seed.
+    /// Runs a scenario with this seed.
     pub(super) async fn run_seed(&self, scenario: &Scenario, seed: u64) -> anyhow::Result<SeedResult> {
         let mut result = self.run_once(scenario, seed).await?;
         if self.twice {
@@ -84,7 +85,7 @@ impl Runner {
         fs::create_dir(&out).with_context(|| out.display().to_string())?;
         let mut command = this_program()?;
         command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
-        // In a group of its own, it does not get Ctrl-C, which would look like the end of its world.
+        // In a group of its own, it does not get Ctrl-C, which would look like the end of its simulation.
         command.arg("--parent").arg(process::id().to_string()).process_group(0);
         let limit = hung_after(scenario);
         let output = output_within(command, limit).await.context("cannot start a process")?;
@@ -104,7 +105,7 @@ impl Runner {
         Ok(SeedResult::nothing(seed, format!("{}: {}", output.status, said.trim())))
     }
 
-    /// Plays a scenario with its own seed, and returns the run directory, with a report.
+    /// Runs a scenario with its own seed, and returns the run directory, with a report.
     pub(super) async fn report(&self, scenario: &Scenario, out: &Path) -> anyhow::Result<PathBuf> {
         #[derive(Deserialize)]
         struct Summary {

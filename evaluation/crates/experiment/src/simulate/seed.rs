@@ -1,4 +1,4 @@
-//! One simulated world, from its start to the verdict.
+//! One simulation, from its start to the verdict.
 
 use std::{
     fs, io,
@@ -37,7 +37,7 @@ pub struct SeedArgs {
 /// The result of a seed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeedResult {
-    /// The seed that was played.
+    /// The seed that was run.
     pub seed: u64,
     /// BLAKE3 of the history, which is the same each time.
     pub history: String,
@@ -52,8 +52,8 @@ pub struct SeedResult {
 }
 
 impl SeedResult {
-    /// Adds a finding if the same seed gave another history or verdict when it was played again. The examples of a check may
-    /// differ, because it runs outside the simulated world.
+    /// Adds a finding if the same seed gave another history or verdict when it was run again. The examples of a check may
+    /// differ, because it runs outside the simulation.
     pub(super) fn compare(&mut self, again: &Self) {
         let outcome = |result: &Self| (result.history.clone(), result.findings.is_empty());
         if outcome(self) != outcome(again) {
@@ -91,12 +91,12 @@ impl SeedResult {
         Self::nothing(seed, format!("{HANGS}: it has not ended after {}", humantime::format_duration(limit)))
     }
 
-    /// Whether it would never end if it were played again.
+    /// Whether it would never end if it were run again.
     pub(super) fn hangs(&self) -> bool {
         self.findings.iter().any(|finding| finding.is_of_run() && finding.example.starts_with(HANGS))
     }
 
-    /// A seed that could not be played for this reason.
+    /// A seed that could not be run for this reason.
     pub(super) fn nothing(seed: u64, reason: String) -> Self {
         let findings = vec![Finding::of_run(reason)];
         Self { seed, history: String::new(), operations: 0, faults: 0, findings, undecided: Vec::new() }
@@ -119,7 +119,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Says that a run was not carried out as planned. In a simulated world, only the cluster can be the reason.
+    /// Says that a run was not carried out as planned. In a simulation, only the cluster can be the reason.
     fn of_run(example: String) -> Self {
         Self { by: OF_RUN.to_owned(), violations: 1, example }
     }
@@ -139,12 +139,12 @@ impl Finding {
     }
 }
 
-/// Plays a seed, and prints [`SeedResult`] as a line of JSON.
+/// Runs a seed, and prints [`SeedResult`] as a line of JSON.
 ///
 /// # Errors
 /// If the scenario cannot be read, this machine has no room for the recordings, or the result cannot be printed.
 pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
-    // A world that hangs would otherwise keep a processor busy for ever.
+    // A simulation that hangs would otherwise keep a processor busy for ever.
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
     anyhow::ensure!(
@@ -162,7 +162,7 @@ pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitC
     Ok(ExitCode::SUCCESS)
 }
 
-/// Fails if the real disk is full. That breaks a run in many ways, none of which is the fault of its world.
+/// Fails if the real disk is full. That breaks a run in many ways, none of which is the fault of its simulation.
 fn try_to_write(folder: &Path) -> io::Result<()> {
     fs::write(folder.join("room"), vec![1; 1 << 20])
 }

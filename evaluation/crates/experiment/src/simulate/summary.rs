@@ -13,11 +13,11 @@ const LISTED: usize = 100;
 /// The result of all seeds so far. Its size does not grow with their number.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Summary {
-    /// How many were played. They are consecutive.
+    /// How many were run. They are consecutive.
     pub(super) seeds: u64,
     /// How long that took.
     pub(super) seconds: f64,
-    /// Whether a signal or an error has kept further seeds from being played.
+    /// Whether a signal or an error has kept further seeds from being run.
     pub(super) interrupted: bool,
     /// The operations of all seeds.
     operations: usize,
@@ -100,7 +100,7 @@ impl Summary {
         }
     }
 
-    /// The result for a terminal. `scenario` is the file that was played.
+    /// The result for a terminal. `scenario` is the file that was run.
     pub(super) fn in_words(&self, scenario: Option<&Path>) -> String {
         let Self { seeds, seconds, operations, faults, broken, undecided, .. } = self;
         let rate = *seeds as f64 * 60.0 / seconds.max(0.001);

@@ -16,7 +16,7 @@ use veil_env::UnixClock;
 /// The length of a turn, which is the resolution of simulated time.
 pub(super) const TURN: Duration = Duration::from_millis(1);
 
-/// A runtime with a paused clock, for one part of a world.
+/// A runtime with a paused clock, for one part of a simulation.
 pub(super) fn runtime() -> io::Result<Runtime> {
     Builder::new_current_thread().enable_time().start_paused(true).build()
 }
@@ -50,7 +50,7 @@ impl MachineClock {
         Arc::new(move || right().saturating_add_signed(off_ms.load(Ordering::Relaxed)))
     }
 
-    /// Called after each turn of the world. Returns how much time passes for the machine's timers, in whole turns.
+    /// Called after each turn of the simulation. Returns how much time passes for the machine's timers, in whole turns.
     pub(super) fn pass(&mut self) -> Duration {
         self.passed += TURN.mul_f64(self.wrong.rate);
         let mut whole = 0;

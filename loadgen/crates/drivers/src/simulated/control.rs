@@ -1,4 +1,4 @@
-//! Disturbs the machines of a simulated world, their disks and the links between them.
+//! Disturbs the machines of a simulation, their disks and the links between them.
 
 use std::time::Duration;
 

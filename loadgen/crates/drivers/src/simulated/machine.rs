@@ -1,4 +1,4 @@
-//! A machine of a simulated world: a disk, and a node that runs from it.
+//! A machine of a simulation: a disk, and a node that runs from it.
 
 use std::{io, sync::Arc, time::Duration};
 

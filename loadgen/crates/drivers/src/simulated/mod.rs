@@ -40,7 +40,7 @@ const JITTER: Duration = Duration::from_millis(2);
 const CLIENT_PORT: u16 = 7101;
 const CLUSTER_PORT: u16 = 7201;
 
-/// Nodes in a simulated world. They end with that world.
+/// Nodes in a simulation. They end with that simulation.
 #[derive(Debug)]
 pub struct SimulatedCluster {
     simulation: Simulation,
@@ -61,7 +61,7 @@ impl SimulatedCluster {
     /// Starts all nodes and waits until they listen.
     ///
     /// # Errors
-    /// If this thread belongs to no simulated world, or a node does not start.
+    /// If this thread belongs to no simulation, or a node does not start.
     pub async fn start(options: StartOptions) -> Result<Self, DriverError> {
         let StartOptions {
             nodes: count,
@@ -164,7 +164,7 @@ impl Cluster for SimulatedCluster {
             let ending = self.simulation.between_turns(|machines| {
                 machines.iter_mut().for_each(|machine| machine.process = None);
             });
-            // If the world has ended, there are no nodes left.
+            // If the simulation has ended, there are no nodes left.
             let _ = ending.await;
         })
     }

@@ -1,4 +1,4 @@
-//! The network of a simulated world. Connections pass through the same links as with the link proxy, so that faults
+//! The network of a simulation. Connections pass through the same links as with the link proxy, so that faults
 //! disturb them in the same ways. If a machine loses its power, the other ends of its connections stay open.
 
 use std::{collections::BTreeMap, future::ready, io, sync::Arc};

@@ -1,4 +1,4 @@
-//! The machines of a simulated world that have no power. Their connections stay open at the other end.
+//! The machines of a simulation that have no power. Their connections stay open at the other end.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Runs a simulated world on one thread. The run, with its load generator, faults and network, has a runtime with a
+//! Runs a simulation on one thread. The run, with its load generator, faults and network, has a runtime with a
 //! paused clock, and so has every node. They take turns of one simulated millisecond.
 
 use std::{
@@ -25,19 +25,19 @@ use super::{
     machine::Machine,
 };
 
-/// The time of day when a world begins, milliseconds since the Unix epoch.
+/// The time of day when a simulation begins, milliseconds since the Unix epoch.
 const DAWN_MS: u64 = 1_700_000_000_000;
-/// The size of the stack of a world's thread, bytes.
+/// The size of the stack of a simulation's thread, bytes.
 const STACK: usize = 16 << 20;
 
 thread_local! {
     static SIMULATION: RefCell<Option<Simulation>> = const { RefCell::new(None) };
 }
 
-/// A cluster's handle on the world that it is in.
+/// A cluster's handle on the simulation that it is in.
 #[derive(Debug, Clone)]
 pub(super) struct Simulation {
-    /// When the world began, in real time.
+    /// When the simulation began, in real time.
     began: SystemTime,
     turns: Arc<AtomicU64>,
     errands: Arc<Mutex<Vec<DeferredChange>>>,
@@ -57,13 +57,13 @@ impl std::fmt::Debug for DeferredChange {
 }
 
 impl Simulation {
-    /// The world that this thread belongs to.
+    /// The simulation that this thread belongs to.
     pub(super) fn current() -> Result<Self, DriverError> {
         let simulation = SIMULATION.with_borrow(Clone::clone);
         simulation.ok_or_else(|| DriverError::new("a simulated cluster needs a simulated world around it"))
     }
 
-    /// The real time at which the world began, plus the simulated time since then. Run directories contain such times.
+    /// The real time at which the simulation began, plus the simulated time since then. Run directories contain such times.
     pub(super) fn as_if_real(&self) -> SystemTime {
         self.began + Duration::from_millis(self.turns.load(Ordering::Relaxed))
     }
@@ -94,7 +94,7 @@ impl Simulation {
     }
 }
 
-/// Runs a future in a new world, on a new thread, and returns its result. The same `seed` gives the same result if
+/// Runs a future in a new simulation, on a new thread, and returns its result. The same `seed` gives the same result if
 /// `reseed` makes all random numbers of the calling thread depend on it, and if this process has done the same things
 /// before.
 ///
@@ -116,18 +116,18 @@ pub fn in_simulation<T: Send, F: Future<Output = T>>(
     })
 }
 
-/// Describes the first panic of a task in the world of this thread, with its place and message.
+/// Describes the first panic of a task in the simulation of this thread, with its place and message.
 pub fn first_panic() -> Option<String> {
     SIMULATION.with_borrow(|simulation| Some(format!("a task {}", simulation.as_ref()?.panic.get()?)))
 }
 
-/// Makes each world note its first panic. Panics are still printed.
+/// Makes each simulation note its first panic. Panics are still printed.
 fn note_panics() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let print = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
-            // This fails only while the thread ends, and then no world is left.
+            // This fails only while the thread ends, and then no simulation is left.
             let _ = SIMULATION.try_with(|simulation| {
                 simulation
                     .borrow()

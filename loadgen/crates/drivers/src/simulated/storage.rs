@@ -1,4 +1,4 @@
-//! Decides how the nodes of a simulated world store their log. The limits are so small that nodes fill many segments in
+//! Decides how the nodes of a simulation store their log. The limits are so small that nodes fill many segments in
 //! a run of a few seconds, make snapshots, delete the entries that these cover, and send snapshots to nodes that lack
 //! the entries.
 
@@ -19,7 +19,7 @@ const KEPT: RangeInclusive<u64> = 1..=3;
 /// How long segments are, KiB.
 const SEGMENT_KIB: RangeInclusive<u64> = 4..=32;
 
-/// Draws limits for all nodes of a world whose load has about this many `operations`.
+/// Draws limits for all nodes of a simulation whose load has about this many `operations`.
 pub(super) fn draw(raft: RaftConfig, seed: u64, operations: u64) -> (RaftConfig, ShortSegments) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let spaced = rng.random_range(SNAPSHOT_EVERY).saturating_mul((operations / SHORT_RUN).max(1));

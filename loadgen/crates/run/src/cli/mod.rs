@@ -237,7 +237,7 @@ pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, 
     result
 }
 
-/// Carries out a run in a simulated world.
+/// Carries out a simulated run.
 ///
 /// # Errors
 /// When it cannot be carried out there, or at all.

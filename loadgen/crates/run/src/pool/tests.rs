@@ -6,7 +6,7 @@ use tokio::{io::DuplexStream, task::JoinSet};
 
 use super::*;
 
-/// Plays a generator, given its part and the streams of messages to and from the run.
+/// Acts as a generator, given its part and the streams of messages to and from the run.
 type Script = fn(Part, MessageReader<DuplexStream>, MessageWriter<DuplexStream>) -> BoxFuture<'static, ()>;
 
 struct FakeGenerators(Script);

@@ -1,7 +1,7 @@
 //! Faults. Each one is defined in its own file.
 //!
-//! To add one, write its file (`stop.rs` is a short one, `flapping.rs` has settings and cuts links), and add it to the
-//! modules and to the list below.
+//! To add one, write its file (`nodes/stop.rs` is a short one, `links/flapping.rs` has settings and cuts links), and add
+//! it to the modules of its folder, and to the imports and the list below.
 
 mod definition;
 mod effect;

@@ -2,7 +2,7 @@
 //!
 //! This is CLOCK_MONOTONIC, which containers share with the host, and which is never set. The system time could be
 //! changed between agreeing on a start and the start itself. Other machines have their own clocks, which the run
-//! compares with this one. A simulated world also has its own clock.
+//! compares with this one. A simulation also has its own clock.
 
 use std::{
     sync::OnceLock,
@@ -52,7 +52,7 @@ pub fn instant_of(ns: u64) -> Result<(Instant, Option<Duration>), ClockMismatch>
 
 /// The current time, on the clocks of this process and of the machine.
 fn both() -> (Instant, u64) {
-    /// When the time was first read in a simulated world.
+    /// When the time was first read in a simulation.
     static BEGAN: OnceLock<Instant> = OnceLock::new();
     if executor::is_simulated() {
         let now = tokio::time::Instant::now().into_std();

@@ -22,7 +22,7 @@ use super::{runtime, serve};
 /// The capacity of the pipe to a generator within this process, bytes.
 const PIPE_CAPACITY: usize = 1 << 16;
 
-/// Starts a generator within this process, on a separate thread. In a simulated world, it runs on the only thread.
+/// Starts a generator within this process, on a separate thread. In a simulation, it runs on the only thread.
 pub struct InProcess {
     /// The network that connects it to the nodes.
     pub transport: Arc<dyn Network>,

@@ -1,5 +1,5 @@
 //! Waits until a time, with an accuracy of microseconds. The runtime's own timers have a resolution of one millisecond.
-//! In a simulated world, those are the only ones.
+//! In a simulation, those are the only ones.
 
 use std::{io, time::Duration};
 

@@ -23,7 +23,7 @@ const IMAGES: usize = 4;
 const STAYING: usize = 4;
 /// The number of other members, who join and leave.
 const PASSING: usize = 3;
-/// The maximum number of attempts to find each of them, because a small world may have no suitable users.
+/// The maximum number of attempts to find each of them, because a small population may have no suitable users.
 const TRIES: usize = 16;
 /// Views that a group has left from now on; 0 revokes the grant.
 const VIEWS: std::ops::RangeInclusive<u32> = 0..=20;

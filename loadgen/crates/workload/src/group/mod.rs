@@ -116,7 +116,7 @@ mod tests {
     use super::*;
     use crate::{Names, photos::Photos, published::Published};
 
-    /// A world with this many images. Consecutive images belong to different users.
+    /// A workload state with this many images. Consecutive images belong to different users.
     fn state(users: u32, images: u32) -> WorkloadState {
         let state = WorkloadState::new(users, Part::WHOLE, Names::default(), Photos::built_in(1));
         let mut rng = ChaCha8Rng::seed_from_u64(5);

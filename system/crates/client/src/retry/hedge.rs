@@ -1,4 +1,4 @@
-//! Sends a request to a second node if the first one is slow to answer.
+//! Sends a request to a second node if the first one is slow to answer, or to all nodes at once.
 
 use std::{
     collections::BTreeSet,

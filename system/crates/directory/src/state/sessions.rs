@@ -1,4 +1,4 @@
-//! Sessions and invitations.
+//! Sessions, invitations and the registration policy.
 
 use veil_crypto::identity::{InvitationId, SessionId};
 use veil_types::UserName;

@@ -1,5 +1,5 @@
 //! What a data folder needs from a file system. This can be that of the operating system, or one that loses power in a
-//! simulated world.
+//! simulation.
 
 use std::{
     ffi::OsString,

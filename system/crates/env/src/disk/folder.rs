@@ -68,7 +68,7 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Makes new segments of the log this short. Only for simulated worlds.
+    /// Makes new segments of the log this short. Only for simulations.
     #[must_use]
     pub fn with_short_segments(self, short: ShortSegments) -> Self {
         Self { short: Some(short), ..self }

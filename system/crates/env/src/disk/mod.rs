@@ -108,7 +108,7 @@ pub trait Segments: Send + Sync {
     }
 }
 
-/// The length of segments that a few entries can fill. Only simulated worlds use them, so that the log begins,
+/// The length of segments that a few entries can fill. Only simulations use them, so that the log begins,
 /// continues and deletes segments even in a run of a few seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShortSegments(u64);

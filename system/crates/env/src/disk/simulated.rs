@@ -376,7 +376,7 @@ pub enum DiskTrouble {
 
 /// Must be called before each write and sync.
 fn meet(trouble: Option<DiskTrouble>, random: &Mutex<ChaCha8Rng>) -> io::Result<()> {
-    // A healthy disk draws no random number, so that its world stays the same.
+    // A healthy disk draws no random number, so that its simulation stays the same.
     let met = trouble.filter(|_| random.lock().random_ratio(1, MET));
     match met {
         Some(DiskTrouble::Hangs(takes)) => executor::sleep(takes),

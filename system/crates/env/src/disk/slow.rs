@@ -27,7 +27,7 @@ impl Delay {
     }
 }
 
-/// Makes the syncs of a disk hang. This blocks a thread, so a simulated world cannot use it. Clones share state.
+/// Makes the syncs of a disk hang. This blocks a thread, so a simulation cannot use it. Clones share state.
 #[derive(Debug, Clone, Default)]
 pub struct Hang(Arc<(Mutex<bool>, Condvar)>);
 

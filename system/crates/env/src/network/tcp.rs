@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::{BoxedStream, Listener, Network, NoAddress, Opening, address, opened};
 
-/// Unencrypted TCP. [`Tls`](veil_wire::tls::Tls) adds encryption.
+/// Unencrypted TCP. `veil::wire::tls::Tls` adds encryption.
 #[derive(Debug, Clone, Default)]
 pub struct Tcp {
     /// Lets a supervisor hold the port with its own socket while the node is down (`SO_REUSEPORT`), so that

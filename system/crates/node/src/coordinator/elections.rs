@@ -367,7 +367,7 @@ impl Service for Elections {
     }
 }
 
-/// The memory of this machine, bytes. In a simulated world, and if the system does not tell, it is so large that the
+/// The memory of this machine, bytes. In a simulation, and if the system does not tell, it is so large that the
 /// memory of this process does not count.
 fn machine_memory() -> u64 {
     if executor::is_simulated() {

@@ -117,7 +117,7 @@ impl ClientService {
     }
 }
 
-/// The standard cover. Preparing it takes a while, so the nodes of a process share it. A simulated world runs in its
+/// The standard cover. Preparing it takes a while, so the nodes of a process share it. A simulation runs in its
 /// own process, which would spend much of its time on this, so it uses a small grey picture.
 fn cover() -> Arc<Cover> {
     static STANDARD: LazyLock<Arc<Cover>> = LazyLock::new(|| Arc::new(Cover::standard()));

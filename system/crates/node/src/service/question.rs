@@ -1,4 +1,4 @@
-//! Questions to the directory.
+//! Questions to the directory, and news of notices in a user's inbox.
 
 use std::time::Duration;
 

@@ -103,7 +103,7 @@ impl Service {
     }
 }
 
-/// The shelf, as one caller sees it. Callers with a valid ticket displace strangers at the same address.
+/// The library, as one caller sees it. Callers with a valid ticket displace strangers at the same address.
 struct Guarded<'a, F> {
     live_library: &'a LiveLibrary,
     /// Protects the connection.

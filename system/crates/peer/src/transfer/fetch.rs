@@ -37,7 +37,7 @@ pub struct Fetching {
     /// Maximum number of sources that are asked at the same time.
     pub sources: usize,
     /// Where to write the owner's manifest. It is there before the file has its name, so that a file that was fetched can
-    /// be handed on, whenever this ends.
+    /// be served, whenever this ends.
     pub manifest: Option<PathBuf>,
 }
 

@@ -1,4 +1,4 @@
-//! Decodes untrusted bytes in the format of [`codec`](super::codec).
+//! Decodes untrusted bytes in the format of [`codec`](crate::codec).
 //!
 //! A decoded value can be much larger than its bytes: a list element may need only one byte. So the memory for a
 //! message is limited to a small multiple of its length. A length is not trusted until its data has been read, and

@@ -1,6 +1,6 @@
 //! Prints how long a photo takes from its owner's command to a viewer's library.
 //!
-//!     cargo test --release -p veil --test commands -- --ignored --nocapture from_seal
+//!     cargo test --release -p veil --test it -- --ignored --nocapture from_seal
 
 use std::{
     sync::atomic::{AtomicBool, Ordering},

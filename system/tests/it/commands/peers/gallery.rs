@@ -70,7 +70,7 @@ fn a_thumbnail_comes_from_whichever_device_has_it() {
     let scene = Scene::new();
     let (_laptop, online) = Peer::start(&scene, "anna", &[]);
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1", "--thumbnail"]);
-    // The sealed file goes to another device, from which it is handed on. The thumbnail stays.
+    // The sealed file goes to another device, from which it is forwarded. The thumbnail stays.
     let phone = scene.at("phone");
     fs::create_dir_all(phone.join("users")).unwrap();
     fs::create_dir_all(phone.join("library/anna")).unwrap();

@@ -32,7 +32,7 @@ fn a_lost_library_is_fetched_from_those_who_have_the_images() {
         scene.done(["view", image, "--user", "anna", "-o", output]);
         assert_eq!(fs::read(scene.at(output)).unwrap(), fs::read(scene.at("photo.png")).unwrap());
     }
-    // What is there is not fetched again, and her peer hands it on.
+    // What is there is not fetched again, and her peer serves it.
     let again = scene.run(["restore", "--user", "anna"]);
     assert!(!again.out.contains("fetched") && again.out.contains(&own), "{again:?}");
     ben.kill();

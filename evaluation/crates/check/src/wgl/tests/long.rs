@@ -182,7 +182,7 @@ fn where_too_much_is_unknown_the_number_used_can_be_left_out() {
     assert_eq!(searched.found, Found::Linearizable, "{searched:?}");
 }
 
-/// `cargo test --release -p evaluation --lib -- --ignored --nocapture ten_million`.
+/// `cargo test --release -p evaluation-check --lib -- --ignored --nocapture ten_million`.
 #[test]
 #[ignore = "takes a minute and half a gigabyte"]
 fn ten_million_operations() {

@@ -20,7 +20,7 @@ use crate::{
 /// The most operations of a history: seven have 5,040 orders.
 const MAX_OPERATIONS: usize = 7;
 
-/// How an object is played with.
+/// How an object is exercised.
 struct Game<M: Model> {
     model: M,
     from: M::State,

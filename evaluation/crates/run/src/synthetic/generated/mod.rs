@@ -126,7 +126,7 @@ impl Iterator for GeneratedDirectory {
 }
 
 impl GeneratedDirectory {
-    /// The run to a history, when all of it is played.
+    /// The run to a history, when all of it is generated.
     fn run(&self, history: History) -> RunDirectory {
         let mut manifest = super::manifest();
         manifest.nodes.truncate(self.play.nodes as usize);

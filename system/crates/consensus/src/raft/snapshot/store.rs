@@ -91,7 +91,7 @@ impl SnapshotStore {
         self.saved.lock().clone()
     }
 
-    /// The current snapshot, once it is certainly on disk. Only a simulated world has to wait for that.
+    /// The current snapshot, once it is certainly on disk. Only a simulation has to wait for that.
     pub(in crate::raft) async fn newest_on_disk(&self) -> Option<StoredSnapshot> {
         let newest = self.newest();
         self.replacing.released().await;

@@ -1,6 +1,6 @@
-//! Policies that choose the worker for a task, one in each file.
+//! Policies that choose the worker for a task.
 //!
-//! To add a policy, write its file, and add it to [`PolicyName`].
+//! To add a policy, implement [`Policy`], and add it to [`PolicyName`].
 
 use serde::{Deserialize, Serialize};
 use veil_types::NodeId;

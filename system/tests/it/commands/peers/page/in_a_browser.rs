@@ -197,7 +197,7 @@ async fn the_desktop_is_notified_of_news_if_the_user_allows_it() {
     browser.close().await.unwrap();
 }
 
-/// Answers every request with nothing, and hands on their heads.
+/// Answers every request with nothing, and forwards their heads.
 fn overhear(listener: TcpListener) -> Receiver<String> {
     let (tell, heard) = channel();
     std::thread::spawn(move || {

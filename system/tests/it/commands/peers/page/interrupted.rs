@@ -93,7 +93,7 @@ async fn dropped_photos_are_sealed_and_can_be_fetched_when_their_owner_is_back()
     {
         heard(&annas, words).await;
     }
-    // The user can mend it, and try again.
+    // The user can fix it, and try again.
     assert_eq!(annas.execute(LEFT, Vec::new()).await.unwrap(), json!([["notes.txt", "film.avi"], "ben"]));
     assert_eq!(scene.images("ben").len(), 2, "each photo is sealed once");
 

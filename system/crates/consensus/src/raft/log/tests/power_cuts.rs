@@ -1,4 +1,4 @@
-//! Tests a log with short segments in a simulated world, where the power can fail at any time, even while segments are
+//! Tests a log with short segments in a simulation, where the power can fail at any time, even while segments are
 //! created or deleted.
 
 use std::{cell::Cell, time::Duration};
