@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Prints Rust code that names every public path of some crates, so that it stops compiling if one is removed.
+"""Prints Rust code that names every public path of the facades, so that it stops compiling if one is removed.
 
     .ci/public_paths.py CRATE.json... > evaluation/tests/it/released/COMMIT.rs
 
-The files are rustdoc's JSON; CONTRIBUTING.md says how to make them.
+The files are rustdoc's JSON of the facades and of the crates behind them; CONTRIBUTING.md says how to make them.
 """
 
 import json
@@ -14,6 +14,8 @@ from pathlib import Path
 from typing import Any
 
 Json = dict[str, Any]
+
+FACADES = ("evaluation", "loadgen", "stego", "veil")
 
 
 def kind_of(item: Json) -> tuple[str, Any]:
@@ -30,8 +32,10 @@ def is_generic(inner: Json) -> bool:
 class Crate:
     """The JSON of one crate."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, workspace: dict[str, "Crate"]) -> None:
         doc = json.loads(file.read_text())
+        self.workspace = workspace
+        self.paths: dict[str, Json] = doc["paths"]
         self.index: dict[str, Json] = doc["index"]
         self.root = self.index[str(doc["root"])]
 
@@ -39,18 +43,34 @@ class Crate:
         """The items that this crate defines and does not hide."""
         return [self.index[str(one)] for one in ids if str(one) in self.index]
 
-    def exports(self, module: Json) -> Iterator[tuple[str, Json | None]]:
-        """The names in a module, each with its item unless another crate defines it."""
+    def resolve(self, one: int | None) -> tuple["Crate", Json | None]:
+        """The crate that defines an item, and the item; `None` if it is not of the workspace."""
+        if str(one) in self.index:
+            return self, self.index[str(one)]
+        wanted = self.paths.get(str(one))
+        if wanted is None or wanted["path"][0] not in self.workspace:
+            return self, None
+        other = self.workspace[wanted["path"][0]]
+        for key, summary in other.paths.items():
+            if (summary["path"], summary["kind"]) == (wanted["path"], wanted["kind"]):
+                return other, other.index.get(key)
+        return self, None
+
+    def exports(self, module: Json) -> dict[str, tuple["Crate", Json | None]]:
+        """The names in a module, each with its item. Those of the module itself hide those of a glob."""
+        globbed: dict[str, tuple[Crate, Json | None]] = {}
+        own: dict[str, tuple[Crate, Json | None]] = {}
         for item in self.items(module["inner"]["module"]["items"]):
             kind, inner = kind_of(item)
             if kind != "use":
-                yield item["name"], item
+                own[item["name"]] = self, item
                 continue
-            target = self.index.get(str(inner["id"]))
+            crate, target = self.resolve(inner["id"])
             if not inner["is_glob"]:
-                yield inner["name"], target
+                own[inner["name"]] = crate, target
             elif target is not None:
-                yield from self.exports(target)
+                globbed |= crate.exports(target)
+        return globbed | own
 
     def members(self, inner: Json) -> tuple[list[str], list[str]]:
         """The inherent functions and constants of a type that need no type arguments, and its fields."""
@@ -63,28 +83,31 @@ class Crate:
 
     def lines(self, path: str, module: Json) -> Iterator[str]:
         """The lines for a module and all that it contains."""
-        exports = dict(sorted(self.exports(module), key=lambda export: export[0]))
+        exports = dict(sorted(self.exports(module).items(), key=lambda export: export[0]))
         yield f"names!({path}: {' '.join(exports)});"
-        for name, item in exports.items():
+        for name, (crate, item) in exports.items():
             if item is None:
                 continue
             kind, inner = kind_of(item)
             if kind == "module":
-                yield from self.lines(f"{path}::{name}", item)
+                yield from crate.lines(f"{path}::{name}", item)
             if kind == "enum":
-                variants = " ".join(variant["name"] for variant in self.items(inner["variants"]))
+                variants = " ".join(variant["name"] for variant in crate.items(inner["variants"]))
                 yield f"names!({path}::{name}: {variants});"
             if kind in ("struct", "enum") and not is_generic(inner):
-                functions, fields = self.members(inner)
+                functions, fields = crate.members(inner)
                 if functions or fields:
                     yield f"members!({path}::{name}: {' '.join(functions)}; {' '.join(fields)});"
 
 
 def main() -> None:
     print("// Generated from rustdoc's JSON by .ci/public_paths.py. Never edit it: what was released stays.")
-    for file in sorted(sys.argv[1:]):
-        crate = Crate(Path(file))
-        for line in crate.lines(crate.root["name"], crate.root):
+    workspace: dict[str, Crate] = {}
+    for file in sys.argv[1:]:
+        crate = Crate(Path(file), workspace)
+        workspace[crate.root["name"]] = crate
+    for name in FACADES:
+        for line in workspace[name].lines(name, workspace[name].root):
             print(textwrap.fill(line.replace(" ;", ";").replace(" );", ");"), 130, subsequent_indent="    "))
 
 

@@ -8,10 +8,11 @@
 pub use loadgen_cluster::{access, link, pool};
 pub use loadgen_console::{self as say, signals};
 pub use loadgen_peer as peer;
+pub use loadgen_photos as photos;
 pub use loadgen_record::{calls, interval, limit, quantity, statistics};
 pub use loadgen_run::{self as run, injection, observe};
 pub use loadgen_scenario::{self as scenario, fault, history_checks};
-pub use loadgen_workload::{arrival, photos};
+pub use loadgen_workload::arrival;
 
 /// Starts and stops the nodes of a run, and disturbs them and their links.
 pub mod cluster {

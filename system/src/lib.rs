@@ -26,7 +26,8 @@ pub use veil_election::{self as election, balance};
 pub use veil_env as env;
 pub use veil_node as node;
 pub use veil_page as page;
-#[cfg(feature = "mutants")]
+// The platform can enable the feature in the crates below without this one.
+#[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub use veil_types::mutant;
 pub use veil_user as user;
 pub use veil_wire::{self as wire, alarm};

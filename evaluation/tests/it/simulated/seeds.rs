@@ -78,7 +78,7 @@ fn what_takes_another_process_is_refused() {
 
 /// Each scenario is named after a bug that a simulation has found, and has the seed that showed it.
 #[test]
-fn bugs_that_were_found_stay_mended() {
+fn bugs_that_were_found_stay_fixed() {
     let found = Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadgen/scenarios/found");
     let folder = tempfile::tempdir().unwrap();
     let mut count = 0;

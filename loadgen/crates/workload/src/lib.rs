@@ -15,7 +15,6 @@ mod hot;
 mod inbox;
 mod memory;
 mod names;
-pub mod photos;
 mod plan;
 mod published;
 mod register;

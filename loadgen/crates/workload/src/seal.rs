@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::atomic::AtomicU32};
 
 use bytes::Bytes;
+use loadgen_photos::Photo;
 use loadgen_record::{Call, Outcome, Reply};
 use rand::{Rng, RngExt};
 use tokio::time::Instant;
@@ -15,7 +16,6 @@ use crate::{
     Done, Operation, Planned, WorkloadState,
     fetch::Shared,
     outcome,
-    photos::Photo,
     published::{Published, Viewer},
 };
 

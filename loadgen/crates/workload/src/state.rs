@@ -10,6 +10,7 @@ use std::sync::{
 
 use loadgen_cluster::pool::Part;
 use loadgen_peer::{Libraries, identity::key_pair};
+use loadgen_photos::Photos;
 use loadgen_record::{Call, Outcome, Reply};
 use parking_lot::{Mutex, RwLock};
 use rand::{Rng, RngExt};
@@ -23,7 +24,6 @@ use veil_types::UserName;
 use crate::{
     Names,
     memory::Memory,
-    photos::Photos,
     published::{Gallery, NO_IMAGE, Published, Viewer},
 };
 

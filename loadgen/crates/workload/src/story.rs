@@ -10,6 +10,7 @@ use std::{
     sync::{Arc, atomic::AtomicU32},
 };
 
+use loadgen_photos::Photo;
 use loadgen_record::{Call, Outcome, Reply};
 use rand::{Rng, RngExt};
 use tokio::time::Instant;
@@ -23,7 +24,6 @@ use crate::{
     fetch::Fetch,
     grant::Grant,
     outcome,
-    photos::Photo,
     published::{NO_IMAGE, Published, Viewer},
     seal::Seal,
     view,

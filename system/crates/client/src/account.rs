@@ -288,9 +288,7 @@ impl Client {
         let challenge: Challenge = self.ask(Request::Challenge).deadline(deadline).await?;
         Ok(Proof::Signature { signature: challenge.answer(key, user, purpose, request), challenge })
     }
-}
 
-impl Client {
     /// Blocks a user.
     ///
     /// ```
@@ -330,9 +328,7 @@ impl Client {
             Ok(blocked)
         })
     }
-}
 
-impl Client {
     /// Draws a random invitation token.
     ///
     /// ```

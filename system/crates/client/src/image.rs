@@ -270,9 +270,7 @@ impl Client {
     pub fn views(&self, user: UserName, image: ImageId, after: Option<u64>) -> Call<'_, Vec<(u64, View)>> {
         self.read(question::Views { user, image, after })
     }
-}
 
-impl Client {
     /// Sets a user's keepers. This replaces the previous list.
     ///
     /// ```

@@ -3,19 +3,48 @@
 
 pub use tracing;
 
-/// `path` with `::` for its first `_`. `N` is its length plus 1.
-pub const fn public_path<const N: usize>(path: &str) -> [u8; N] {
-    let (path, mut public) = (path.as_bytes(), [b':'; N]);
-    let (mut read, mut written) = (0, 0);
-    while read < path.len() {
-        if path[read] == b'_' && read == written {
+/// The modules whose public path is not that of their crate, with `::` for `_`.
+const MOVED: [(&str, &str); 8] = [
+    ("veil_wire::alarm", "veil::alarm"),
+    ("veil_config", "veil::node"),
+    ("loadgen_docker", "loadgen::cluster::docker"),
+    ("loadgen_drivers", "loadgen::cluster"),
+    ("loadgen_photos", "loadgen::photos"),
+    ("loadgen_run::injection", "loadgen::injection"),
+    ("loadgen_run::live", "loadgen::live"),
+    ("loadgen_workload::generator", "loadgen::generator"),
+];
+
+/// The public path of a module, in a buffer, and its length.
+pub const fn public_path(module: &str) -> ([u8; 128], usize) {
+    let (mut start, mut rest, mut row) = ("", module, 0);
+    while row < MOVED.len() {
+        if starts_with(module, MOVED[row].0) {
+            (start, rest) = (MOVED[row].1, module.split_at(MOVED[row].0.len()).1);
+        }
+        row += 1;
+    }
+    let mut path = [b':'; 128];
+    path.split_at_mut(start.len()).0.copy_from_slice(start.as_bytes());
+    let (mut read, mut written) = (0, start.len());
+    while read < rest.len() {
+        // The positions are equal until the first `_` of a module that has not moved.
+        if rest.as_bytes()[read] == b'_' && read == written {
             written += 1;
         } else {
-            public[written] = path[read];
+            path[written] = rest.as_bytes()[read];
         }
         (read, written) = (read + 1, written + 1);
     }
-    public
+    (path, written)
+}
+
+const fn starts_with(text: &str, start: &str) -> bool {
+    let mut at = 0;
+    while at < start.len() && at < text.len() && text.as_bytes()[at] == start.as_bytes()[at] {
+        at += 1;
+    }
+    at == start.len()
 }
 
 /// Logs at a level. It is for the crates behind a facade, whose names begin with that of the facade and `_`.
@@ -23,8 +52,8 @@ pub const fn public_path<const N: usize>(path: &str) -> [u8; N] {
 #[macro_export]
 macro_rules! event {
     ($level:ident, $($event:tt)*) => {{
-        const PATH: [u8; module_path!().len() + 1] = $crate::log::public_path(module_path!());
-        const TARGET: &str = match str::from_utf8(&PATH) {
+        const PATH: &([u8; 128], usize) = &$crate::log::public_path(module_path!());
+        const TARGET: &str = match str::from_utf8(PATH.0.split_at(PATH.1).0) {
             Ok(target) => target,
             Err(_) => module_path!(),
         };
@@ -65,7 +94,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_first_underscore_is_a_separator() {
-        assert_eq!(&public_path::<22>("veil_peer::hash_cache"), b"veil::peer::hash_cache");
+    fn a_target_is_the_path_in_the_facade() {
+        for (module, target) in [
+            ("veil_peer::transfer::hash_cache", "veil::peer::transfer::hash_cache"),
+            ("veil_wire::alarm", "veil::alarm"),
+            ("loadgen_drivers::node_log", "loadgen::cluster::node_log"),
+        ] {
+            let (path, length) = public_path(module);
+            assert_eq!(str::from_utf8(&path[..length]), Ok(target));
+        }
     }
 }

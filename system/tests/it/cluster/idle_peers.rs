@@ -19,7 +19,7 @@ const LIMIT_KIB: u64 = 100_000;
 /// Longer than the interval between heartbeats.
 const IDLE: Duration = Duration::from_secs(3);
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_idle_peers_take_less_than_100_mb() {
     allow_many_connections();
     let node = Victim::start().await;

@@ -7,7 +7,7 @@ use super::{
     secured::{authority, client, issue, operator, three},
 };
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificates_are_renewed_under_a_cluster_that_goes_on() {
     let authority = authority();
     let mut nodes = three(&authority).await;

@@ -28,10 +28,12 @@ pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> 
     if in_flight == 0 || !reports.iter().any(is_broken) {
         return reports;
     }
-    // The recording has ended early. A limit is only broken if it would be even if all of these had been answered.
-    let mut at_best = run.clone();
+    // The recording has ended early. A limit is only broken if it would be even if all of these had been answered
+    // at its end.
+    let times = run.history.operations.iter().map(|operation| operation.done_ns().or(operation.sent_ns()));
+    let (end_ns, mut at_best) = (times.max().flatten(), run.clone());
     for operation in at_best.history.operations.iter_mut().filter(|operation| is_in_flight(operation)) {
-        *operation = operation.at(operation.sent_ns(), operation.sent_ns());
+        *operation = operation.at(operation.sent_ns(), end_ns);
         operation.outcome = OutcomeKind::Ok;
     }
     for (report, at_best) in reports.iter_mut().zip(evaluate_as_recorded(&at_best, failovers)) {

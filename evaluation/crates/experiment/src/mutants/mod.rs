@@ -189,6 +189,7 @@ enum Witness {
     /// A node that has ended by itself.
     Node,
     /// Simulations: in how many of them something was found.
+    #[serde(rename = "worlds")]
     Simulated,
 }
 

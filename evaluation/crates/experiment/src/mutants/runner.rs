@@ -12,7 +12,7 @@ use serde::Deserialize;
 use veil_types::mutant::{Mutant, VARIABLE};
 
 use super::{Fate, Finding, Scene, Witness};
-use crate::simulate::Played;
+use crate::simulate::SeedResult;
 
 /// How the last message of a failing node begins.
 const LAST_WORDS: [&str; 2] = ["panicked at", "this node cannot continue"];
@@ -92,7 +92,7 @@ struct Seeds {
     by_checks: u64,
     #[serde(default)]
     interrupted: bool,
-    first: Option<Played>,
+    first: Option<SeedResult>,
 }
 
 impl Seeds {
@@ -102,9 +102,9 @@ impl Seeds {
                 reason: format!("the worlds were interrupted after {}", self.seeds),
             };
         }
-        let Some(Played { seed, findings, .. }) = self.first else { return Fate::Survived };
+        let Some(SeedResult { seed, findings, .. }) = self.first else { return Fate::Survived };
         let count = Finding {
-            witness: Witness::Seeds,
+            witness: Witness::Simulated,
             by: format!("{} of {} worlds", self.broken, self.seeds),
             violations: self.by_checks,
             example: format!("seed {seed}"),

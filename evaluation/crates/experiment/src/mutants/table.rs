@@ -48,7 +48,7 @@ fn finding(Finding { witness, by, violations, .. }: &Finding) -> String {
         Witness::Check => format!("{by} ({violations})"),
         Witness::Limit => format!("the limit {by}"),
         Witness::Node => format!("a {by}"),
-        Witness::Seeds => format!("in {by}"),
+        Witness::Simulated => format!("in {by}"),
     }
 }
 
@@ -92,7 +92,7 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `seeds.md`: for each bug, the number of simulations that found it, in the format of `docs/evidence.md`.
+/// `worlds.md`: for each bug, the number of simulations that found it, in the format of `docs/evidence.md`.
 pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =
@@ -105,8 +105,8 @@ pub(super) fn seeds(rows: &[Row], count: u64) -> String {
             // There were no simulations.
             Fate::Inconclusive { .. } | Fate::NotPlayed { .. } => continue,
         };
-        let seeds = findings.iter().find(|finding| finding.witness == Witness::Seeds);
-        let first = findings.iter().filter(|finding| finding.witness != Witness::Seeds);
+        let seeds = findings.iter().find(|finding| finding.witness == Witness::Simulated);
+        let first = findings.iter().filter(|finding| finding.witness != Witness::Simulated);
         let first = first.map(|finding| code(&finding.by)).collect::<Vec<_>>().join(", ");
         row(
             &mut out,
@@ -176,7 +176,7 @@ mod tests {
         };
         let findings = vec![
             finding(Witness::Check, "quota", 2, "one"),
-            finding(Witness::Seeds, "3 of 40 worlds", 2, "seed 7"),
+            finding(Witness::Simulated, "3 of 40 worlds", 2, "seed 7"),
         ];
         let row = |mutant, fate| Row::new(mutant, Some(Scene::PowerCuts), fate, 21);
         let rows = [

@@ -6,6 +6,10 @@ use evaluation_analysis::{
     assessment::Assessment,
     failover::{Elect, Failover, node_list, words},
 };
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing, Text},
+    palette,
+};
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     quantity::{duration, thousands, time},
@@ -15,8 +19,6 @@ use loadgen_scenario::{FailoverFigure, OperationKind, OutcomeKind};
 
 use super::{
     Sketch,
-    drawing::{Anchor, Drawing, Text},
-    palette,
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},
     strip::{Note, Strip},

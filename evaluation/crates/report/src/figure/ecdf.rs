@@ -1,13 +1,15 @@
 //! Cumulative distributions for faults of the same type, with one panel per type and a common axis.
 
 use evaluation_analysis::{assessment::Assessment, failover::KindFigures};
+use evaluation_drawing::{
+    drawing::Drawing,
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{quantity::duration, statistics::Distribution};
 
 use super::{
     Sketch,
-    drawing::Drawing,
-    palette::{self, Ink},
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},
     strip::{Note, Strip},

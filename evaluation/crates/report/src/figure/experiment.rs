@@ -5,6 +5,10 @@
 use std::collections::BTreeMap;
 
 use evaluation_analysis::inference::Interval;
+use evaluation_drawing::{
+    drawing::Drawing,
+    palette::{self, Ink},
+};
 use loadgen_record::{
     quantity::{duration, thousands},
     statistics::Distribution,
@@ -12,10 +16,8 @@ use loadgen_record::{
 
 use super::{
     Sketch,
-    drawing::Drawing,
     ecdf::{self, Curve, Panel},
     overlay::heading,
-    palette::{self, Ink},
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds, nice},
 };

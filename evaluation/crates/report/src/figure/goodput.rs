@@ -2,13 +2,15 @@
 //! loads with several rates.
 
 use evaluation_analysis::{assessment::Assessment, failover::disturbed};
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing},
+    palette,
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::quantity::thousands;
 
 use super::{
     Sketch,
-    drawing::{Anchor, Drawing},
-    palette,
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, linear_ticks, nice},
 };

@@ -1,10 +1,12 @@
 //! A lane under the panels: a line from edge to edge, and a bar for as long as something lasts.
 
 use evaluation_analysis::failover::Failover;
-
-use super::{
+use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
     palette::{self, Ink},
+};
+
+use super::{
     plot::{self, LEFT, RIGHT},
     scale::Scale,
 };

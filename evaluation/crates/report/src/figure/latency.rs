@@ -6,12 +6,14 @@ use evaluation_analysis::{
     quantile_line::QuantileLine,
     series::BUCKET_S,
 };
+use evaluation_drawing::{
+    drawing::Drawing,
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::quantity::duration;
 
 use super::{
-    drawing::Drawing,
-    palette::{self, Ink},
     plot::{self, Mark, Plot},
     scale::Scale,
 };

@@ -1,12 +1,14 @@
 //! The lane of the timeline that shows the machine itself: the probe's syncs and timers, and the stalls.
 
 use evaluation_analysis::assessment::Assessment;
+use evaluation_drawing::{
+    drawing::Drawing,
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{MachineMetric, quantity::duration};
 
 use super::{
-    drawing::Drawing,
-    palette::{self, Ink},
     plot::{self, Mark, Plot},
     scale::Scale,
 };

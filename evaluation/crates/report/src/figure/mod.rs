@@ -2,18 +2,14 @@
 
 mod closeup;
 mod columns;
-mod drawing;
 mod ecdf;
 mod experiment;
-mod font;
 mod goodput;
 mod lane;
 mod latency;
 mod machine;
 mod nodes;
 mod overlay;
-mod paint;
-mod palette;
 mod percentiles;
 mod plot;
 mod quota;
@@ -31,6 +27,7 @@ pub use overlay::Trace;
 pub use paint::PaintError;
 
 use evaluation_analysis::assessment::Assessment;
+use evaluation_drawing::{drawing, paint, palette};
 use evaluation_run::{RunDirectory, parallel};
 
 /// The height of a line of text under a drawing, pixels.

@@ -1,6 +1,10 @@
 //! The state of the nodes, second by second: processor time, memory, how far they were behind, sealing tasks.
 
 use evaluation_analysis::{assessment::Assessment, failover::Failover};
+use evaluation_drawing::{
+    drawing::Drawing,
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     NodeSample,
@@ -10,8 +14,6 @@ use loadgen_record::{
 use super::{
     Sketch,
     columns::MAX_COLUMNS,
-    drawing::Drawing,
-    palette::{self, Ink},
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, nice},
 };

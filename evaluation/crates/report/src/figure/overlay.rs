@@ -6,17 +6,19 @@ use evaluation_analysis::{
     quantile_line::QuantileLine,
     series::BUCKET_S,
 };
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing, Text},
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::quantity::{duration, thousands};
 use loadgen_scenario::OutcomeKind;
 
 use super::{
     columns::{Column, columns},
-    drawing::{Anchor, Drawing, Text},
     ecdf::{self, Curve, Panel},
     lane::{self, Bar, LANE, Look},
     latency,
-    palette::{self, Ink},
     percentiles::{self, Part},
     plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},

@@ -3,6 +3,10 @@
 //! left, so the slowest ones are as visible as the others.
 
 use evaluation_analysis::{assessment::Assessment, failover::Failover};
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing},
+    palette::{self, Ink},
+};
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     quantity::{duration, thousands, time},
@@ -11,8 +15,6 @@ use loadgen_record::{
 
 use super::{
     Sketch,
-    drawing::{Anchor, Drawing},
-    palette::{self, Ink},
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},
 };

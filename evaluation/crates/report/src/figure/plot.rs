@@ -1,13 +1,13 @@
 //! One panel: axes, grid, bands, and a legend above.
 
 use evaluation_analysis::failover::Failover;
-use loadgen_record::quantity::duration;
-
-use super::{
+use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text, WIDTH},
     palette::{self, Ink},
-    scale::{Scale, decade_ticks, linear_ticks, logarithmic_ticks},
 };
+use loadgen_record::quantity::duration;
+
+use super::scale::{Scale, decade_ticks, linear_ticks, logarithmic_ticks};
 
 /// If there are more faults, they get no lines and words, which would cover the data.
 pub const MANY_FAULTS: usize = 24;

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 
 use evaluation_analysis::assessment::Assessment;
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing, Text},
+    palette,
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{NodeReadback, quantity::thousands};
 
 use super::{
     Sketch,
-    drawing::{Anchor, Drawing, Text},
-    palette,
     plot::{self, LEFT, Plot, RIGHT},
     scale::{Scale, nice},
 };

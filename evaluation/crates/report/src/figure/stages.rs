@@ -1,13 +1,15 @@
 //! Where a write spends its time: one bar per stage and node, up to the 99th percentile, with the median marked.
 
 use evaluation_analysis::assessment::Assessment;
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing},
+    palette,
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{StageSample, quantity::duration};
 
 use super::{
     Sketch,
-    drawing::{Anchor, Drawing},
-    palette,
     plot::{self, LEFT, Mark, Plot, RIGHT},
     scale::{Scale, logarithmic_bounds},
 };

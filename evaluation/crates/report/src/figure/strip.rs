@@ -1,10 +1,11 @@
 //! Notes above a panel, each above its subject, in as many rows as necessary to avoid overlaps.
 
-use super::{
+use evaluation_drawing::{
     drawing::{Anchor, Drawing, Text},
     palette::Ink,
-    plot::{LEFT, Plot, RIGHT},
 };
+
+use super::plot::{LEFT, Plot, RIGHT};
 
 /// How high one row is.
 pub const ROW: f64 = 19.0;
@@ -118,8 +119,10 @@ fn plot_down(drawing: &mut Drawing, plot: &Plot, x: f64, ink: Ink) {
 
 #[cfg(test)]
 mod tests {
+    use evaluation_drawing::{drawing::Shape, palette};
+
     use super::*;
-    use crate::figure::{drawing::Shape, palette, scale::Scale};
+    use crate::figure::scale::Scale;
 
     /// Draws notes above a panel from 0 to 100.
     fn drawn(notes: &[Note]) -> (Vec<Text>, Vec<Vec<(f64, f64)>>) {

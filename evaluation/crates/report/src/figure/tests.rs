@@ -1,12 +1,10 @@
 use evaluation_analysis::assessment::assess;
+use evaluation_drawing::drawing::{Shape, Text, WIDTH};
 use evaluation_run::synthetic::{SyntheticRun, fault, fault_event, leader, stage};
 use loadgen_record::{EventKind, STAGES, StageSample};
 use loadgen_scenario::Target;
 
-use super::{
-    drawing::{Shape, Text, WIDTH},
-    *,
-};
+use super::*;
 
 /// Three faults: one long, one short, one that never heals; the last two close together.
 fn many_faults() -> RunDirectory {
@@ -449,9 +447,9 @@ fn colours_of_runs_differ_and_can_be_read_on_white() {
 fn letters_come_from_the_bundled_font() {
     // An M of DejaVu Sans is 0.863 em wide. Another font here means that some crate turned on
     // `plotters/ttf`, which silences `ab_glyph`.
-    let width = font::text_width("M", 100.0, false);
+    let width = evaluation_drawing::font::text_width("M", 100.0, false);
     assert!((width - 86.3).abs() < 0.5, "{width}");
-    assert!(font::text_width("M", 100.0, true) > width + 5.0, "bold letters are wider");
+    assert!(evaluation_drawing::font::text_width("M", 100.0, true) > width + 5.0, "bold letters are wider");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! dark page a
 //! rule replaces each of them.
 
-use super::palette::{self, Ink};
+use evaluation_drawing::palette::{self, Ink};
 
 /// The number of nodes with a colour of their own: `--node-0` and so on.
 pub const NODES: usize = palette::NODES.len();

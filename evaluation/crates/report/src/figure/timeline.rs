@@ -13,6 +13,10 @@ use evaluation_analysis::{
     failover::{Failover, Unavailable, node_list, words},
     series::BUCKET_S,
 };
+use evaluation_drawing::{
+    drawing::{Anchor, Drawing, Shape, Text},
+    palette::{self, Ink},
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind, FIRST_PEER, process_name,
@@ -23,10 +27,8 @@ use loadgen_scenario::OutcomeKind;
 use super::{
     Sketch,
     columns::{Column, columns},
-    drawing::{Anchor, Drawing, Shape, Text},
     lane::{self, Bar, LANE, Look},
     latency, machine,
-    palette::{self, Ink},
     plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
     scale::{Scale, nice},
     strip::{Note, Strip},

@@ -38,12 +38,12 @@ pub use launch::{InProcess, Processes};
 pub use leader::{SetUpError, wait_for_leader};
 pub use message::{Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
 
+use loadgen_photos::PhotoError;
 use loadgen_record::{Counted, RecordError};
 use loadgen_scenario::ScenarioError;
 use loadgen_systems::SystemError;
 
 use self::{clock::ClockMismatch, recorder::Counters};
-use crate::photos::PhotoError;
 
 /// The interval between reports of the counts.
 pub const REPORT_PERIOD: Duration = Duration::from_millis(200);

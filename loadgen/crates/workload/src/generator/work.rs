@@ -7,6 +7,7 @@ use std::{
 };
 
 use loadgen_cluster::{access::Routed, pool::Part};
+use loadgen_photos::Photos;
 use loadgen_record::{Counted, LatencyLog, RecordError, file};
 use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
 use tokio::{
@@ -26,9 +27,7 @@ use super::{
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{
-    AnyOperation, Operation as _, Operations, Plan, Planned, WorkloadState, photos::Photos, population,
-};
+use crate::{AnyOperation, Operation as _, Operations, Plan, Planned, WorkloadState, population};
 
 /// The maximum time after the last stage in which operations can still be answered, whatever their timeout is.
 const LAST_ANSWERS: Duration = Duration::from_secs(30);

@@ -109,12 +109,13 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use loadgen_cluster::pool::Part;
+    use loadgen_photos::Photos;
     use loadgen_scenario::OperationKind;
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::{Names, photos::Photos, published::Published};
+    use crate::{Names, published::Published};
 
     /// A workload state with this many images. Consecutive images belong to different users.
     fn state(users: u32, images: u32) -> WorkloadState {

@@ -64,9 +64,7 @@ impl Directory {
         });
         images.take(limit.min(PAGE_LIMIT)).collect()
     }
-}
 
-impl Directory {
     /// The sessions of a user that have not expired at `now_ms`, in milliseconds since the Unix epoch.
     pub fn sessions(&self, user: &UserName, now_ms: u64) -> Vec<(SessionId, Session)> {
         self.sessions_of(user)

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 
 /// The maximum number of users to whom one image can be granted.
 pub const MAX_GRANTS: usize = 48;
+const _: () =
+    assert!(MAX_GRANTS <= 48, "a test of `veil-crypto` shows that 48 grants fit into a permission block");
 /// The maximum number of views in one grant.
 pub const MAX_VIEWS: u32 = 1_000_000;
 

@@ -63,9 +63,7 @@ impl Directory {
             self.sessions_by_user.remove(&(session.user, id));
         }
     }
-}
 
-impl Directory {
     /// The registration policy.
     pub fn registration(&self) -> RegistrationPolicy {
         self.registration.unwrap_or_default()

@@ -85,9 +85,7 @@ impl ClientService {
             ChangeError::Unconfirmed(reason) => ServiceError::Unconfirmed(reason),
         }
     }
-}
 
-impl ClientService {
     pub(crate) fn status(&self) -> NodeStatus {
         let progress = self.consensus.progress();
         let (users, images) = self.consensus.directory().counts();
@@ -147,9 +145,7 @@ impl ClientService {
             BarrierError::Unconfirmed(reason) => ServiceError::Unconfirmed(reason),
         }
     }
-}
 
-impl ClientService {
     /// Tells a coordinator which tasks this node is working on.
     pub(super) async fn tell_work(&self, actor: Actor) -> Answer {
         self.authorise(actor, &Permission::Operator).await?;

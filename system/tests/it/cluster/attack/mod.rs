@@ -2,7 +2,7 @@
 //!
 //! Attacks on memory and processor time run against a node in its own process ([`victim`]), and are measured:
 //!
-//!     cargo test --release -p veil --test cluster -- attack::on_a_node --nocapture --test-threads 1
+//!     cargo test --release -p veil --test it -- cluster::attack::on_a_node --nocapture --test-threads 1
 
 mod on_a_node;
 pub mod victim;
@@ -95,7 +95,7 @@ fn forgeries() -> Vec<ClusterRequest> {
     vec![vote, heartbeat, propose]
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forged_messages_of_nodes_are_not_even_read() {
     let scene = Scene::begin().await;
     let term = scene.term().await;
@@ -150,7 +150,7 @@ async fn forged_messages_of_nodes_are_not_even_read() {
     scene.end(term).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_shows_a_nodes_certificate_is_heard() {
     // Checks that the forgeries above are refused because of their sender, not because of their content.
     let authority = authority();
@@ -180,7 +180,7 @@ async fn certain(ask: impl AsyncFn() -> Result<(), ClientError>) -> ClientError 
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_an_operator_changes_the_members() {
     let scene = Scene::begin().await;
     let (term, stranger) = (scene.term().await, client(&scene.authority, &scene.nodes));
@@ -195,7 +195,7 @@ async fn only_an_operator_changes_the_members() {
     scene.end(term).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lengths_that_nobody_can_have_meant_end_their_own_connection() {
     let scene = Scene::begin().await;
     let term = scene.term().await;
@@ -225,7 +225,7 @@ async fn lengths_that_nobody_can_have_meant_end_their_own_connection() {
     scene.end(term).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_fits_no_frame_between_nodes_never_gets_into_the_log() {
     let scene = Scene::begin().await;
     let term = scene.term().await;
@@ -251,7 +251,7 @@ async fn a_change_that_fits_no_frame_between_nodes_never_gets_into_the_log() {
     scene.end(term).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_half_open_connections_are_in_nobodys_way() {
     const MANY: usize = 10_000;
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
@@ -272,7 +272,7 @@ async fn ten_thousand_half_open_connections_are_in_nobodys_way() {
     drop(open);
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_sends_a_byte_a_second_is_given_up() {
     let scene = Scene::begin().await;
     let term = scene.term().await;
@@ -303,7 +303,7 @@ async fn who_sends_a_byte_a_second_is_given_up() {
     scene.end(term).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_never_reads_is_given_up() {
     let scene = Scene::begin().await;
     let term = scene.term().await;

@@ -54,7 +54,7 @@ async fn answer(frames: &mut FrameStream) -> Option<Answer> {
     from_frame::<Envelope<Answer>>(&frame).ok().map(|envelope| envelope.body)
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_frame_of_a_stranger_is_not_kept_and_one_that_would_grow_is_not_decoded() {
     Victim::withstands("large frames of a stranger", async |victim| {
         // The frame declares its length, and is refused at once, unread.
@@ -89,7 +89,7 @@ async fn a_large_frame_of_a_stranger_is_not_kept_and_one_that_would_grow_is_not_
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_user_sends_no_more_than_what_a_request_needs() {
     Victim::withstands("large frames of a user", async |victim| {
         let (_, token) = victim.user("mallory").await;
@@ -114,7 +114,7 @@ async fn a_user_sends_no_more_than_what_a_request_needs() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn frames_that_never_end_wait_for_memory_in_turn() {
     Victim::withstands("100 unfinished frames of 16 MiB", async |victim| {
         let (_, token) = victim.user("mallory").await;
@@ -139,7 +139,7 @@ async fn frames_that_never_end_wait_for_memory_in_turn() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_nobody_reads_are_not_piled_up() {
     Victim::withstands("180 seals of 2 MB that nobody reads", async |victim| {
         let (_, token) = victim.user("mallory").await;
@@ -174,7 +174,7 @@ async fn answers_that_nobody_reads_are_not_piled_up() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_opens_all_connections_takes_them_from_themselves() {
     Victim::withstands("4,200 greeted connections", async |victim| {
         let mut open = Vec::new();
@@ -189,7 +189,7 @@ async fn whoever_opens_all_connections_takes_them_from_themselves() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn health_checks_are_answered_among_slow_connections() {
     Victim::withstands("300 slow connections over HTTP", async |victim| {
         let mut slow = Vec::new();
@@ -209,7 +209,7 @@ async fn health_checks_are_answered_among_slow_connections() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn handshakes_on_the_nodes_port_are_not_rafts_business() {
     Victim::withstands("2,000 handshakes on the nodes' port", async |victim| {
         let before = [victim.processor_time("veil-raft"), victim.processor_time("veil-serve")];
@@ -231,7 +231,7 @@ async fn handshakes_on_the_nodes_port_are_not_rafts_business() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wrong_signatures_shut_nobody_out() {
     Victim::withstands("200 wrong signatures in a user's name", async |victim| {
         let stranger = victim.client(None);
@@ -251,7 +251,7 @@ async fn wrong_signatures_shut_nobody_out() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wrong_passwords_for_some_shut_no_others_out() {
     Victim::withstands("wrong passwords for three users", async |victim| {
         let password = |text: &str| Credential::Password(Password::try_from(text.to_owned()).unwrap());
@@ -284,7 +284,7 @@ async fn wrong_passwords_for_some_shut_no_others_out() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn registrations_of_strangers_are_few_and_those_of_operators_are_not() {
     Victim::withstands("5,000 registrations", async |victim| {
         let stranger = victim.client(None);
@@ -319,7 +319,7 @@ async fn registrations_of_strangers_are_few_and_those_of_operators_are_not() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_user_may_be_online_with_every_device_and_all_that_it_may_offer() {
     Victim::withstands("a user online with 32 devices and 32,000 offers", async |victim| {
         let (mallory, _) = victim.user("mallory").await;

@@ -141,3 +141,15 @@ fn operations_in_flight_when_the_recording_ended_break_no_limit() {
     assert_eq!(outcome_with(|_| None), ["inconclusive"; 2]);
     assert_eq!(outcome_with(Operation::done_ns), ["fail"; 2], "these have timed out");
 }
+
+#[test]
+fn operations_in_flight_do_not_excuse_slow_answers() {
+    let mut run = SyntheticRun::leader_kill().run();
+    let answered = run.history.operations.len() / 3;
+    for operation in &mut run.history.operations[answered..] {
+        *operation = operation.at(operation.sent_ns(), None);
+        operation.outcome = OutcomeKind::Unknown;
+    }
+    let reports = judge(run, vec![Limit::parse("p50 < 500us", 1).unwrap()]);
+    assert_eq!(outcome(&reports[0]), "fail", "{reports:?}");
+}

@@ -153,7 +153,7 @@ async fn inbox(client: &Client, user: &str) -> (Vec<Notice>, u64) {
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_grants_thousands_of_images_is_shown_last_and_held_to_what_strangers_may() {
     Victim::withstands("10,050 grants of a new user to one other", async |victim| {
         let (ben, _) = victim.user("ben").await;
@@ -199,7 +199,7 @@ async fn whoever_grants_thousands_of_images_is_shown_last_and_held_to_what_stran
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_floods_an_inbox_takes_the_place_of_their_own_notices() {
     Victim::withstands("10,050 notices of a new user for one other", async |victim| {
         let (ben, _) = victim.user("ben").await;
@@ -244,7 +244,7 @@ async fn whoever_floods_an_inbox_takes_the_place_of_their_own_notices() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_who_ask_to_join_keep_nobody_out() {
     Victim::withstands("1,020 new users of 17 addresses who ask to join", async |victim| {
         let (ben, _) = victim.user("ben").await;
@@ -279,7 +279,7 @@ async fn a_thousand_who_ask_to_join_keep_nobody_out() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn twelve_hundred_requests_for_views_keep_nobody_out() {
     Victim::withstands("1,200 requests of 60 new users for views", async |victim| {
         let (ben, _) = victim.user("ben").await;
@@ -310,7 +310,7 @@ async fn twelve_hundred_requests_for_views_keep_nobody_out() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_is_blocked_can_neither_grant_nor_ask_however_often() {
     Victim::withstands("11,000 grants and requests of a user who is blocked", async |victim| {
         let (ben, _) = victim.user("ben").await;
@@ -347,7 +347,7 @@ async fn whoever_is_blocked_can_neither_grant_nor_ask_however_often() {
     .await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn users_online_with_all_that_they_may_have_leave_room_for_others() {
     Victim::withstands("60 users online with 1,920 devices and 1,920,000 offers", async |victim| {
         let (erin, _) = victim.user("erin").await;

@@ -9,7 +9,7 @@ use image::{
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Photo, Photos, scene::Scene};
+use crate::{Photo, Photos, scene::Scene};
 
 /// The usual quality of cameras and messengers.
 const JPEG_QUALITY: u8 = 80;
@@ -50,9 +50,7 @@ impl Photos {
         });
         Self { photos }
     }
-}
 
-impl Photos {
     /// A single photo that takes next to no time to seal.
     pub fn tiny(seed: u64) -> Self {
         Self { photos: vec![photo(seed, 0, (32, 24, 0.2, Format::Png))] }

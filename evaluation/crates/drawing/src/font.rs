@@ -7,8 +7,8 @@ use plotters::style::{FontDesc, FontFamily, FontStyle, register_font};
 
 /// Where SVG viewers look for letters, in this order; `plotters` knows the bundled font by this name too.
 const FAMILY: &str = "DejaVu Sans, Verdana, sans-serif";
-static REGULAR: &[u8] = include_bytes!("../../../../fonts/DejaVuSans.ttf");
-static BOLD: &[u8] = include_bytes!("../../../../fonts/DejaVuSans-Bold.ttf");
+static REGULAR: &[u8] = include_bytes!("../../../fonts/DejaVuSans.ttf");
+static BOLD: &[u8] = include_bytes!("../../../fonts/DejaVuSans-Bold.ttf");
 
 /// `ab_glyph` scales a font by the sum of ascent and descent, which is this many em for DejaVu Sans.
 pub const BITMAP_SIZE: f64 = 1.164;

@@ -13,7 +13,7 @@ use plotters::{
 };
 use plotters_backend::{BackendColor, BackendStyle, DrawingBackend};
 
-use super::{
+use crate::{
     drawing::{Anchor, Drawing, Shape, Text, WIDTH},
     font,
     palette::Ink,
@@ -152,7 +152,7 @@ fn paint<B: DrawingBackend>(backend: &mut B, drawing: &Drawing, brush: &Brush) -
     let at = |(x, y): (f64, f64)| (px(x), px(y));
     backend.ensure_prepared().map_err(failed)?;
     let paper = [0.0, 0.0, WIDTH, drawing.height];
-    let background = Shape::Rect(paper, super::palette::PAPER);
+    let background = Shape::Rect(paper, crate::palette::PAPER);
     for shape in std::iter::once(&background).chain(&drawing.shapes) {
         match shape {
             Shape::Rect([x0, y0, x1, y1], ink) => {

@@ -5,7 +5,7 @@ use image::RgbImage;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::noise::{at, cloud, mix, step, value};
+use crate::noise::{at, cloud, mix, step, value};
 
 type Colour = [f32; 3];
 
@@ -13,7 +13,7 @@ type Colour = [f32; 3];
 const EDGE: (f32, f32) = (-0.001, 0.002);
 
 /// The parameters of a scene. Lengths are relative to the picture's height.
-pub(super) struct Scene {
+pub(crate) struct Scene {
     seed: u32,
     zenith: Colour,
     haze: Colour,
@@ -65,7 +65,7 @@ fn colour(rng: &mut ChaCha8Rng, from: Colour, to: Colour) -> Colour {
 
 impl Scene {
     /// Draws a scene. `detail`, from 0 to 1, is the amount of detail: from fog to foliage.
-    pub(super) fn draw(rng: &mut ChaCha8Rng, detail: f32) -> Self {
+    pub(crate) fn draw(rng: &mut ChaCha8Rng, detail: f32) -> Self {
         let layers = 3 + (detail * 3.0) as u32;
         let hills = (0..layers).map(|layer| {
             let far = 1.0 - (layer + 1) as f32 / layers as f32;
@@ -109,7 +109,7 @@ impl Scene {
     }
 
     /// The scene in `width` x `height` pixels.
-    pub(super) fn render(&self, width: u32, height: u32) -> RgbImage {
+    pub(crate) fn render(&self, width: u32, height: u32) -> RgbImage {
         // Everything that only depends on the column.
         let outlines: Vec<Vec<f32>> = (0..width).map(|x| self.outline(x as f32 / height as f32)).collect();
         RgbImage::from_fn(width, height, |x, y| {

@@ -2,7 +2,7 @@
 
 use evaluation_run::escape;
 
-use super::palette::Ink;
+use crate::palette::Ink;
 
 /// How wide every figure is, pixels.
 pub const WIDTH: f64 = 1200.0;
@@ -40,7 +40,7 @@ pub struct Text {
 impl Text {
     /// Its left and right edge.
     pub fn extent(&self) -> (f64, f64) {
-        let width = super::font::text_width(&self.text, self.size, self.bold);
+        let width = crate::font::text_width(&self.text, self.size, self.bold);
         match self.anchor {
             Anchor::Start => (self.x, self.x + width),
             Anchor::Middle => (self.x - width / 2.0, self.x + width / 2.0),
@@ -74,20 +74,24 @@ pub struct Drawing {
 }
 
 impl Drawing {
-    pub(super) fn new() -> Self {
+    #[doc(hidden)]
+    pub fn new() -> Self {
         Self { height: 0.0, shapes: Vec::new() }
     }
 
-    pub(super) fn rect(&mut self, x0: f64, y0: f64, x1: f64, y1: f64, ink: Ink) {
+    #[doc(hidden)]
+    pub fn rect(&mut self, x0: f64, y0: f64, x1: f64, y1: f64, ink: Ink) {
         self.shapes.push(Shape::Rect([x0, y0, x1, y1], ink));
     }
 
-    pub(super) fn line(&mut self, points: Vec<(f64, f64)>, width: f64, ink: Ink) {
+    #[doc(hidden)]
+    pub fn line(&mut self, points: Vec<(f64, f64)>, width: f64, ink: Ink) {
         self.shapes.push(Shape::Line(points, width, ink));
     }
 
     /// A dashed line: `on` pixels drawn, `off` pixels left out.
-    pub(super) fn dashes(&mut self, points: &[(f64, f64)], (on, off): (f64, f64), width: f64, ink: Ink) {
+    #[doc(hidden)]
+    pub fn dashes(&mut self, points: &[(f64, f64)], (on, off): (f64, f64), width: f64, ink: Ink) {
         let (mut left, mut drawing) = (on, true);
         let mut dash: Vec<(f64, f64)> = points.first().copied().into_iter().collect();
         for pair in points.windows(2) {
@@ -115,12 +119,14 @@ impl Drawing {
         }
     }
 
-    pub(super) fn dot(&mut self, at: (f64, f64), radius: f64, ink: Ink) {
+    #[doc(hidden)]
+    pub fn dot(&mut self, at: (f64, f64), radius: f64, ink: Ink) {
         self.shapes.push(Shape::Dot(at, radius, ink));
     }
 
     /// Adds a piece of a line between two gaps, or a dot if it has one point. Empties `piece`.
-    pub(super) fn piece(&mut self, piece: &mut Vec<(f64, f64)>, width: f64, ink: Ink) {
+    #[doc(hidden)]
+    pub fn piece(&mut self, piece: &mut Vec<(f64, f64)>, width: f64, ink: Ink) {
         match piece.as_slice() {
             [] => {}
             [lone] => self.dot(*lone, width, ink),
@@ -129,19 +135,22 @@ impl Drawing {
         piece.clear();
     }
 
-    pub(super) fn text(&mut self, mut text: Text) {
+    #[doc(hidden)]
+    pub fn text(&mut self, mut text: Text) {
         // XML cannot contain control characters.
         text.text = escape::line(&text.text);
         self.shapes.push(Shape::Text(text));
     }
 
     /// Adds a line of text in the usual size.
-    pub(super) fn say(&mut self, text: impl Into<String>, (x, y): (f64, f64), anchor: Anchor, ink: Ink) {
+    #[doc(hidden)]
+    pub fn say(&mut self, text: impl Into<String>, (x, y): (f64, f64), anchor: Anchor, ink: Ink) {
         self.text(Text { text: text.into(), x, y, size: 12.0, bold: false, anchor, ink });
     }
 
     /// Adds a bold line of text.
-    pub(super) fn head(&mut self, text: impl Into<String>, (x, y): (f64, f64), size: f64) {
+    #[doc(hidden)]
+    pub fn head(&mut self, text: impl Into<String>, (x, y): (f64, f64), size: f64) {
         self.text(Text {
             text: text.into(),
             x,
@@ -149,7 +158,7 @@ impl Drawing {
             size,
             bold: true,
             anchor: Anchor::Start,
-            ink: super::palette::TEXT,
+            ink: crate::palette::TEXT,
         });
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use image::{ImageFormat, ImageReader};
 
-use super::{Photo, Photos};
+use crate::{Photo, Photos};
 
 /// Maximum size of a file, bytes.
 const MAX_FILE: u64 = 16 << 20;
