@@ -100,7 +100,7 @@ fn what_is_not_a_photo_is_named() {
     assert!(Photos::from_folder(&folder.path().join("none")).is_err());
 }
 
-/// `cargo test -p loadgen-workload show_photos -- --ignored --nocapture` writes the set to a folder, to be looked at.
+/// `cargo test -p loadgen-photos show_photos -- --ignored --nocapture` writes the set to a folder, to be looked at.
 #[test]
 #[ignore = "writes files for a person to look at"]
 fn show_photos() {

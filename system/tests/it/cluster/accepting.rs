@@ -39,7 +39,7 @@ fn sealed(title: &str, grants: &[(UserName, u32)], group_grants: &[(GroupName, u
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_images_for_a_group_are_accepted_however_many_they_are() {
     let cluster = Cluster::start(1, RaftConfig::default()).await;
     let client = cluster.client();

@@ -37,7 +37,7 @@ fn request_at(client: &Client, ahead_ms: i64) -> RequestId {
     RequestId::new(system_clock()().saturating_add_signed(ahead_ms), client.request_id().0)
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_clock_goes_wrong_hands_over_and_nobody_notices() {
     for ahead_ms in [YEAR_MS, -YEAR_MS] {
         let mut cluster = Cluster::start(3, RaftConfig::default()).await;

@@ -66,7 +66,7 @@ async fn no_request_fails_while_the_leadership_is_transferred() {
     load.end().await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_fails_while_leaders_are_stopped_and_started() {
     let mut cluster = Cluster::start(3, RaftConfig::default()).await;
     let load = Load::begin(&cluster).await;

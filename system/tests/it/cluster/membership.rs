@@ -296,7 +296,7 @@ impl Service for OnlyPolite {
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_does_not_catch_up_is_no_member_and_the_others_go_on() {
     let cluster = Cluster::start(3, steady()).await;
     let client = cluster.client();

@@ -23,7 +23,7 @@ async fn a_cluster_has_the_quotas_it_was_founded_with_until_an_operator_sets_oth
     let anna = join(&client, "anna").await;
     // The founder sets the quotas once there is a leader.
     while client.operator().limits().deadline(soon()).await.unwrap().quotas != founded {
-        tokio::task::yield_now().await;
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
     let seal = async |anna: &veil::client::Client| {
         anna.seal(name("anna"), BTreeMap::new(), photo()).deadline(soon()).await.map(drop)

@@ -136,7 +136,7 @@ async fn a_node_that_is_cut_off_does_not_answer_from_what_it_has() {
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stale_reads_are_answered_by_whoever_is_cut_off_and_tell_their_age() {
     let cluster = Cluster::start(3, RaftConfig::default()).await;
     let client = cluster.client();

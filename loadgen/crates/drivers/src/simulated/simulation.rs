@@ -186,6 +186,6 @@ mod tests {
         };
         let (before, after) = in_simulation(1, |_| {}, noted).unwrap();
         assert_eq!(before, None);
-        assert!(after.contains("world.rs") && after.ends_with(": first"), "{after}");
+        assert!(after.contains(file!()) && after.ends_with(": first"), "{after}");
     }
 }

@@ -101,7 +101,7 @@ async fn who_was_put_back_and_is_removed_is_told_of_no_more() {
 }
 
 /// Only the leader and the node with the old copy had an acknowledged entry, and the leader is down.
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_was_put_back_elects_nobody_who_lacks_what_it_was_heard_to_hold() {
     let Copied { mut cluster, copy, term, leader, old, other: behind } = Copied::start().await;
     cluster.write(100).await;

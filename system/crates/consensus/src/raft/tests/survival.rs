@@ -55,7 +55,7 @@ async fn where_every_sync_takes_longer_than_the_lease_somebody_is_elected_all_th
     cluster.converge().await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_hangs_hands_over_and_is_not_elected_before_it_works() {
     let timing = Timing { disk_timeout: Duration::from_millis(300), ..Timing::default() };
     let cluster = Cluster::start(timing, Duration::ZERO).await;
@@ -209,7 +209,7 @@ async fn after_a_transfer_that_failed_the_next_candidate_is_tried() {
     assert_eq!(leader, next);
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_makes_room_for_a_node_whose_disk_hangs() {
     let timing = Timing { disk_timeout: Duration::from_millis(300), ..steady() };
     let cluster = Cluster::start(timing, Duration::ZERO).await;
@@ -305,7 +305,7 @@ async fn a_follower_that_reads_slowly_gets_a_snapshot_when_the_leader_has_let_go
     cluster.converge().await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_was_away_catches_up_while_writing_goes_on() {
     let timing = frugal();
     let mut cluster = Cluster::start(timing, Duration::ZERO).await;
