@@ -183,8 +183,9 @@ fn stripped(program: &Path) -> io::Result<Vec<u8>> {
     let folder = std::env::temp_dir().join(format!("veil-strip-{}", std::process::id()));
     std::fs::create_dir_all(&folder)?;
     let to = folder.join("veil");
-    let run =
-        std::process::Command::new("strip").arg("--strip-debug").arg("-o").arg(&to).arg(program).status();
+    // The names of functions are a third of a development build, and the engine takes seconds to import them.
+    let what = if cfg!(debug_assertions) { "--strip-all" } else { "--strip-debug" };
+    let run = std::process::Command::new("strip").arg(what).arg("-o").arg(&to).arg(program).status();
     let read = match run {
         Ok(status) if status.success() => std::fs::read(&to),
         Ok(status) => Err(io::Error::other(format!("strip: {status}"))),

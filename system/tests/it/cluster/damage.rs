@@ -164,7 +164,7 @@ async fn a_leader_whose_disk_is_full_lies_to_nobody_and_comes_back() {
     fill_the_disk_of(true).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_does_not_start_from_a_damaged_folder_and_says_how_to_rejoin() {
     let mut cluster = Cluster::start(3, RaftConfig { snapshot_every: 32, ..RaftConfig::default() }).await;
     let client = cluster.client();

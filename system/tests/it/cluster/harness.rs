@@ -174,10 +174,6 @@ impl Cluster {
 
     pub async fn stop_node(&mut self, id: u64) {
         self.nodes.remove(&id).unwrap().stop().await;
-        if executor::is_simulated() {
-            // There, `stop` cannot wait for the tasks that hold the folder. They have ended once the clock has moved on.
-            tokio::time::sleep(SIMULATED_SYNC * 10).await;
-        }
     }
 
     /// Kills a node abruptly.

@@ -84,12 +84,12 @@ async fn two_of_three_are_lost(raft: RaftConfig, written: u32) {
     register(&client, "at-last", soon()).await.unwrap();
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_of_three_are_lost_and_the_third_serves_and_grows_to_three() {
     two_of_three_are_lost(RaftConfig::default(), 40).await;
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_survivor_that_has_a_snapshot_serves_as_well() {
     two_of_three_are_lost(RaftConfig { snapshot_every: 32, keep_entries: 32, ..RaftConfig::default() }, 150)
         .await;
@@ -150,7 +150,7 @@ async fn a_folder_with_another_history_is_not_taken_in() {
     }
 }
 
-#[test_support::simulated]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_folder_that_a_cluster_cannot_be_recovered_from_is_refused() {
     let mut cluster = Cluster::start(1, RaftConfig::default()).await;
     let client = cluster.client();

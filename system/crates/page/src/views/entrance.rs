@@ -32,7 +32,7 @@ pub async fn show(State(app): State<Arc<App>>) -> Html<String> {
             body data-entrance {
                 main {
                     h1 { "Veil" }
-                    p #sentence role="status" {}
+                    p #said role="status" {}
                     noscript { p { (text("access.needs_script")) } }
                 }
             }

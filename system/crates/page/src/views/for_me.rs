@@ -101,7 +101,7 @@ fn offered(line: &Listing, is_here: bool) -> Markup {
     html! {
         @if left == 0 {
             @if is_here {
-                a.cover href={ "cover/" (line.image) } data-sentence=(text("for_me.only_cover")) aria-label=(spoken(text("for_me.cover"), &image)) { (text("for_me.cover")) }
+                a.cover href={ "cover/" (line.image) } data-said=(text("for_me.only_cover")) aria-label=(spoken(text("for_me.cover"), &image)) { (text("for_me.cover")) }
             }
             form data-to="request" {
                 input type="hidden" name="image" value=(line.image);

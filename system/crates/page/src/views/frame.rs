@@ -111,7 +111,7 @@ fn page(app: &App, tab: Tab, unread: usize, content: &Markup) -> Markup {
                     (content)
                     noscript { p { (text("frame.no_script")) } }
                 }
-                p #sentence role="status" {}
+                p #said role="status" {}
                 dialog #sure aria-labelledby="sure-text" {
                     p #sure-text {}
                     button type="button" value="yes" { (text("frame.yes")) }
