@@ -1,4 +1,5 @@
 //! Synthetic runs for tests, which need no cluster.
+#![allow(clippy::unwrap_used, clippy::should_implement_trait, reason = "only tests use it")]
 
 pub mod generated;
 mod leader_kill;
