@@ -76,7 +76,7 @@ impl Client {
     /// The session token that this client uses, if any.
     ///
     /// ```
-    /// # use crate::Client;
+    /// # use veil::client::Client;
     /// # fn example(client: Client) {
     /// println!("logged in: {}", client.session().is_some());
     /// # }
@@ -88,7 +88,7 @@ impl Client {
     /// Draws a random session token.
     ///
     /// ```
-    /// # use crate::{Client, NewSession};
+    /// # use veil::client::{Client, NewSession};
     /// # fn example(client: Client) {
     /// let (token, device) = (client.draw_token(), "laptop".to_owned());
     /// let session = NewSession { token, device, lifetime_ms: 60_000 };
@@ -249,7 +249,7 @@ impl Client {
     /// confirms the session.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// println!("this is the cluster {}", client.keys().await?.cluster);
     /// # Ok(())

@@ -64,7 +64,7 @@ impl<'a, T> Call<'a, T> {
     /// Sets the request id, which must not have been used for another request. By default, a new one is drawn.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// let request = client.request_id();
     /// client.keys().request(request).await?;
@@ -78,7 +78,7 @@ impl<'a, T> Call<'a, T> {
     /// Sets the deadline. The default is [`DEFAULT_TIMEOUT`] from now.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(5);
     /// client.groups(None).deadline(deadline).await?;
@@ -97,7 +97,7 @@ impl<'a, T> Call<'a, T> {
     /// Sets the deadline, counted from now.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// client.keys().timeout(std::time::Duration::from_secs(5)).await?;
     /// # Ok(())
@@ -188,7 +188,7 @@ impl Staleness {
     /// did not know the age.
     ///
     /// ```
-    /// # use crate::Staleness;
+    /// # use veil::client::Staleness;
     /// # fn example(staleness: Staleness) {
     /// println!("as of {:?} ago", staleness.at_most());
     /// # }

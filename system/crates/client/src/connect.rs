@@ -33,7 +33,7 @@ impl Client {
     /// several, separated by commas. One reachable node is enough.
     ///
     /// ```no_run
-    /// use crate::{AuthorityCertificate, Client, Trust};
+    /// use veil::client::{AuthorityCertificate, Client, Trust};
     ///
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -98,7 +98,7 @@ impl ClientError {
     /// Whether the cluster did not answer in time. The same request may succeed later.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// match client.groups(None).await {
     ///     Err(error) if error.is_unanswered() => println!("try again later: {error}"),

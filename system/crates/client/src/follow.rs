@@ -261,7 +261,7 @@ impl Client {
     /// The leadership as this client knows it. The receiver is notified of changes.
     ///
     /// ```
-    /// # use crate::Client;
+    /// # use veil::client::Client;
     /// # async fn example(client: Client) {
     /// let mut leadership = client.leadership();
     /// while leadership.changed().await.is_ok() {
@@ -277,7 +277,7 @@ impl Client {
     /// the deadline passes.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// let (term, leader) = client.leader().await?;
     /// println!("node {} leads in term {term}", leader.id);

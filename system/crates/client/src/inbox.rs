@@ -73,7 +73,7 @@ impl Client {
     /// [`NEWS_TIMEOUT_MS`] and may return an empty page. Fails after a few seconds if no node answers any more.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(ben: Client) -> Result<(), ClientError> {
     /// let mut last = None;
     /// loop {

@@ -2,7 +2,7 @@
 //! request under the same id until the outcome is certain or the deadline has passed.
 //!
 //! ```no_run
-//! use crate::{AuthorityCertificate, Client, Trust};
+//! use veil::client::{AuthorityCertificate, Client, Trust};
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -203,7 +203,7 @@ impl Client {
     /// The addresses that this client was given.
     ///
     /// ```
-    /// # use Client;
+    /// # use veil::client::Client;
     /// # fn example(client: Client) {
     /// println!("{}", client.nodes().join(", "));
     /// # }

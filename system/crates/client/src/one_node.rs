@@ -15,7 +15,7 @@ use crate::{AskError, Client, call::FromReply, follow::WATCH_TIMEOUT};
 ///
 /// ```
 /// # use std::time::Duration;
-/// # use crate::{AskError, Client};
+/// # use veil::client::{AskError, Client};
 /// # async fn example(client: Client) -> Result<(), AskError> {
 /// for address in client.nodes() {
 ///     let (applied, hash) = client.node(address).hash(Duration::from_secs(1)).await?;
@@ -34,7 +34,7 @@ impl Client {
     /// Selects the node at an address, which need not be one of [those that the client was given](Self::nodes).
     ///
     /// ```
-    /// # use crate::{AskError, Client};
+    /// # use veil::client::{AskError, Client};
     /// # async fn example(client: Client) -> Result<(), AskError> {
     /// let status = client.node("localhost:7101").status(std::time::Duration::from_secs(1)).await?;
     /// println!("{status:?}");

@@ -23,7 +23,7 @@ fn time_to_catch_up(deadline: Instant) -> u64 {
 /// Requests that need an operator's certificate.
 ///
 /// ```
-/// # use crate::{Client, ClientError};
+/// # use veil::client::{Client, ClientError};
 /// # async fn example(client: Client) -> Result<(), ClientError> {
 /// for member in client.operator().members().await? {
 ///     println!("{member:?}");
@@ -38,7 +38,7 @@ impl Client {
     /// Gives access to the requests that need an operator's certificate.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// println!("{} members", client.operator().members().await?.len());
     /// # Ok(())
@@ -71,7 +71,7 @@ impl<'a> Operator<'a> {
     /// Lists the images that nodes seal now, the oldest first, and then the latest that they have sealed.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// for task in client.operator().tasks().await? {
     ///     println!("node {} has image {}", task.worker, task.image);
@@ -206,7 +206,7 @@ impl<'a> Operator<'a> {
     /// Who may register.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// println!("{:?}", client.operator().registration().await?.mode);
     /// # Ok(())

@@ -40,7 +40,7 @@ impl Online {
     /// Waits until the cluster refuses to list this peer any longer, for instance because the session has ended.
     ///
     /// ```
-    /// # use crate::Online;
+    /// # use veil::client::Online;
     /// # async fn example(mut online: Online) {
     /// online.ended().await;
     /// println!("others do not find this peer any more");
@@ -54,7 +54,7 @@ impl Online {
     /// Announces that the peer is going offline. If the value is only dropped, the cluster notices a few seconds later.
     ///
     /// ```
-    /// # use crate::{ClientError, Online};
+    /// # use veil::client::{ClientError, Online};
     /// # async fn example(online: Online) -> Result<(), ClientError> {
     /// online.leave().await?;
     /// # Ok(())
@@ -137,7 +137,7 @@ impl Client {
     /// only those are listed that the user owns or was ever granted.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// for peer in client.online(None).await?.0 {
     ///     println!("{} at {}", peer.user, peer.address);

@@ -32,7 +32,7 @@ impl Reach {
     /// Whether a node has been reached.
     ///
     /// ```
-    /// # use crate::Client;
+    /// # use veil::client::Client;
     /// # fn example(client: Client) {
     /// println!("reached: {}", client.reached().borrow().is_reached());
     /// # }
@@ -44,7 +44,7 @@ impl Reach {
     /// Why the last attempt failed, if no node has been reached.
     ///
     /// ```
-    /// # use crate::Reach;
+    /// # use veil::client::Reach;
     /// # fn example(reach: Reach) {
     /// println!("{}", reach.failure().unwrap_or("no attempt has failed"));
     /// # }
@@ -61,7 +61,7 @@ impl Client {
     /// Whether any node has been reached. The receiver is notified of changes.
     ///
     /// ```
-    /// # use crate::Client;
+    /// # use veil::client::Client;
     /// # async fn example(client: Client) {
     /// if let Some(failure) = client.reached().borrow().failure() {
     ///     println!("no node answers: {failure}");

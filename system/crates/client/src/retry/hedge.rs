@@ -100,7 +100,7 @@ impl Client {
     /// This is for comparisons: it costs the cluster several times as many messages.
     ///
     /// ```
-    /// # use crate::{Client, ClientError};
+    /// # use veil::client::{Client, ClientError};
     /// # async fn example(client: Client) -> Result<(), ClientError> {
     /// client.multicast();
     /// println!("{} groups", client.groups(None).await?.len());
