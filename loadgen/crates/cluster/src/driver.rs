@@ -12,7 +12,7 @@ use veil_env::{
 use veil_types::{Member, NodeId};
 
 use crate::{
-    DriverError, NodeLimits,
+    DriverError, NodeLimits, ProgramStage,
     access::NodeAccess,
     error::LocalError,
     link::{DirectedLink, Shape},
@@ -70,6 +70,12 @@ pub trait DiskControl: Sync {
 
     /// Frees the space again. If the node has ended in the meantime, it is restarted.
     fn free(&self, node: NodeId) -> DriverFuture<'_>;
+}
+
+/// Exchanges the executables of nodes.
+pub trait ProgramControl: Sync {
+    /// Chooses the executable with which a node that is down will start. Its data stays.
+    fn install(&self, node: NodeId, stage: ProgramStage) -> DriverFuture<'_>;
 }
 
 /// Sets the clocks of nodes.
@@ -137,6 +143,11 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
 
     /// The nodes' disks, if each has one of its own.
     fn disks(&self) -> Option<&dyn DiskControl> {
+        None
+    }
+
+    /// The nodes' executables, if they can be exchanged.
+    fn programs(&self) -> Option<&dyn ProgramControl> {
         None
     }
 

@@ -14,11 +14,12 @@ mod server;
 
 pub use driver::{
     ClockControl, Cluster, Containers, Description, DiskControl, DriverFuture, LinkControl, MachineControl,
-    NodeControl, NodeState, NodeStates, WrongClock,
+    NodeControl, NodeState, NodeStates, ProgramControl, WrongClock,
 };
 pub use error::DriverError;
 pub use options::{
-    Driver, FIRST_DATABASE, FIRST_PEER, Host, LinkNeeds, NodeLimits, SlowDisk, StartOptions, process_name,
+    Driver, FIRST_DATABASE, FIRST_PEER, Host, LinkNeeds, NodeLimits, NodePrograms, ProgramStage, SlowDisk,
+    StartOptions, process_name,
 };
 
 pub use server::{FirstRun, Program, Server};

@@ -1,6 +1,10 @@
 //! The settings with which a driver starts a cluster, and the numbers and names of a run's processes.
 
-use std::{net::IpAddr, path::PathBuf, time::Duration};
+use std::{
+    net::IpAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 use veil_config::{CoordinatorConfig, ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig};
@@ -92,6 +96,42 @@ pub struct StartOptions {
     pub store: Option<String>,
     /// Keep the nodes' data folders, which may be large, and the cluster's keys. Configurations and logs are always kept.
     pub keep_data: bool,
+}
+
+/// The executables of nodes: `veil`, `loadgen` or `evaluation` of any release. `None` stands for that of the run.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NodePrograms {
+    /// The one with which nodes start.
+    pub initial: Option<PathBuf>,
+    /// The one to which they are upgraded.
+    pub upgraded: Option<PathBuf>,
+}
+
+/// One of the [`NodePrograms`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum ProgramStage {
+    /// The one with which nodes start.
+    Initial,
+    /// The one to which they are upgraded.
+    #[default]
+    Upgraded,
+}
+
+impl NodePrograms {
+    /// The executable of a stage, if the run's own is `own`.
+    pub fn of<'a>(&'a self, stage: ProgramStage, own: &'a Path) -> &'a Path {
+        let named = match stage {
+            ProgramStage::Initial => &self.initial,
+            ProgramStage::Upgraded => &self.upgraded,
+        };
+        named.as_deref().unwrap_or(own)
+    }
+
+    /// Those that are set, with their keys in a scenario.
+    pub fn named(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let both = [("program", &self.initial), ("upgrade_to", &self.upgraded)];
+        both.into_iter().filter_map(|(key, program)| Some((key, program.as_deref()?)))
+    }
 }
 
 /// The members in a node's configuration: a founder gets all founders, a node that joins later gets none.

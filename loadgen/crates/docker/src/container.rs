@@ -11,6 +11,7 @@ use bollard::{
 };
 use loadgen_cluster::{DriverError, NodeLimits};
 use loadgen_drivers::{credentials::Credentials, node_log};
+use parking_lot::Mutex;
 use veil_config::TlsFiles;
 use veil_types::NodeId;
 
@@ -65,7 +66,10 @@ pub(crate) enum Location {
 #[derive(Debug, Clone)]
 pub(crate) struct Spec {
     pub(crate) name: String,
+    /// The image of the run's own executable.
     pub(crate) image: String,
+    /// The image of the node. An upgrade replaces it.
+    pub(crate) node_image: Arc<Mutex<String>>,
     pub(crate) place: Location,
     /// The folder on this machine that holds `node.toml`.
     pub(crate) folder: PathBuf,
@@ -100,6 +104,13 @@ impl Spec {
         create_container(engine, &self.name, self.node()?).await
     }
 
+    /// Replaces the container, which is down, by one of another image. The volume stays.
+    pub(crate) async fn install(&self, engine: &Engine, image: &str) -> Result<(), DriverError> {
+        engine.remove_container(&self.name).await?;
+        image.clone_into(&mut self.node_image.lock());
+        create_container(engine, &self.name, self.node()?).await
+    }
+
     /// The name of the container that keeps a volume in memory while the node is down.
     pub(crate) fn holder(&self) -> String {
         format!("{}-keeper", self.name)
@@ -129,6 +140,7 @@ impl Spec {
 
     fn node(&self) -> Result<ContainerCreateBody, DriverError> {
         let node = ContainerCreateBody {
+            image: Some(self.node_image.lock().clone()),
             env: Some(vec![format!("{}={}", node_log::VARIABLE, node_log::filter())]),
             healthcheck: Some(no_health_check()),
             ..self.body()

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use bollard::models::ContainerUpdateBody;
 use futures_util::future::try_join_all;
 use loadgen_cluster::{
-    DiskControl, DriverFuture, LinkControl, NodeControl,
+    DiskControl, DriverError, DriverFuture, LinkControl, NodeControl, ProgramControl, ProgramStage,
     error::LocalError,
     link::{DirectedLink, OUTSIDE, Shape},
 };
@@ -88,6 +88,24 @@ impl NodeControl for DockerCluster {
             let change = ContainerUpdateBody { cpu_quota, ..ContainerUpdateBody::default() };
             let changed = engine.docker.update_container(name, change).await;
             changed.map_err(failed(format!("throttle {name}")))
+        })
+    }
+}
+
+impl ProgramControl for DockerCluster {
+    fn install(&self, id: NodeId, stage: ProgramStage) -> DriverFuture<'_> {
+        Box::pin(async move {
+            let image = match (&self.0.node_images, stage) {
+                (Some([image, _]), ProgramStage::Initial) | (Some([_, image]), ProgramStage::Upgraded) => {
+                    image
+                }
+                (None, _) => return Err(DriverError::new("hosts get a single image")),
+            };
+            let node = self.0.node(id)?;
+            let _turn = node.turn.lock().await;
+            // The log is deleted with the container.
+            self.0.keep_log(node).await?;
+            node.spec.install(&node.engine, &image.id).await
         })
     }
 }

@@ -126,6 +126,7 @@ mod tests {
         let spec = Spec {
             name: "veil-n1".to_owned(),
             image: "veil-node".to_owned(),
+            node_image: Arc::default(),
             place: Location::There,
             folder: nodes.join("n1"),
             id: 1,

@@ -72,6 +72,7 @@ impl DockerCluster {
             let spec = Spec {
                 name: format!("{network}-n{}", member.id),
                 image: image.id.clone(),
+                node_image: Arc::new(image.id.clone().into()),
                 place: Location::There,
                 folder: options.folder.join(format!("n{}", member.id)),
                 id: member.id,
@@ -86,6 +87,7 @@ impl DockerCluster {
         let nodes = Nodes {
             engines,
             image,
+            node_images: None,
             network,
             folder: options.folder.clone(),
             addresses: Addresses::Hosts(hosts.iter().map(|host| host.address).collect()),

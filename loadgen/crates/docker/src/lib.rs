@@ -33,7 +33,8 @@ use veil_types::{Member, NodeId};
 #[doc(hidden)]
 pub use self::watchdog::watch;
 use loadgen_cluster::{
-    Cluster, Containers, Description, DiskControl, DriverError, NodeControl, NodeLimits, StartOptions,
+    Cluster, Containers, Description, DiskControl, DriverError, NodeControl, NodeLimits, NodePrograms,
+    ProgramControl, StartOptions,
     access::NodeAccess,
     link::OUTSIDE,
     options::{everybody_may_register, experiment, founding},
@@ -73,12 +74,26 @@ impl DockerCluster {
     /// # Errors
     /// If something cannot be created, or a node does not start. Everything that was created is then removed.
     pub async fn start(options: StartOptions) -> Result<Self, DriverError> {
+        Self::start_with(options, NodePrograms::default()).await
+    }
+
+    /// Like [`start`](Self::start), with other executables for the nodes.
+    ///
+    /// # Errors
+    /// Those of [`start`](Self::start).
+    pub async fn start_with(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
         let engine = Engine::connect().await?;
         let swept = owner::sweep(&engine).await?;
         if swept > 0 {
             veil_env::info!(swept, "removed what an earlier run had left");
         }
         let image = image::ensure(&engine, &options.program).await?;
+        let mut node_images = [image.clone(), image.clone()];
+        for (image, program) in node_images.iter_mut().zip([programs.initial, programs.upgraded]) {
+            if let Some(program) = program {
+                *image = image::ensure(&engine, &program).await?;
+            }
+        }
         let run = run_name(&options.folder);
         let network = format!("veil-{run}");
         let labels = owner::labels(&run);
@@ -108,6 +123,7 @@ impl DockerCluster {
             let spec = Spec {
                 name: format!("{network}-n{}", member.id),
                 image: image.id.clone(),
+                node_image: Arc::new(node_images[0].id.clone().into()),
                 place: Location::Here { network: network.clone(), address: subnet.node(member.id) },
                 folder: options.folder.join(format!("n{}", member.id)),
                 id: member.id,
@@ -122,6 +138,7 @@ impl DockerCluster {
         let nodes = Nodes {
             engines: vec![engine],
             image,
+            node_images: Some(node_images),
             network,
             folder: options.folder.clone(),
             addresses: Addresses::Subnet(subnet),
@@ -217,6 +234,10 @@ impl Cluster for DockerCluster {
     }
 
     fn disks(&self) -> Option<&dyn DiskControl> {
+        Some(self)
+    }
+
+    fn programs(&self) -> Option<&dyn ProgramControl> {
         Some(self)
     }
 

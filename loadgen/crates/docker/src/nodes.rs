@@ -57,6 +57,8 @@ pub(crate) struct Nodes {
     /// The engine of this machine, or those of several hosts.
     pub(crate) engines: Vec<Engine>,
     pub(crate) image: NodeImage,
+    /// The images with which nodes start, and to which they are upgraded, if they can be.
+    pub(crate) node_images: Option<[NodeImage; 2]>,
     /// The network of the run. The names of all containers begin with its name.
     pub(crate) network: String,
     /// The folder that contains a folder for each node.

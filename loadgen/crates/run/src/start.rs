@@ -1,11 +1,14 @@
 //! Starts the processes of a run: nodes, the servers of an external system, peers and the database.
 
 use std::{
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use loadgen_cluster::{Cluster, Driver, DriverError, Host, LinkNeeds, StartOptions, access::NodeAccess};
+use loadgen_cluster::{
+    Cluster, Driver, DriverError, Host, LinkNeeds, NodePrograms, StartOptions, access::NodeAccess,
+};
 use loadgen_docker::DockerCluster;
 use loadgen_drivers::{
     PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses, SimulatedCluster,
@@ -25,12 +28,35 @@ pub async fn start_cluster(
     hosts: &[Host],
     options: StartOptions,
 ) -> Result<Arc<dyn Cluster>, DriverError> {
+    start_nodes(driver, hosts, options, NodePrograms::default()).await
+}
+
+/// The same with other executables for the nodes, if the driver can use them.
+pub(crate) async fn start_nodes(
+    driver: Driver,
+    hosts: &[Host],
+    options: StartOptions,
+    programs: NodePrograms,
+) -> Result<Arc<dyn Cluster>, DriverError> {
+    // An upgrade in the middle of a run is too late to find this out.
+    for (key, program) in programs.named() {
+        check_executable(program)
+            .map_err(|reason| DriverError::new(format!("cluster.{key}: {}: {reason}", program.display())))?;
+    }
     Ok(match driver {
-        Driver::Process => Arc::new(ProcessCluster::start(options).await?),
-        Driver::Docker => Arc::new(DockerCluster::start(options).await?),
+        Driver::Process => Arc::new(ProcessCluster::start_with(options, programs).await?),
+        Driver::Docker => Arc::new(DockerCluster::start_with(options, programs).await?),
         Driver::Hosts => Arc::new(DockerCluster::start_on(hosts, options).await?),
         Driver::Simulated => Arc::new(SimulatedCluster::start(options).await?),
     })
+}
+
+fn check_executable(program: &Path) -> Result<(), String> {
+    match program.metadata() {
+        Ok(file) if file.is_file() && file.permissions().mode() & 0o111 != 0 => Ok(()),
+        Ok(_) => Err("not an executable file; expected `veil` of a release".to_owned()),
+        Err(error) => Err(format!("{error}; expected `veil` of a release")),
+    }
 }
 
 /// A system that was started.

@@ -17,7 +17,7 @@ use crate::{
     RunError, RunOptions, manifest,
     observe::Observer,
     readback, stages,
-    start::{LogDatabase, Started, SystemOptions, start_cluster, start_database, start_servers},
+    start::{LogDatabase, Started, SystemOptions, start_database, start_nodes, start_servers},
 };
 
 /// How long a node may take to become a member.
@@ -141,8 +141,8 @@ impl Veil {
                     store,
                     keep_data: *keep_data,
                 };
-                let cluster =
-                    start_cluster(scenario.cluster.driver, &scenario.cluster.hosts, options).await?;
+                let (driver, programs) = (scenario.cluster.driver, scenario.cluster.programs.clone());
+                let cluster = start_nodes(driver, &scenario.cluster.hosts, options, programs).await?;
                 (Some(cluster.clone()), servers, client_addresses(&*cluster), cluster.access())
             }
         };

@@ -143,6 +143,7 @@ mod tests {
             simulated_work: Duration::ZERO,
             coordinator: Default::default(),
             store: None,
+            programs: Default::default(),
         }
     }
 
@@ -179,6 +180,8 @@ mod tests {
             FaultKind::each().into_iter().filter(|kind| kind.unavailable(Driver::Docker).is_none());
         let mut all: Vec<_> = with_docker.map(|kind| kind.name()).collect();
         all.sort_unstable();
+        // It needs another executable.
+        all.retain(|name| *name != "upgrade");
         assert!(all.contains(&"kill") && !all.contains(&"clock"), "{all:?}");
         let limits = NodeLimits { disk_bytes: Some(1 << 26), ..NodeLimits::default() };
         assert_eq!(drawn(&Cluster { driver: Driver::Docker, limits, ..cluster(5) }), all);

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{Experiment, Images, Scenario, ScenarioChange, ScenarioError, shipped};
+use crate::{Experiment, Images, NodePrograms, Scenario, ScenarioChange, ScenarioError, shipped};
 
 /// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
 const MAX_FILE: u64 = 1 << 20;
@@ -91,14 +91,15 @@ impl ScenarioText {
         crate::experiment::overridden_axes(&self.text, changes)
     }
 
-    /// Makes the paths of folders absolute, which are relative to the file.
+    /// Makes the paths of folders and executables absolute, which are relative to the file.
     fn find_folders(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
         let certificates = scenario.cluster.hosts.iter_mut().filter_map(|host| host.certificates.as_mut());
         let images = match &mut scenario.load.images {
             Images::Folder(images) => Some(images),
             Images::Photos => None,
         };
-        for folder in certificates.chain(images) {
+        let NodePrograms { initial, upgraded } = &mut scenario.cluster.programs;
+        for folder in certificates.chain(images).chain(initial).chain(upgraded) {
             let found = std::path::absolute(self.folder.join(&*folder));
             let found = found.map_err(|source| cannot(folder, source))?;
             // The scenario contains the path as text, for the load generators.

@@ -39,7 +39,7 @@ pub use limit_text::LimitError;
 #[doc(hidden)]
 pub use limit_text::is_time;
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
-pub use loadgen_cluster::{Driver, Host, NodeLimits, SlowDisk};
+pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
 pub use operation::{OperationKind, OutcomeKind};
 pub use system::{
     Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
@@ -92,6 +92,8 @@ pub struct Cluster {
     pub coordinator: CoordinatorConfig,
     /// The database in which the nodes keep their log; `None` if they replicate it among themselves.
     pub store: Option<Database>,
+    /// The executables of the nodes.
+    pub programs: NodePrograms,
 }
 
 /// The checks and limits that a run has to pass.

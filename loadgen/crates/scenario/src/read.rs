@@ -8,14 +8,14 @@ pub(super) mod matrix;
 pub(super) mod mix;
 pub(super) mod system;
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfig};
 use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
     Arrival, Cluster, Database, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric, NodeLimits,
-    Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
+    NodePrograms, Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
     document::{Invalid, Item, Keys, MAX_DURATION, Section, Source},
 };
 
@@ -52,6 +52,8 @@ const CLUSTER: Keys<'static> = Keys {
         "simulated_work",
         "coordinator",
         "store",
+        "program",
+        "upgrade_to",
     ],
     later: &[],
 };
@@ -135,6 +137,8 @@ fn cluster(section: &Section) -> Result<Cluster, Invalid> {
     })?;
     let coordinator = section.get("coordinator").map_or(Ok(CoordinatorConfig::default()), coordinator)?;
     let store = section.get("store").map(|item| store(&item, driver, section)).transpose()?;
+    let program = |key| section.get(key).map(|item| program(&item)).transpose();
+    let programs = NodePrograms { initial: program("program")?, upgraded: program("upgrade_to")? };
     Ok(Cluster {
         system,
         nodes,
@@ -148,7 +152,16 @@ fn cluster(section: &Section) -> Result<Cluster, Invalid> {
         simulated_work,
         coordinator,
         store,
+        programs,
     })
+}
+
+fn program(item: &Item) -> Result<PathBuf, Invalid> {
+    const EXPECTED: &str = "the path of an executable such as \"./previous/veil\"";
+    match item.string(EXPECTED)? {
+        "" => Err(item.invalid("is empty", EXPECTED)),
+        path => Ok(path.into()),
+    }
 }
 
 /// A database on loopback. Only nodes that are processes on this machine can reach it.

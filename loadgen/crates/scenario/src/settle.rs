@@ -6,7 +6,10 @@ use loadgen_cluster::LinkNeeds;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Driver, Images, LimitError, Origin, Scenario, ScenarioError, System, Target, fault::FaultKind};
+use crate::{
+    Driver, Images, LimitError, Origin, Scenario, ScenarioError, System, Target,
+    fault::{Definition as _, FaultKind, Upgrade},
+};
 
 /// A separate stream of random numbers, so that the delays of faults do not depend on anything else that the seed
 /// decides.
@@ -38,6 +41,12 @@ impl Scenario {
         }
         if !self.cluster.tls && has_network {
             return Err(ScenarioError::NotOnLoopback { driver: driver.name() });
+        }
+        if let Some((key, _)) = self.cluster.programs.named().next()
+            && let Some(reason) = Upgrade::default().unavailable(driver)
+        {
+            let (key, fault) = (format!("cluster.{key}"), "another executable");
+            return Err(ScenarioError::Unavailable { key, fault, driver: driver.name(), reason });
         }
         if driver == Driver::Hosts {
             self.fits_on_hosts()?;

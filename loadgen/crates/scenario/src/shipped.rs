@@ -12,8 +12,8 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "failover-100" "failover-100-5" "failover-100-cut" "failover-100-pause" "failover-100-stop"
     "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5"
     "leader-kill-plain" "leader-pause" "majority-lost" "node-replaced" "overload" "overload-slow-disk"
-    "partition" "policies" "quiet" "regression" "regression-failover" "rolling-restart" "saturation" "scale"
-    "short" "short-worlds" "slow-link" "steady" "throughput-systems" "unequal-nodes" "worlds"
+    "partition" "policies" "quiet" "regression" "regression-failover" "rolling-restart" "rolling-upgrade"
+    "saturation" "scale" "short" "short-worlds" "slow-link" "steady" "throughput-systems" "unequal-nodes" "worlds"
 };
 
 #[cfg(test)]

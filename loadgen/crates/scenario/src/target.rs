@@ -122,5 +122,11 @@ pub(crate) fn lacks(kind: FaultKind, cluster: &Cluster) -> Option<(&'static str,
         let suited: Vec<_> = suited.map(|kind| kind.name()).collect();
         return Some(("needs nodes of Veil", format!("one of {}", suited.join(", "))));
     }
+    if matches!(kind, FaultKind::Upgrade(_)) && cluster.programs.initial == cluster.programs.upgraded {
+        return Some((
+            "needs two executables",
+            "cluster.program or cluster.upgrade_to to name another one".to_owned(),
+        ));
+    }
     kind.lacks(&cluster.limits).map(|(wrong, expected)| (wrong, expected.to_owned()))
 }

@@ -51,6 +51,10 @@ impl Scenario {
         let coordinator = Some(&self.cluster.coordinator).filter(|own| **own != CoordinatorConfig::default());
         write_keys(out, coordinator.map(|coordinator| ("coordinator", coordinator_text(coordinator))))?;
         write_keys(out, self.cluster.store.as_ref().map(|store| ("store", quoted(store.text()))))?;
+        write_keys(
+            out,
+            self.cluster.programs.named().map(|(key, path)| (key, quoted(&path.to_string_lossy()))),
+        )?;
         writeln!(out)?;
         let load = &self.load;
         writeln!(out, "[load]\nclients = {}", load.clients)?;

@@ -7,6 +7,7 @@ use veil_directory::Refusal;
 use veil_wire::{
     client::{MemberError, PresenceError, RewrapError, ServiceError, TransferError, Unexpected},
     connection::CallError,
+    frame::Unsupported,
 };
 
 /// Why a request has failed, or why its outcome is unknown.
@@ -92,6 +93,9 @@ pub enum ClientError {
         /// How long to wait before the next attempt.
         wait: Duration,
     },
+    /// The node is too old for the request. Nothing was changed.
+    #[error(transparent)]
+    Unsupported(#[from] Unsupported),
 }
 
 impl ClientError {

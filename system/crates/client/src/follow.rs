@@ -113,6 +113,7 @@ impl Inner {
         timeout: Duration,
     ) -> Result<Answer, CallError> {
         let connection = self.connect(address, timeout).await?;
+        connection.require(request.request.protocol())?;
         match tokio::time::timeout(timeout, connection.call(request)).await {
             Ok(answer) => answer,
             Err(_) => Err(CallError::Lost { address: address.to_owned() }),

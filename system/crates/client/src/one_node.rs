@@ -5,8 +5,12 @@ use std::time::Duration;
 use veil_directory::{DumpCursor, Query, Record, UserRequest, question};
 use veil_election::Epoch;
 use veil_types::UserName;
-use veil_wire::client::{
-    Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, Request, StageTimes, Stale,
+use veil_wire::{
+    client::{
+        Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, NodeVersions, Request, StageTimes,
+        Stale,
+    },
+    connection::CallError,
 };
 
 use crate::{AskError, Client, call::FromReply, follow::WATCH_TIMEOUT};
@@ -61,6 +65,24 @@ impl OneNode<'_> {
     /// ```
     pub async fn status(self, timeout: Duration) -> Result<NodeStatus, AskError> {
         self.ask(Request::Status, timeout).await
+    }
+
+    /// The version of the cluster, and those that the node supports.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use veil::{client::{AskError, Client}};
+    /// # async fn example(client: Client) -> Result<(), AskError> {
+    /// let versions = client.node("n2:7101").versions(Duration::from_secs(1)).await?;
+    /// println!("the cluster has version {}", versions.cluster);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn versions(self, timeout: Duration) -> Result<NodeVersions, AskError> {
+        match self.ask(Request::Versions, timeout).await {
+            Err(AskError::Call(CallError::Unsupported { .. })) => Ok(NodeVersions::UNVERSIONED),
+            versions => versions,
+        }
     }
 
     /// Who coordinates, which means who assigns sealing tasks, as far as the node knows.

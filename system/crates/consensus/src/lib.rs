@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod error;
+mod gate;
 mod news;
 pub mod raft;
 mod replicated_log;

@@ -43,6 +43,10 @@ impl Directory {
     }
 
     fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: Action) -> Applied {
+        // It can be repeated, so it needs neither the clock nor room for its answer.
+        if matches!(action, Action::RaiseClusterVersion(_)) && actor == Actor::Node {
+            return action.execute(self, request);
+        }
         let now_ms = match &action {
             Action::SetClock(set) => set.clock_ms,
             _ => self.clock_ms.max(at_ms),

@@ -3,6 +3,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod clock;
+mod cluster_version;
 mod coordinator;
 mod environment;
 pub(crate) mod failure;
@@ -32,7 +33,7 @@ use self::{coordinator::health, limits::quotas};
 pub use self::{
     environment::Environment,
     keys::{KeysRefused, SharedKeys},
-    process::{ProcessError, run},
+    process::{ProcessError, run, run_held},
 };
 pub use veil_config::{
     ConfigError, CoordinatorConfig, ExperimentConfig, LimitsConfig, Listen, NodeConfig, RaftConfig, Route,
@@ -55,6 +56,7 @@ use veil_wire::{
 };
 
 use self::{
+    cluster_version::ClusterVersion,
     coordinator::{
         Coordinator, Elections,
         cluster_port::{ClusterPort, CoordinatorLinks},
@@ -134,11 +136,27 @@ impl Node {
         config: NodeConfig,
         environment: Environment,
     ) -> BoxFuture<'static, Result<Self, NodeError>> {
-        // Boxed, so that nodes are compiled here, and not once more in every crate that starts one.
-        Self::start_all(config, environment).boxed()
+        Self::start_held(config, environment, None)
     }
 
-    async fn start_all(config: NodeConfig, environment: Environment) -> Result<Self, NodeError> {
+    /// Like [`start`](Self::start). While this node is a member, the cluster version does not rise above `held_at`.
+    ///
+    /// # Errors
+    /// Those of [`start`](Self::start).
+    pub fn start_held(
+        config: NodeConfig,
+        environment: Environment,
+        held_at: Option<u16>,
+    ) -> BoxFuture<'static, Result<Self, NodeError>> {
+        // Boxed, so that nodes are compiled here, and not once more in every crate that starts one.
+        Self::start_all(config, environment, held_at).boxed()
+    }
+
+    async fn start_all(
+        config: NodeConfig,
+        environment: Environment,
+        held_at: Option<u16>,
+    ) -> Result<Self, NodeError> {
         config.check()?;
         let Environment {
             cluster: cluster_network,
@@ -224,6 +242,9 @@ impl Node {
         }
         let coordinator = Coordinator::new(config.id, &*consensus, assigned, elections);
         tasks.push(executor::spawn(coordinator.clone().tend_tasks(status_links.clone())));
+        let version =
+            Arc::new(ClusterVersion::new(config.id, held_at, consensus.clone(), status_links.clone()));
+        tasks.push(executor::spawn(version.clone().keep_raising(entropy.clone())));
         let parts = Parts {
             id: config.id,
             disk,
@@ -238,6 +259,7 @@ impl Node {
             metrics: metrics.clone(),
             network: client_network,
             nodes: status_links,
+            version,
         };
         let service = Arc::new(ClientService::new(parts, &config.sealing, &config.limits));
         let in_flight = service.in_flight.clone();

@@ -32,7 +32,7 @@ use veil_election::{Coordination, balance::TaskCounts};
 use veil_types::NodeId;
 use veil_wire::{
     alarm::{ActiveAlarm, Alarm},
-    client::{Answer, Leadership, NodeStatus, Request},
+    client::{Answer, Leadership, NodeStatus, NodeVersions, Request},
     connections::Connections,
 };
 
@@ -126,7 +126,7 @@ impl Metrics {
     /// If they cannot be formatted.
     pub(crate) fn text(
         &self,
-        status: &NodeStatus,
+        (status, versions): (&NodeStatus, NodeVersions),
         (coordination, tasks): (Coordination, (usize, TaskCounts)),
         stages: &Stages,
         clients: &Connections,
@@ -148,7 +148,7 @@ impl Metrics {
         let help = "How old the latest measurement of a node's load is";
         of_links.register_with_unit("health_age", help, Unit::Seconds, NodeTimes(ages));
         encode_registry(&mut text, &of_links)?;
-        encode_registry(&mut text, &state(status, coordination, clients))?;
+        encode_registry(&mut text, &state(status, versions, coordination, clients))?;
         encode_registry(&mut text, &of_tasks(tasks))?;
         encode_eof(&mut text)?;
         Ok(text)
@@ -258,7 +258,12 @@ fn of_tasks((open, counts): (usize, TaskCounts)) -> Registry {
 }
 
 /// The metrics that describe the current state.
-fn state(status: &NodeStatus, coordination: Coordination, clients: &Connections) -> Registry {
+fn state(
+    status: &NodeStatus,
+    versions: NodeVersions,
+    coordination: Coordination,
+    clients: &Connections,
+) -> Registry {
     let leader = status.leadership.leader.as_ref().map(|leader| leader.id);
     let epoch = coordination.epoch.unwrap_or_default();
     let health = &status.health;
@@ -273,6 +278,8 @@ fn state(status: &NodeStatus, coordination: Coordination, clients: &Connections)
         ("log_last_index", "The last entry of the log", status.last_log as f64),
         ("log_applied_index", "The last entry that the directory reflects", status.applied as f64),
         ("log_snapshot_index", "The last entry that a snapshot covers", status.snapshot as f64),
+        ("cluster_version", "The version of the cluster", f64::from(versions.cluster)),
+        ("cluster_version_allowed", "The highest one that this node allows", f64::from(versions.allowed())),
         ("members", "Members of the cluster", status.members.len() as f64),
         ("users", "Users in the directory", status.users as f64),
         ("images", "Images in the directory", status.images as f64),

@@ -80,6 +80,14 @@ struct Listening<'a> {
 /// # Errors
 /// If the node cannot start, or fails later.
 pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
+    run_held(config, None, announce)
+}
+
+/// Like [`run`]. While this node is a member, the cluster version does not rise above `held_at`.
+///
+/// # Errors
+/// Those of [`run`].
+pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
     let terminal = Terminal::find();
     let config = NodeConfig::load(config)?;
     keep_no_core();
@@ -117,9 +125,9 @@ pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
             executor::spawn(files.keep_up(tls, hang_ups()?));
         }
         let hung_up = hang_ups()?;
-        let node = Node::start(config.clone(), environment).await?;
+        let node = Node::start_held(config.clone(), environment, held_at).await?;
         let listening = Listening { member: node.member(), http: node.http() };
-        veil_env::info!(node = config.id, "this node has started");
+        veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
         let failed = tokio::select! {
             () = stop => None,

@@ -39,6 +39,7 @@ use self::{
     size::{Beginning, LargeKind, UNAUTHENTICATED_LIMIT, memory_of_answer},
 };
 use crate::{
+    cluster_version::ClusterVersion,
     coordinator::{Coordinator, health::Health, primary::Primary},
     keys::SharedKeys,
     metrics::Metrics,
@@ -66,6 +67,7 @@ pub(crate) struct ClientService {
     pub(crate) sealing: Sealing,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) in_flight: Arc<InFlight>,
+    pub(crate) version: Arc<ClusterVersion>,
 }
 
 impl Service for ClientService {
@@ -130,6 +132,7 @@ impl ClientService {
         let (principal, actor) = (&principal, principal.actor);
         match request {
             Request::Status => Ok(Reply::Status(Box::new(self.status()))),
+            Request::Versions => Ok(Reply::Versions(self.version.own())),
             Request::WriteStages => Ok(Reply::WriteStages(self.stages.times())),
             Request::WatchLeadership { seen } => Ok(Reply::Leadership(self.watch_leadership(seen).await)),
             Request::Execute { request, change } => self.execute(principal, request, change).await,

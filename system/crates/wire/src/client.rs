@@ -21,13 +21,15 @@ pub use self::{
     error::{AddressOf, MemberError, PresenceError, RewrapError, ServiceError, TransferError},
     reply::{Answer, MemberRole, Reply},
     seen::with_seen,
-    status::{ElectionCost, Leadership, NodeStatus, StageTimes},
+    status::{ElectionCost, Leadership, NodeStatus, NodeVersions, StageTimes},
 };
 use veil_crypto::identity::{KeyNumber, PublicKey, SessionId, SessionToken, WrappedKey};
 pub use veil_directory::{Change, Proof, question::ImageSummary};
 use veil_directory::{MAX_GRANTS, Query};
 use veil_election::balance::{AVOID_MAX, ENDED_MAX};
 use veil_types::{GroupName, ImageId, Member, NodeId, RequestId, UserName, codec::untrusted};
+
+use crate::frame::PROTOCOL_VERSION;
 
 /// Maximum number of content keys in [`Request::CheckKeys`].
 pub const CHECKED_MAX: usize = 1_024;
@@ -210,6 +212,8 @@ pub enum Request {
     ElectionCost,
     /// A new coordinator asks which sealing tasks the node is working on. Any node answers. Only nodes and operators may ask.
     Working,
+    /// Asks for the versions of the node and of the cluster. Any node answers.
+    Versions,
 }
 
 /// The description of an image that a node seals.
@@ -261,6 +265,14 @@ pub struct Holder {
 }
 
 impl Request {
+    /// The first version of the protocol that has this request, and all answers to it.
+    pub fn protocol(&self) -> u16 {
+        match self {
+            Self::Versions => 13,
+            _ => PROTOCOL_VERSION,
+        }
+    }
+
     /// The size of the file in the request, in bytes.
     pub fn payload(&self) -> usize {
         match self {
@@ -310,7 +322,8 @@ impl Request {
             | Self::Tasks
             | Self::Coordinator
             | Self::ElectionCost
-            | Self::Working => false,
+            | Self::Working
+            | Self::Versions => false,
         }
     }
 

@@ -22,10 +22,16 @@ use tokio::{
 };
 use tokio_util::codec::FramedRead;
 use veil_env::{executor, network::Network};
-use veil_types::codec::CodecError;
+use veil_types::{
+    VersionRange,
+    codec::{
+        CodecError,
+        untrusted::{self, Malformed},
+    },
+};
 
 use crate::{
-    frame::{Envelope, Link, WireError, from_frame, handshake, to_frame},
+    frame::{Envelope, Link, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, to_frame},
     framing::FrameCodec,
     outflow::write_frames,
 };
@@ -66,6 +72,14 @@ pub enum CallError {
         /// The node that was called.
         address: String,
     },
+    /// The other side is too old for the request. It was not carried out.
+    #[error("{address}: {source}")]
+    Unsupported {
+        /// The node that was called.
+        address: String,
+        /// The versions that it speaks.
+        source: Unsupported,
+    },
 }
 
 impl CallError {
@@ -92,7 +106,7 @@ impl CallError {
     }
 }
 
-type Waiting<A> = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<A>>>>>;
+type Waiting<A> = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<Result<A, Unsupported>>>>>>;
 
 /// An open connection that sends requests of type `Q` and receives answers of type `A`. It closes when the
 /// last clone is dropped.
@@ -100,6 +114,9 @@ type Waiting<A> = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<A>>>>>;
 pub struct Connection<Q, A> {
     address: Arc<str>,
     link: Link,
+    protocol: u16,
+    /// The versions that the other side speaks.
+    theirs: VersionRange,
     next: Arc<AtomicU64>,
     outgoing: mpsc::Sender<Bytes>,
     /// The requests in flight. `None` once the connection has ended.
@@ -112,6 +129,8 @@ impl<Q, A> Clone for Connection<Q, A> {
         Self {
             address: self.address.clone(),
             link: self.link,
+            protocol: self.protocol,
+            theirs: self.theirs,
             next: self.next.clone(),
             outgoing: self.outgoing.clone(),
             waiting: self.waiting.clone(),
@@ -143,6 +162,7 @@ where
         };
         let frames = opened.map_err(|source| CallError::Connect { address: address.to_owned(), source })?;
         let parts = frames.into_parts();
+        let (protocol, theirs) = (parts.codec.protocol(), parts.codec.theirs());
         let (from, to) = tokio::io::split(parts.io);
         // Start with what was received together with the hello.
         let stream = FramedRead::new(Cursor::new(parts.read_buf).chain(from), parts.codec);
@@ -155,6 +175,8 @@ where
         Ok(Self {
             address: address.into(),
             link,
+            protocol,
+            theirs,
             next: Arc::new(AtomicU64::new(0)),
             outgoing,
             waiting,
@@ -186,7 +208,23 @@ where
         };
         let _forget = Forget { waiting: &self.waiting, id };
         self.outgoing.send(frame).await.map_err(|_| self.lost())?;
-        answer.await.map_err(|_| self.lost())
+        answer.await.map_err(|_| self.lost())?.map_err(|source| self.unsupported(source))
+    }
+
+    /// Checks that the connection speaks this version of the protocol, or a later one. Call this before a request that
+    /// an earlier version does not have: a program without negotiation would close the connection, with all its requests.
+    ///
+    /// # Errors
+    /// [`CallError::Unsupported`] if it does not.
+    pub fn require(&self, protocol: u16) -> Result<(), CallError> {
+        match protocol <= self.protocol {
+            true => Ok(()),
+            false => Err(self.unsupported(Unsupported { speaks: self.theirs })),
+        }
+    }
+
+    fn unsupported(&self, source: Unsupported) -> CallError {
+        CallError::Unsupported { address: self.address.to_string(), source }
     }
 
     /// Whether the connection has ended.
@@ -213,13 +251,20 @@ impl<A> Drop for Forget<'_, A> {
     }
 }
 
+/// The number of a request, and its answer.
+fn read_answer<A: DeserializeOwned>(mut frame: &[u8]) -> Result<(u64, Result<A, Unsupported>), Malformed> {
+    let id: u64 = untrusted::decode_first(&mut frame)?;
+    let answer = if id & UNSUPPORTED == 0 { Ok(from_frame(frame)?) } else { Err(from_frame(frame)?) };
+    Ok((id & !UNSUPPORTED, answer))
+}
+
 async fn read_answers<A: DeserializeOwned>(
     mut stream: FramedRead<impl AsyncRead + Unpin, FrameCodec>,
     waiting: Waiting<A>,
 ) {
     while let Some(Ok(frame)) = stream.next().await {
-        match from_frame::<Envelope<A>>(&frame) {
-            Ok(Envelope { id, body }) => {
+        match read_answer(&frame) {
+            Ok((id, body)) => {
                 let asked = waiting.lock().as_mut().and_then(|waiting| waiting.remove(&id));
                 if let Some(asked) = asked {
                     // The caller may just have given up.

@@ -1,19 +1,26 @@
 //! The content of frames, and the handshake.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use futures_util::{SinkExt as _, StreamExt as _};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio_util::codec::Framed;
 
 use crate::framing::FrameCodec;
 pub use crate::framing::{HEAD, head_of};
 use veil_env::network::BoxedStream;
-use veil_types::codec::{
-    self, CodecError,
-    untrusted::{self, Malformed},
+use veil_types::{
+    VersionRange,
+    codec::{
+        self, CodecError,
+        untrusted::{self, Malformed},
+    },
 };
 
-/// The version of the protocol.
+/// The version that every [`Hello`] names, and the only one that programs without negotiation speak. See
+/// [`Link::protocols`] for the others.
 pub const PROTOCOL_VERSION: u16 = 12;
+/// The first version that is negotiated, and in which a request can be [`Unsupported`].
+pub const NEGOTIATED: u16 = 13;
 
 /// Maximum size of a frame from a client, bytes: an original and its description.
 pub const CLIENT_REQUEST_LIMIT: usize = 17 << 20;
@@ -29,6 +36,9 @@ pub const PEER_ANSWER_LIMIT: usize = 264 << 10;
 const HELLO_LIMIT: usize = 64;
 
 const MAGIC: [u8; 4] = *b"VEIL";
+/// In a hello, [`PROTOCOL_VERSION`] in three bytes where one would do. Programs without negotiation accept no other
+/// number and no further field, but they read this as that number. To all others it says that a range follows.
+const NEGOTIATES: [u8; 3] = [251, PROTOCOL_VERSION as u8, 0];
 
 /// The first frame in each direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +61,16 @@ pub enum Link {
 }
 
 impl Link {
+    /// The versions of the protocol that this program speaks on such a link.
+    pub const fn protocols(self) -> VersionRange {
+        let newest = match self {
+            Self::Client => 13,
+            Self::Cluster => 13,
+            Self::Peer => 13,
+        };
+        VersionRange { oldest: PROTOCOL_VERSION, newest }
+    }
+
     /// Maximum size of a request, bytes.
     pub fn request_limit(self) -> usize {
         match self {
@@ -91,10 +111,12 @@ pub enum WireError {
     /// The other side does not send a hello.
     #[error("the other side does not speak Veil's protocol")]
     NotVeil,
-    /// The other side uses another version of the protocol.
-    #[error("the other side speaks protocol version {theirs}, this program speaks {PROTOCOL_VERSION}")]
+    /// The two sides have no version of the protocol in common.
+    #[error(
+        "the other side speaks protocol version {theirs}, which this program does not: --version lists its own"
+    )]
     Version {
-        /// The other side's version.
+        /// The other side's version; the nearest one, if it speaks several.
         theirs: u16,
     },
     /// The other side expects another purpose: a client may have used the cluster port, or a node the client
@@ -123,35 +145,62 @@ pub enum WireError {
     Silent(std::time::Duration),
 }
 
+/// The other side does not know a request, because its program is older. It has not carried it out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("the request needs a newer program on the other side, which speaks protocol {speaks} and not {}", speaks.newest.saturating_add(1))]
+pub struct Unsupported {
+    /// The versions of the protocol that the other side speaks.
+    pub speaks: VersionRange,
+}
+
 /// A stream that is split into frames.
 pub type FrameStream = Framed<BoxedStream, FrameCodec>;
 
-/// Exchanges hellos, and then allows frames up to the maximum size of answers. Both sides call this.
+/// Exchanges hellos, agrees on the newest [version](FrameCodec::protocol) that both sides speak, and then allows frames up
+/// to the maximum size of answers. Both sides call this.
 ///
 /// # Errors
-/// If the connection breaks, or the other side uses another protocol, version or purpose.
+/// If the connection breaks, or the other side has another protocol or purpose, or no version in common.
 pub async fn handshake(stream: BoxedStream, link: Link) -> Result<FrameStream, WireError> {
-    use futures_util::{SinkExt, StreamExt};
     let mut frames = Framed::new(stream, FrameCodec::up_to(HELLO_LIMIT));
-    let hello = Hello { magic: MAGIC, version: PROTOCOL_VERSION, link };
-    frames.send(to_frame(&hello)?).await?;
-    let answer = frames.next().await.ok_or(WireError::Closed)?.map_err(|error| match error.kind() {
-        std::io::ErrorKind::InvalidData => WireError::NotVeil,
-        _ => error.into(),
-    })?;
-    let theirs: Hello = from_frame(&answer).map_err(|_| WireError::NotVeil)?;
-    if theirs.magic != MAGIC {
+    frames.send(to_frame(&(MAGIC, NEGOTIATES, link))?).await?;
+    let answer = greeting(&mut frames).await?;
+    let hello: Hello = from_frame(&answer).map_err(|_| WireError::NotVeil)?;
+    if hello.magic != MAGIC {
         return Err(WireError::NotVeil);
     }
-    if theirs.version != PROTOCOL_VERSION {
-        return Err(WireError::Version { theirs: theirs.version });
+    if hello.version != PROTOCOL_VERSION {
+        return Err(WireError::Version { theirs: hello.version });
     }
-    if theirs.link != link {
-        return Err(WireError::Link { ours: link, theirs: theirs.link });
+    if hello.link != link {
+        return Err(WireError::Link { ours: link, theirs: hello.link });
     }
+    let (ours, mut theirs) = (link.protocols(), VersionRange::only(hello.version));
+    if answer[MAGIC.len()..].starts_with(&NEGOTIATES) {
+        frames.send(to_frame(&ours)?).await?;
+        // Later versions may say more after their range.
+        let offer = greeting(&mut frames).await?;
+        theirs = untrusted::decode_first(&mut &offer[..]).map_err(|_| WireError::NotVeil)?;
+    }
+    let Some(protocol) = ours.newest_common(theirs) else {
+        let theirs = if theirs.oldest > ours.newest { theirs.oldest } else { theirs.newest };
+        return Err(WireError::Version { theirs });
+    };
+    frames.codec_mut().agree(protocol, theirs);
     frames.codec_mut().set_limit(link.answer_limit());
     Ok(frames)
 }
+
+/// The next frame of a handshake.
+async fn greeting(frames: &mut FrameStream) -> Result<BytesMut, WireError> {
+    frames.next().await.ok_or(WireError::Closed)?.map_err(|error| match error.kind() {
+        std::io::ErrorKind::InvalidData => WireError::NotVeil,
+        _ => error.into(),
+    })
+}
+
+/// Added to the number of an answer whose body is [`Unsupported`], and not an answer of the service.
+pub(crate) const UNSUPPORTED: u64 = 1 << 63;
 
 /// A request or an answer, with the number that connects the two.
 #[derive(Debug, Serialize, Deserialize)]
@@ -214,14 +263,43 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_newer_version_is_named() {
+    /// What a client's handshake gives if the other side sends these bytes, and what it sends itself.
+    async fn greeted_by(theirs: &[u8]) -> (Result<u16, WireError>, Vec<u8>) {
         let (mut near, far) = tokio::io::duplex(256);
-        near.write_all(b"\x00\x00\x00\x06VEIL\x0d\x00").await.unwrap();
-        let refused = handshake(Box::new(far), Link::Client).await;
-        assert!(matches!(refused, Err(WireError::Version { theirs: 13 })), "{:?}", refused.err());
-        let mut ours = [0; 10];
-        near.read_exact(&mut ours).await.unwrap();
-        assert_eq!(&ours, b"\x00\x00\x00\x06VEIL\x0c\x00");
+        near.write_all(theirs).await.unwrap();
+        let agreed = handshake(Box::new(far), Link::Client).await.map(|frames| frames.codec().protocol());
+        let mut ours = Vec::new();
+        near.read_to_end(&mut ours).await.unwrap();
+        (agreed, ours)
+    }
+
+    const HELLO: &[u8] = b"\0\0\0\x08VEIL\xfb\x0c\0\0";
+
+    #[tokio::test]
+    async fn a_program_without_negotiation_gets_its_own_hello_and_nothing_more() {
+        let released = b"\0\0\0\x06VEIL\x0c\0";
+        let (agreed, ours) = greeted_by(released).await;
+        assert_eq!((agreed.unwrap(), &ours[..]), (12, HELLO));
+        assert_eq!(from_frame::<Hello>(&ours[HEAD..]), from_frame(&released[HEAD..]));
+    }
+
+    #[tokio::test]
+    async fn the_newest_common_version_is_spoken_and_a_longer_offer_is_understood() {
+        let newest = Link::Client.protocols().newest;
+        for (offer, expected) in [(&b"\0\0\0\x02\x0b\x0c"[..], 12), (b"\0\0\0\x03\x0d\x63\x07", newest)] {
+            let (agreed, ours) = greeted_by(&[HELLO, offer].concat()).await;
+            assert_eq!(agreed.unwrap(), expected);
+            assert_eq!(ours, [HELLO, &[0, 0, 0, 2, 12, newest as u8]].concat());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_version_outside_of_the_range_is_named() {
+        for (sent, named) in
+            [(b"\0\0\0\x06VEIL\x06\0".to_vec(), 6), ([HELLO, b"\0\0\0\x02\x62\x63"].concat(), 98)]
+        {
+            let (refused, _) = greeted_by(&sent).await;
+            assert!(matches!(refused, Err(WireError::Version { theirs }) if theirs == named), "{refused:?}");
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::{io, time::Duration};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::time::Instant;
 use tokio_util::codec::{Decoder, Encoder};
+use veil_types::VersionRange;
 
 /// Size of the length field, bytes.
 pub const HEAD: usize = 4;
@@ -24,12 +25,28 @@ pub struct FrameCodec {
     limit: usize,
     /// When the current frame began to arrive.
     since: Option<Instant>,
+    protocol: u16,
+    /// The versions that the other side speaks.
+    theirs: VersionRange,
 }
 
 impl FrameCodec {
     /// Accepts frames of up to `limit` bytes.
     pub fn up_to(limit: usize) -> Self {
-        Self { limit, since: None }
+        Self { limit, since: None, protocol: 0, theirs: VersionRange::only(0) }
+    }
+
+    /// The version of the protocol on which the handshake has agreed; 0 before that.
+    pub fn protocol(&self) -> u16 {
+        self.protocol
+    }
+
+    pub(crate) fn theirs(&self) -> VersionRange {
+        self.theirs
+    }
+
+    pub(crate) fn agree(&mut self, protocol: u16, theirs: VersionRange) {
+        (self.protocol, self.theirs) = (protocol, theirs);
     }
 
     /// Changes the maximum length of a frame, bytes.

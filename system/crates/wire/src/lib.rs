@@ -1,7 +1,7 @@
 //! Connections between processes, and the messages on them.
 //!
-//! A connection starts with a [`Hello`](frame::Hello) in each direction. Then both sides send length-prefixed
-//! bincode frames, each with the number of its request, so that answers may arrive in any order. [`tls`]
+//! A connection starts with a [`Hello`](frame::Hello) in each direction, and agrees on a version. Then both sides
+//! send length-prefixed bincode frames, each with the number of its request, so that answers may arrive in any order. [`tls`]
 //! wraps the streams of a [`Network`](veil_env::network::Network); no other module depends on the
 //! transport.
 

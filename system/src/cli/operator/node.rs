@@ -17,11 +17,15 @@ pub(crate) struct NodeArgs {
     /// The configuration file; see docs/node-configuration.md.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: PathBuf,
+    /// Keep the cluster version from rising above N, so that nodes can go back to an older program; see
+    /// docs/upgrading.md.
+    #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) max_cluster_version: Option<u16>,
 }
 
 pub(crate) fn run(args: &NodeArgs) -> anyhow::Result<()> {
     log::detach().context("cannot start a thread")?;
-    let served = veil_node::run(&args.config, &|addresses| {
+    let served = veil_node::run_held(&args.config, args.max_cluster_version, &|addresses| {
         if let Err(unsaid) = say(addresses) {
             // The node serves even if the addresses could not be printed.
             tracing::warn!("{unsaid}; listening: {addresses}");

@@ -6,15 +6,16 @@ use clap::Args;
 use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::Instant;
+use veil_client::AskError;
 use veil_env::os_error::plain;
-use veil_wire::alarm::ActiveAlarm;
+use veil_wire::{alarm::ActiveAlarm, client::NodeVersions};
 
 use crate::cli::{ClusterArgs, say, say_json};
 
 /// Time limit for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Show all nodes: the leader, the state of their logs, their load, and active alarms.
+/// Show all nodes: the leader, the state of their logs, their load and versions, and active alarms.
 ///
 /// Exits with 1 if no node answers.
 #[derive(Debug, Args)]
@@ -28,30 +29,34 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
     let client = &cluster.client()?;
     let asking = client.nodes().iter().map(|address| async move {
         let asked = Instant::now();
-        (client.node(address).status(TIMEOUT).await, asked.elapsed())
+        let status = client.node(address).status(TIMEOUT).await;
+        let delay = asked.elapsed();
+        let answer = async { Ok::<_, AskError>((status?, client.node(address).versions(TIMEOUT).await?)) };
+        (answer.await, delay)
     });
     let (answers, delays): (Vec<_>, Vec<_>) = join_all(asking).await.into_iter().unzip();
     if cluster.json {
         let answers = answers.iter().zip(&delays);
         let rows = client.nodes().iter().zip(answers).map(|(address, (answer, delay))| match answer {
-            Ok(status) => json!({
+            Ok((status, versions)) => json!({
                 "address": address,
                 "answer_ms": delay.as_secs_f64() * 1e3,
                 "score": status.health.score(),
                 "status": status,
+                "versions": versions,
             }),
             Err(error) => json!({ "address": address, "error": plain(&error.to_string()) }),
         });
         say_json(&serde_json::Value::from_iter(rows))?;
     } else {
         say(format_args!(
-            "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}",
-            "NODE", "ADDRESS", "TERM", "LEADER", "APPLIED", "SNAPSHOT", "USERS", "IMAGES", "SCORE"
+            "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}  {:>7}  CLUSTER",
+            "NODE", "ADDRESS", "TERM", "LEADER", "APPLIED", "SNAPSHOT", "USERS", "IMAGES", "SCORE", "VERSION"
         ))?;
         for (address, answer) in client.nodes().iter().zip(&answers) {
             match answer {
-                Ok(s) => say(format_args!(
-                    "{:>4}  {address:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6.1}",
+                Ok((s, versions)) => say(format_args!(
+                    "{:>4}  {address:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6.1}  {:>7}  {}",
                     s.node,
                     s.leadership.term,
                     s.leadership.leader.as_ref().map_or("-".to_owned(), |leader| leader.id.to_string()),
@@ -60,11 +65,13 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
                     s.users,
                     s.images,
                     s.health.score(),
+                    s.version,
+                    cluster_version(versions),
                 ))?,
                 Err(error) => say(format_args!("   ?  {address:21}  {}", plain(&error.to_string())))?,
             }
         }
-        for status in answers.iter().flatten() {
+        for (status, _) in answers.iter().flatten() {
             for ActiveAlarm { alarm, reason } in &status.alarms {
                 say(format_args!("alarm {} of node {}: {reason}", alarm.name(), status.node))?;
             }
@@ -72,4 +79,14 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
     }
     anyhow::ensure!(answers.iter().any(Result::is_ok), "no node answers");
     Ok(())
+}
+
+/// The cluster version, and whether this node lets it rise.
+fn cluster_version(versions: &NodeVersions) -> String {
+    let NodeVersions { cluster, supported, .. } = *versions;
+    match versions.allowed() {
+        allowed if allowed > cluster => format!("{cluster}, ready for {allowed}"),
+        _ if supported.newest > cluster => format!("{cluster}, held"),
+        _ => cluster.to_string(),
+    }
 }

@@ -66,6 +66,8 @@ pub struct Cluster {
     /// How far each node's clock is ahead, milliseconds.
     clocks: BTreeMap<u64, Arc<AtomicI64>>,
     pub disks: BTreeMap<u64, tempfile::TempDir>,
+    /// The cluster version at which each node holds the cluster when it is started.
+    pub holds: BTreeMap<u64, u16>,
 }
 
 impl Cluster {
@@ -75,12 +77,17 @@ impl Cluster {
     }
 
     pub async fn start_with(size: u64, raft: RaftConfig, quotas: Option<Quotas>) -> Self {
-        Self::found(size, raft, quotas, CoordinatorConfig::default()).await
+        Self::found(size, raft, quotas, CoordinatorConfig::default(), BTreeMap::new()).await
+    }
+
+    /// Starts nodes `1..=size`, of which some hold the cluster version back.
+    pub async fn held(size: u64, raft: RaftConfig, holds: BTreeMap<u64, u16>) -> Self {
+        Self::found(size, raft, None, CoordinatorConfig::default(), holds).await
     }
 
     /// Starts nodes `1..=size`, which elect a coordinator like this.
     pub async fn coordinated(size: u64, coordinator: CoordinatorConfig) -> Self {
-        Self::found(size, RaftConfig::default(), None, coordinator).await
+        Self::found(size, RaftConfig::default(), None, coordinator, BTreeMap::new()).await
     }
 
     async fn found(
@@ -88,6 +95,7 @@ impl Cluster {
         raft: RaftConfig,
         quotas: Option<Quotas>,
         coordinator: CoordinatorConfig,
+        holds: BTreeMap<u64, u16>,
     ) -> Self {
         let founders: Vec<_> = (1..=size).map(member).collect();
         let network = Pipes::default();
@@ -105,6 +113,7 @@ impl Cluster {
             quotas,
             clocks: BTreeMap::new(),
             disks: BTreeMap::new(),
+            holds,
         };
         for id in 1..=size {
             cluster.start_node(id).await;
@@ -156,7 +165,7 @@ impl Cluster {
             keys: shared,
             raft_runtime: tokio::runtime::Handle::current(),
         };
-        self.nodes.insert(id, Node::start(config, environment).await?);
+        self.nodes.insert(id, Node::start_held(config, environment, self.holds.get(&id).copied()).await?);
         Ok(())
     }
 

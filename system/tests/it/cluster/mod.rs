@@ -23,6 +23,7 @@ mod sessions;
 mod sharing;
 mod snapshots;
 mod suspicion;
+mod versions;
 mod wires;
 
 use std::{collections::BTreeMap, time::Duration};

@@ -106,6 +106,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             simulated_work: Duration::ZERO,
             coordinator: Default::default(),
             store: None,
+            programs: Default::default(),
         },
         load: Load {
             clients: 256,

@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc, time::Duration};
 
 use loadgen_cluster::{
-    DriverFuture, LinkControl, NodeControl,
+    DriverFuture, LinkControl, NodeControl, ProgramControl, ProgramStage,
     error::{LocalError, at_path},
     link::{DirectedLink, Shape},
 };
@@ -23,7 +23,11 @@ impl NodeControl for ProcessCluster {
     }
 
     fn restart(&self, node: NodeId) -> DriverFuture<'_> {
-        Box::pin(async move { self.node(node)?.process.start().await })
+        Box::pin(async move {
+            let ProcessNode { process, installed, .. } = self.node(node)?;
+            let program = self.programs.of(*installed.lock(), &process.program);
+            process.start_with(program).await
+        })
     }
 
     fn pause(&self, node: NodeId) -> DriverFuture<'_> {
@@ -36,7 +40,7 @@ impl NodeControl for ProcessCluster {
 
     fn wipe(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
-            let ProcessNode { process, data } = self.node(node)?;
+            let ProcessNode { process, data, .. } = self.node(node)?;
             let slot = process.child.lock().await;
             if slot.is_some() {
                 return Err(LocalError::StillRunning { node }.into());
@@ -55,6 +59,15 @@ impl NodeControl for ProcessCluster {
 
     fn throttle(&self, node: NodeId, share: Option<f64>) -> DriverFuture<'_> {
         Box::pin(async move { self.node(node)?.process.throttle(share).await })
+    }
+}
+
+impl ProgramControl for ProcessCluster {
+    fn install(&self, node: NodeId, stage: ProgramStage) -> DriverFuture<'_> {
+        Box::pin(async move {
+            *self.node(node)?.installed.lock() = stage;
+            Ok(())
+        })
     }
 }
 

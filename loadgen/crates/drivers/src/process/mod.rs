@@ -19,7 +19,8 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    Cluster, Description, DriverError, LinkNeeds, NodeControl, StartOptions,
+    Cluster, Description, DriverError, LinkNeeds, NodeControl, NodePrograms, ProgramControl, ProgramStage,
+    StartOptions,
     access::NodeAccess,
     error::{LocalError, at_path},
     link::OUTSIDE,
@@ -49,6 +50,7 @@ const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub struct ProcessCluster {
     members: Vec<Member>,
     nodes: BTreeMap<NodeId, ProcessNode>,
+    programs: NodePrograms,
     keep_data: bool,
     routes: Option<Routes>,
     /// Kept as long as nodes may be restarted.
@@ -63,6 +65,8 @@ pub struct ProcessCluster {
 struct ProcessNode {
     process: Supervised,
     data: PathBuf,
+    /// The executable with which it starts next.
+    installed: parking_lot::Mutex<ProgramStage>,
 }
 
 impl ProcessCluster {
@@ -71,6 +75,14 @@ impl ProcessCluster {
     /// # Errors
     /// If a node does not start. All nodes that were started are then killed.
     pub async fn start(options: StartOptions) -> Result<Self, DriverError> {
+        Self::start_with(options, NodePrograms::default()).await
+    }
+
+    /// Like [`start`](Self::start), with other executables for the nodes.
+    ///
+    /// # Errors
+    /// Those of [`start`](Self::start).
+    pub async fn start_with(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
         let StartOptions {
             nodes: count,
             founders,
@@ -139,9 +151,10 @@ impl ProcessCluster {
             let log = folder.join("log.txt");
             let (program, child) = (program.clone(), Mutex::default());
             let process = Supervised { id: member.id, program, command: "child", config: path, log, child };
-            nodes.insert(member.id, ProcessNode { process, data });
+            nodes.insert(member.id, ProcessNode { process, data, installed: ProgramStage::Initial.into() });
         }
-        let cluster = Self { members, nodes, keep_data, routes, credentials, database, _reserved: reserved };
+        let cluster =
+            Self { members, nodes, programs, keep_data, routes, credentials, database, _reserved: reserved };
         // The founder comes last, so that the other nodes can elect it at once.
         for id in cluster.nodes.keys().rev() {
             cluster.restart(*id).await?;
@@ -179,6 +192,10 @@ impl Cluster for ProcessCluster {
     fn access(&self) -> NodeAccess {
         let routes = self.routes.as_ref().map_or(&[][..], |routes| routes.of(OUTSIDE));
         self.credentials.access(routes.iter().map(|r| (r.to.clone(), r.via.clone())))
+    }
+
+    fn programs(&self) -> Option<&dyn ProgramControl> {
+        Some(self)
     }
 
     fn describe(&self) -> Description {

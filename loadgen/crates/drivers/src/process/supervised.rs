@@ -1,6 +1,9 @@
 //! A process that can be started, ended, paused and slowed: a node or a peer process.
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use loadgen_cluster::{DriverError, error::LocalError};
 use rustix::process::Signal;
@@ -37,9 +40,14 @@ impl Supervised {
 
     /// Starts it, unless it is running, and waits until it listens.
     pub(super) async fn start(&self) -> Result<(), DriverError> {
+        self.start_with(&self.program).await
+    }
+
+    /// The same with any executable.
+    pub(super) async fn start_with(&self, program: &Path) -> Result<(), DriverError> {
         let mut slot = self.child.lock().await;
         if slot.is_none() {
-            let Self { id, program, command, config, log, .. } = self;
+            let Self { id, command, config, log, .. } = self;
             *slot = Some(running::start(program, command, *id, config, log).await?);
         }
         Ok(())

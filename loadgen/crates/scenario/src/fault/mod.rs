@@ -18,7 +18,7 @@ mod tests;
 use self::{
     links::{bridge, flapping, halves, ignore, link, one_way, partition},
     machines::{bit_rot, clock, disk_error, disk_full, disk_hang, power_cut},
-    nodes::{kill, pause, replace, restart, stop, throttle},
+    nodes::{kill, pause, replace, restart, stop, throttle, upgrade},
 };
 pub use clock::Speed;
 pub use definition::Definition;
@@ -52,4 +52,5 @@ kind::faults! {
     disk_hang::DiskHang,
     disk_error::DiskError,
     bit_rot::BitRot,
+    upgrade::Upgrade,
 }

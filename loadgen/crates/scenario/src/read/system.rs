@@ -109,9 +109,19 @@ pub(crate) fn suits_cluster(
         let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
         return Err(cluster.invalid("driver", wrong, "\"process\""));
     }
-    for key in
-        ["workers", "slow_disk", "cpus", "memory", "disk", "policy", "simulated_work", "coordinator", "store"]
-    {
+    for key in [
+        "workers",
+        "slow_disk",
+        "cpus",
+        "memory",
+        "disk",
+        "policy",
+        "simulated_work",
+        "coordinator",
+        "store",
+        "program",
+        "upgrade_to",
+    ] {
         if let Some(item) = cluster.get(key) {
             return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
         }

@@ -172,6 +172,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
             simulated_work,
             coordinator: Default::default(),
             store: None,
+            programs: Default::default(),
         },
     )
 }

@@ -56,6 +56,9 @@ impl Inner {
             Ok(connection) => connection,
             Err(error) => return Attempted::again(error, Next::News),
         };
+        if let Err(CallError::Unsupported { source, .. }) = connection.require(request.request.protocol()) {
+            return Attempted::Declined(source.into());
+        }
         attempts.opens();
         let asked = Instant::now();
         let called = tokio::select! {
@@ -76,6 +79,10 @@ impl Inner {
             Err(CallError::NotEncoded { what }) => {
                 attempts.closes();
                 return Attempted::Declined(ClientError::NotEncoded { what });
+            }
+            Err(CallError::Unsupported { source, .. }) => {
+                attempts.closes();
+                return Attempted::Declined(source.into());
             }
             Err(error) => return Attempted::again(error, Next::Anew),
         };

@@ -3,6 +3,7 @@
 use std::{io, sync::Arc};
 
 use tokio::sync::watch;
+use veil_directory::ImportError;
 use veil_types::NodeId;
 
 use super::{
@@ -62,6 +63,9 @@ impl From<SnapshotError> for OpenError {
         match error {
             SnapshotError::Io(error) => Self::Snapshot(error),
             error @ SnapshotError::Version(_) => Self::OtherVersion(error.to_string()),
+            SnapshotError::Content { source: ImportError::Newer(newer), .. } => {
+                Self::OtherVersion(newer.to_string())
+            }
             error => Self::Damaged(error.to_string()),
         }
     }

@@ -178,7 +178,9 @@ impl Step {
         let payload = match entry.payload {
             EntryPayload::Blank => Payload::Nothing,
             EntryPayload::Normal(proposal) => {
-                Payload::Directory(Box::new(proposal.command().map_err(other)?))
+                let command = proposal.command().map_err(other)?;
+                command.action.check_supported().map_err(other)?;
+                Payload::Directory(Box::new(command))
             }
             EntryPayload::Membership(membership) => Payload::Membership(membership),
         };

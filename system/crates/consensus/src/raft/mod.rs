@@ -1,6 +1,7 @@
 //! A replicated log that uses Raft. This module adapts openraft, which nothing outside it uses.
 
 mod election;
+mod encoding;
 mod error;
 mod invariants;
 mod log;

@@ -8,7 +8,7 @@ use veil_types::{Member, RequestId, codec};
 
 use super::SqlLog;
 use crate::{
-    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
+    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError, gate,
     raft::{ClusterAnswer, ClusterRequest},
 };
 
@@ -26,6 +26,7 @@ impl SqlLog {
         if self.leads_in().is_none() {
             return Err(ProposeError::NotLeader);
         }
+        gate::check(self, &action).await?;
         let at_ms = self.clock.time().now_ms;
         in_time(request, at_ms).map_err(ProposeError::Declined)?;
         let command = Command { request, at_ms, actor, action };
@@ -60,6 +61,7 @@ impl SqlLog {
         if leader.id == self.id {
             return self.append(request, actor, action).await;
         }
+        gate::check(self, &action).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,

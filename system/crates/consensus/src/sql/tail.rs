@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use veil_directory::NewerCluster;
+
 use super::{
     batch::LogPosition,
     machine::Machine,
@@ -24,6 +26,8 @@ pub(super) enum TailError {
     Forgotten { applied: u64 },
     #[error("the log in the database is damaged after entry {entry}")]
     Damaged { entry: u64 },
+    #[error(transparent)]
+    Newer(#[from] NewerCluster),
 }
 
 /// Makes the `machine` reflect the log at least up to the batch at `until`.
@@ -57,6 +61,7 @@ pub(super) async fn catch_up(
                 return Err(damaged());
             }
             let commands = batch.decode().map_err(|_| damaged())?;
+            commands.iter().try_for_each(|command| command.action.check_supported())?;
             machine.apply(batch.at, commands);
         }
         let reached = machine.at();

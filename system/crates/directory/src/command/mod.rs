@@ -4,6 +4,7 @@
 mod acknowledge;
 mod ask;
 mod block;
+mod cluster_version;
 mod credentials;
 mod describe;
 mod earlier_grants;
@@ -32,6 +33,7 @@ pub use self::{
     acknowledge::Acknowledge,
     ask::{AnswerRequest, AskForViews},
     block::{Block, Unblock},
+    cluster_version::RaiseClusterVersion,
     credentials::{NewKey, NewPassword, SetKey, SetPassword},
     describe::Describe,
     earlier_grants::{SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrantEarlier},
@@ -210,4 +212,5 @@ commands! {
     SetKeepers           asked as SetKeepers,
     SetKeeperGroups      asked as SetKeeperGroups,
     SetGrant,
+    RaiseClusterVersion,
 }

@@ -1,5 +1,6 @@
 //! The data in the directory, without behaviour.
 
+mod cluster_version;
 mod grants;
 mod group;
 mod image;
@@ -9,6 +10,7 @@ mod user;
 
 pub(crate) use self::notice::Topic;
 pub use self::{
+    cluster_version::{CLUSTER_VERSIONS, NewerCluster},
     grants::{Grant, Grants, MAX_GRANTS, MAX_VIEWS},
     group::{
         Group, JoinRequest, MAX_ADMINS, MAX_GROUP_GRANTS, MAX_GROUP_IMAGES, MAX_JOIN_REQUESTS, MAX_MEMBERS,

@@ -45,6 +45,7 @@ use crate::{
 /// clone while further commands are applied.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Directory {
+    pub(crate) cluster_version: u16,
     pub(crate) clock_ms: u64,
     /// The number of the key-encryption key that wraps new content keys.
     pub(crate) wrapping_key: KeyNumber,
@@ -87,6 +88,7 @@ pub struct Directory {
 impl Default for Directory {
     fn default() -> Self {
         Self {
+            cluster_version: 1,
             clock_ms: 0,
             wrapping_key: FIRST_KEY,
             users: OrdMap::new(),

@@ -1,8 +1,8 @@
 //! The directory as a sequence of records in sections. Snapshots contain it, and the hash is computed from it.
 //!
 //! Data that follows from other fields is not exported: [`Import`] rebuilds it. A new section is one more line below.
-//! If the records of a section change, they become a new section, and the old one can still be read but is no longer
-//! written.
+//! If the records of a section change, they become a new section, and the old one can still be read. A section is only
+//! written from the [cluster version](crate::CLUSTER_VERSIONS) on that has introduced it.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ use veil_types::{
 
 use super::{Directory, answers::Remembered, forgotten::Forgotten, quotas::Quotas};
 use crate::{
-    About, Ask, Grants, Group, Image, Mailbox, OpenInvitation, Posted, RegistrationPolicy, Session, User,
-    View,
+    About, Ask, Grants, Group, Image, Mailbox, NewerCluster, OpenInvitation, Posted, RegistrationPolicy,
+    Session, User, View,
 };
 
 /// Receives the exported records.
@@ -54,6 +54,9 @@ pub enum ImportError {
         /// The error of the codec.
         source: CodecError,
     },
+    /// The records are those of a later cluster version.
+    #[error(transparent)]
+    Newer(#[from] NewerCluster),
 }
 
 /// A directory that is being read, record by record.
@@ -105,7 +108,8 @@ macro_rules! sections {
                     })*
                     _ => return Err(ImportError::UnknownSection(section)),
                 }
-                Ok(())
+                // The sections of later versions follow that of the version.
+                Ok(NewerCluster::check(self.directory.cluster_version)?)
             }
         }
     };
@@ -142,6 +146,8 @@ sections! {
     17 "keepers": (UserName, UserName), |from| &from.keepers, |into, pair| into.keepers.insert(pair);
     18 "groups of keepers": (GroupName, UserName), |from| &from.keeper_groups,
         |into, pair| into.keeper_groups.insert(pair);
+    19 "cluster version": u16, |from| Some(from.cluster_version).into_iter().filter(|version| *version > 1),
+        |into, version| into.cluster_version = version;
 }
 
 /// Whether a planted bug leaves this section out.

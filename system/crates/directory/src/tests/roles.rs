@@ -126,7 +126,8 @@ fn action_after(last: Option<&Action>, me: &UserName, image: ImageId) -> Option<
         Some(Action::RegisterInvited(_)) => (SetKeepers { user: me, keepers: vec![ben] }.into(), USERS),
         Some(Action::SetKeepers(_)) => (SetKeeperGroups { user: me, groups: vec![choir] }.into(), MEMBERS),
         Some(Action::SetKeeperGroups(_)) => (grant(me.as_str(), image, "ben", 1), &[Owner]),
-        Some(Action::SetGrant(_)) => return None,
+        Some(Action::SetGrant(_)) => (RaiseClusterVersion { to: 2 }.into(), &[Node]),
+        Some(Action::RaiseClusterVersion(_)) => return None,
     })
 }
 
@@ -217,7 +218,7 @@ fn every_action_by_everybody() {
             assert_eq!(found.is_ok(), may.contains(who), "{who:?}, {action:?}: {found:?}");
             (last, count) = (Some(action), count + 1);
         }
-        assert_eq!(count, 39);
+        assert_eq!(count, 40);
     }
 }
 

@@ -49,9 +49,25 @@ pub(super) fn copy(directory: &Directory) -> Directory {
     copy_by(directory, usize::MAX)
 }
 
-/// A directory with records in every section.
+/// The sections that each cluster version writes. Those of a released version never change.
+const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18],
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
+];
+
+fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
+    let (request, action) = (RequestId::new(NOW, 1 << 70), RaiseClusterVersion { to }.into());
+    directory.apply(Command { request, at_ms: NOW, actor, action })
+}
+
 fn everything() -> Directory {
+    everything_at(CLUSTER_VERSIONS.newest)
+}
+
+/// A directory with records in every section that a cluster version has.
+fn everything_at(version: u16) -> Directory {
     let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
+    raise(&mut fixture.directory, Actor::Node, version).unwrap();
     let image = fixture.image("anna", &[("ben", 2)]);
     fixture.does(open("ben", image)).unwrap();
     fixture.create("anna", "choir").unwrap();
@@ -73,16 +89,39 @@ fn everything() -> Directory {
 }
 
 #[test]
-fn every_section_is_exported_in_order_and_comes_back() {
-    let directory = everything();
-    let sections: Vec<u8> = exported(&directory).into_iter().map(|(section, _)| section).collect();
-    // Sections of earlier versions, such as the third, are no longer written.
-    assert_eq!(sections, [1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18]);
-    for at_a_time in [1, 2, 3, usize::MAX] {
-        let copy = copy_by(&directory, at_a_time);
-        assert_eq!(copy, directory, "{at_a_time} at a time");
-        assert_eq!(copy.hash().unwrap(), directory.hash().unwrap());
+fn every_section_of_a_cluster_version_is_exported_in_order_and_comes_back() {
+    for (version, expected) in (1..).zip(SECTIONS) {
+        let directory = everything_at(version);
+        let sections: Vec<u8> = exported(&directory).into_iter().map(|(section, _)| section).collect();
+        assert_eq!(sections, expected, "cluster version {version}");
+        for at_a_time in [1, 2, 3, usize::MAX] {
+            let copy = copy_by(&directory, at_a_time);
+            assert_eq!(copy, directory, "{at_a_time} at a time");
+            assert_eq!(copy.hash().unwrap(), directory.hash().unwrap());
+        }
     }
+    // A section that is in no list has no example either.
+    let next = SECTIONS.concat().into_iter().max().unwrap() + 1;
+    assert!(matches!(Import::default().take(next, &[]), Err(ImportError::UnknownSection(_))));
+}
+
+#[test]
+fn only_nodes_raise_the_cluster_version_and_it_never_falls() {
+    let mut directory = Directory::default();
+    assert_eq!(raise(&mut directory, Actor::Operator, 2), Err(Refusal::NodesOnly));
+    assert_eq!(directory.cluster_version(), 1);
+    for to in [2, 1] {
+        assert_eq!(raise(&mut directory, Actor::Node, to), Ok(Effect::Done));
+        assert_eq!(directory.cluster_version(), 2);
+    }
+}
+
+#[test]
+fn a_later_cluster_version_is_refused_by_its_number() {
+    let later = CLUSTER_VERSIONS.newest + 1;
+    let refused = Import::default().take(19, &codec::encode(&later).unwrap());
+    assert!(matches!(refused, Err(ImportError::Newer(NewerCluster(found))) if found == later), "{refused:?}");
+    assert_eq!(Action::from(RaiseClusterVersion { to: later }).check_supported(), Err(NewerCluster(later)));
 }
 
 #[test]
@@ -114,7 +153,8 @@ fn sections_out_of_order_unknown_ones_and_cut_records_are_refused() {
     assert!(matches!(earlier, Err(ImportError::OutOfOrder { section: 2, after: 4 })), "{earlier:?}");
     let unknown = import.take(200, &[]);
     assert!(matches!(unknown, Err(ImportError::UnknownSection(200))), "{unknown:?}");
-    for (section, bytes) in &sections {
+    // Nothing is left of a single byte.
+    for (section, bytes) in sections.iter().filter(|(_, bytes)| bytes.len() > 1) {
         let cut = Import::default().take(*section, &bytes[..bytes.len() - 1]);
         assert!(matches!(cut, Err(ImportError::Malformed { .. })), "section {section}: {cut:?}");
     }

@@ -8,7 +8,12 @@ use hyper::{
     Method, Response, StatusCode,
     header::{ALLOW, CONTENT_TYPE, HeaderValue},
 };
-use veil_wire::{alarm::ActiveAlarm, connections::Connections};
+use serde::Serialize;
+use veil_wire::{
+    alarm::ActiveAlarm,
+    client::{NodeStatus, NodeVersions},
+    connections::Connections,
+};
 
 use super::Page;
 use crate::{liveness::Liveness, metrics::Metrics, service::ClientService};
@@ -62,7 +67,16 @@ impl Pages {
     }
 
     fn status(&self) -> Page {
-        match serde_json::to_vec(&self.service.status()) {
+        #[derive(Serialize)]
+        struct Status {
+            #[serde(flatten)]
+            node: NodeStatus,
+            versions: NodeVersions,
+        }
+        match serde_json::to_vec(&Status {
+            node: self.service.status(),
+            versions: self.service.version.own(),
+        }) {
             Ok(json) => page(StatusCode::OK, JSON, json),
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
         }
@@ -73,7 +87,13 @@ impl Pages {
         let (coordinator, status) = (&service.coordinator, service.status());
         let coordinator = (coordinator.coordination(), coordinator.task_counts());
         let of_nodes = [service.health.delays(), service.health.ages()];
-        open_metrics(metrics.text(&status, coordinator, &service.stages, clients, of_nodes))
+        open_metrics(metrics.text(
+            (&status, service.version.own()),
+            coordinator,
+            &service.stages,
+            clients,
+            of_nodes,
+        ))
     }
 }
 

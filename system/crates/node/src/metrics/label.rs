@@ -52,6 +52,7 @@ labels! {
         Coordinator = "coordinator",
         ElectionCost = "election_cost",
         Working = "working",
+        Versions = "versions",
     }
 }
 
@@ -110,6 +111,7 @@ pub(crate) fn kind_of(request: &Request) -> &'static str {
         Request::Tasks => Service::Tasks,
         Request::Coordinator => Service::Coordinator,
         Request::ElectionCost => Service::ElectionCost,
+        Request::Versions => Service::Versions,
         Request::Working => Service::Working,
         Request::TransferLeadership { .. } => Service::TransferLeadership,
     };

@@ -18,6 +18,7 @@ use veil_wire::{
 use super::{ClientService, admission::Admission, newcomer::Newcomers};
 use crate::{
     SharedKeys,
+    cluster_version::ClusterVersion,
     coordinator::{Coordinator, health::Health, primary::Primary},
     forward::Forwarder,
     limits::registrations::Registrations,
@@ -44,6 +45,7 @@ pub(crate) struct Parts {
     pub(crate) network: Arc<dyn Network>,
     /// Connections to the client ports of all nodes.
     pub(crate) nodes: Arc<Links<Asked, Answer>>,
+    pub(crate) version: Arc<ClusterVersion>,
 }
 
 impl ClientService {
@@ -62,6 +64,7 @@ impl ClientService {
             metrics,
             network,
             nodes,
+            version,
         } = parts;
         let forwarder = Forwarder { consensus: consensus.clone() };
         let registrations = Registrations::up_to(
@@ -113,6 +116,7 @@ impl ClientService {
             keys,
             health,
             metrics,
+            version,
         }
     }
 }

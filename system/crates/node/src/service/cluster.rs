@@ -35,6 +35,7 @@ impl ClientService {
         let until = Instant::now() + timeout;
         self.confirm().await?;
         self.newcomers.check(&member, timeout).await.map_err(ServiceError::Membership)?;
+        let _steady = self.version.admit(&member).await?;
         let left = until.saturating_duration_since(Instant::now());
         match self.consensus.add_member(member, votes, left).await {
             Ok(()) => Ok(Reply::MemberAdded),

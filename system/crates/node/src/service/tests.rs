@@ -31,6 +31,7 @@ use veil_wire::{
 
 use super::*;
 use crate::{
+    cluster_version::ClusterVersion,
     coordinator::{Elections, cluster_port::CoordinatorLinks, tasks::Tasks},
     memory_log::SingleNode,
     pool::Pool,
@@ -101,6 +102,7 @@ impl Scene {
             let (health, tasks, metrics) = (health.clone(), tasks.clone(), metrics.clone());
             Elections::new(1, &config, log.clone(), links, health, tasks, metrics).0
         });
+        let nodes = Arc::new(Links::new(Arc::new(network.clone()), Link::Client, 1));
         let parts = Parts {
             id: 1,
             disk: DiskId::default(),
@@ -114,7 +116,8 @@ impl Scene {
             pool,
             metrics,
             network: Arc::new(network.clone()),
-            nodes: Arc::new(Links::new(Arc::new(network.clone()), Link::Client, 1)),
+            version: Arc::new(ClusterVersion::new(1, None, log.clone(), nodes.clone())),
+            nodes,
         };
         let service = Arc::new(ClientService::new(parts, &sealing, &LimitsConfig::default()));
         let listener = Box::new(BehindRouter(network.listen("node").await.unwrap()));

@@ -9,6 +9,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use veil_types::{ImageId, codec::untrusted};
+use veil_wire::frame::Unsupported;
 
 use super::{SignedManifest, SignedThumbnail, piece_count};
 
@@ -85,6 +86,9 @@ pub enum TransferRefusal {
     /// It has the file, but cannot read it.
     #[error("it cannot read its file")]
     Unreadable,
+    /// It does not know the request.
+    #[error(transparent)]
+    Unsupported(Unsupported),
 }
 
 #[cfg(test)]

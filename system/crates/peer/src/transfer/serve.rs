@@ -10,7 +10,9 @@ use tokio::{io::AsyncWriteExt as _, task::JoinHandle, time::timeout};
 use veil_crypto::identity::PublicKey;
 use veil_env::{executor::spawn_blocking, network::BoxedStream};
 use veil_types::ImageId;
-use veil_wire::frame::{FrameStream, HEAD, Link, WireError, from_frame, handshake, head_of, to_frame};
+use veil_wire::frame::{
+    FrameStream, HEAD, Link, NEGOTIATED, Unsupported, WireError, from_frame, handshake, head_of, to_frame,
+};
 
 use super::{
     Holding, PIECE_LEN, RateLimit, SignedThumbnail,
@@ -103,8 +105,15 @@ async fn answer_requests(
     loop {
         frames.codec_mut().set_limit(Link::Peer.request_limit());
         let Ok(Some(request)) = timeout(options.idle, frames.next()).await else { return Ok(()) };
-        let request: Request = from_frame(&request.map_err(WireError::Io)?).map_err(WireError::Malformed)?;
         frames.codec_mut().set_limit(Link::Peer.answer_limit());
+        let request: Request = match from_frame(&request.map_err(WireError::Io)?) {
+            Err(error) if error.is_unknown_variant() && frames.codec().protocol() >= NEGOTIATED => {
+                let refusal = TransferRefusal::Unsupported(Unsupported { speaks: Link::Peer.protocols() });
+                send(&mut frames, &SourceAnswer::Refused(refusal), options).await?;
+                continue;
+            }
+            request => request.map_err(WireError::Malformed)?,
+        };
         if request.permit.len() > MAX_PERMIT {
             return Err(ServeError::Permit { bytes: request.permit.len() });
         }

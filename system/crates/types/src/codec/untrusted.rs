@@ -23,6 +23,9 @@ pub const ROOM: usize = 64 << 10;
 #[doc(hidden)]
 pub const DEPTH: usize = 64;
 
+/// What was expected, if an enum has no variant with the number that was read.
+const VARIANT: &str = "variant";
+
 /// What is wrong with untrusted bytes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
@@ -66,6 +69,14 @@ pub enum Malformed {
     /// The type itself rejects the value.
     #[error("{0}")]
     Value(String),
+}
+
+impl Malformed {
+    /// Whether the bytes name a variant that this program does not know. Formats grow by variants, so a newer program
+    /// may have written them.
+    pub fn is_unknown_variant(&self) -> bool {
+        matches!(self, Self::Unexpected { expected: VARIANT, .. })
+    }
 }
 
 /// Decodes exactly one `T`.

@@ -17,7 +17,8 @@ use veil_election::{Epoch, balance::TaskRecord};
 use veil_types::{GroupName, ImageId, Member, RequestId, UserName};
 
 use super::{
-    ElectionCost, Holder, ImageSummary, Leadership, NodeStatus, OnlinePeer, ServiceError, StageTimes,
+    ElectionCost, Holder, ImageSummary, Leadership, NodeStatus, NodeVersions, OnlinePeer, ServiceError,
+    StageTimes,
 };
 
 /// The answer to a request: a reply or an error.
@@ -221,6 +222,8 @@ pub enum Reply {
     ElectionCost(ElectionCost),
     /// Reply to [`Request::Working`]: the ids of the requests to seal.
     Working(Vec<RequestId>),
+    /// Reply to [`Request::Versions`].
+    Versions(NodeVersions),
 }
 
 /// A member with its role.

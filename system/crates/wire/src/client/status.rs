@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::KeyNumber;
 use veil_election::balance::HealthSample;
-use veil_types::{Member, NodeId};
+use veil_types::{Member, NodeId, VersionRange};
 
 use crate::alarm::ActiveAlarm;
 
@@ -77,4 +77,25 @@ pub struct NodeStatus {
     /// How far the node's clock is ahead of the median of the clocks of a majority, in milliseconds. `None` if no
     /// majority agrees.
     pub clock_off_ms: Option<i64>,
+}
+
+/// What a node knows about the [cluster version](veil_directory::CLUSTER_VERSIONS).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeVersions {
+    /// The version of the cluster, as far as the node has applied the log.
+    pub cluster: u16,
+    /// The cluster versions that its program supports.
+    pub supported: VersionRange,
+    /// The version above which its operator does not let the cluster rise.
+    pub held_at: Option<u16>,
+}
+
+impl NodeVersions {
+    /// Those of a node that is too old to be asked.
+    pub const UNVERSIONED: Self = Self { cluster: 1, supported: VersionRange::only(1), held_at: None };
+
+    /// The highest version to which this node lets the cluster rise.
+    pub fn allowed(&self) -> u16 {
+        self.supported.newest.min(self.held_at.unwrap_or(u16::MAX))
+    }
 }

@@ -20,13 +20,18 @@ use tokio::{
 };
 use tokio_util::codec::FramedRead;
 use veil_env::{executor, network::Standing};
-use veil_types::codec::{CodecError, untrusted};
+use veil_types::codec::{
+    CodecError,
+    untrusted::{self, Malformed},
+};
 
 use super::{Caller, HELLO_TIMEOUT, Opened, Service};
 use crate::{
     budget::{Account, Charge},
     connections::Entering,
-    frame::{Envelope, Link, WireError, from_frame, handshake, to_frame},
+    frame::{
+        Envelope, Link, NEGOTIATED, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, to_frame,
+    },
     intake::{Arrived, Intake, UNASKED},
     outflow::{Outgoing, write_frames},
 };
@@ -74,6 +79,8 @@ pub(super) async fn serve_stream<S: Service>(
     let _connected = Connected { service: service.clone(), caller: caller.clone() };
     let mut parts = frames.into_parts();
     parts.codec.set_limit(link.request_limit());
+    let unsupported =
+        (parts.codec.protocol() >= NEGOTIATED).then_some(Unsupported { speaks: link.protocols() });
     let unasked = match link {
         Link::Client | Link::Peer => UNASKED,
         // Other nodes are trusted.
@@ -84,7 +91,7 @@ pub(super) async fn serve_stream<S: Service>(
     let from = Cursor::new(parts.read_buf).chain(from);
     let stream = FramedRead::new(from, Intake::new(parts.codec, unasked));
     let (answers, queue) = mpsc::channel(64);
-    let asking = Asking { service, caller, account: slot.account(), answers };
+    let asking = Asking { service, caller, account: slot.account(), answers, unsupported };
 
     // The connection ends as soon as either direction does.
     tokio::select! {
@@ -124,6 +131,8 @@ struct Asking<S: Service> {
     caller: Caller,
     account: Account,
     answers: mpsc::Sender<Leaving>,
+    /// The answer to an unknown request, if the client can read it.
+    unsupported: Option<Unsupported>,
 }
 
 impl<S: Service> Clone for Asking<S> {
@@ -133,6 +142,7 @@ impl<S: Service> Clone for Asking<S> {
             caller: self.caller.clone(),
             account: self.account.clone(),
             answers: self.answers.clone(),
+            unsupported: self.unsupported,
         }
     }
 }
@@ -145,6 +155,22 @@ enum Task<S: Service> {
     Large { frame: BytesMut, charge: Charge },
     /// Send this answer. The request was not read.
     Refused { id: u64, answer: S::Answer },
+    /// Say that the request is unknown.
+    Unknown(Envelope<Unsupported>),
+}
+
+/// Decodes a request, or gives the answer that it is unknown.
+fn read_request<Q: serde::de::DeserializeOwned>(
+    frame: &[u8],
+    unsupported: Option<Unsupported>,
+) -> Result<Result<Envelope<Q>, Envelope<Unsupported>>, Malformed> {
+    match (from_frame(frame), unsupported) {
+        (Err(error), Some(body)) if error.is_unknown_variant() => {
+            let id: u64 = untrusted::decode_first(&mut &frame[..])?;
+            Ok(Err(Envelope { id: id | UNSUPPORTED, body }))
+        }
+        (decoded, _) => decoded.map(Ok),
+    }
 }
 
 /// A large frame that waits for memory.
@@ -219,13 +245,16 @@ impl<S: Service> Asking<S> {
             let task = match arrived {
                 Arrived::Whole(frame) => match granted.take() {
                     Some(charge) if frame.len() > LARGE => Task::Large { frame, charge },
-                    granted => {
-                        let Envelope { id, body: request } = from_frame::<Envelope<S::Request>>(&frame)?;
-                        // The reserved memory includes the answer.
-                        let weight = if granted.is_some() { 0 } else { self.service.weigh(&request) };
-                        let charge = granted.unwrap_or_else(|| self.account.charge(REQUEST + frame.len()));
-                        Task::Small { id, request, charge, weight }
-                    }
+                    granted => match read_request::<S::Request>(&frame, self.unsupported)? {
+                        Ok(Envelope { id, body: request }) => {
+                            // The reserved memory includes the answer.
+                            let weight = if granted.is_some() { 0 } else { self.service.weigh(&request) };
+                            let charge =
+                                granted.unwrap_or_else(|| self.account.charge(REQUEST + frame.len()));
+                            Task::Small { id, request, charge, weight }
+                        }
+                        Err(unknown) => Task::Unknown(unknown),
+                    },
                 },
                 Arrived::Announced { length, beginning } => {
                     let mut rest = &beginning[..];
@@ -241,14 +270,18 @@ impl<S: Service> Asking<S> {
 
     /// Carries out a request and queues its answer.
     async fn carry_out(self, task: Task<S>) -> Result<(), WireError> {
-        let Self { service, caller, account, answers } = self;
+        let Self { service, caller, account, answers, unsupported } = self;
         let leaving = match task {
             Task::Refused { id, answer } => leaving(id, answer, account.charge(0)),
+            Task::Unknown(Envelope { id, body }) => leaving(id, body, account.charge(0)),
             Task::Large { frame, charge } => {
-                let decoded = off_thread(move || from_frame::<Envelope<S::Request>>(&frame)).await?;
-                let Envelope { id, body } = decoded?;
-                let answer = service.answer(caller, body).await;
-                off_thread(move || leaving(id, answer, charge)).await?
+                match off_thread(move || read_request::<S::Request>(&frame, unsupported)).await?? {
+                    Ok(Envelope { id, body }) => {
+                        let answer = service.answer(caller, body).await;
+                        off_thread(move || leaving(id, answer, charge)).await?
+                    }
+                    Err(Envelope { id, body }) => leaving(id, body, charge),
+                }
             }
             Task::Small { id, request, mut charge, weight } => {
                 let reserved = match weight {

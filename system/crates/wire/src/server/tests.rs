@@ -287,7 +287,40 @@ async fn what_comes_together_with_the_hello_is_answered() {
     let hello = [&b"\0\0\0\x06VEIL"[..], &[PROTOCOL_VERSION as u8, 0]].concat();
     // Request 5, which is three bytes long.
     stream.write_all(&[&hello[..], b"\0\0\0\x05\x05\x03abc"].concat()).await.unwrap();
-    let mut answer = [0; 16];
+    let mut answer = [0; 18];
     stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer[..], [&hello[..], &[0, 0, 0, 2, 5, 3]].concat());
+    assert_eq!(answer, *b"\0\0\0\x08VEIL\xfb\x0c\0\0\0\0\0\x02\x05\x03");
+}
+
+/// A service that knows two requests, `Ok` and `Err`.
+struct Older;
+
+impl Service for Older {
+    type Request = Result<Bytes, ()>;
+    type Answer = bool;
+
+    async fn answer(self: Arc<Self>, _caller: Caller, request: Self::Request) -> bool {
+        request.is_ok()
+    }
+}
+
+#[tokio::test]
+async fn an_unknown_request_of_any_size_is_unsupported_and_the_connection_goes_on() {
+    let network = Pipes::default();
+    let listener = network.listen("node").await.unwrap();
+    let _serving = tokio::spawn(serve(listener, Link::Client, Arc::new(Older), Connections::default()));
+    let opening =
+        Connection::<(u32, Bytes), bool>::open(&network, "node", Link::Client, Duration::from_secs(60));
+    let connection = opening.await.unwrap();
+    let speaks = Link::Client.protocols();
+    for size in [0, 10_000, 1 << 20] {
+        let refused = connection.call(&(2, vec![0; size].into())).await;
+        assert!(
+            matches!(refused, Err(CallError::Unsupported { source, .. }) if source.speaks == speaks),
+            "{refused:?}"
+        );
+        assert!(connection.call(&(0, vec![0; size].into())).await.unwrap());
+    }
+    connection.require(speaks.newest).unwrap();
+    assert!(matches!(connection.require(speaks.newest + 1), Err(CallError::Unsupported { .. })));
 }

@@ -6,3 +6,4 @@ pub(super) mod replace;
 pub(super) mod restart;
 pub(super) mod stop;
 pub(super) mod throttle;
+pub(super) mod upgrade;

@@ -36,7 +36,6 @@ use veil_env::{
     disk::{Segments, ShortSegments},
     executor,
 };
-use veil_types::codec;
 
 use self::{
     index::{Index, StoredEntry},
@@ -155,7 +154,7 @@ fn load_tail(state: &State, index: &Index) -> Result<Tail, LogError> {
 /// Reads and decodes an entry. `buffer` can be reused.
 fn read(stored: &StoredEntry, buffer: &mut Vec<u8>) -> Result<Held, LogError> {
     let bytes = stored.read(buffer)?;
-    let entry: Entry = codec::decode(bytes).map_err(|error| stored.senseless(error.to_string()))?;
+    let entry: Entry = super::encoding::decode(bytes).map_err(|error| stored.senseless(error.to_string()))?;
     Ok(Held { entry, size: bytes.len() })
 }
 

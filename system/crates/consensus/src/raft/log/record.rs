@@ -3,7 +3,10 @@
 use openraft::vote::leader_id_std::CommittedLeaderId;
 use veil_types::codec::{self, CodecError};
 
-use crate::raft::types::{DiskId, LogId, Vote};
+use crate::raft::{
+    encoding::{Encoded as _, read},
+    types::{DiskId, LogId, Vote},
+};
 
 /// The version of this format.
 pub(super) const FORMAT: u8 = 7;
@@ -158,8 +161,8 @@ impl<'a> LogRecord<'a> {
         out.push(self.kind());
         match self {
             Self::Disk(disk) | Self::Recovered(disk) => codec::encode_into(disk, out)?,
-            Self::Vote(vote) => codec::encode_into(vote, out)?,
-            Self::Committed(log_id) | Self::Purged(log_id) => codec::encode_into(log_id, out)?,
+            Self::Vote(vote) => codec::encode_into(&vote.to_form(), out)?,
+            Self::Committed(log_id) | Self::Purged(log_id) => codec::encode_into(&log_id.to_form(), out)?,
             Self::Last(last) => codec::encode_into(last, out)?,
             Self::Entry { index, bytes } => {
                 out.extend(index.to_le_bytes());
@@ -180,9 +183,9 @@ impl<'a> LogRecord<'a> {
         }
         Ok(match kind {
             1 => Self::Disk(decode(body)?),
-            2 => Self::Vote(decode(body)?),
-            3 => Self::Committed(decode(body)?),
-            4 => Self::Purged(decode(body)?),
+            2 => Self::Vote(read(decode(body)?)?),
+            3 => Self::Committed(read(decode(body)?)?),
+            4 => Self::Purged(read(decode(body)?)?),
             5 => Self::Last(decode(body)?),
             6 if body.len() >= 8 => {
                 Self::Entry { index: u64::from_le_bytes(number(body, 0)), bytes: &body[8..] }

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     raft::{
+        encoding::Encoded as _,
         invariants::{check_appended, check_truncated, check_vote},
         types::{Entry, LogId, TypeConfig, Vote},
     },
@@ -148,7 +149,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             check_appended(last, entry.log_id)?;
             last = Some(entry.log_id);
             let before = encoded.bytes.len();
-            codec::encode_into(&entry, &mut encoded.bytes).map_err(other)?;
+            codec::encode_into(&entry.to_form(), &mut encoded.bytes).map_err(other)?;
             let size = encoded.bytes.len() - before;
             encoded.entries.push((entry.log_id.index, size));
             appended.push(Held { entry, size });

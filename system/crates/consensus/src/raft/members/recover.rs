@@ -14,7 +14,7 @@ use std::{
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
 use veil_env::{disk::Disk, network::Network};
-use veil_types::{Member, NodeId, codec};
+use veil_types::{Member, NodeId};
 
 use crate::raft::{
     error::OpenError,
@@ -197,7 +197,8 @@ impl Survivor {
             Membership::new(vec![BTreeSet::from([self.node])], BTreeMap::from([(self.node, record)]));
         let members = members.map_err(|error| RecoverError::Unusable(error.to_string()))?;
         let entry = Entry { log_id, payload: EntryPayload::Membership(members) };
-        let bytes = codec::encode(&entry).map_err(|error| RecoverError::Io(io::Error::other(error)))?;
+        let bytes = crate::raft::encoding::encode(&entry)
+            .map_err(|error| RecoverError::Io(io::Error::other(error)))?;
         // A loss of power may separate these records if the log continues in a new segment. The old number
         // comes first, so that the disk can always be recognized as the member's.
         let changed = [LogRecord::Recovered(self.own.disk), LogRecord::Disk(fresh)];

@@ -15,6 +15,7 @@ use veil_types::{NodeId, RequestId};
 use crate::{
     BarrierError, ProposeError,
     raft::{
+        encoding,
         tracking::{
             age::Report,
             promise::{DiskState, Promise},
@@ -72,19 +73,19 @@ impl ClusterRequest {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum RaftMessage {
     /// Log entries, or a heartbeat without any.
-    Append(AppendEntriesRequest<TypeConfig>),
+    Append(#[serde(with = "encoding")] AppendEntriesRequest<TypeConfig>),
     /// Asks for a vote.
-    Vote(VoteRequest<TypeConfig>),
+    Vote(#[serde(with = "encoding")] VoteRequest<TypeConfig>),
     /// Asks whether the receiver would vote for the sender.
-    PreVote(VoteRequest<TypeConfig>),
+    PreVote(#[serde(with = "encoding")] VoteRequest<TypeConfig>),
     /// Tells the receiver to take over the leadership, or who will.
-    TransferLeader(TransferLeaderRequest<TypeConfig>),
+    TransferLeader(#[serde(with = "encoding")] TransferLeaderRequest<TypeConfig>),
     /// A piece of a snapshot.
     Snapshot(SnapshotPiece),
     /// The leader with this vote cannot continue. Elect another one without waiting for its lease.
-    Resign(Vote),
+    Resign(#[serde(with = "encoding")] Vote),
     /// The leader with this vote had resigned, and continues after all.
-    LeadOn(Vote),
+    LeadOn(#[serde(with = "encoding")] Vote),
 }
 
 /// The identity of a node.
@@ -99,6 +100,7 @@ pub struct NodeIdentity {
     /// Whether the disk contains neither entries nor a vote.
     pub empty: bool,
     /// The last entry that the node has applied.
+    #[serde(with = "encoding")]
     pub held: Option<LogId>,
 }
 
@@ -106,6 +108,7 @@ pub struct NodeIdentity {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SnapshotPiece {
     /// The vote of the leader that sends it.
+    #[serde(with = "encoding")]
     pub vote: Vote,
     /// Distinguishes transfers.
     pub transfer: u64,
@@ -121,13 +124,13 @@ pub struct SnapshotPiece {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ClusterAnswer {
     /// To [`RaftMessage::Append`].
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(#[serde(with = "encoding")] AppendEntriesResponse<TypeConfig>),
     /// To [`RaftMessage::Vote`] and [`RaftMessage::PreVote`].
-    Vote(VoteResponse<TypeConfig>),
+    Vote(#[serde(with = "encoding")] VoteResponse<TypeConfig>),
     /// To [`RaftMessage::TransferLeader`].
-    TransferLeader(openraft::raft::TransferLeaderResponse<TypeConfig>),
+    TransferLeader(#[serde(with = "encoding")] openraft::raft::TransferLeaderResponse<TypeConfig>),
     /// To the last [`RaftMessage::Snapshot`].
-    Snapshot(SnapshotResponse<TypeConfig>),
+    Snapshot(#[serde(with = "encoding")] SnapshotResponse<TypeConfig>),
     /// To every other [`RaftMessage::Snapshot`].
     MoreSnapshot,
     /// To [`ClusterRequest::Propose`].

@@ -15,7 +15,7 @@ use veil_types::{
 };
 
 use crate::{
-    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
+    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError, gate,
     raft::{
         Consensus,
         election::tenure::Acting,
@@ -40,6 +40,7 @@ impl Consensus {
         actor: Actor,
         action: Action,
     ) -> Result<Applied, ProposeError> {
+        gate::check(self, &action).await?;
         let at_ms = match self.time_for(request) {
             Ok(at_ms) => at_ms,
             Err(_) if !self.leads() => return Err(ProposeError::NotLeader),
@@ -132,6 +133,7 @@ impl Consensus {
         if leader.id == *self.raft.node_id() {
             return self.propose(request, actor, action).await;
         }
+        gate::check(self, &action).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use veil_directory::Import;
 use veil_env::disk::SnapshotFile;
-use veil_types::codec;
 
 use super::{
     MachineState, SnapshotError,
     format::{Chain, Chunk, END, HEAD, HEADER, META},
 };
-use crate::raft::types::{LogId, StoredMembership};
+use crate::raft::{
+    encoding,
+    types::{LogId, StoredMembership},
+};
 
 /// Reads and checks the chunks of a snapshot on disk.
 pub(in crate::raft) struct Chunks {
@@ -90,7 +92,7 @@ impl Restoring {
         let number = self.chunks;
         self.chunks += 1;
         match section {
-            META if self.meta.is_none() => self.meta = Some(codec::decode(payload)?),
+            META if self.meta.is_none() => self.meta = Some(encoding::decode(payload)?),
             END => {}
             _ => self
                 .directory

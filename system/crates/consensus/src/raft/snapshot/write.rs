@@ -12,7 +12,7 @@ use super::{
     MachineState, SnapshotError,
     format::{CHUNK, CHUNK_LIMIT, Chain, END, HEAD, META, header},
 };
-use crate::raft::types::LogId;
+use crate::raft::{encoding::Encoded as _, types::LogId};
 
 /// Writes the whole state to a new file, which does not replace the current snapshot yet.
 ///
@@ -22,7 +22,7 @@ pub(super) fn write(state: &MachineState, to: &mut dyn NewSnapshot) -> Result<()
     let mut writer = Writer::begin(to)?;
     let beyond = u64::from(is_planted(Mutant::PurgeOffByOne));
     let applied = state.applied.map(|LogId { leader_id, index }| LogId { leader_id, index: index + beyond });
-    writer.record(META, &(applied, &state.membership))?;
+    writer.record(META, &(applied.to_form(), state.membership.to_form()))?;
     state.directory.export(&mut writer)?;
     writer.flush()?;
     let end = writer.chain.end();

@@ -8,10 +8,10 @@ use openraft::{
 use veil_crypto::identity::PublicKey;
 use veil_directory::Register;
 use veil_env::disk::Folder;
-use veil_types::codec;
 
 use super::*;
 use crate::raft::{
+    encoding,
     log::TAIL_LIMIT,
     types::{Entry, LogId, Proposal, Vote},
 };
@@ -110,7 +110,7 @@ async fn a_follower_far_behind_is_served_in_pieces_that_fit_a_frame() {
         Entry::new(id(1, index), EntryPayload::Normal(proposal.clone()))
     };
     let size = |entries: &[Entry]| -> usize {
-        entries.iter().map(|entry| codec::encode(entry).unwrap().len()).sum()
+        entries.iter().map(|entry| encoding::encode(entry).unwrap().len()).sum()
     };
     log.blocking_append((1..=2_000).map(entry)).await.unwrap();
     let check = async |log: &mut LogStore, from_disk: bool| {
@@ -204,7 +204,7 @@ async fn what_a_slow_disk_has_yet_to_write_is_counted() {
     let extent = log.extent();
     assert_eq!(extent.unwritten(), (0, 0));
     let size = |entries: std::ops::Range<u64>| {
-        entries.map(|index| codec::encode(&entry(1, index)).unwrap().len()).sum::<usize>()
+        entries.map(|index| encoding::encode(&entry(1, index)).unwrap().len()).sum::<usize>()
     };
     hang.begin();
     log.append((0..700).map(|index| entry(1, index)), IOFlushed::noop()).await.unwrap();
@@ -271,7 +271,7 @@ async fn a_damaged_log_is_refused_or_holds_all_that_it_held() {
 
 #[test]
 fn golden_bytes_of_a_log_entry_and_a_vote() {
-    let bytes = codec::encode(&entry(2, 5)).unwrap();
+    let bytes = encoding::encode(&entry(2, 5)).unwrap();
     assert_eq!(bytes, [&[2, 5, 1, 40, 5, 7, 0, 0, 2, b'u', b'5'][..], &[5; 32], &[0]].concat());
-    assert_eq!(codec::encode(&Vote::new(3, 2)).unwrap(), [3, 1, 2, 0]);
+    assert_eq!(encoding::encode(&Vote::new(3, 2)).unwrap(), [3, 1, 2, 0]);
 }

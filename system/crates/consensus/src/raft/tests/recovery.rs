@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
 use veil_env::disk::Segments;
-use veil_types::{Member, NodeId, codec};
+use veil_types::{Member, NodeId};
 
 use super::{cluster::Cluster, *};
 use crate::raft::{
@@ -36,7 +36,7 @@ fn three(disk: DiskId, padding: usize) -> Membership {
 }
 
 fn entry(index: u64, payload: EntryPayload<Proposal, NodeId, MemberRecord>) -> Vec<u8> {
-    codec::encode(&Entry { log_id: log_id(index), payload }).unwrap()
+    encoding::encode(&Entry { log_id: log_id(index), payload }).unwrap()
 }
 
 fn journal(disk: &Memory) -> Journal {

@@ -19,7 +19,10 @@ use serde::{Deserialize, Serialize};
 use veil_types::NodeId;
 use veil_wire::alarm::{Alarm, Alarms};
 
-use crate::raft::types::{DiskId, LogId, Vote};
+use crate::raft::{
+    encoding,
+    types::{DiskId, LogId, Vote},
+};
 
 /// What a member's disk contains, as reported by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -27,8 +30,10 @@ pub struct DiskState {
     /// The last term in which it voted or followed a leader.
     pub term: u64,
     /// The last entry of its log.
+    #[serde(with = "encoding")]
     pub last: Option<LogId>,
     /// The last entry that it knows to be committed. Committed entries are never removed.
+    #[serde(with = "encoding")]
     pub held: Option<LogId>,
     /// Whether it has noticed since its start that it was restored from a copy. It may have caught up.
     pub put_back: bool,
@@ -40,8 +45,10 @@ pub struct Promise {
     /// It must not vote in a lower term, nor again in this one.
     pub term: u64,
     /// A committed entry that it had on its disk.
+    #[serde(with = "encoding")]
     pub held: Option<LogId>,
     /// The term of a leader, and the last entry that it acknowledged to this leader.
+    #[serde(with = "encoding")]
     pub acknowledged: Option<(u64, LogId)>,
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::{SinkExt as _, StreamExt as _};
-use veil_wire::frame::{FrameStream, Link, WireError, from_frame, handshake, to_frame};
+use veil_wire::frame::{FrameStream, Link, Unsupported, WireError, from_frame, handshake, to_frame};
 
 use super::{protocol::*, *};
 
@@ -20,6 +20,18 @@ async fn served_to<F: Future<Output = ()>>(
     let options = Serving::default();
     let calling = async { caller(handshake(Box::new(near), Link::Peer).await.unwrap()).await };
     tokio::join!(serve(Box::new(far), super::caller(), &live_library, &options), calling).0
+}
+
+#[test]
+fn an_unknown_request_of_a_newer_peer_is_refused_and_is_no_misbehaviour() {
+    let scene = Scene::small();
+    let ended = run(served_to(&scene, async |mut frames: FrameStream| {
+        frames.send(Bytes::from_static(b"\x09\x06permit\x63\x00")).await.unwrap();
+        let answer: SourceAnswer = from_frame(&frames.next().await.unwrap().unwrap()).unwrap();
+        let unsupported = Unsupported { speaks: Link::Peer.protocols() };
+        assert_eq!(answer, SourceAnswer::Refused(TransferRefusal::Unsupported(unsupported)));
+    }));
+    ended.unwrap();
 }
 
 #[test]

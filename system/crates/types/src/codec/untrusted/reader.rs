@@ -8,7 +8,7 @@ use serde::de::{
     Visitor,
 };
 
-use super::{DEPTH, GROWTH, Malformed, ROOM};
+use super::{DEPTH, GROWTH, Malformed, ROOM, VARIANT};
 
 /// Approximate overhead of an allocation, bytes.
 const ALLOCATION: usize = 32;
@@ -313,8 +313,9 @@ impl<'de> EnumAccess<'de> for &mut Reader<'de> {
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Malformed> {
         let variant: u32 = self.unsigned()?;
-        let variant = seed.deserialize(IntoDeserializer::<Malformed>::into_deserializer(variant))?;
-        Ok((variant, self))
+        let known = seed.deserialize(IntoDeserializer::<Malformed>::into_deserializer(variant));
+        let found = variant.try_into().unwrap_or(u8::MAX);
+        Ok((known.map_err(|_| Malformed::Unexpected { found, expected: VARIANT })?, self))
     }
 }
 

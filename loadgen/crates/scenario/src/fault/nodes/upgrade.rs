@@ -1,0 +1,91 @@
+//! `upgrade`: like `restart`, but with another executable.
+
+use loadgen_cluster::{Cluster, Driver, DriverError, ProgramStage};
+use veil_types::NodeId;
+
+use crate::{
+    document::{Invalid, Item},
+    fault::{Definition, Effect, FaultFuture, Setting, Settings},
+};
+
+/// The settings of an upgrade.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct Upgrade {
+    /// The executable with which the node starts again.
+    pub to: ProgramStage,
+}
+
+impl Definition for Upgrade {
+    fn name(&self) -> &'static str {
+        "upgrade"
+    }
+
+    fn about(&self) -> &'static str {
+        "SIGTERM, and started again with another executable"
+    }
+
+    fn participle(&self) -> &'static str {
+        match self.to {
+            ProgramStage::Initial => "downgraded",
+            ProgramStage::Upgraded => "upgraded",
+        }
+    }
+
+    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        Box::new(Upgrading { node, to: self.to })
+    }
+
+    fn settings(&mut self) -> Settings<'_> {
+        vec![("back", Box::new(&mut self.to))]
+    }
+
+    fn unavailable(&self, driver: Driver) -> Option<&'static str> {
+        match driver {
+            Driver::Process | Driver::Docker => None,
+            Driver::Hosts => Some("hosts get a single image"),
+            Driver::Simulated => Some("simulated nodes are part of this program"),
+        }
+    }
+
+    fn heals_by_itself(&self) -> bool {
+        true
+    }
+
+    fn ends_tenure(&self) -> bool {
+        true
+    }
+
+    fn silences(&self) -> bool {
+        true
+    }
+}
+
+impl Setting for ProgramStage {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        *self = if item.boolean()? { Self::Initial } else { Self::Upgraded };
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        (*self == Self::Initial).then(|| "true".to_owned())
+    }
+}
+
+struct Upgrading {
+    node: NodeId,
+    to: ProgramStage,
+}
+
+impl Effect for Upgrading {
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move { Ok(cluster.stop(self.node).await?) })
+    }
+
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move {
+            let fixed = || DriverError::new("the executables of these nodes cannot be exchanged");
+            cluster.programs().ok_or_else(fixed)?.install(self.node, self.to).await?;
+            Ok(cluster.restart(self.node).await?)
+        })
+    }
+}

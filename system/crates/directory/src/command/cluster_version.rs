@@ -1,0 +1,67 @@
+//! Raising the cluster version, and what it allows.
+
+use serde::{Deserialize, Serialize};
+use veil_types::RequestId;
+
+use super::{Action, Execute};
+use crate::{Applied, Directory, Effect, NewerCluster, Permission, Refusal, at_least};
+
+/// Raises the cluster version, for good. The leader gives this command when all members support the version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RaiseClusterVersion {
+    /// The new version. A lower one changes nothing.
+    pub to: u16,
+}
+
+impl Execute for RaiseClusterVersion {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Node
+    }
+
+    fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+        directory.cluster_version = directory.cluster_version.max(self.to);
+        Ok(Effect::Done)
+    }
+}
+
+impl Action {
+    /// The cluster version that has introduced this command.
+    pub fn cluster_version(&self) -> u16 {
+        match self {
+            Self::RaiseClusterVersion(_) => 2,
+            _ => 1,
+        }
+    }
+
+    /// Checks that this program can go on after this command of the log.
+    ///
+    /// # Errors
+    /// If it raises the cluster version too far. Later commands may be unknown, or mean something else.
+    pub fn check_supported(&self) -> Result<(), NewerCluster> {
+        match self {
+            Self::RaiseClusterVersion(raise) => NewerCluster::check(raise.to),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Directory {
+    /// The version of the cluster. A command whose effect differs between versions asks for it.
+    pub fn cluster_version(&self) -> u16 {
+        self.cluster_version
+    }
+
+    /// Checks that all members can apply a command, before it is appended to the log.
+    ///
+    /// # Errors
+    /// If the cluster version is too low.
+    pub fn check_cluster_version(&self, action: &Action) -> Result<(), Refusal> {
+        match action {
+            // The leader has asked every member instead.
+            Action::RaiseClusterVersion(_) => Ok(()),
+            _ => {
+                at_least("the cluster version", self.cluster_version.into(), action.cluster_version().into())
+            }
+        }
+    }
+}

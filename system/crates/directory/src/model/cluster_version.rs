@@ -1,0 +1,20 @@
+//! The cluster version, which says what the log and snapshots may contain, so that every member can read them.
+
+use veil_types::VersionRange;
+
+/// The cluster versions that this program supports. Every cluster begins with the first.
+///
+/// 1. All commands and sections before the next.
+/// 2. [`RaiseClusterVersion`](crate::RaiseClusterVersion), and the section that holds the version.
+pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 2 };
+
+/// The cluster has a version that this program does not support.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the cluster has version {0}, and this program supports {CLUSTER_VERSIONS}: upgrade the program")]
+pub struct NewerCluster(pub u16);
+
+impl NewerCluster {
+    pub(crate) fn check(version: u16) -> Result<(), Self> {
+        if version <= CLUSTER_VERSIONS.newest { Ok(()) } else { Err(Self(version)) }
+    }
+}

@@ -1,0 +1,59 @@
+//! The cluster version.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use veil::{client::Client, directory::CLUSTER_VERSIONS, node::RaftConfig};
+
+use super::harness::{Cluster, TIMEOUT, member, register_many, soon};
+
+/// Far longer than the leader takes to raise the version.
+const LONG: Duration = Duration::from_secs(5);
+
+async fn version_at(client: &Client, id: u64) -> u16 {
+    client.node(&member(id).client).versions(TIMEOUT).await.unwrap().cluster
+}
+
+async fn until_risen(client: &Client, id: u64) {
+    let risen = async {
+        while version_at(client, id).await < CLUSTER_VERSIONS.newest {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout_at(soon(), risen).await.unwrap();
+}
+
+#[test_support::simulated]
+async fn it_rises_only_when_every_member_answers_and_allows_it() {
+    let mut cluster = Cluster::held(3, RaftConfig::default(), [(3, 1)].into()).await;
+    let client = cluster.client();
+    client.leader().await.unwrap();
+    sleep(LONG).await;
+    assert_eq!(version_at(&client, 1).await, 1, "one node holds it");
+    // It may come back with any program.
+    cluster.stop_node(3).await;
+    sleep(LONG).await;
+    assert_eq!(version_at(&client, 1).await, 1, "one node is down");
+    cluster.holds.clear();
+    cluster.start_node(3).await;
+    for id in 1..=3 {
+        until_risen(&client, id).await;
+    }
+}
+
+#[test_support::simulated]
+async fn a_new_member_learns_it_from_a_snapshot_and_cannot_lower_it() {
+    let raft = RaftConfig { snapshot_every: 20, keep_entries: 20, ..RaftConfig::default() };
+    let mut cluster = Cluster::start(3, raft).await;
+    let client = cluster.client();
+    until_risen(&client, 1).await;
+    register_many(&cluster, &client, 0..100).await;
+    for id in 1..=3 {
+        while client.node(&member(id).client).status(TIMEOUT).await.unwrap().first_log < 20 {
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+    cluster.holds.insert(4, 1);
+    cluster.grow(&client, 4).await;
+    until_risen(&client, 4).await;
+}

@@ -1,0 +1,89 @@
+//! Released programs understand this one: nothing that they send or store is encoded differently, and what they do not know
+//! is marked with its version.
+
+mod conversation;
+mod tracer;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ring::digest::{SHA256, digest};
+use serde::de::DeserializeOwned;
+use veil::{
+    consensus::raft::{ClusterAnswer, ClusterRequest},
+    directory::{CLUSTER_VERSIONS, Command},
+    wire::{
+        client::{Answer, Asked},
+        frame::Link,
+    },
+};
+
+use self::tracer::samples;
+
+/// The encoding of every message and command, under the versions that have introduced it.
+const LAYOUT: &str = include_str!("layout.txt");
+
+/// A version of the protocol and one of the cluster.
+type Versions = (u16, u16);
+
+fn listed() -> BTreeMap<&'static str, Versions> {
+    let (mut listed, mut versions) = (BTreeMap::new(), (0, 0));
+    for line in LAYOUT.lines().filter(|line| !line.is_empty()) {
+        match line.strip_prefix("# protocol ").and_then(|rest| rest.split_once(", cluster version ")) {
+            Some((protocol, cluster)) => versions = (protocol.parse().unwrap(), cluster.parse().unwrap()),
+            None => drop(listed.insert(line, versions)),
+        }
+    }
+    listed
+}
+
+fn lines<T: DeserializeOwned>(root: &str) -> BTreeSet<String> {
+    samples::<T>(root).into_iter().flat_map(|(_, lines)| lines).collect()
+}
+
+#[test]
+fn everything_is_encoded_as_listed() {
+    let today = [
+        lines::<Asked>("Asked"),
+        lines::<Answer>("Answer"),
+        lines::<ClusterRequest>("to a node"),
+        lines::<ClusterAnswer>("from a node"),
+        lines::<Command>("Command"),
+    ];
+    let today: BTreeSet<&str> = today.iter().flatten().map(String::as_str).collect();
+    let listed: BTreeSet<&str> = listed().into_keys().collect();
+    let changed: Vec<_> = listed.difference(&today).collect();
+    assert!(changed.is_empty(), "add a variant instead of changing these, see CONTRIBUTING.md: {changed:#?}");
+    let new: Vec<_> = today.difference(&listed).collect();
+    assert!(new.is_empty(), "list these at the end of layout.txt: {new:#?}");
+}
+
+#[test]
+fn released_versions_stay_as_they_are() {
+    let (released, _) = LAYOUT.split_once("# protocol 13").unwrap();
+    let hash: String =
+        digest(&SHA256, released.as_bytes()).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    assert_eq!(
+        hash, "acd90ddffcdac2116f6e80d5c69df2844231e40b46edf97ff37f46c3c57c0560",
+        "only the name of an enum or a variant may change here"
+    );
+}
+
+#[test]
+fn requests_and_commands_know_the_versions_that_they_need() {
+    let listed = listed();
+    let of = |lines: &BTreeSet<String>, version: fn(&Versions) -> u16| {
+        lines.iter().filter_map(|line| listed.get(line.as_str())).map(version).max().unwrap()
+    };
+    for (Asked { request, .. }, lines) in samples("Asked") {
+        assert_eq!(request.protocol(), of(&lines, |versions| versions.0), "Request::protocol of {request:?}");
+        assert!(request.protocol() <= Link::Client.protocols().newest, "Link::protocols lacks it");
+    }
+    for (Command { action, .. }, lines) in samples("Command") {
+        assert_eq!(
+            action.cluster_version(),
+            of(&lines, |versions| versions.1),
+            "Action::cluster_version of {action:?}"
+        );
+        assert!(action.cluster_version() <= CLUSTER_VERSIONS.newest, "CLUSTER_VERSIONS lacks it");
+    }
+}
