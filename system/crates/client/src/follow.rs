@@ -17,7 +17,7 @@ use veil_wire::{
 
 use crate::{Call, Client, ClientError, Inner};
 
-/// The timeout for opening a connection.
+/// How long a request waits for a connection before it tries elsewhere. The connection goes on opening.
 const CONNECT: Duration = Duration::from_millis(300);
 
 /// The timeout of a watch. A node answers after [`WATCH_TIMEOUT_MS`] at the latest.
@@ -112,7 +112,16 @@ impl Inner {
         request: &Asked,
         timeout: Duration,
     ) -> Result<Answer, CallError> {
-        let connection = self.connect(address, timeout).await?;
+        let until = Instant::now() + timeout;
+        let connection = loop {
+            match self.connect(address, until.saturating_duration_since(Instant::now())).await {
+                Err(CallError::Connect { source: WireError::Silent(_), .. }) if Instant::now() < until => {}
+                Err(CallError::Connect { address, source: WireError::Silent(_) }) => {
+                    return Err(CallError::Connect { address, source: WireError::Silent(timeout) });
+                }
+                opened => break opened?,
+            }
+        };
         connection.require(request.request.protocol())?;
         match tokio::time::timeout(timeout, connection.call(request)).await {
             Ok(answer) => answer,

@@ -95,6 +95,11 @@ pub trait ReplicatedLog: Send + Sync {
     /// How long ago this node last heard from its leader; `None` if it never has.
     fn leader_silence(&self) -> Option<Duration>;
 
+    /// How long the most distant member may take to answer this node, by what was measured.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Whether the process of another node has ended: no connection to it is open, and it refuses a new one.
     fn is_gone(&self, node: NodeId) -> bool;
 

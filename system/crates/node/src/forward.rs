@@ -12,7 +12,7 @@ use veil_types::{
 };
 use veil_wire::client::Leadership;
 
-/// Time limit for one attempt.
+/// Time limit for one attempt, in addition to the round trips to the leader and from there to a majority.
 const ATTEMPT: Duration = Duration::from_millis(1_000);
 /// The pause after a failed attempt, unless the leader changes sooner.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -45,7 +45,7 @@ impl Forwarder {
                 let renamed = is_planted(Mutant::RenamedForward) && may_be_done;
                 let request = RequestId(request.0 + u128::from(renamed));
                 let attempt = self.consensus.propose_to(&leader, request, actor, action.clone());
-                let time_left = ATTEMPT.min(deadline - Instant::now());
+                let time_left = (ATTEMPT + 2 * self.consensus.round_trip()).min(deadline - Instant::now());
                 let attempted = tokio::select! {
                     attempted = tokio::time::timeout(time_left, attempt) => attempted,
                     // Ask a new leader at once. The old one may still have accepted the proposal.

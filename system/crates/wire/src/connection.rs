@@ -19,6 +19,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
     sync::{mpsc, oneshot},
+    time::Instant,
 };
 use tokio_util::codec::FramedRead;
 use veil_env::{executor, network::Network};
@@ -118,6 +119,8 @@ pub struct Connection<Q, A> {
     /// The versions that the other side speaks.
     theirs: VersionRange,
     next: Arc<AtomicU64>,
+    /// See [`round_trip`](Self::round_trip). In microseconds.
+    fastest: Arc<AtomicU64>,
     outgoing: mpsc::Sender<Bytes>,
     /// The requests in flight. `None` once the connection has ended.
     waiting: Waiting<A>,
@@ -132,6 +135,7 @@ impl<Q, A> Clone for Connection<Q, A> {
             protocol: self.protocol,
             theirs: self.theirs,
             next: self.next.clone(),
+            fastest: self.fastest.clone(),
             outgoing: self.outgoing.clone(),
             waiting: self.waiting.clone(),
             asks: PhantomData,
@@ -154,13 +158,17 @@ where
         link: Link,
         timeout: Duration,
     ) -> Result<Self, CallError> {
-        let connecting =
-            async { handshake(network.dial(address).await.map_err(WireError::Dial)?, link).await };
+        let connecting = async {
+            let stream = network.dial(address).await.map_err(WireError::Dial)?;
+            let dialled = Instant::now();
+            Ok((handshake(stream, link).await?, dialled.elapsed()))
+        };
         let opened = match tokio::time::timeout(timeout, connecting).await {
             Ok(opened) => opened,
             Err(_) => Err(WireError::Silent(timeout)),
         };
-        let frames = opened.map_err(|source| CallError::Connect { address: address.to_owned(), source })?;
+        let (frames, greeting) =
+            opened.map_err(|source| CallError::Connect { address: address.to_owned(), source })?;
         let parts = frames.into_parts();
         let (protocol, theirs) = (parts.codec.protocol(), parts.codec.theirs());
         let (from, to) = tokio::io::split(parts.io);
@@ -178,6 +186,7 @@ where
             protocol,
             theirs,
             next: Arc::new(AtomicU64::new(0)),
+            fastest: Arc::new(AtomicU64::new(greeting.as_micros() as u64)),
             outgoing,
             waiting,
             asks: PhantomData,
@@ -207,8 +216,16 @@ where
             None => return Err(self.lost()),
         };
         let _forget = Forget { waiting: &self.waiting, id };
+        let sent = Instant::now();
         self.outgoing.send(frame).await.map_err(|_| self.lost())?;
-        answer.await.map_err(|_| self.lost())?.map_err(|source| self.unsupported(source))
+        let answer = answer.await.map_err(|_| self.lost())?;
+        self.fastest.fetch_min(sent.elapsed().as_micros() as u64, Ordering::Relaxed);
+        answer.map_err(|source| self.unsupported(source))
+    }
+
+    /// The distance of the other side: the shortest time in which it has answered, its hello included.
+    pub fn round_trip(&self) -> Duration {
+        Duration::from_micros(self.fastest.load(Ordering::Relaxed))
     }
 
     /// Checks that the connection speaks this version of the protocol, or a later one. Call this before a request that

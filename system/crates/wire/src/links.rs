@@ -12,7 +12,10 @@ use std::{
 
 use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time::Instant;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, timeout_at},
+};
 use veil_env::network::Network;
 
 use crate::{
@@ -20,12 +23,58 @@ use crate::{
     frame::{Link, WireError},
 };
 
+/// How long a connection may take to open. It goes on after its caller has given up, so that no caller has to know the
+/// distance: TCP, TLS and the hello take three round trips.
+const OPEN_LIMIT: Duration = Duration::from_secs(5);
+
 /// A place for one connection. If it is empty, the first caller opens a connection while the others wait.
 type Slot<Q, A> = tokio::sync::Mutex<SlotState<Q, A>>;
 
 struct SlotState<Q, A> {
     connection: Option<Connection<Q, A>>,
     failed: Option<(Instant, String)>,
+    /// Attempts to open it, each with its number. A new one begins beside the others, because these may have been lost.
+    opening: JoinSet<(u64, Result<Connection<Q, A>, CallError>)>,
+    /// The number of the latest attempt, and when it began if it is still going on.
+    latest: (u64, Option<Instant>),
+}
+
+impl<Q, A> SlotState<Q, A>
+where
+    Q: Serialize + 'static,
+    A: DeserializeOwned + Send + 'static,
+{
+    /// Waits up to `timeout` until any attempt succeeds, or the latest one fails.
+    async fn open(
+        &mut self,
+        (network, link): (&Arc<dyn Network>, Link),
+        address: &str,
+        timeout: Duration,
+    ) -> Result<Connection<Q, A>, CallError> {
+        // What has failed while nobody waited says nothing about now.
+        while let Some(ended) = self.opening.try_join_next() {
+            match ended {
+                Ok((_, Ok(connection))) if !connection.is_closed() => return Ok(connection),
+                Ok((number, _)) if number < self.latest.0 => {}
+                _ => self.latest.1 = None,
+            }
+        }
+        if self.latest.1.is_none_or(|began| began.elapsed() >= timeout) {
+            let (network, address, number) = (network.clone(), address.to_owned(), self.latest.0 + 1);
+            self.latest = (number, Some(Instant::now()));
+            let limit = timeout.max(OPEN_LIMIT);
+            self.opening
+                .spawn(async move { (number, Connection::open(&*network, &address, link, limit).await) });
+        }
+        let until = Instant::now() + timeout;
+        while let Ok(Some(Ok((number, opened)))) = timeout_at(until, self.opening.join_next()).await {
+            if opened.is_ok() || number == self.latest.0 {
+                self.latest.1 = None;
+                return opened;
+            }
+        }
+        Err(CallError::Connect { address: address.to_owned(), source: WireError::Silent(timeout) })
+    }
 }
 
 /// All connections to one address.
@@ -42,7 +91,7 @@ pub struct Links<Q, A> {
 
 impl<Q, A> Links<Q, A>
 where
-    Q: Serialize,
+    Q: Serialize + 'static,
     A: DeserializeOwned + Send + 'static,
 {
     /// Uses up to `each` connections per address in turn.
@@ -53,7 +102,8 @@ where
     /// Returns an open connection to `address`.
     ///
     /// # Errors
-    /// If a new connection cannot be opened within `timeout`. Callers that waited for it get the same error.
+    /// If a new connection cannot be opened within `timeout`. Callers that waited for it get the same error. If
+    /// it opens later, the next caller gets it.
     pub async fn get(&self, address: &str, timeout: Duration) -> Result<Connection<Q, A>, CallError> {
         let asked = Instant::now();
         let slots = self.slots_of(address);
@@ -69,9 +119,11 @@ where
             return Err(CallError::Connect { address: address.to_owned(), source });
         }
         // Boxed, because it is rarely needed and would make the future of every request much larger.
-        match Box::pin(Connection::open(&*self.network, address, self.link, timeout)).await {
+        match Box::pin(state.open((&self.network, self.link), address, timeout)).await {
             Ok(connection) => {
                 state.connection = Some(connection.clone());
+                // This ends the other attempts.
+                (state.opening, state.latest.1) = (JoinSet::new(), None);
                 Ok(connection)
             }
             Err(error) => {
@@ -102,7 +154,14 @@ where
         if let Some(found) = slots.get(address) {
             return found.clone();
         }
-        let empty = || Slot::new(SlotState { connection: None, failed: None });
+        let empty = || {
+            Slot::new(SlotState {
+                connection: None,
+                failed: None,
+                opening: JoinSet::new(),
+                latest: (0, None),
+            })
+        };
         let made: Slots<Q, A> = Arc::new((0..self.each).map(|_| empty()).collect());
         slots.insert(address.to_owned(), made.clone());
         made

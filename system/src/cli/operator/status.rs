@@ -12,8 +12,8 @@ use veil_wire::{alarm::ActiveAlarm, client::NodeVersions};
 
 use crate::cli::{ClusterArgs, say, say_json};
 
-/// Time limit for a node's answer.
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// Time limit for a connection, which takes three round trips, and then for a node's answer.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Show all nodes: the leader, the state of their logs, their load and versions, and active alarms.
 ///

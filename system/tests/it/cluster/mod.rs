@@ -6,6 +6,7 @@ mod backup;
 mod clocks;
 mod coordinating;
 mod damage;
+mod distance;
 mod harness;
 mod idle_peers;
 mod keys;

@@ -5,14 +5,16 @@ use std::{
     future::pending,
     io,
     sync::Arc,
+    time::Duration,
 };
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    sync::watch,
+    sync::{mpsc, watch},
     task::AbortHandle,
+    time::{Instant, sleep, sleep_until},
 };
 use veil::env::network::{BoxedStream, Listener, Network, Pipes};
 
@@ -24,6 +26,7 @@ struct State {
     refused: HashMap<Way, usize>,
     hanging: HashSet<Way>,
     open: Vec<(Way, AbortHandle)>,
+    round_trip: Duration,
 }
 
 /// All connections between nodes. Clones share state.
@@ -56,6 +59,11 @@ impl Wires {
         });
     }
 
+    /// Moves all nodes this far apart. A connection then takes three round trips to open, as with TCP and TLS.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        self.state.lock().round_trip = round_trip;
+    }
+
     pub fn heal(&self, id: u64) {
         for nodes in [&self.cut_off, &self.deaf] {
             nodes.send_modify(|nodes| {
@@ -81,13 +89,31 @@ impl Wires {
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
     ) {
-        let mut bytes = vec![0; 64 << 10];
-        while let Ok(length @ 1..) = from.read(&mut bytes).await {
-            self.wait_until_whole(way).await;
-            self.wait_until_hears(receiver).await;
-            if to.write_all(&bytes[..length]).await.is_err() {
-                return;
+        let (sender, mut under_way) = mpsc::channel(1_024);
+        let reading = async {
+            let (sender, mut bytes) = (sender, vec![0; 64 << 10]);
+            while let Ok(length @ 1..) = from.read(&mut bytes).await {
+                let due = Instant::now() + self.state.lock().round_trip / 2;
+                let _ = sender.send((due, bytes[..length].to_vec())).await;
             }
+            drop(sender);
+            pending().await
+        };
+        let writing = async {
+            while let Some((due, bytes)) = under_way.recv().await {
+                if due > Instant::now() {
+                    sleep_until(due).await;
+                }
+                self.wait_until_whole(way).await;
+                self.wait_until_hears(receiver).await;
+                if to.write_all(&bytes).await.is_err() {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            () = reading => {}
+            () = writing => {}
         }
     }
 
@@ -126,7 +152,7 @@ impl Wires {
     /// Waits until this number of connections has been refused.
     pub async fn wait_refused(&self, from: u64, to: u64, times: usize) {
         while self.state.lock().refused[&(from, to)] < times {
-            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            sleep(Duration::from_millis(1)).await;
         }
     }
 
@@ -135,7 +161,7 @@ impl Wires {
         let open =
             |state: &State| state.open.iter().any(|(way, pump)| *way == (from, to) && !pump.is_finished());
         while !open(&self.state.lock()) {
-            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            sleep(Duration::from_millis(1)).await;
         }
     }
 }
@@ -161,6 +187,10 @@ impl Network for Wire {
             };
             if hangs {
                 pending::<()>().await;
+            }
+            let round_trip = wires.state.lock().round_trip;
+            if !round_trip.is_zero() {
+                sleep(2 * round_trip).await;
             }
             wires.wait_until_whole(way).await;
             // A connection needs both directions.

@@ -15,6 +15,8 @@ use veil_wire::{
 
 /// The timeout of an attempt, after which the request is repeated. The time for transferring the data is added.
 pub(super) const ATTEMPT: Duration = Duration::from_millis(1_000);
+/// How many round trips are added, too: to the node, and, if the nodes are as far apart, to the leader and to a majority.
+const ROUND_TRIPS: u32 = 3;
 /// The minimum speed at which a file is expected to be transferred and sealed, in bytes per second.
 const SLOWEST: f64 = 1e6;
 /// How long before the end of an attempt the node is asked whether it is at work.
@@ -24,7 +26,11 @@ const PROBE: Duration = Duration::from_millis(500);
 /// [`ATTEMPT`] whenever the node shows on the same connection that these threads make progress.
 pub(super) async fn runs_out(connection: &Connection<Asked, Answer>, request: &Request) {
     let transfer = Duration::from_secs_f64(request.payload() as f64 / SLOWEST);
-    let mut end = Instant::now() + ATTEMPT + transfer + Duration::from_millis(request.timeout_ms());
+    let mut end = Instant::now()
+        + ATTEMPT
+        + ROUND_TRIPS * connection.round_trip()
+        + transfer
+        + Duration::from_millis(request.timeout_ms());
     let mut progress = Progress::default();
     while request.takes_thread() {
         sleep_until(end - PROBE).await;

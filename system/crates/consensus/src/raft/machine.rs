@@ -28,7 +28,9 @@ use super::{
     error::StartError,
     invariants::check_applied,
     snapshot::{MachineState, Snapshot, SnapshotData, SnapshotError, SnapshotStore, StoredSnapshot},
-    types::{LONGEST_ELECTION, LogId, Membership, SnapshotMeta, StoredMembership, TypeConfig},
+    types::{
+        HEARTBEAT_TIMEOUT, LONGEST_ELECTION, LogId, Membership, SnapshotMeta, StoredMembership, TypeConfig,
+    },
 };
 use crate::{
     LocalDirectory, News,
@@ -325,7 +327,9 @@ pub(super) fn config(timing: &Timing) -> Result<Arc<Config>, StartError> {
     let millis = |duration: Duration| duration.as_millis() as u64;
     let config = Config {
         cluster_name: "veil".to_owned(),
-        heartbeat_interval: millis(timing.heartbeat),
+        // openraft also takes this for the timeout of a heartbeat. See `Consensus::send_heartbeats`.
+        heartbeat_interval: millis(HEARTBEAT_TIMEOUT),
+        enable_heartbeat: false,
         election_timeout_min: millis(timing.lease.max(LONGEST_ELECTION)).saturating_sub(1),
         election_timeout_max: millis(timing.lease.max(LONGEST_ELECTION)),
         enable_pre_vote: Some(true),

@@ -46,7 +46,7 @@ use self::{
     network::{MemberNetwork, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts},
     opening::{check_consistent, open},
     requests::read_index::IndexQueue,
-    tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence},
+    tracking::{age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence},
     types::Vote,
 };
 pub use self::{
@@ -85,6 +85,7 @@ pub struct Consensus {
     stages: Stages,
     alarms: Alarms,
     lease: Duration,
+    heartbeat: Duration,
     /// Makes sure that the warning about a wrong disk number is logged once.
     mistaken: Arc<Once>,
     /// Held while this node changes the membership.
@@ -158,6 +159,7 @@ impl Consensus {
         let clocks = Clocks::new(clock);
         let promises = Promises::new(alarms.clone());
         let contacts = Contacts::new(network.clone(), reports.clone(), clocks.clone(), promises.clone());
+        let acting = watch::Sender::default();
         let members = MemberNetwork {
             network: network.clone(),
             contacts: contacts.clone(),
@@ -169,6 +171,8 @@ impl Consensus {
             transfers: housekeeping.transfers.clone(),
             ending: ending.clone(),
             lease: timing.lease,
+            heartbeat: timing.heartbeat,
+            acting: acting.subscribe(),
         };
         let raft = Raft::new(id, config, members, log, machine.clone())
             .await
@@ -177,8 +181,8 @@ impl Consensus {
         executor::spawn(changes::log_changes(id, raft.server_metrics()));
         let leadership = watch_leadership(&raft);
         Ok(Self {
-            own_indices: read_index::ask_majority(&raft, &contacts, timing.lease),
-            leaders_indices: read_index::ask_leader(network.clone(), leadership.clone()),
+            own_indices: read_index::ask_majority(&raft, &contacts, &leadership, timing.lease),
+            leaders_indices: read_index::ask_leader(network.clone(), &contacts, leadership.clone()),
             forwarding: Arc::new(Links::new(network.clone(), Link::Cluster, 1)),
             leadership,
             reports,
@@ -195,6 +199,7 @@ impl Consensus {
             ballots,
             stages,
             lease: timing.lease,
+            heartbeat: timing.heartbeat,
             mistaken: Arc::new(Once::new()),
             changing: Arc::default(),
             places: Arc::new(Semaphore::new(PROPOSAL_LIMIT)),
@@ -203,7 +208,7 @@ impl Consensus {
             snapshot_every: timing.snapshot_every,
             pace,
             disk_timeout: timing.disk_timeout,
-            acting: watch::Sender::default(),
+            acting,
             leaving: Arc::default(),
             arriving: Arc::default(),
             alarms,
@@ -220,12 +225,10 @@ impl Consensus {
     /// Stops acting as the leader. The others elect a new one when they notice.
     fn fall_silent(&self, acting: Acting) {
         self.acting.send_replace(acting);
-        self.raft.runtime_config().heartbeat(false);
     }
 
     fn speak(&self) {
         self.acting.send_replace(Acting::AsRaftSays);
-        self.raft.runtime_config().heartbeat(true);
     }
 
     /// How long the current write to the disk has been running.
@@ -247,6 +250,11 @@ impl Consensus {
     fn slowest_pace(&self, now: Instant) -> Duration {
         let own = self.pace.lock().usual(now);
         own.max(self.contacts.evidence(Evidence::slowest_pace))
+    }
+
+    /// The round trip to the most distant member that is connected.
+    fn round_trip(&self) -> RoundTrip {
+        self.contacts.evidence(Evidence::round_trip)
     }
 
     /// The measured stages of writes.

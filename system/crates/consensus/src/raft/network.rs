@@ -28,7 +28,7 @@ use openraft::{
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
-use tokio::{task::JoinHandle, time::Instant};
+use tokio::{sync::watch, task::JoinHandle, time::Instant};
 use veil_env::{executor, network::Network};
 use veil_types::NodeId;
 use veil_wire::{
@@ -44,17 +44,18 @@ use self::{
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
 };
 use super::{
+    election::tenure::Acting,
     error::Ending,
     log::retention::{FirstKept, Transfers},
     snapshot::{Snapshot, SnapshotData, SnapshotStore},
-    tracking::suspicion::election_timeout,
+    tracking::suspicion::{Evidence, election_timeout},
     types::{LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
 };
 use crate::Stages;
 
 /// Time limit for a piece of a snapshot. After the last one, the receiver also installs the snapshot.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time limit for opening a connection.
+/// Time limit for opening a connection, in addition to its three round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A connection on which nothing was answered for this long is replaced.
 const SILENCE_LIMIT: Duration = Duration::from_secs(1);
@@ -71,6 +72,8 @@ pub(super) struct MemberNetwork {
     pub(super) transfers: Transfers,
     pub(super) ending: Ending,
     pub(super) lease: Duration,
+    pub(super) heartbeat: Duration,
+    pub(super) acting: watch::Receiver<Acting>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for MemberNetwork {
@@ -88,6 +91,8 @@ impl RaftNetworkFactory<TypeConfig> for MemberNetwork {
             transfers: self.transfers.clone(),
             ending: self.ending.clone(),
             lease: self.lease,
+            heartbeat: self.heartbeat,
+            acting: self.acting.clone(),
             target,
             record: record.clone(),
             connection: Slot::Empty,
@@ -110,6 +115,8 @@ pub(super) struct MemberLink {
     transfers: Transfers,
     ending: Ending,
     lease: Duration,
+    heartbeat: Duration,
+    acting: watch::Receiver<Acting>,
     target: NodeId,
     record: MemberRecord,
     connection: Slot,
@@ -155,7 +162,35 @@ impl MemberLink {
     /// Time limit for a Pre-Vote. The other node may have to finish writing a vote first.
     fn vote_timeout(&self) -> Duration {
         let pace = self.contacts.evidence(|evidence| evidence.pace(self.target));
-        election_timeout(self.lease, pace).min(LONGEST_ELECTION)
+        (election_timeout(self.lease, pace) + self.round_trip()).min(LONGEST_ELECTION)
+    }
+
+    /// A time that a round trip to any connected member seldom exceeds.
+    fn round_trip(&self) -> Duration {
+        self.contacts.evidence(Evidence::round_trip).bound()
+    }
+
+    /// Stands in for further heartbeats while openraft waits for the answer to one, which takes a round trip and may take a
+    /// write.
+    fn keep_probing(
+        &self,
+        connection: ClusterConnection,
+        vote: Vote,
+    ) -> impl Future<Output = Infallible> + use<> {
+        let (contacts, record) = (self.contacts.clone(), self.record.clone());
+        let (interval, acting) = (self.heartbeat, self.acting.clone());
+        async move {
+            let mut due = Instant::now() + interval;
+            loop {
+                tokio::time::sleep_until(due).await;
+                due = Instant::now() + interval;
+                if *acting.borrow() == Acting::AsRaftSays {
+                    // It only has to arrive.
+                    let _ =
+                        tokio::time::timeout_at(due, connection.call(&contacts.probe(&record, vote))).await;
+                }
+            }
+        }
     }
 
     fn lost(&self) -> CallError {
@@ -174,7 +209,7 @@ impl MemberLink {
     async fn connect(&mut self) -> Result<ClusterConnection, CallError> {
         // After a network failure, TCP may take long to retransmit. A new connection works sooner.
         let silent_since = *self.silent_since.get_or_insert_with(Instant::now);
-        if silent_since.elapsed() > SILENCE_LIMIT {
+        if silent_since.elapsed() >= SILENCE_LIMIT {
             self.silent_since = None;
             self.connection = Slot::Empty;
         }
@@ -196,8 +231,9 @@ impl MemberLink {
                 }
                 Slot::Empty | Slot::Open(_) => {
                     let (network, address) = (self.network.clone(), self.record.member.cluster.clone());
+                    let timeout = CONNECT_TIMEOUT + 3 * self.round_trip();
                     self.connection = Slot::Opening(executor::spawn(async move {
-                        Connection::open(&*network, &address, Link::Cluster, CONNECT_TIMEOUT).await
+                        Connection::open(&*network, &address, Link::Cluster, timeout).await
                     }));
                 }
             }

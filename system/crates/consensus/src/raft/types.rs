@@ -80,3 +80,6 @@ pub(super) type ServerMetrics = openraft::type_config::alias::WatchReceiverOf<
 /// leader's lease; here, [`suspicion`](super::tracking::suspicion) and
 /// [`tenure`](super::election::tenure) decide how long a leader is trusted.
 pub(super) const LONGEST_ELECTION: Duration = Duration::from_secs(10);
+
+/// Time limit for the answer to a heartbeat, which may wait for the follower's disk.
+pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);

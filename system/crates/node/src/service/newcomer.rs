@@ -16,7 +16,7 @@ use veil_wire::{
 };
 
 /// How long a node may take to identify itself, and the pause before it is asked again.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Checks new members.

@@ -73,10 +73,11 @@ impl Consensus {
             };
             let silence = attention.look(heard.max(Some(since)), now);
             let alone = situation.ranks == 1 && situation.leader.is_none();
-            let pace = self.slowest_pace(now);
+            let (pace, round_trip) = (self.slowest_pace(now), self.round_trip());
             let timeout = match situation.leader {
                 Some(_) => self.lease,
-                None => election_timeout(self.lease, pace),
+                // The votes, and then the first message of the winner.
+                None => election_timeout(self.lease, pace) + 2 * round_trip.bound(),
             };
             let lost = match verdict {
                 Verdict::Dead | Verdict::Resigned => true,
@@ -98,10 +99,14 @@ impl Consensus {
                 };
                 let refusals = self.contacts.refusals();
                 let paused = last_try.map_or(Duration::ZERO, |(at, before)| {
-                    let pause = if refusals > before { REFUSED_PAUSE } else { UNANSWERED_PAUSE };
+                    let pause = match refusals > before {
+                        true => REFUSED_PAUSE,
+                        false => UNANSWERED_PAUSE + round_trip.bound(),
+                    };
                     (at + pause).saturating_duration_since(now)
                 });
-                let turn = until_next_try(situation.rank, situation.ranks, now - began, pace);
+                let turn =
+                    until_next_try(situation.rank, situation.ranks, now - began, pace + round_trip.smoothed);
                 let wait = paused.max(turn);
                 if wait.is_zero() {
                     self.stand(&situation).await;

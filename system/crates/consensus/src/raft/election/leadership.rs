@@ -23,6 +23,8 @@ use crate::{
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the successor may take to become the leader.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How many round trips are added to each of these.
+const ROUND_TRIPS: u32 = 2;
 /// How long a leader that is being stopped tries to transfer the leadership.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -35,10 +37,11 @@ impl Consensus {
     /// If this node leads, transfers the leadership to another voter and waits for it for up to
     /// [`STOP_TIMEOUT`]. Raft has to keep running meanwhile.
     pub async fn hand_over(&self) {
-        match timeout(STOP_TIMEOUT, self.transfer(None)).await {
+        let limit = STOP_TIMEOUT + 2 * ROUND_TRIPS * self.round_trip().bound();
+        match timeout(limit, self.transfer(None)).await {
             Ok(Ok(_) | Err(TransferFailure::NotLeader | TransferFailure::Refused(TransferError::Alone))) => {}
             Ok(Err(error)) => veil_env::warn!(%error, "the leadership cannot be transferred"),
-            Err(_) => veil_env::warn!("the leadership was not transferred within {STOP_TIMEOUT:?}"),
+            Err(_) => veil_env::warn!("the leadership was not transferred within {limit:.1?}"),
         }
     }
 
@@ -115,14 +118,15 @@ impl Consensus {
     pub(crate) async fn transfer_to(&self, to: NodeId) -> Result<Leadership, TransferFailure> {
         let stopped = |error: &dyn std::fmt::Display| TransferFailure::Stopped(error.to_string());
         let (id, began) = (*self.raft.node_id(), Instant::now());
-        match timeout(CATCH_UP_TIMEOUT, self.caught_up_since(to, began)).await {
+        let distance = ROUND_TRIPS * self.round_trip().bound();
+        match timeout(CATCH_UP_TIMEOUT + distance, self.caught_up_since(to, began)).await {
             Ok(caught_up) => caught_up?,
             Err(_) => return Err(TransferError::NotCaughtUp { id: to, waited: began.elapsed() }.into()),
         }
         let mut leadership = self.leadership();
         self.step_back_for(to).await.map_err(|error| stopped(&error))?;
         let moved = leadership.wait_for(|now| now.leader.as_ref().is_some_and(|leader| leader.id != id));
-        match timeout(HAND_OVER_TIMEOUT, moved).await {
+        match timeout(HAND_OVER_TIMEOUT + distance, moved).await {
             Ok(Ok(now)) => Ok(now.clone()),
             Ok(Err(closed)) => Err(stopped(&closed)),
             Err(_) => Err(TransferError::NotTaken { id: to, waited: began.elapsed() }.into()),

@@ -100,6 +100,25 @@ impl Consensus {
         }
     }
 
+    /// Sends heartbeats while this node leads. Returns when Raft has stopped.
+    pub(crate) async fn send_heartbeats(&self) {
+        let mut metrics = self.raft.server_metrics();
+        loop {
+            while metrics.borrow_watched().state != ServerState::Leader {
+                if metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+            if !self.is_silent() && self.raft.trigger().heartbeat().await.is_err() {
+                return;
+            }
+            tokio::select! {
+                () = sleep(self.heartbeat) => {}
+                changed = metrics.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
     /// The vote with which this node leads, and all voters. `None` if it does not lead.
     fn leading_vote(&self) -> Option<(Vote, Vec<NodeId>)> {
         let metrics = self.raft.server_metrics();
@@ -116,7 +135,7 @@ impl Consensus {
         let silence = tenure.attention.look(heard.max(Some(tenure.since)), now);
         // On an idle connection, answers arrive once per HOLD. Allow one more, because a resignation takes
         // effect sooner than the lease, and nodes may merely be busy.
-        let timeout = self.lease.max(2 * HOLD) + HOLD;
+        let timeout = self.lease.max(2 * HOLD) + HOLD + self.round_trip().bound();
         if silence <= timeout {
             if tenure.resigned.take().is_some() {
                 veil_env::info!(

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// How long a node may take to identify itself, and the pause before it is asked again.
-const GREET_TIMEOUT: Duration = Duration::from_secs(1);
+const GREET_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const GREET_PAUSE: Duration = Duration::from_millis(50);
 
 impl Consensus {

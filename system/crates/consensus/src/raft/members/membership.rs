@@ -74,6 +74,7 @@ impl Consensus {
         tokio::join!(
             self.stand_once_member(founding),
             self.look_after_leadership(),
+            self.send_heartbeats(),
             self.run_housekeeping(),
             self.make_snapshots()
         );

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use openraft::{async_runtime::watch::WatchReceiver, raft::VoteRequest};
+use openraft::{
+    async_runtime::watch::WatchReceiver,
+    raft::{AppendEntriesResponse, VoteRequest},
+};
 use tokio::time::Instant;
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::{
@@ -162,6 +165,12 @@ impl Consensus {
                 // the leader.
                 if append.vote >= self.raft.server_metrics().borrow_watched().vote {
                     self.contacts.hear(append.vote.leader_id.voted_for, connection);
+                }
+                // No later leader is elected by this node before it has another vote on its disk.
+                let is_probe =
+                    append.entries.is_empty() && append.prev_log_id.or(append.leader_commit).is_none();
+                if is_probe && self.housekeeping.log.vote() == Some(append.vote) {
+                    return ClusterAnswer::Append(AppendEntriesResponse::Success);
                 }
                 let now = Instant::now();
                 if self.disk_hangs(now) {

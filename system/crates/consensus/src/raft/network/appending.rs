@@ -4,7 +4,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
-    future::BoxFuture,
+    future::{BoxFuture, OptionFuture},
     stream::{Fuse, FuturesOrdered},
 };
 use openraft::{
@@ -26,8 +26,11 @@ use crate::{
 
 /// Time limit for a follower to write a batch of entries. Heartbeats have a shorter limit, set by Raft.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum number of requests in flight, so that a follower receives the next batch while it writes one.
+/// Number of requests in flight, so that a follower receives the next batch while it writes one.
 pub(super) const APPENDS: usize = 4;
+/// To a distant follower, one request may be in flight for each such part of the round trip, up to a limit.
+const SPACING: Duration = Duration::from_millis(4);
+const MAX_APPENDS: usize = 32;
 
 /// The result of an append request.
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
@@ -67,7 +70,7 @@ where
         loop {
             // Requests on different connections may arrive in the wrong order, which looks like a conflict to
             // the follower.
-            let room = if self.link.own().is_some() { APPENDS } else { 1 };
+            let room = if self.link.own().is_some() { self.window() } else { 1 };
             tokio::select! {
                 biased;
                 Some(answered) = self.asked.next() => {
@@ -91,6 +94,12 @@ where
         }
     }
 
+    /// How many requests may be in flight. With a distant follower, a batch must not wait long for a place.
+    fn window(&self) -> usize {
+        let distance = self.link.own().map_or(Duration::ZERO, |connection| connection.round_trip());
+        ((distance.as_micros() / SPACING.as_micros()) as usize).clamp(APPENDS, MAX_APPENDS)
+    }
+
     async fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
         let (before, brings) = (request.prev_log_id, !request.entries.is_empty());
         let first = before.map_or(0, |log_id| log_id.index + 1);
@@ -109,12 +118,17 @@ where
         let connection = connection.map_err(failed)?;
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let term = request.vote.leader_id.term;
+        let probing = (!brings).then(|| self.link.keep_probing(connection.clone(), request.vote));
         let request = self.link.addressed(RaftMessage::Append(request));
         // Requests ahead of this one may use up their own limits first.
-        let timeout = APPEND_TIMEOUT * (self.asked.len() as u32 + 1);
+        let timeout = APPEND_TIMEOUT * (self.asked.len() + 1).min(APPENDS) as u32;
         let sent = Instant::now();
         let asked = async move {
-            let answer = tokio::time::timeout(timeout, connection.call(&request)).await.ok();
+            let answer = tokio::select! {
+                biased;
+                answer = tokio::time::timeout(timeout, connection.call(&request)) => answer.ok(),
+                Some(never) = OptionFuture::from(probing) => match never {},
+            };
             Answered { before, end, term, took: brings.then(|| sent.elapsed()), answer }
         };
         self.asked.push_back(asked.boxed());

@@ -26,19 +26,20 @@ use veil_wire::{
     frame::{Link, WireError},
 };
 
-use super::message::{ClusterAnswer, ClusterRequest};
+use super::message::{ClusterAnswer, ClusterRequest, RaftMessage};
 use crate::raft::{
     tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence},
-    types::{MemberRecord, ServerMetrics},
+    types::{MemberRecord, ServerMetrics, Vote},
 };
 
-/// How often the other side is asked and how long it waits before it answers; and how much longer the answer
-/// may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has
+/// How often the other side is asked and how long it waits before it answers; and how much longer than
+/// two round trips the answer may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has
 /// died.
 pub(crate) const HOLD: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(300);
-/// Time limit for opening a connection.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time limits for opening a connection, in turn. The short one soon tries again after a network failure, and the long
+/// one reaches any distance.
+const OPEN_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// The pause after a failed connection attempt. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 /// The longest pause between attempts.
@@ -89,6 +90,12 @@ impl Contacts {
         let open = self.open.lock();
         let (_, connection) = open.get(&id).filter(|(known, _)| known == record)?;
         (!connection.is_closed()).then(|| connection.clone())
+    }
+
+    /// A [probe](RaftMessage::probe) for a member.
+    pub(crate) fn probe(&self, record: &MemberRecord, vote: Vote) -> ClusterRequest {
+        let told = self.promises.of(record.member.id, record.disk);
+        ClusterRequest::Raft { to: record.disk, told, message: RaftMessage::probe(vote) }
     }
 
     /// All open connections.
@@ -180,7 +187,8 @@ impl Contacts {
     async fn hold(&self, id: NodeId, record: &MemberRecord, connection: &ClusterConnection) {
         let ask = async || {
             let before = self.promises.of(id, record.disk);
-            (Instant::now(), before, timeout(HOLD + GRACE, connection.call(&ClusterRequest::Hold)).await)
+            let limit = HOLD + GRACE + 2 * connection.round_trip();
+            (Instant::now(), before, timeout(limit, connection.call(&ClusterRequest::Hold)).await)
         };
         let (mut asked, mut often) = (FuturesUnordered::new(), interval(HOLD));
         often.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -196,6 +204,7 @@ impl Contacts {
             self.answered(id);
             if let ClusterAnswer::Held { acknowledged, pace, clock_ms, disk, stand } = answer {
                 self.evidence.lock().set_pace(id, Some(pace));
+                self.evidence.lock().measure(id, Some(at.elapsed().saturating_sub(HOLD)));
                 self.clocks.note(id, clock_ms);
                 if disk == record.disk {
                     self.promises.note(id, disk, &stand, &before);
@@ -209,16 +218,17 @@ impl Contacts {
 
     /// Keeps a connection to one member. Never returns.
     pub(crate) async fn keep(self, id: NodeId, record: MemberRecord) {
-        let mut pause = PAUSE_MIN;
+        let (mut pause, mut failures) = (PAUSE_MIN, 0);
         loop {
             let address = &record.member.cluster;
-            match Connection::open(&*self.network, address, Link::Cluster, OPEN_TIMEOUT).await {
+            match Connection::open(&*self.network, address, Link::Cluster, OPEN_TIMEOUTS[failures % 2]).await
+            {
                 Ok(connection) => {
                     if self.evidence.lock().reach(id) {
                         veil_env::info!(node = id, "reached again");
                     }
                     let _listed = Listed::enter(&self, id, &record, &connection);
-                    pause = PAUSE_MIN;
+                    (pause, failures) = (PAUSE_MIN, 0);
                     self.hold(id, &record, &connection).await;
                     // Reconnect without a pause: the question is whether the node still accepts connections.
                 }
@@ -227,6 +237,7 @@ impl Contacts {
                         veil_env::info!(node = id, %error, "not reached any more");
                         self.news.send_replace(());
                     }
+                    failures += 1;
                     sleep(pause).await;
                     pause = (2 * pause).min(PAUSE_MAX);
                 }
@@ -273,7 +284,9 @@ impl<'a> Listed<'a> {
 impl Drop for Listed<'_> {
     fn drop(&mut self) {
         self.contacts.open.lock().remove(&self.id);
-        self.contacts.evidence.lock().set_pace(self.id, None);
+        let mut evidence = self.contacts.evidence.lock();
+        evidence.set_pace(self.id, None);
+        evidence.measure(self.id, None);
     }
 }
 

@@ -62,9 +62,7 @@ impl ClusterRequest {
     /// check that they are refused.
     pub fn forgeries(leader: NodeId, term: u64) -> [Self; 2] {
         let vote = Vote::new_committed(term, leader);
-        let heartbeat =
-            AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        [RaftMessage::Vote(VoteRequest::new(vote, None)), RaftMessage::Append(heartbeat)]
+        [RaftMessage::Vote(VoteRequest::new(vote, None)), RaftMessage::probe(vote)]
             .map(|message| Self::Raft { to: DiskId::default(), told: Promise::default(), message })
     }
 }
@@ -86,6 +84,19 @@ pub enum RaftMessage {
     Resign(#[serde(with = "encoding")] Vote),
     /// The leader with this vote had resigned, and continues after all.
     LeadOn(#[serde(with = "encoding")] Vote),
+}
+
+impl RaftMessage {
+    /// A heartbeat that says nothing about the log. It only asks whether the receiver still follows the leader with this
+    /// vote, so the answer need not wait for a disk.
+    pub(crate) fn probe(vote: Vote) -> Self {
+        Self::Append(AppendEntriesRequest {
+            vote,
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit: None,
+        })
+    }
 }
 
 /// The identity of a node.

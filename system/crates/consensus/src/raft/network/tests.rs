@@ -97,6 +97,8 @@ async fn leader_and_follower(connections: usize) -> Both {
     "follower".clone_into(&mut record.member.cluster);
     let (snapshots, _) = SnapshotStore::open(Arc::new(Memory::default())).unwrap();
     let mut factory = MemberNetwork {
+        heartbeat: Duration::from_secs(3_600),
+        acting: watch::Sender::default().subscribe(),
         network,
         contacts,
         ballots: Ballots::new(Arc::new(())),

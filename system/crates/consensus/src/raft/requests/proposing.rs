@@ -115,7 +115,7 @@ impl Consensus {
     }
 }
 
-/// How long another node may take to answer a proposal.
+/// How long another node may take to answer a proposal, in addition to the round trips to it and to a majority.
 const TIMEOUT: Duration = Duration::from_millis(1_000);
 
 impl Consensus {
@@ -135,7 +135,7 @@ impl Consensus {
         }
         gate::check(self, &action).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
-        match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
+        match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT + 2 * self.round_trip().bound()).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,
             Ok(answer) => Err(ProposeError::OutcomeUnknown(format!("unexpected answer {answer:?}"))),
             Err(error) => Err(ProposeError::OutcomeUnknown(error.to_string())),

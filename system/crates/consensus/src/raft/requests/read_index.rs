@@ -1,15 +1,17 @@
 //! Linearizable reads at any node (ReadIndex): a read is answered from the local directory once that includes
 //! everything that was committed when the read arrived.
 //!
-//! The leader gets the commit index after a round of heartbeats in which a majority confirms that it still
+//! The leader gets the commit index after a round of probes in which a majority confirms that it still
 //! leads. Other nodes ask the leader. Reads that arrive during a round share a later one, so the number of
 //! rounds does not grow with the number of reads.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::{
-    ReadPolicy,
+    async_runtime::watch::WatchReceiver as _,
     errors::{LinearizableReadError, RaftError},
+    raft::{AppendEntriesResponse, linearizable_read::LinearizerOption},
 };
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use veil_env::{executor, network::Network};
@@ -26,21 +28,25 @@ use crate::{
             message::{ClusterAnswer, ClusterRequest},
         },
         tracking::suspicion::Evidence,
+        types::{MemberRecord, Vote},
     },
 };
 
-/// How long the leader may take to answer with the commit index.
+/// How long the leader may take to answer with the commit index, in addition to the round trips to it and to a majority.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long the directory may take to reach the commit index.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time that slow disks add to the lease when a majority has to confirm the leader.
 const LONGEST_CONFIRMATION: Duration = Duration::from_secs(1);
-/// A follower may have to finish this many writes before it answers a heartbeat: the current one, and the one
-/// that collected meanwhile.
+/// A follower may have to finish this many writes before it answers a new leader: the current one, and the vote.
 const WRITES_A_ROUND: u32 = 2;
 /// Number of rounds at a time. With two, the next request is already at the leader when the first one is
 /// answered.
 const ROUNDS: usize = 2;
+/// Between distant nodes, a further round begins after this time, so that no read waits for the round trip of another.
+const SPACING: Duration = Duration::from_millis(4);
+/// The pause before a member is asked again, if no connection to it is open.
+const RECONNECT: Duration = Duration::from_millis(5);
 
 type Found = Result<u64, BarrierError>;
 
@@ -132,38 +138,100 @@ async fn queued(queue: &IndexQueue) -> Found {
 }
 
 /// Creates the queue that is answered by this node's Raft, if it leads.
-pub(crate) fn ask_majority(raft: &Raft, contacts: &Contacts, lease: Duration) -> IndexQueue {
-    let (raft, contacts) = (raft.clone(), contacts.clone());
-    in_rounds(move || {
-        let raft = raft.clone();
-        // A follower answers a heartbeat only after it has written the entries before it.
+pub(crate) fn ask_majority(
+    raft: &Raft,
+    contacts: &Contacts,
+    leadership: &watch::Receiver<Leadership>,
+    lease: Duration,
+) -> IndexQueue {
+    let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
+    in_rounds(is_distant(&contacts), move || {
+        let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
         let writing = WRITES_A_ROUND * contacts.evidence(Evidence::slowest_pace);
-        let timeout = lease + writing.min(LONGEST_CONFIRMATION);
+        let timeout =
+            lease + writing.min(LONGEST_CONFIRMATION) + 2 * contacts.evidence(Evidence::round_trip).bound();
         async move {
-            match tokio::time::timeout(timeout, raft.get_read_linearizer(ReadPolicy::ReadIndex)).await {
-                Ok(Ok(linearizer)) => Ok(linearizer.read_log_id().index()),
-                Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_)))) => {
-                    Err(BarrierError::NotLeader)
-                }
-                Ok(Err(error)) => Err(BarrierError::Unconfirmed(error.to_string())),
-                Err(_) => {
-                    Err(BarrierError::Unconfirmed(format!("no majority has answered within {timeout:?}")))
-                }
-            }
+            let late =
+                |_| Err(BarrierError::Unconfirmed(format!("no majority has answered within {timeout:.0?}")));
+            tokio::time::timeout(timeout, confirmed_index(&raft, &contacts, leadership))
+                .await
+                .unwrap_or_else(late)
         }
     })
 }
 
+/// Takes the commit index, and then has a majority confirm that this node still leads.
+async fn confirmed_index(
+    raft: &Raft,
+    contacts: &Contacts,
+    mut leadership: watch::Receiver<Leadership>,
+) -> Found {
+    // This accepts any heartbeat within openraft's lease, which proves nothing. Its own fresh round would wait for the
+    // heartbeat in flight, and for the followers' disks.
+    let committed = match raft.get_read_linearizer(LinearizerOption::new(None, true)).await {
+        Ok(linearizer) => *linearizer.read_log_id(),
+        Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_))) => {
+            return Err(BarrierError::NotLeader);
+        }
+        Err(error) => return Err(BarrierError::Unconfirmed(error.to_string())),
+    };
+    // It is at least the first entry of this leader.
+    let (own, term) = (*raft.node_id(), committed.committed_leader_id().term);
+    let membership = raft.server_metrics().borrow_watched().membership_config.clone();
+    let mut missing = membership.voter_ids().count() / 2 + 1;
+    let mut answers = FuturesUnordered::new();
+    for id in membership.voter_ids() {
+        match membership.get_node(&id) {
+            _ if id == own => missing -= 1,
+            Some(record) => answers.push(still_follows(contacts, record, Vote::new_committed(term, own))),
+            None => {}
+        }
+    }
+    while missing > 0 {
+        tokio::select! {
+            biased;
+            Some(()) = answers.next() => missing -= 1,
+            () = async { drop(leadership.wait_for(|now| now.term > term).await) } => return Err(BarrierError::NotLeader),
+        }
+    }
+    Ok(committed.index())
+}
+
+/// Asks a member until it confirms that it follows the leader with this vote.
+async fn still_follows(contacts: &Contacts, record: &MemberRecord, vote: Vote) {
+    loop {
+        if let Some(contact) = contacts.get(record.member.id, record)
+            && let Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)) =
+                contact.call(&contacts.probe(record, vote)).await
+        {
+            return;
+        }
+        tokio::time::sleep(RECONNECT).await;
+    }
+}
+
+/// Tells whether a round trip takes so long that two rounds at a time are too few.
+fn is_distant(contacts: &Contacts) -> impl Fn() -> bool + use<> {
+    let contacts = contacts.clone();
+    move || contacts.evidence(Evidence::round_trip).smoothed > ROUNDS as u32 * SPACING
+}
+
 /// Creates the queue that is answered by asking the leader.
-pub(crate) fn ask_leader(network: Arc<dyn Network>, leadership: watch::Receiver<Leadership>) -> IndexQueue {
+pub(crate) fn ask_leader(
+    network: Arc<dyn Network>,
+    contacts: &Contacts,
+    leadership: watch::Receiver<Leadership>,
+) -> IndexQueue {
     let links = Arc::new(Links::<ClusterRequest, ClusterAnswer>::new(network, Link::Cluster, 1));
-    in_rounds(move || {
+    let contacts = contacts.clone();
+    in_rounds(is_distant(&contacts), move || {
         let (links, mut leadership) = (links.clone(), leadership.clone());
+        let timeout = LEADER_TIMEOUT + 2 * contacts.evidence(Evidence::round_trip).bound();
         async move {
             let leader = leadership.borrow_and_update().leader.clone().ok_or(BarrierError::NotLeader)?;
             let question = ClusterRequest::ReadIndex;
             tokio::select! {
-                answer = links.ask(&leader.cluster, &question, LEADER_TIMEOUT) => match answer {
+                answer = links.ask(&leader.cluster, &question, timeout) => match answer {
                     Ok(ClusterAnswer::ReadIndex(found)) => found,
                     Ok(answer) => Err(BarrierError::Unconfirmed(format!("unexpected answer {answer:?}"))),
                     Err(error) => Err(BarrierError::Unconfirmed(error.to_string())),
@@ -174,9 +242,13 @@ pub(crate) fn ask_leader(network: Arc<dyn Network>, leadership: watch::Receiver<
     })
 }
 
-/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight. A round answers all requests
+/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight, or, if the nodes are distant,
+/// after [`SPACING`]. A round answers all requests
 /// that arrived before it began. Later ones may have to see later changes, so they need a later round.
-fn in_rounds<F>(round: impl Fn() -> F + Send + 'static) -> IndexQueue
+fn in_rounds<F>(
+    is_distant: impl Fn() -> bool + Send + 'static,
+    round: impl Fn() -> F + Send + 'static,
+) -> IndexQueue
 where
     F: Future<Output = Found> + Send + 'static,
 {
@@ -184,7 +256,11 @@ where
     executor::spawn(async move {
         let rounds = Arc::new(Semaphore::new(ROUNDS));
         while let Some(first) = waiting.recv().await {
-            let Ok(place) = rounds.clone().acquire_owned().await else { return };
+            let place = tokio::select! {
+                biased;
+                place = rounds.clone().acquire_owned() => place.ok(),
+                () = tokio::time::sleep(SPACING), if is_distant() => None,
+            };
             let mut sharing = vec![first];
             while let Ok(next) = waiting.try_recv() {
                 sharing.push(next);

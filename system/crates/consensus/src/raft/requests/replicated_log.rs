@@ -81,6 +81,10 @@ impl ReplicatedLog for Consensus {
         self.leader_silence()
     }
 
+    fn round_trip(&self) -> Duration {
+        self.round_trip().bound()
+    }
+
     fn is_gone(&self, node: NodeId) -> bool {
         self.contacts.evidence(|evidence| evidence.refuses(node))
     }

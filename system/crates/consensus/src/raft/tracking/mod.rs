@@ -3,4 +3,5 @@
 pub(crate) mod age;
 pub(super) mod clocks;
 pub(crate) mod promise;
-pub(crate) mod suspicion;
+pub(crate) mod round_trip;
+pub(super) mod suspicion;

@@ -16,6 +16,8 @@ use std::{
 use tokio::time::Instant;
 use veil_types::NodeId;
 
+use super::round_trip::RoundTrip;
+
 /// How long a candidate may try before the next one does: enough for several round trips between busy nodes.
 const SLOT: Duration = Duration::from_millis(20);
 /// Number of writes, one after the other, before a candidate has its votes: its own vote and those of the
@@ -61,6 +63,8 @@ pub(crate) struct Evidence {
     answered: BTreeMap<NodeId, Instant>,
     /// How long a write usually takes on each connected node.
     paces: BTreeMap<NodeId, Duration>,
+    /// The round trip to each connected node.
+    round_trips: BTreeMap<NodeId, RoundTrip>,
 }
 
 /// A leader's announcement that it cannot lead.
@@ -123,6 +127,17 @@ impl Evidence {
         self.paces.values().copied().max().unwrap_or_default()
     }
 
+    /// Records a measured round trip to `node`, or forgets them all.
+    pub(crate) fn measure(&mut self, node: NodeId, measured: Option<Duration>) {
+        let known = self.round_trips.remove(&node);
+        self.round_trips.extend(measured.map(|measured| (node, RoundTrip::after(known, measured))));
+    }
+
+    /// The round trip to the most distant connected node; zero if there is none.
+    pub(crate) fn round_trip(&self) -> RoundTrip {
+        self.round_trips.values().copied().max().unwrap_or_default()
+    }
+
     /// The latest time such that a majority of `voters` has answered at or after it. `own` counts as
     /// answering now.
     pub(crate) fn heard_majority(&self, own: NodeId, voters: &[NodeId], now: Instant) -> Option<Instant> {
@@ -183,7 +198,7 @@ impl Evidence {
 
 /// How long the candidate with this `rank` still has to wait, `waited` after the leader was given up. The
 /// candidates take turns to avoid split votes; after the last one, the first tries again. `pace` is the
-/// duration of a write on the slowest disk.
+/// duration of a write on the slowest disk, and of a round trip to it.
 pub(crate) fn until_next_try(rank: u32, ranks: u32, waited: Duration, pace: Duration) -> Duration {
     let turn = SLOT.max(WRITES_A_SLOT * pace);
     let round = turn * ranks.max(1);

@@ -17,15 +17,18 @@ struct Rounds {
 impl Rounds {
     fn queue(&self) -> IndexQueue {
         let rounds = self.clone();
-        in_rounds(move || {
-            let index = rounds.committed.load(Ordering::SeqCst);
-            let (end, ended) = oneshot::channel();
-            rounds.in_flight.lock().unwrap().push(end);
-            async move {
-                ended.await.unwrap();
-                Ok(index)
-            }
-        })
+        in_rounds(
+            || false,
+            move || {
+                let index = rounds.committed.load(Ordering::SeqCst);
+                let (end, ended) = oneshot::channel();
+                rounds.in_flight.lock().unwrap().push(end);
+                async move {
+                    ended.await.unwrap();
+                    Ok(index)
+                }
+            },
+        )
     }
 
     async fn wait_for_rounds(&self, count: usize) {

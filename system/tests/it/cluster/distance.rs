@@ -1,0 +1,105 @@
+//! Nodes and clients that are far apart, with the default settings.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use veil::{
+    client::Client,
+    env::disk::{Folder, SlowDisk},
+    node::RaftConfig,
+};
+
+use super::harness::{Cluster, TIMEOUT, join, leader, member, name, register, soon};
+
+const DISTANCES_MS: [u64; 4] = [20, 80, 200, 400];
+/// What a write takes on the simulated clock apart from the network: a few syncs.
+const SYNCS: Duration = Duration::from_millis(25);
+
+/// Three nodes that have always been this far apart, and a user who is near all of them.
+async fn apart(round_trip_ms: u64) -> (Cluster, Client, Duration) {
+    let cluster = Cluster::start(3, RaftConfig::default()).await;
+    let round_trip = Duration::from_millis(round_trip_ms);
+    cluster.wires.set_round_trip(round_trip);
+    for (from, to) in (1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))) {
+        cluster.wires.close(from, to);
+    }
+    let anna = join(&cluster.client(), "anna").await;
+    (cluster, anna, round_trip)
+}
+
+async fn timed<T>(request: impl Future<Output = T>) -> Duration {
+    let began = Instant::now();
+    request.await;
+    began.elapsed()
+}
+
+async fn read(client: &Client) {
+    client.list(name("anna"), None).deadline(soon()).await.unwrap();
+}
+
+async fn write(client: &Client, user: &str) {
+    register(client, user, soon()).await.unwrap();
+}
+
+#[test_support::simulated]
+async fn after_a_quiet_spell_a_read_and_a_write_take_one_round_trip_and_nobody_was_elected() {
+    for round_trip_ms in DISTANCES_MS {
+        let (_cluster, anna, round_trip) = apart(round_trip_ms).await;
+        let (term, _) = anna.leader().await.unwrap();
+        sleep(Duration::from_secs(12)).await;
+        let took = [timed(read(&anna)).await, timed(write(&anna, "ben")).await];
+        assert!(
+            took[0] <= round_trip + Duration::from_millis(5) && took[1] <= round_trip + SYNCS,
+            "{round_trip:?}: {took:?}"
+        );
+        assert_eq!(anna.leader().await.unwrap().0, term, "{round_trip:?}");
+    }
+}
+
+#[test_support::simulated]
+async fn a_silent_leader_is_replaced_within_a_lease_and_six_round_trips() {
+    for round_trip_ms in DISTANCES_MS {
+        let (cluster, anna, round_trip) = apart(round_trip_ms).await;
+        sleep(Duration::from_secs(3)).await;
+        cluster.wires.cut_off(leader(&anna).await);
+        let took = timed(write(&anna, "ben")).await;
+        assert!(took <= RaftConfig::default().lease + 6 * round_trip + 4 * SYNCS, "{round_trip:?}: {took:?}");
+    }
+}
+
+#[test_support::simulated]
+async fn a_distant_client_connects_and_is_answered_by_any_node() {
+    let (cluster, _, _) = apart(400).await;
+    let far = Client::new(cluster.wires.of(0), vec![member(2).client], 1).unwrap();
+    assert_eq!(far.node(&member(3).client).status(TIMEOUT).await.unwrap().node, 3);
+    let ben = join(&far, "ben").await;
+    ben.list(name("ben"), None).deadline(soon()).await.unwrap();
+}
+
+#[test_support::simulated]
+async fn a_write_that_waits_for_slow_disks_does_not_delay_reads() {
+    let sync = Duration::from_millis(400);
+    let mut cluster = Cluster::start(3, RaftConfig::default()).await;
+    let anna = join(&cluster.client(), "anna").await;
+    let leading = leader(&anna).await;
+    for id in (1..=3).filter(|id| *id != leading) {
+        cluster.stop_node(id).await;
+        let folder = tempfile::tempdir().unwrap();
+        anna.operator().remove_member(id).deadline(soon()).await.unwrap();
+        cluster
+            .start_node_on(
+                id,
+                Arc::new(SlowDisk::new(Arc::new(Folder::create(folder.path()).unwrap()), sync)),
+            )
+            .await;
+        cluster.disks.insert(id, folder);
+        anna.operator().add_member(member(id)).deadline(soon()).await.unwrap();
+    }
+    sleep(4 * sync).await;
+    let reading = async {
+        sleep(sync / 8).await;
+        timed(read(&anna)).await
+    };
+    let (wrote, read) = tokio::join!(timed(write(&anna, "ben")), reading);
+    assert!(wrote >= sync && read < sync / 8, "{wrote:?}, {read:?}");
+}
