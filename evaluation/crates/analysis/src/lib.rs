@@ -1,6 +1,7 @@
 //! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O.
 
 pub mod assessment;
+mod deprecated;
 pub mod failover;
 pub mod heat_map;
 pub mod inference;

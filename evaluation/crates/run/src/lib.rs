@@ -5,6 +5,7 @@ mod answer;
 mod behind;
 #[doc(hidden)]
 mod call;
+mod deprecated;
 mod errors;
 pub mod escape;
 #[doc(hidden)]

@@ -3,6 +3,7 @@
 //! Faults only know the trait [`Cluster`]. Each driver implements it in its own way.
 
 pub mod access;
+mod deprecated;
 mod driver;
 #[doc(hidden)]
 pub mod error;

@@ -1,6 +1,7 @@
 //! The drivers that need no container engine: nodes are processes, or are simulated. Also what all drivers share.
 
 pub mod credentials;
+mod deprecated;
 pub mod key;
 pub mod node_log;
 mod process;

@@ -7,6 +7,8 @@
 pub mod cli;
 mod clocks;
 mod commit;
+#[doc(hidden)]
+pub mod deprecated;
 mod error;
 mod folder;
 mod gather;

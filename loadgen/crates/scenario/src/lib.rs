@@ -6,6 +6,7 @@
 mod change;
 mod chaos;
 mod check;
+mod deprecated;
 mod document;
 mod error;
 mod experiment;

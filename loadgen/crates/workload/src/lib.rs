@@ -5,6 +5,8 @@
 
 mod approve;
 pub mod arrival;
+#[doc(hidden)]
+pub mod deprecated;
 mod discover;
 mod discover_stale;
 mod fetch;

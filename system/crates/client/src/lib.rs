@@ -24,6 +24,7 @@
 mod account;
 mod call;
 mod connect;
+mod deprecated;
 mod error;
 mod follow;
 mod group;

@@ -13,6 +13,7 @@
 mod apply;
 mod authorise;
 mod command;
+mod deprecated;
 mod dump;
 mod effect;
 mod lookup;

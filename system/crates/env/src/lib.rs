@@ -5,6 +5,7 @@
 
 mod clock;
 mod container;
+mod deprecated;
 pub mod disk;
 mod entropy;
 pub mod executor;

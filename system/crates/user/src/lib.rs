@@ -8,6 +8,7 @@
 
 mod away;
 mod backup;
+mod deprecated;
 mod device;
 mod device_sealer;
 mod error;

@@ -26,7 +26,7 @@ use crate::{
 /// The connections of one listener. Clones share state.
 #[derive(Debug, Clone)]
 pub struct Connections {
-    limits: Limits,
+    pub(crate) limits: Limits,
     budget: Budget,
     half_open: Arc<Mutex<Table>>,
     slots: Arc<Mutex<Table>>,

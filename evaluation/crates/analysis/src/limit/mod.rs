@@ -13,9 +13,12 @@ use loadgen_record::limit::{Exclusions, Population, Stalls, unstalled_elections}
 use loadgen_scenario::OutcomeKind;
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
+// Public because a release had it.
+#[doc(hidden)]
+pub use self::windows::Windows;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
-    windows::{Lateness, Windows},
+    windows::Lateness,
 };
 use crate::failover::Failover;
 

@@ -64,7 +64,9 @@ pub struct ImageSummary {
 }
 
 impl ImageSummary {
-    fn new(image: ImageId, record: &crate::Image) -> Self {
+    // Public because a release had it.
+    #[doc(hidden)]
+    pub fn new(image: ImageId, record: &crate::Image) -> Self {
         let grants = record.grants.iter().map(|(viewer, grant)| (viewer.clone(), grant.left, grant.used));
         Self { image, owner: record.owner.clone(), digest: record.digest, grants: grants.collect() }
     }
