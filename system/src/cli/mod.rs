@@ -3,13 +3,16 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod args;
-mod cluster;
+#[doc(hidden)]
+pub mod cluster;
 mod dev;
 mod help;
 mod hiding;
 mod images;
 mod operator;
 mod peers;
+#[doc(hidden)]
+mod released;
 mod shell;
 mod terminal;
 mod users;
@@ -28,6 +31,13 @@ use veil_env::{
 };
 use veil_types::ClusterName;
 
+// Releases had these, `cluster` and `run`.
+#[doc(hidden)]
+pub use self::{
+    operator::{health, node},
+    released::*,
+};
+
 use self::{
     args::{
         duration,
@@ -42,7 +52,7 @@ use self::{
         queue::{self, Queued},
         repair, request, restore, rules, seal, view,
     },
-    operator::{directory, health, leader, member, node, status, tasks},
+    operator::{directory, leader, member, status, tasks},
     peers::{fetch, gallery, library, online, open, peer, send},
     terminal::{
         log::{self, Verbosity},
@@ -68,10 +78,10 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     Dev(dev::DevArgs),
-    Node(node::NodeArgs),
+    Node(node::ServeArgs),
     /// A node that ends with the process that has started it. Used by `veil dev`.
     #[command(hide = true)]
-    Child(node::NodeArgs),
+    Child(node::ServeArgs),
     Health(health::HealthArgs),
     Join(join::JoinArgs),
     Invite(invite::InviteArgs),
@@ -205,7 +215,8 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
 }
 
 /// Runs a parsed command line. Exit codes are as in [`main`].
-fn run(cli: Cli) -> ExitCode {
+#[doc(hidden)]
+pub fn run(cli: Cli) -> ExitCode {
     log::init(cli.verbosity);
     // These commands write files with secrets, which a signal must not leave incomplete, or files from others, for
     // which there may be no room.
@@ -222,8 +233,8 @@ fn run(cli: Cli) -> ExitCode {
     }
     let done = match cli.command {
         Command::Dev(args) => block_on(dev::run(args)),
-        Command::Node(args) => node::run(&args),
-        Command::Child(args) => end_with_parent().map_err(Into::into).and_then(|()| node::run(&args)),
+        Command::Node(args) => node::serve(&args),
+        Command::Child(args) => end_with_parent().map_err(Into::into).and_then(|()| node::serve(&args)),
         Command::Health(args) => health::run(&args),
         Command::Join(args) => block_on(join::run(args)),
         Command::Invite(args) => block_on(invite::run(args)),

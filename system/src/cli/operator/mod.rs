@@ -1,9 +1,9 @@
 //! Commands that run and operate nodes.
 
 pub(super) mod directory;
-pub(super) mod health;
+pub mod health;
 pub(super) mod leader;
 pub(super) mod member;
-pub(super) mod node;
+pub mod node;
 pub(super) mod status;
 pub(super) mod tasks;

@@ -13,19 +13,34 @@ use crate::cli::{say, terminal::log};
 /// until its terminal is closed (unless started with nohup). Uses renewed certificates within seconds, or at
 /// once after SIGHUP.
 #[derive(Debug, Args)]
-pub(crate) struct NodeArgs {
-    /// The configuration file; see docs/node-configuration.md.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: PathBuf,
+pub(crate) struct ServeArgs {
+    #[command(flatten)]
+    node: NodeArgs,
     /// Keep the cluster version from rising above N, so that nodes can go back to an older program; see
     /// docs/upgrading.md.
     #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
-    pub(crate) max_cluster_version: Option<u16>,
+    max_cluster_version: Option<u16>,
 }
 
-pub(crate) fn run(args: &NodeArgs) -> anyhow::Result<()> {
+/// The node to run.
+#[derive(Debug, Args)]
+pub struct NodeArgs {
+    /// The configuration file; see docs/node-configuration.md.
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
+}
+
+/// Serves until the node is stopped.
+///
+/// # Errors
+/// If it cannot start, or cannot go on.
+pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
+    serve(&ServeArgs { node: NodeArgs { config: args.config.clone() }, max_cluster_version: None })
+}
+
+pub(crate) fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     log::detach().context("cannot start a thread")?;
-    let served = veil_node::run_held(&args.config, args.max_cluster_version, &|addresses| {
+    let served = veil_node::run_held(&args.node.config, args.max_cluster_version, &|addresses| {
         if let Err(unsaid) = say(addresses) {
             // The node serves even if the addresses could not be printed.
             tracing::warn!("{unsaid}; listening: {addresses}");

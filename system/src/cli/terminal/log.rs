@@ -62,7 +62,9 @@ pub(crate) fn init(verbosity: Verbosity) {
     let subscriber =
         tracing_subscriber::fmt().with_env_filter(filter).with_ansi(ansi).with_writer(|| Plain(Out));
     // Errors of the logger itself would be printed to standard error as well, and panic if that fails.
-    subscriber.log_internal_errors(false).init();
+    let subscriber = subscriber.log_internal_errors(false);
+    // This only fails if a program that uses this library has set up the log already.
+    let _ = subscriber.try_init();
 }
 
 /// Moves writing to a separate thread, so that a reader that stops reading does not block the program.
