@@ -6,28 +6,73 @@
 //!
 //! This crate is the `evaluation` program, and a facade over the crates in `crates/`.
 
+#[doc(hidden)]
+mod deprecated;
+
 pub use evaluation_analysis::{
-    assessment, failover, heat_map, inference, limit, quantile_line, series, verdict, waits,
+    assessment, heat_map, inference, limit, quantile_line, series, verdict, waits,
 };
-pub use evaluation_check as check;
 #[cfg(feature = "mutants")]
 pub use evaluation_experiment::mutants;
 pub use evaluation_experiment::{experiment, gate, history, overlay, regress};
-pub use evaluation_report::{self as report, ci, figure};
-pub use evaluation_run::{self as run, escape};
+pub use evaluation_report::ci;
+pub use evaluation_run::escape;
 pub use loadgen_record::{quantity, statistics};
 
-#[deprecated = "use `escape`"]
-pub use self::escape as foreign_text;
+#[doc(hidden)]
+pub use self::deprecated::foreign_text;
+
+// The modules below also have names of earlier releases.
+
+/// Checks the history of a run against the invariants.
+pub mod check {
+    pub use evaluation_check::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::check::*;
+}
+
+/// The figures of every fault.
+pub mod failover {
+    pub use evaluation_analysis::failover::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::failover::*;
+}
+
+/// The plots of a report.
+pub mod figure {
+    pub use evaluation_report::figure::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::figure::*;
+}
+
+/// Writes everything that is derived from a run directory.
+pub mod report {
+    pub use evaluation_report::*;
+
+    /// The content of `summary.json`.
+    pub mod summary {
+        pub use evaluation_report::summary::*;
+
+        #[doc(hidden)]
+        pub use crate::deprecated::report::summary::*;
+    }
+}
+
+/// The run directory, as types that are indexed once.
+pub mod run {
+    pub use evaluation_run::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::run::*;
+}
 
 /// Simulates a scenario once for each seed, and looks for broken invariants.
 pub mod simulate {
     pub use evaluation_experiment::simulate::*;
 
-    /// The released name of [`SeedResult`].
-    #[deprecated = "use `SeedResult`"]
-    pub type Played = SeedResult;
-
-    #[deprecated = "use `run_seed`"]
-    pub use self::run_seed as play;
+    #[doc(hidden)]
+    pub use crate::deprecated::simulate::*;
 }

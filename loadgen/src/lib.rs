@@ -5,13 +5,17 @@
 //!
 //! This crate is the `loadgen` program, and a facade over the crates in `crates/`.
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "they are named here")]
+mod deprecated;
+
 pub use loadgen_cluster::{access, link, pool};
 pub use loadgen_console::{self as say, signals};
 pub use loadgen_peer as peer;
 pub use loadgen_photos as photos;
 pub use loadgen_record::{calls, interval, limit, quantity, statistics};
-pub use loadgen_run::{self as run, injection, observe};
-pub use loadgen_scenario::{self as scenario, fault, history_checks};
+pub use loadgen_run::{injection, observe};
+pub use loadgen_scenario::history_checks;
 pub use loadgen_workload::arrival;
 
 /// Starts and stops the nodes of a run, and disturbs them and their links.
@@ -28,8 +32,8 @@ pub mod cluster {
     };
     pub use loadgen_run::{cli::node as child, start_cluster as start};
 
-    #[deprecated = "use `in_simulation`"]
-    pub use self::in_simulation as in_a_world;
+    #[doc(hidden)]
+    pub use crate::deprecated::cluster::*;
 }
 
 /// Systems other than Veil, under the same load and the same faults.
@@ -38,28 +42,37 @@ pub mod systems {
     pub use loadgen_systems::{AttemptError, Held, Store, StoreClient, SystemError, connect};
 }
 
-// The modules below add the released names of what was renamed. An enum or a function keeps its old name by `pub use`,
-// because a type alias cannot be used to import variants.
+// The modules below also have names of earlier releases.
 
 /// The `loadgen` program, and the parts that it shares with the `evaluation` program.
 pub mod cli {
     pub use loadgen_run::cli::*;
 
-    #[deprecated = "use `execute`"]
-    pub use self::execute as play;
+    #[doc(hidden)]
+    pub use crate::deprecated::cli::*;
+}
+
+/// The faults that a scenario can inject.
+pub mod fault {
+    pub use loadgen_scenario::fault::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::fault::*;
 }
 
 /// A load generator.
 pub mod generator {
     pub use loadgen_workload::generator::*;
 
+    #[doc(hidden)]
+    pub use crate::deprecated::generator::*;
+
     /// A clock that all processes of a machine share.
     pub mod clock {
         pub use loadgen_workload::generator::clock::*;
 
-        /// The released name of [`ClockMismatch`].
-        #[deprecated = "use `ClockMismatch`"]
-        pub type ForeignClock = ClockMismatch;
+        #[doc(hidden)]
+        pub use crate::deprecated::generator::clock::*;
     }
 }
 
@@ -67,23 +80,38 @@ pub mod generator {
 pub mod live {
     pub use loadgen_run::live::*;
 
-    #[deprecated = "use `DisplayMode`"]
-    pub use self::DisplayMode as Shown;
+    #[doc(hidden)]
+    pub use crate::deprecated::live::*;
 }
 
 /// The run directory.
 pub mod record {
     pub use loadgen_record::*;
 
-    #[deprecated = "use `untrusted`"]
-    pub use self::untrusted as foreign;
+    #[doc(hidden)]
+    pub use crate::deprecated::record::*;
+}
+
+/// Carries out a scenario, and records it.
+pub mod run {
+    pub use loadgen_run::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::run::*;
+}
+
+/// What happens in a run, and when.
+pub mod scenario {
+    pub use loadgen_scenario::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::scenario::*;
 }
 
 /// The operations of simulated users.
 pub mod workload {
     pub use loadgen_workload::*;
 
-    /// The released name of [`WorkloadState`].
-    #[deprecated = "use `WorkloadState`"]
-    pub type World = WorkloadState;
+    #[doc(hidden)]
+    pub use crate::deprecated::workload::*;
 }

@@ -18,19 +18,23 @@
 //! - `cli`: the `veil` program
 
 pub mod cli;
+#[doc(hidden)]
+#[expect(deprecated, reason = "they are defined here")]
+mod deprecated;
 
 pub use veil_client as client;
-pub use veil_consensus as consensus;
-pub use veil_crypto::{identity, seal};
-pub use veil_election::{self as election, balance};
+pub use veil_election as election;
 pub use veil_env as env;
-pub use veil_node as node;
 pub use veil_page as page;
 // The platform can enable the feature in the crates below without this one.
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub use veil_types::mutant;
 pub use veil_user as user;
-pub use veil_wire::{self as wire, alarm};
+pub use veil_wire::alarm;
+
+#[doc(hidden)]
+#[expect(deprecated, reason = "a release had it")]
+pub use self::deprecated::stego;
 
 /// Basic types that all other modules use: ids, names, nodes and keys. No I/O.
 pub mod types {
@@ -41,38 +45,100 @@ pub mod types {
     };
 }
 
-// The modules below add the released names of what was renamed. An enum or a function keeps its old name by `pub use`,
-// because a type alias cannot be used to import variants.
+// The modules below also have names of earlier releases.
+
+/// Decides which node does the next piece of work.
+pub mod balance {
+    pub use veil_election::balance::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::balance::*;
+}
 
 /// Encodes and decodes everything that is stored or sent.
 pub mod codec {
     pub use veil_types::codec::*;
 
-    #[deprecated = "use `untrusted`"]
-    pub use self::untrusted as foreign;
+    #[doc(hidden)]
+    pub use crate::deprecated::codec::*;
+}
+
+/// The replicated log, through which every change of the directory goes.
+pub mod consensus {
+    pub use veil_consensus::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::consensus::*;
 }
 
 /// The replicated directory.
 pub mod directory {
     pub use veil_directory::*;
 
-    #[deprecated = "use `DumpCursor`"]
-    pub use self::DumpCursor as DumpPlace;
+    #[doc(hidden)]
+    pub use crate::deprecated::directory::*;
+}
 
-    /// The released name of [`ListCursor`].
-    #[deprecated = "use `ListCursor`"]
-    pub type ListPlace = ListCursor;
+/// Who somebody is, and how they prove it: keys, certificates, passwords and sessions.
+pub mod identity {
+    pub use veil_crypto::identity::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::identity::*;
+}
+
+/// A server of a cluster.
+pub mod node {
+    pub use veil_node::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::node::*;
 }
 
 /// A user's peer.
 pub mod peer {
     pub use veil_peer::*;
 
+    #[doc(hidden)]
+    pub use crate::deprecated::peer::*;
+
     /// Sends sealed files from peer to peer, verified and resumable.
     pub mod transfer {
         pub use veil_peer::transfer::*;
 
-        #[deprecated = "use `unrelated_part`"]
-        pub use self::unrelated_part as foreign_part;
+        #[doc(hidden)]
+        pub use crate::deprecated::peer::transfer::*;
+    }
+}
+
+/// Hides an encrypted original, and who may open it, in a cover picture.
+pub mod seal {
+    pub use veil_crypto::seal::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::seal::*;
+}
+
+/// Connections between processes, and the messages on them.
+pub mod wire {
+    pub use veil_wire::*;
+
+    #[doc(hidden)]
+    pub use crate::deprecated::wire::*;
+
+    /// The requests of clients, and the answers to them.
+    pub mod client {
+        pub use veil_wire::client::*;
+
+        #[doc(hidden)]
+        pub use crate::deprecated::wire::client::*;
+    }
+
+    /// The hello that starts a connection, and the frames that follow it.
+    pub mod frame {
+        pub use veil_wire::frame::*;
+
+        #[doc(hidden)]
+        pub use crate::deprecated::wire::frame::*;
     }
 }
