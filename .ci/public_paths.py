@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Prints Rust code that names every public path of the facades, so that it stops compiling if one is removed.
 
-    .ci/public_paths.py CRATE.json... > evaluation/tests/it/released/COMMIT.rs
+    .ci/public_paths.py [--except LIST] CRATE.json... > evaluation/tests/it/released/COMMIT.rs
 
 The files are rustdoc's JSON of the facades and of the crates behind them; CONTRIBUTING.md says how to make them.
+
+LIST has a path on each line that is left out; `Type::*` stands for all members. A variant that is followed by the word
+`constant` is named as an associated constant instead.
 """
 
+import argparse
 import json
-import sys
 import textwrap
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,6 +30,22 @@ def kind_of(item: Json) -> tuple[str, Any]:
 def is_generic(inner: Json) -> bool:
     """Whether it has parameters that only a caller could choose."""
     return any("lifetime" not in param["kind"] for param in inner["generics"]["params"])
+
+
+class Exceptions:
+    """The paths of a release that cannot be named as they were."""
+
+    def __init__(self, text: str) -> None:
+        lines = (line.partition("#")[0].split() for line in text.splitlines())
+        self.paths = {words[0]: words[1:] for words in lines if words}
+
+    def kept(self, parent: str, names: list[str]) -> list[str]:
+        """The names that are no exceptions."""
+        return [name for name in names if not {f"{parent}::{name}", f"{parent}::*"} & self.paths.keys()]
+
+    def constants(self, parent: str, variants: list[str]) -> list[str]:
+        """The variants that have become constants."""
+        return [name for name in variants if self.paths.get(f"{parent}::{name}") == ["constant"]]
 
 
 class Crate:
@@ -81,33 +100,42 @@ class Crate:
         ids = [] if not isinstance(shape, dict) else shape.get("tuple") or shape.get("plain", {}).get("fields", [])
         return sorted(set(names)), [field["name"] for field in self.items(ids)]
 
-    def lines(self, path: str, module: Json) -> Iterator[str]:
+    def lines(self, path: str, module: Json, exceptions: Exceptions) -> Iterator[str]:
         """The lines for a module and all that it contains."""
-        exports = dict(sorted(self.exports(module).items(), key=lambda export: export[0]))
+        found = self.exports(module)
+        exports = {name: found[name] for name in exceptions.kept(path, sorted(found))}
         yield f"names!({path}: {' '.join(exports)});"
         for name, (crate, item) in exports.items():
             if item is None:
                 continue
             kind, inner = kind_of(item)
+            own = f"{path}::{name}"
+            variants = [variant["name"] for variant in crate.items(inner["variants"])] if kind == "enum" else []
             if kind == "module":
-                yield from crate.lines(f"{path}::{name}", item)
-            if kind == "enum":
-                variants = " ".join(variant["name"] for variant in crate.items(inner["variants"]))
-                yield f"names!({path}::{name}: {variants});"
+                yield from crate.lines(own, item, exceptions)
+            if kept := exceptions.kept(own, variants):
+                yield f"names!({own}: {' '.join(kept)});"
             if kind in ("struct", "enum") and not is_generic(inner):
-                functions, fields = crate.members(inner)
+                functions, fields = (exceptions.kept(own, names) for names in crate.members(inner))
+                functions += exceptions.constants(own, variants)
                 if functions or fields:
-                    yield f"members!({path}::{name}: {' '.join(functions)}; {' '.join(fields)});"
+                    yield f"members!({own}: {' '.join(functions)}; {' '.join(fields)});"
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--except", dest="exceptions", type=Path, metavar="LIST")
+    parser.add_argument("files", nargs="+", type=Path, metavar="CRATE.json")
+    arguments = parser.parse_args()
+    exceptions = Exceptions(arguments.exceptions.read_text() if arguments.exceptions else "")
     print("// Generated from rustdoc's JSON by .ci/public_paths.py. Never edit it: what was released stays.")
     workspace: dict[str, Crate] = {}
-    for file in sys.argv[1:]:
-        crate = Crate(Path(file), workspace)
+    for file in arguments.files:
+        crate = Crate(file, workspace)
         workspace[crate.root["name"]] = crate
-    for name in FACADES:
-        for line in workspace[name].lines(name, workspace[name].root):
+    # The first release had no crate `stego`.
+    for name in (name for name in FACADES if name in workspace):
+        for line in workspace[name].lines(name, workspace[name].root, exceptions):
             print(textwrap.fill(line.replace(" ;", ";").replace(" );", ");"), 130, subsequent_indent="    "))
 
 
