@@ -1,6 +1,8 @@
 //! A program that was written against a release still compiles.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
+mod wrappers;
+
 use ring::digest::{SHA256, digest};
 
 /// Imports names of a module, or variants of an enum.
@@ -21,6 +23,18 @@ macro_rules! members {
 }
 
 include!("facbc0a.rs");
+include!("fcad41b.rs");
+
+#[test]
+fn every_path_that_is_left_out_is_documented() {
+    let page = include_str!("../../../../docs/upgrading-rust.md");
+    let lines = include_str!("fcad41b-exceptions.txt").lines().filter(|line| !line.starts_with('#'));
+    for path in lines.filter_map(|line| line.split_whitespace().next()) {
+        let mut names = path.rsplit("::");
+        let (member, owner) = (names.next().unwrap(), names.next().unwrap());
+        assert!(page.contains(&format!("{owner}::{member}`")), "docs/upgrading-rust.md lacks {path}");
+    }
+}
 
 /// Cargo compiles the examples with the tests.
 #[test]
