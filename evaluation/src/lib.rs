@@ -22,13 +22,13 @@ pub use loadgen_record::{quantity, statistics};
 #[doc(hidden)]
 pub use self::deprecated::foreign_text;
 
-// The modules below also have names of earlier releases.
+// The modules below also have names of earlier releases. `doc(hidden)` would not hide the re-exports behind a glob.
 
 /// Checks the history of a run against the invariants.
 pub mod check {
     pub use evaluation_check::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::check::*;
 }
 
@@ -36,7 +36,7 @@ pub mod check {
 pub mod failover {
     pub use evaluation_analysis::failover::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::failover::*;
 }
 
@@ -44,7 +44,7 @@ pub mod failover {
 pub mod figure {
     pub use evaluation_report::figure::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::figure::*;
 }
 
@@ -56,7 +56,7 @@ pub mod report {
     pub mod summary {
         pub use evaluation_report::summary::*;
 
-        #[doc(hidden)]
+        #[cfg(not(doc))]
         pub use crate::deprecated::report::summary::*;
     }
 }
@@ -65,7 +65,7 @@ pub mod report {
 pub mod run {
     pub use evaluation_run::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::run::*;
 }
 
@@ -73,6 +73,6 @@ pub mod run {
 pub mod simulate {
     pub use evaluation_experiment::simulate::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::simulate::*;
 }

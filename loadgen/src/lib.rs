@@ -32,7 +32,7 @@ pub mod cluster {
     };
     pub use loadgen_run::{cli::node as child, start_cluster as start};
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::cluster::*;
 }
 
@@ -42,13 +42,13 @@ pub mod systems {
     pub use loadgen_systems::{AttemptError, Held, Store, StoreClient, SystemError, connect};
 }
 
-// The modules below also have names of earlier releases.
+// The modules below also have names of earlier releases. `doc(hidden)` would not hide the re-exports behind a glob.
 
 /// The `loadgen` program, and the parts that it shares with the `evaluation` program.
 pub mod cli {
     pub use loadgen_run::cli::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::cli::*;
 }
 
@@ -56,7 +56,7 @@ pub mod cli {
 pub mod fault {
     pub use loadgen_scenario::fault::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::fault::*;
 }
 
@@ -64,14 +64,14 @@ pub mod fault {
 pub mod generator {
     pub use loadgen_workload::generator::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::generator::*;
 
     /// A clock that all processes of a machine share.
     pub mod clock {
         pub use loadgen_workload::generator::clock::*;
 
-        #[doc(hidden)]
+        #[cfg(not(doc))]
         pub use crate::deprecated::generator::clock::*;
     }
 }
@@ -80,7 +80,7 @@ pub mod generator {
 pub mod live {
     pub use loadgen_run::live::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::live::*;
 }
 
@@ -88,7 +88,7 @@ pub mod live {
 pub mod record {
     pub use loadgen_record::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::record::*;
 }
 
@@ -96,7 +96,7 @@ pub mod record {
 pub mod run {
     pub use loadgen_run::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::run::*;
 }
 
@@ -104,7 +104,7 @@ pub mod run {
 pub mod scenario {
     pub use loadgen_scenario::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::scenario::*;
 }
 
@@ -112,6 +112,6 @@ pub mod scenario {
 pub mod workload {
     pub use loadgen_workload::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::workload::*;
 }

@@ -45,13 +45,13 @@ pub mod types {
     };
 }
 
-// The modules below also have names of earlier releases.
+// The modules below also have names of earlier releases. `doc(hidden)` would not hide the re-exports behind a glob.
 
 /// Decides which node does the next piece of work.
 pub mod balance {
     pub use veil_election::balance::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::balance::*;
 }
 
@@ -59,7 +59,7 @@ pub mod balance {
 pub mod codec {
     pub use veil_types::codec::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::codec::*;
 }
 
@@ -67,7 +67,7 @@ pub mod codec {
 pub mod consensus {
     pub use veil_consensus::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::consensus::*;
 }
 
@@ -75,7 +75,7 @@ pub mod consensus {
 pub mod directory {
     pub use veil_directory::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::directory::*;
 }
 
@@ -83,7 +83,7 @@ pub mod directory {
 pub mod identity {
     pub use veil_crypto::identity::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::identity::*;
 }
 
@@ -91,7 +91,7 @@ pub mod identity {
 pub mod node {
     pub use veil_node::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::node::*;
 }
 
@@ -99,14 +99,14 @@ pub mod node {
 pub mod peer {
     pub use veil_peer::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::peer::*;
 
     /// Sends sealed files from peer to peer, verified and resumable.
     pub mod transfer {
         pub use veil_peer::transfer::*;
 
-        #[doc(hidden)]
+        #[cfg(not(doc))]
         pub use crate::deprecated::peer::transfer::*;
     }
 }
@@ -115,7 +115,7 @@ pub mod peer {
 pub mod seal {
     pub use veil_crypto::seal::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::seal::*;
 }
 
@@ -123,14 +123,14 @@ pub mod seal {
 pub mod wire {
     pub use veil_wire::*;
 
-    #[doc(hidden)]
+    #[cfg(not(doc))]
     pub use crate::deprecated::wire::*;
 
     /// The requests of clients, and the answers to them.
     pub mod client {
         pub use veil_wire::client::*;
 
-        #[doc(hidden)]
+        #[cfg(not(doc))]
         pub use crate::deprecated::wire::client::*;
     }
 
@@ -138,7 +138,7 @@ pub mod wire {
     pub mod frame {
         pub use veil_wire::frame::*;
 
-        #[doc(hidden)]
+        #[cfg(not(doc))]
         pub use crate::deprecated::wire::frame::*;
     }
 }

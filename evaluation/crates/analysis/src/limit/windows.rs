@@ -13,6 +13,7 @@ use crate::failover::{Failover, RangeMaximum, disturbed};
 /// is healed and service is good again. If that did not happen, it lasts until a later fault has settled, if it was
 /// healed by
 /// then, or until the end of the load.
+#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Windows {
     load: Load,
