@@ -44,12 +44,12 @@ where
     Q: Serialize + 'static,
     A: DeserializeOwned + Send + 'static,
 {
-    /// Waits up to `timeout` until any attempt succeeds, or the latest one fails.
+    /// Waits up to `timeout` after `asked` until any attempt succeeds, or the latest one fails.
     async fn open(
         &mut self,
         (network, link): (&Arc<dyn Network>, Link),
         address: &str,
-        timeout: Duration,
+        (asked, timeout): (Instant, Duration),
     ) -> Result<Connection<Q, A>, CallError> {
         // What has failed while nobody waited says nothing about now.
         while let Some(ended) = self.opening.try_join_next() {
@@ -66,7 +66,7 @@ where
             self.opening
                 .spawn(async move { (number, Connection::open(&*network, &address, link, limit).await) });
         }
-        let until = Instant::now() + timeout;
+        let until = asked + timeout;
         while let Ok(Some(Ok((number, opened)))) = timeout_at(until, self.opening.join_next()).await {
             if opened.is_ok() || number == self.latest.0 {
                 self.latest.1 = None;
@@ -102,7 +102,7 @@ where
     /// Returns an open connection to `address`.
     ///
     /// # Errors
-    /// If a new connection cannot be opened within `timeout`. Callers that waited for it get the same error. If
+    /// If a new connection fails, which all callers that waited for it are told, or is not open within `timeout`. If
     /// it opens later, the next caller gets it.
     pub async fn get(&self, address: &str, timeout: Duration) -> Result<Connection<Q, A>, CallError> {
         let asked = Instant::now();
@@ -119,13 +119,15 @@ where
             return Err(CallError::Connect { address: address.to_owned(), source });
         }
         // Boxed, because it is rarely needed and would make the future of every request much larger.
-        match Box::pin(state.open((&self.network, self.link), address, timeout)).await {
+        match Box::pin(state.open((&self.network, self.link), address, (asked, timeout))).await {
             Ok(connection) => {
                 state.connection = Some(connection.clone());
                 // This ends the other attempts.
                 (state.opening, state.latest.1) = (JoinSet::new(), None);
                 Ok(connection)
             }
+            // The attempts go on, and the next caller may have more time.
+            Err(silent @ CallError::Connect { source: WireError::Silent(_), .. }) => Err(silent),
             Err(error) => {
                 let reason = match &error {
                     CallError::Connect { source, .. } => source.to_string(),

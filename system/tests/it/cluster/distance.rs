@@ -80,12 +80,13 @@ async fn a_distant_client_connects_and_is_answered_by_any_node() {
 async fn a_write_that_waits_for_slow_disks_does_not_delay_reads() {
     let sync = Duration::from_millis(400);
     let mut cluster = Cluster::start(3, RaftConfig::default()).await;
-    let anna = join(&cluster.client(), "anna").await;
+    let client = cluster.client();
+    let anna = join(&client, "anna").await;
     let leading = leader(&anna).await;
     for id in (1..=3).filter(|id| *id != leading) {
         cluster.stop_node(id).await;
         let folder = tempfile::tempdir().unwrap();
-        anna.operator().remove_member(id).deadline(soon()).await.unwrap();
+        client.operator().remove_member(id).deadline(soon()).await.unwrap();
         cluster
             .start_node_on(
                 id,
@@ -93,7 +94,7 @@ async fn a_write_that_waits_for_slow_disks_does_not_delay_reads() {
             )
             .await;
         cluster.disks.insert(id, folder);
-        anna.operator().add_member(member(id)).deadline(soon()).await.unwrap();
+        client.operator().add_member(member(id)).deadline(soon()).await.unwrap();
     }
     sleep(4 * sync).await;
     let reading = async {

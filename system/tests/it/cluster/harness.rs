@@ -40,6 +40,8 @@ pub const DISK_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How long a sync takes on the simulated clock. If it took no time, a test that writes all the time would stop that clock.
 const SIMULATED_SYNC: Duration = Duration::from_millis(5);
+/// The same for the network, and a test that reads all the time.
+const SIMULATED_ROUND_TRIP: Duration = Duration::from_millis(2);
 
 /// For tests that need one leader throughout: a busy machine causes no election.
 pub fn steady() -> RaftConfig {
@@ -115,6 +117,9 @@ impl Cluster {
             disks: BTreeMap::new(),
             holds,
         };
+        if executor::is_simulated() {
+            cluster.wires.set_round_trip(SIMULATED_ROUND_TRIP);
+        }
         for id in 1..=size {
             cluster.start_node(id).await;
         }

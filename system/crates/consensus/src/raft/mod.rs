@@ -36,7 +36,7 @@ use self::{members::changes, requests::read_index};
 #[cfg(feature = "sql")]
 pub(crate) use self::members::identity::who_answers_nodes;
 use self::{
-    election::{leadership::watch_leadership, tenure::Acting},
+    election::leadership::watch_leadership,
     error::Ending,
     log::{
         Closed,
@@ -49,7 +49,7 @@ use self::{
     opening::{check_consistent, open},
     requests::read_index::IndexQueue,
     tracking::{age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence},
-    types::Vote,
+    types::{Acting, Vote},
 };
 pub use self::{
     error::StartError,

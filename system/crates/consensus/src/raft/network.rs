@@ -44,12 +44,11 @@ use self::{
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
 };
 use super::{
-    election::tenure::Acting,
     error::Ending,
     log::retention::{FirstKept, Transfers},
     snapshot::{Snapshot, SnapshotData, SnapshotStore},
     tracking::suspicion::{Evidence, election_timeout},
-    types::{LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
+    types::{Acting, LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
 };
 use crate::Stages;
 

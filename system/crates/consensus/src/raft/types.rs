@@ -76,6 +76,20 @@ pub(super) type ServerMetrics = openraft::type_config::alias::WatchReceiverOf<
     openraft::metrics::RaftServerMetrics<TypeConfig>,
 >;
 
+/// How a node acts if Raft says that it leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum Acting {
+    /// As the leader.
+    #[default]
+    AsRaftSays,
+    /// Not as the leader, because it hears no majority. If it hears one again before another leader is
+    /// elected, it continues.
+    Resigned,
+    /// Not as the leader, because another node leads. Raft here does not know that yet: it cannot record it
+    /// before the hanging disk has finished.
+    Replaced,
+}
+
 /// Time limit for a vote request, including the write of the vote. openraft also uses this value as the
 /// leader's lease; here, [`suspicion`](super::tracking::suspicion) and
 /// [`tenure`](super::election::tenure) decide how long a leader is trusted.

@@ -20,7 +20,7 @@ use crate::{
             message::{ClusterRequest, RaftMessage},
         },
         tracking::suspicion::Attention,
-        types::Vote,
+        types::{Acting, Vote},
     },
 };
 
@@ -30,20 +30,6 @@ const NEXT_TRY: Duration = Duration::from_secs(1);
 /// How often a leader that has resigned checks whether it hears a majority again. This must be faster than
 /// the others act on the resignation, see `suspicion`.
 const SECOND_LOOK: Duration = Duration::from_millis(2);
-
-/// How a node acts if Raft says that it leads.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum Acting {
-    /// As the leader.
-    #[default]
-    AsRaftSays,
-    /// Not as the leader, because it hears no majority. If it hears one again before another leader is
-    /// elected, it continues.
-    Resigned,
-    /// Not as the leader, because another node leads. Raft here does not know that yet: it cannot record it
-    /// before the hanging disk has finished.
-    Replaced,
-}
 
 /// The time in which this node leads in one term.
 struct Tenure {

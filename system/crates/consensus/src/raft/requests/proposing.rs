@@ -18,10 +18,9 @@ use crate::{
     COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError, gate,
     raft::{
         Consensus,
-        election::tenure::Acting,
         network::message::{ClusterAnswer, ClusterRequest},
         tracking::clocks::Unfit,
-        types::{Proposal, TypeConfig},
+        types::{Acting, Proposal, TypeConfig},
     },
 };
 
