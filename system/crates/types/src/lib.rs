@@ -9,12 +9,14 @@ mod media;
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 mod name;
+mod stored;
 
 pub use self::{
     escape::in_json,
     id::{ImageId, InvalidId, Member, NodeId, RequestId},
     media::Media,
     name::{ClusterName, GroupName, InvalidName, UserName},
+    stored::{StoredFormat, UnreadableVersion},
 };
 #[doc(hidden)]
 pub use self::{

@@ -26,3 +26,10 @@ pub use passphrase::{Lock, MAX_HIDDEN_BYTES, SALT_LEN, check_hidden, hidden_len,
 pub use sealed::{Scratch, SealedFile, Subject, check_replacement, seal_image};
 pub use thumbnail::{MAX_THUMBNAIL_BYTES, MAX_THUMBNAIL_SIDE, thumbnail};
 pub use ticket::{Ticket, TicketError};
+
+/// The versions of sealed images, and of pictures that hide data under a passphrase.
+pub const SEALED_IMAGE_FORMAT: veil_types::StoredFormat = veil_types::StoredFormat {
+    name: "sealed image",
+    oldest: stego::layout::FIRST_VERSION as u32,
+    written: stego::layout::VERSION as u32,
+};

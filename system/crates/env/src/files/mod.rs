@@ -3,10 +3,14 @@
 pub mod interrupt;
 pub mod secret;
 mod temporary;
+mod version;
 
 use std::{io, path::Path};
 
-pub use self::temporary::{Existing, Readers, TemporaryFile, folder_of};
+pub use self::{
+    temporary::{Existing, Readers, TemporaryFile, folder_of},
+    version::check_folder_version,
+};
 use veil_types::shown;
 
 /// A file that cannot be read or written.

@@ -1,0 +1,32 @@
+//! The version of a folder whose files are too simple to have one each.
+
+use std::{
+    fs::File,
+    io::{self, ErrorKind, Read as _},
+    path::Path,
+};
+
+use veil_types::StoredFormat;
+
+use super::FileError;
+
+/// The file with the version, as a decimal number. A folder without it has version 1.
+const NAME: &str = "format-version";
+/// Maximum number of bytes that are read of it.
+const LIMIT: u64 = 64;
+
+/// Checks that this program reads the files of a folder. The folder need not exist.
+///
+/// # Errors
+/// If it has another version, or the version cannot be read.
+pub fn check_folder_version(folder: &Path, format: StoredFormat) -> Result<(), FileError> {
+    let path = folder.join(NAME);
+    let mut text = String::new();
+    let found = match File::open(&path).and_then(|file| file.take(LIMIT).read_to_string(&mut text)) {
+        // What is wrong with the folder itself shows when it is used.
+        Err(_) if !path.exists() => Ok(1),
+        Err(error) => Err(error),
+        Ok(_) => text.trim().parse().map_err(|_| io::Error::new(ErrorKind::InvalidData, "expected a number")),
+    };
+    found.and_then(|found| Ok(format.check(found)?)).map_err(FileError::at(&path))
+}
