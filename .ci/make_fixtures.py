@@ -1,0 +1,288 @@
+#!/usr/bin/env python3
+"""Makes the fixtures of a release: everything that its `veil` stores, in one archive.
+
+    unshare --map-root-user --net --uts .ci/make_fixtures.py PATH/TO/veil system/tests/it/released/NAME.tar.gz
+
+In its own namespaces, it has the default ports to itself, and sessions do not name this machine. All keys are made here
+and protect nothing. `system/tests/it/released/mod.rs` describes the archive.
+"""
+
+import fcntl
+import json
+import os
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tarfile
+import time
+import zlib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+VEIL, ARCHIVE = (Path(argument).resolve() for argument in sys.argv[1:3])
+# The ledger of a watched folder contains this path.
+WORK = Path("/tmp/veil-fixture")
+ENV = {"VEIL_HOME": "home", "VEIL_PASSPHRASE": "open sesame"}
+# The first release has no peers, and no invitations.
+FIRST = subprocess.run([VEIL, "peer", "--help"], capture_output=True, check=False).returncode != 0
+COVER = [] if FIRST else ["--cover", "cover.png"]
+Process = subprocess.Popen[bytes]
+running: list[Process] = []
+
+
+def png(name: str, width: int, height: int, seed: int) -> None:
+    def chunk(kind: bytes, data: bytes) -> bytes:
+        return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
+
+    rows = b"".join(b"\0" + bytes([seed, y // 8 * 8 % 256, 90]) * width for y in range(height))
+    head = chunk(b"IHDR", struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0))
+    Path(name).write_bytes(b"\x89PNG\r\n\x1a\n" + head + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b""))
+
+
+def start(user: str, *words: str) -> Process:
+    env = ENV | ({"VEIL_USER": user} if user else {})
+    running.append(subprocess.Popen([VEIL, *words], env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE))
+    return running[-1]
+
+
+def veil(user: str, *words: str, fails: bool = False) -> Any:
+    process = start(user, *words, *([] if "--json" in words else ["--json"]))
+    printed = process.communicate()[0]
+    if (process.returncode != 0) != fails:
+        sys.exit(f"{user}: veil {' '.join(words)} has ended with {process.returncode}")
+    return json.JSONDecoder().raw_decode(printed.decode())[0] if printed else None
+
+
+def operator(*words: str, fails: bool = False) -> Any:
+    return veil("", *words, "--operator", str(Path(ENV["VEIL_CA"]).with_name("operator")), fails=fails)
+
+
+def until(holds: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 60
+    while not holds():
+        if time.monotonic() > deadline:
+            raise TimeoutError
+        time.sleep(0.05)
+
+
+def kill(*processes: Process) -> None:
+    for process in processes:
+        process.kill()
+        process.wait()
+
+
+def start_nodes(cluster: str, *snapshot_every: int) -> list[Process]:
+    nodes = []
+    for number, every in enumerate(snapshot_every, 1):
+        config = Path(f"{cluster}/n{number}/node.toml")
+        # With a long lease, a leader without followers still appends.
+        raft = f'\n[raft]\nheartbeat = "50ms"\nlease = "5s"\nsnapshot_every = {every}\n[sealing]\nthreads = 1\nqueue = 8\n'
+        config.write_text(config.read_text().split("\n[raft]")[0] + raft)
+        nodes.append(start("", "node", "--config", str(config)))
+    ENV["VEIL_CA"] = f"{cluster}/ca.pem"
+    ENV["VEIL_NODES"] = ",".join(f"127.0.0.1:{7101 + at}" for at in range(len(nodes)))
+    veil("", "leader", "--timeout", "60s")
+    return nodes
+
+
+def seal(owner: str, photo: str, *grants: str) -> str:
+    output = photo.replace(".png", ".sealed.png") if photo == "lake.png" else "other.png"
+    Path("other.png").unlink(missing_ok=True)
+    return str(veil(owner, "seal", photo, "-o", output, *COVER, *(f"--for={grant}" for grant in grants))["image"])
+
+
+def view(user: str, sealed: str = "lake.sealed.png") -> None:
+    Path("opened.png").unlink(missing_ok=True)
+    veil(user, "view", sealed, "-o", "opened.png")
+
+
+def ask(user: str, image: str, views: str, fails: bool = False) -> None:
+    words = ["ask", image, views] if FIRST else ["request", "anna", image, "--views", views]
+    veil(user, *words, "--note", "for the wall", fails=fails)
+
+
+def live(lake: str, n: int) -> None:
+    """Gives every kind of command, and some that are refused."""
+    carl, dora, family, club = f"carl{n}", f"dora{n}", f"family{n}", f"club{n}"
+    veil(carl, "register", carl, "--no-password")
+    veil(dora, "register", dora, "--no-password")
+    Path("password").write_text("battery staple")
+    veil(carl, "passwd", "--key", "--new-password-file", "password")
+    veil(dora, "rekey")
+    veil(dora, "logout")
+    veil(dora, "login", dora)
+    veil(dora, "login", dora)
+    veil(dora, "sessions", "--json", "revoke-others")
+    # A session that seems to end soon is renewed.
+    session = Path(f"home/users/{dora}.session")
+    session.write_text(f"{session.read_text().split()[0]}\n{int(time.time() + 3600) * 1000}\n")
+
+    veil("anna", "group", "create", family)
+    veil("ben", "group", "create", family, fails=True)
+    for user in ("ben", carl, dora):
+        veil(user, "group", "ask", family)
+    veil("ben", "group", "accept", family, carl, fails=True)
+    veil("anna", "group", "accept", family, "ben")
+    veil("anna", "group", "accept", family, carl)
+    veil("anna", "group", "admin", family, "anna", "--revoke", fails=True)
+    veil("anna", "group", "admin", family, "ben")
+    party = seal("anna", "party.png", f"{carl}=1")
+    veil("anna", "grant", party, family, "3", "--group")
+    for user in (carl, carl, "ben", "anna"):
+        view(user, "other.png")
+    veil("anna", "group", "remove", family, carl)
+
+    # The admin of this group is succeeded, and then it ends with a grant and an open request.
+    veil("anna", "group", "create", club)
+    for user in ("ben", carl, dora):
+        veil(user, "group", "ask", club)
+    veil("anna", "group", "accept", club, "ben")
+    veil("anna", "group", "refuse", club, carl)
+    veil("anna", "grant", party, club, "2", "--group")
+    veil("anna", "group", "leave", club)
+    veil("ben", "group", "leave", club)
+
+    for user in ("ben", carl, dora):
+        ask(user, party, "4")
+    ask("anna", party, "1", fails=True)
+    veil("anna", "answer", party, dora, "2")
+    veil("anna", "answer", party, carl, "refuse")
+    veil("ben", "grant", lake, dora, "1", fails=True)
+    veil("anna", "grant", lake, "nobody", "1", fails=True)
+    gone = seal("anna", "party.png", f"{dora}=1")
+    ask(carl, gone, "1")
+    veil("anna", "withdraw", gone)
+    veil(carl, "inbox", "--ack")
+    view("ben")
+
+
+def use_devices(lake: str) -> None:
+    """Leaves what only later releases store."""
+    operator("cluster", "limits", "--set", "images-per-user=4000")
+    operator("cluster", "registration", "invited")
+    Path("invitation").write_text(veil("anna", "invite")["invitation"])
+    cluster = {name: ENV.pop(name) for name in ("VEIL_CA", "VEIL_NODES")}
+    veil("", "join", veil("anna", "invite", "--ca", "three/ca.pem")["invitation"], "erik", "--no-password",
+         "--as", "friends", "--home", "joined")
+    ENV.update(cluster)
+    veil("anna", "rules", "--for", "ben=2", "--for-contacts", "1")
+    veil("anna", "block", "dora1")
+    veil("anna", "keepers", "add", "ben")
+
+    Path("watched").mkdir()
+    png("watched/before.png", 32, 24, 3)
+    peer = start("anna", "peer", "--json", "--watch", "watched", "--limit", "100kB/s")
+    assert peer.stdout is not None
+    next(line for line in peer.stdout if b"watching" in line)
+    shutil.copy("party.png", "watched/party.png")
+    sealed = json.loads(next(line for line in peer.stdout if b'"sealed"' in line))["image"]
+    veil("anna", "grant", sealed, "ben", "1")
+    fetch = start("ben", "fetch", sealed, "-o", "fetched.png")
+    part = Path("fetched.png.part")
+    until(lambda: part.exists() and any(part.read_bytes()))
+    kill(fetch)
+    peer.send_signal(signal.SIGTERM)
+    peer.wait()
+    Path("fetched.id").write_text(sealed)
+    # The picture cannot be written, so the view stays pending.
+    veil("anna", "grant", lake, "carl2", "2")
+    reader, writer = os.pipe()
+    os.close(reader)
+    subprocess.run([VEIL, "view", "lake.sealed.png", "--user", "carl2", "-o", "-"], env=ENV, stdout=writer, check=False)
+
+
+def make() -> None:
+    png("cover.png", 256, 128, 0)
+    png("lake.png", 32, 24, 1)
+    png("party.png", 32, 24, 2)
+    subprocess.run([VEIL, "hide", "lake.png", "--cover", "cover.png", "-o", "hidden.png"], env=ENV, check=True)
+
+    veil("", "cluster", "init", "one", "--nodes", "1")
+    nodes = start_nodes("one", 20_000)
+    Path("password").write_text("correct horse")
+    veil("anna", "register", "anna", "--password-file", "password")
+    veil("ben", "register", "ben", "--no-password")
+    lake = seal("anna", "lake.png", "ben=5")
+    veil("anna", "describe", lake, "--title", "Lac d'été", "--description", "from the north shore")
+    live(lake, 1)
+    operator("directory", "dump", "-o", "one/dump.json")
+    kill(*nodes)
+
+    shutil.copytree("one", "one-with-snapshot")
+    nodes = start_nodes("one-with-snapshot", 16)
+    until(Path("one-with-snapshot/n1/data/snapshot").exists)
+    view("ben")
+    operator("directory", "dump", "-o", "one-with-snapshot/dump.json", *([] if FIRST else ["--force"]))
+    kill(*nodes)
+    shutil.copytree("home", "home-of-one")
+
+    veil("", "cluster", "init", "three", "--nodes", "3")
+    for number in (1, 2, 3):
+        shutil.copy("one/n1/cluster.key", f"three/n{number}")
+    nodes = start_nodes("three", 16, 20_000, 50)
+    operator("directory", "load", "one/dump.json")
+    operator("directory", "load", "one/dump.json", "--resume")
+    bad = Path("one/dump.json").read_text().replace('"group":"family1"', '"group":"x"', 1)
+    Path("bad.json").write_text(bad.replace('{"user":"ben","role"', '{"user":"nobody","role"'))
+    operator("directory", "load", "bad.json", "--resume", fails=True)
+    operator("directory", "load", "one-with-snapshot/dump.json", "--resume", fails=True)
+    for user in ("anna", "ben"):
+        veil(user, "login", user)
+    veil("", "cluster", "add-key", "three")
+    for node in nodes:
+        node.send_signal(signal.SIGHUP)
+    until(lambda: start("", "cluster", "rewrap", "--operator", "three/operator").wait() == 0)
+    live(lake, 2)
+    if not FIRST:
+        use_devices(lake)
+    # Node 1 gets all of this into its snapshot, and node 3 misses the end.
+    if veil("", "leader")["leader"]["id"] != 1:
+        sys.exit("node 1 does not lead: try again")
+    kill(nodes[2])
+    for _ in range(16):
+        veil("anna", "describe", lake, "--description", "from the south shore")
+    view("ben")
+    operator("directory", "dump", "-o", "three/dump.json")
+    # The first release has this change in the log of node 1 alone. Later ones have it in the queue.
+    kill(*(nodes[1:] if FIRST else nodes))
+    veil("anna", "grant", lake, "ben", "9", "--timeout", "1s", fails=True)
+    Path("time_ms").write_text(str(int(time.time() * 1000)))
+
+
+def pack() -> None:
+    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        entry.uid = entry.gid = 0
+        entry.uname = entry.gname = ""
+        return entry if entry.isfile() or entry.isdir() else None
+
+    for scrap in ("other.png", "opened.png", "bad.json", "password", "cover.png"):
+        Path(scrap).unlink(missing_ok=True)
+    with tarfile.open(ARCHIVE, "w:gz") as archive:
+        archive.add(".", filter=anonymous)
+
+
+def isolate() -> None:
+    """Brings up the loopback interface, and names the host."""
+    if [name for _, name in socket.if_nameindex() if name.startswith(("e", "w"))] or os.getuid() != 0:
+        sys.exit(__doc__)
+    with socket.socket() as any_socket:
+        set_flags, up = 0x8914, 1
+        fcntl.ioctl(any_socket, set_flags, struct.pack("16sH22x", b"lo", up))
+    socket.sethostname("fixture")
+
+
+isolate()
+WORK.mkdir(mode=0o700)
+try:
+    os.chdir(WORK)
+    try:
+        make()
+    finally:
+        kill(*running)
+    pack()
+finally:
+    shutil.rmtree(WORK)
