@@ -15,6 +15,8 @@ mod authorise;
 mod command;
 mod dump;
 mod effect;
+#[doc(hidden)]
+pub mod legacy;
 mod lookup;
 mod model;
 pub mod question;

@@ -131,10 +131,16 @@ pub enum LoadError {
 /// [`LoadError`] says whether anything was changed.
 pub async fn load_directory(
     client: &Client,
-    backup: Backup,
+    mut backup: Backup,
     resume: bool,
     timeout: Duration,
 ) -> Result<Loaded, LoadError> {
+    let (notices, requests) = backup.fit_limits();
+    if notices + requests > 0 {
+        veil_env::warn!(
+            "{notices} notices and {requests} requests for views exceed the limits, and are left out"
+        );
+    }
     let in_use = backup.settings.wrapping_key;
     let keys: Vec<_> =
         backup.images.iter().filter_map(|line| Some((line.image.image, line.image.key()?))).collect();

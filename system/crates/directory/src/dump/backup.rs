@@ -1,13 +1,14 @@
 //! The file format of dumps.
 
 use serde::{Deserialize, Serialize};
+use veil_types::UnreadableVersion;
 
 use super::{
-    DUMP_VERSION, FIRST_DUMP_VERSION, MAX_RECORDS, MAX_WEIGHT,
+    DUMP_FORMAT, MAX_RECORDS, MAX_WEIGHT,
     hex::Hex,
     record::{GroupRecord, ImageRecord, InboxRecord, Record, SettingsRecord, UserRecord},
 };
-use crate::{Directory, Refusal, RegistrationPolicy};
+use crate::{Directory, Refusal, RegistrationPolicy, legacy::dump_as_version_2};
 
 /// A dumped directory. In JSON, the fields are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +63,7 @@ pub enum BackupError {
     #[error("not a dump of a directory: {0}")]
     Malformed(#[from] serde_json::Error),
     /// It has a version that this program cannot read.
-    #[error("version is {found}, this program reads {FIRST_DUMP_VERSION} to {DUMP_VERSION}")]
+    #[error("{}", UnreadableVersion { format: DUMP_FORMAT, found: *found })]
     Version {
         /// The version of the file.
         found: u32,
@@ -81,8 +82,9 @@ impl Backup {
         }
         // The rest of the file may have an unknown structure.
         let Head { version } = serde_json::from_slice(json)?;
-        if !(FIRST_DUMP_VERSION..=DUMP_VERSION).contains(&version) {
-            return Err(BackupError::Version { found: version });
+        DUMP_FORMAT.check(version).map_err(|_| BackupError::Version { found: version })?;
+        if version == 1 {
+            return Ok(serde_json::from_slice(&dump_as_version_2(json)?)?);
         }
         Ok(serde_json::from_slice(json)?)
     }

@@ -5,6 +5,7 @@
 //! key, as in the log, and passwords are hashed. So a dump contains no plain secrets.
 
 mod backup;
+mod fit;
 mod hex;
 mod load;
 mod record;
@@ -24,7 +25,7 @@ pub use self::{
 };
 use veil_crypto::seal::BodyHash;
 use veil_types::{
-    GroupName, ImageId, UserName,
+    GroupName, ImageId, StoredFormat, UserName,
     codec::{self, CodecError},
 };
 
@@ -32,8 +33,11 @@ use crate::{Ask, Directory, Grant, Group, Image, MAX_NOTICES, PAGE_LIMIT, User, 
 
 /// The version of the format.
 pub const DUMP_VERSION: u32 = 4;
-/// The oldest readable version. Its images have no hash of the body. The registration policy was added in version 4.
-pub const FIRST_DUMP_VERSION: u32 = 2;
+/// The oldest readable version. Version 2 added quotas and blocked users, 3 the hash of the body, 4 the registration policy.
+pub const FIRST_DUMP_VERSION: u32 = 1;
+/// The versions of dumps.
+pub const DUMP_FORMAT: StoredFormat =
+    StoredFormat { name: "dump", oldest: FIRST_DUMP_VERSION, written: DUMP_VERSION };
 /// The maximum number of records in a page, and in one [`Restore`](crate::Restore).
 pub const MAX_RECORDS: usize = PAGE_LIMIT / 2;
 /// The maximum weight of the records in a page, and in one [`Restore`](crate::Restore). Each record counts 1, and so

@@ -259,10 +259,10 @@ fn a_backup_is_read_back_in_portions_that_are_accepted_and_another_version_is_na
     assert!(!earlier.contains("body"));
     assert_eq!(Backup::parse(earlier.as_bytes()).unwrap().images, backup.images);
 
-    for version in [1, 5] {
+    for (version, advice) in [(0, ""), (5, ": upgrade the program")] {
         let other = format!(r#"{{"version":{version},"more":{{}}}}"#);
         let other = Backup::parse(other.as_bytes()).unwrap_err().to_string();
-        assert_eq!(other, format!("version is {version}, this program reads 2 to 4"));
+        assert_eq!(other, format!("version is {version}, this program reads 1 to 4{advice}"));
     }
     let unknown = json.replacen("\"media\"", "\"medium\":1,\"media\"", 1);
     assert!(Backup::parse(unknown.as_bytes()).unwrap_err().to_string().contains("`medium`"));
