@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod error;
+mod formats;
 mod news;
 pub mod raft;
 mod replicated_log;
@@ -15,6 +16,7 @@ mod stages;
 
 pub use self::{
     error::{BarrierError, ChangeError, ProposeError, TransferFailure},
+    formats::{LOG_FORMAT, SNAPSHOT_FORMAT, SQL_FORMAT},
     news::{Awaited, News},
     replicated_log::{DiskId, Judgement, LocalDirectory, Progress, ReplicatedLog, Time},
     stages::{StageHistogram, Stages, WriteStage},

@@ -265,6 +265,11 @@ impl DiskId {
     pub fn new(unix_ms: u64, random: u128) -> Self {
         Self(RequestId::new(unix_ms, random).0)
     }
+
+    /// A number that was stored.
+    pub(crate) fn from_bits(bits: u128) -> Self {
+        Self(bits)
+    }
 }
 
 impl fmt::Display for DiskId {

@@ -3,6 +3,7 @@
 use std::{io, sync::Arc};
 
 use tokio::sync::watch;
+use veil_directory::ImportError;
 use veil_types::NodeId;
 
 use super::{
@@ -20,10 +21,7 @@ pub enum StartError {
     #[error("cannot read the snapshot: {0}")]
     Snapshot(io::Error),
     /// Another version of the program wrote the log or the snapshot. Both may be intact.
-    #[error(
-        "the data folder is of another version: {reason}. Nothing in it was changed: start the version that wrote it. What \
-         it holds is moved by `veil directory dump` there and `veil directory load` here"
-    )]
+    #[error("the data folder is of another version: {reason}. Nothing in it was changed")]
     OtherVersion {
         /// What shows that it is another version.
         reason: String,
@@ -62,6 +60,12 @@ impl From<SnapshotError> for OpenError {
         match error {
             SnapshotError::Io(error) => Self::Snapshot(error),
             error @ SnapshotError::Version(_) => Self::OtherVersion(error.to_string()),
+            // Its checksum is right, so a later release has added the section.
+            SnapshotError::Content { source: ImportError::UnknownSection(section), .. } => {
+                Self::OtherVersion(format!(
+                    "snapshot: it has section {section}, which this program does not read: upgrade the program"
+                ))
+            }
             error => Self::Damaged(error.to_string()),
         }
     }

@@ -19,7 +19,10 @@ use openraft::{
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::{oneshot, watch};
 use veil_config::Timing;
-use veil_directory::Command;
+use veil_directory::{
+    Command,
+    legacy::{FirstCommand, FirstDirectory},
+};
 use veil_env::{disk::Disk, executor, priority};
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::alarm::{Alarm, Alarms};
@@ -174,9 +177,17 @@ enum Payload {
 
 impl Step {
     /// Decodes an entry. This happens outside the lock, so that readers of the directory do not wait for it.
-    fn read((entry, responder): EntryResponder<TypeConfig>) -> io::Result<Self> {
+    /// A command of the first release goes to `late`.
+    fn read(
+        (entry, responder): EntryResponder<TypeConfig>,
+        late: &mut Vec<FirstCommand>,
+    ) -> io::Result<Self> {
         let payload = match entry.payload {
             EntryPayload::Blank => Payload::Nothing,
+            EntryPayload::Normal(proposal) if let Some(command) = proposal.first_release_command() => {
+                late.push(command.map_err(other)?);
+                Payload::Nothing
+            }
             EntryPayload::Normal(proposal) => {
                 Payload::Directory(Box::new(proposal.command().map_err(other)?))
             }
@@ -201,7 +212,9 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         let mut batches = entries.ready_chunks(APPLY_BATCH);
         while let Some(batch) = batches.next().await {
-            let batch = batch.into_iter().map(|item| Step::read(item?)).collect::<io::Result<Vec<_>>>()?;
+            let mut late = Vec::new();
+            let batch = batch.into_iter().map(|item| Step::read(item?, &mut late));
+            let batch = batch.collect::<io::Result<Vec<_>>>()?;
             let mut answers = Vec::with_capacity(batch.len());
             let indexes = batch.first().zip(batch.last());
             let indexes = indexes.map(|(first, last)| first.log_id.index..=last.log_id.index);
@@ -210,6 +223,11 @@ impl RaftStateMachine<TypeConfig> for Machine {
             let mut told = Vec::new();
             {
                 let mut state = self.state.write();
+                // They precede all other commands. The snapshot keeps them from being needed again.
+                if !late.is_empty() {
+                    state.directory = FirstDirectory::apply_late(&state.directory, late).map_err(other)?;
+                    self.snapshots.ask_for_another();
+                }
                 // Checked under the lock, so that requests that begin to wait later read what is applied here.
                 let awaited = self.news.is_awaited();
                 for Step { log_id, payload, responder } in batch {

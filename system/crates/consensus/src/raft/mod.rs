@@ -3,6 +3,7 @@
 mod election;
 mod error;
 mod invariants;
+mod legacy;
 mod log;
 mod machine;
 mod members;

@@ -7,6 +7,7 @@ use veil_wire::alarm::Alarms;
 
 use super::{
     error::OpenError,
+    legacy,
     log::{Closed, LogStore},
     machine::Machine,
 };
@@ -23,6 +24,7 @@ pub(super) fn open(
         io::ErrorKind::InvalidData => OpenError::OtherVersion(error.to_string()),
         _ => OpenError::Log(error),
     })?;
+    legacy::upgrade(&*disk, &segments, fresh)?;
     let machine = Machine::open(disk, stages.clone(), alarms)?;
     let (log, closed) = LogStore::open(segments, fresh, stages)?;
     Ok((log, closed, machine))

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub(super) use crate::DiskId;
-use veil_directory::{Applied, Command};
+use veil_directory::{Applied, Command, legacy::FirstCommand};
 use veil_types::{
     Member, NodeId,
     codec::{self, CodecError},
@@ -46,6 +46,21 @@ impl Proposal {
     /// If the bytes are not a command.
     pub fn command(&self) -> Result<Command, CodecError> {
         codec::decode(&self.0)
+    }
+}
+
+impl Proposal {
+    /// Marks a command of log 6. No number begins with 0xff, and so no other command does.
+    const FIRST_RELEASE: &[u8] = b"\xff\x06";
+
+    /// An encoded command of the first release that was not known to be committed when its log was migrated.
+    pub(super) fn of_first_release(command: &[u8]) -> Self {
+        Self([Self::FIRST_RELEASE, command].concat().into())
+    }
+
+    /// Decodes the command, if it is such a one.
+    pub(super) fn first_release_command(&self) -> Option<Result<FirstCommand, CodecError>> {
+        self.0.strip_prefix(Self::FIRST_RELEASE).map(FirstCommand::decode)
     }
 }
 

@@ -18,6 +18,7 @@ use super::{
     servers::{CONFLICTS, IS_THERE, NO_DATABASE, NO_TABLE, Servers},
     store::{Asked, Head, Lease, Snapshot, Store, StoreError},
 };
+use crate::SQL_FORMAT;
 
 /// The tables of a cluster, and the row with which its log begins.
 const SCHEMA: [&str; 5] = [
@@ -34,6 +35,10 @@ const SCHEMA: [&str; 5] = [
      members MEDIUMTEXT CHARACTER SET utf8mb4 NOT NULL) ENGINE=InnoDB",
     "INSERT IGNORE INTO veil_log VALUES (0, 0, 0, REPEAT(CHAR(0), 32), '')",
 ];
+/// The version of the tables. Without this table or its row, it is 1.
+const VERSION_TABLE: &str = "CREATE TABLE IF NOT EXISTS veil_format (id TINYINT UNSIGNED PRIMARY KEY, version INT UNSIGNED NOT NULL) ENGINE=InnoDB";
+const SET_VERSION: &str = "INSERT IGNORE INTO veil_format VALUES (1, ?)";
+const VERSION: &str = "SELECT version FROM veil_format WHERE id = 1";
 /// The row that makes the tables a cluster.
 const FOUND: &str = "INSERT IGNORE INTO veil_lease VALUES (1, 0, NULL, '', 0, ?)";
 const HEAD: &str = "SELECT lease.epoch, lease.holder, lease.process, lease.until_ms, \
@@ -186,6 +191,8 @@ impl Store for Database {
                 let mut connection = attempt.without_name().await?;
                 connection.query_drop(format!("CREATE DATABASE IF NOT EXISTS {name}")).await?;
                 connection.query_drop(format!("USE {name}")).await?;
+                connection.query_drop(VERSION_TABLE).await?;
+                connection.exec_drop(SET_VERSION, (SQL_FORMAT.written,)).await?;
                 for statement in SCHEMA {
                     connection.query_drop(statement).await?;
                 }
@@ -193,6 +200,15 @@ impl Store for Database {
             };
             let founded = founding.await;
             attempt.end(founded).map_err(trouble)
+        })
+    }
+
+    fn version(&self) -> Asked<'_, u32> {
+        Box::pin(async move {
+            match self.rows::<(u32,)>(VERSION, ()).await {
+                Err(Error::Server(ServerError { code: NO_DATABASE | NO_TABLE, .. })) => Ok(1),
+                found => Ok(found.map_err(trouble)?.first().map_or(1, |(version,)| *version)),
+            }
         })
     }
 
@@ -343,4 +359,15 @@ fn from_json(members: &str) -> Result<Vec<MemberRole>, StoreError> {
 fn hash(bytes: Vec<u8>) -> Result<[u8; 32], StoreError> {
     let wrong = |bytes: Vec<u8>| StoreError::Failed(format!("a hash of {} bytes", bytes.len()));
     bytes.try_into().map_err(wrong)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tables_are_those_of_their_version() {
+        let golden = test_support::released::folder().join(format!("sql-store-{}.sql", SQL_FORMAT.written));
+        assert_eq!(SCHEMA.join(";\n") + ";\n", std::fs::read_to_string(golden).unwrap());
+    }
 }

@@ -18,6 +18,9 @@ pub(super) trait Store: Send + Sync {
     /// transaction.
     fn found<'a>(&'a self, members: &'a [MemberRole]) -> Asked<'a, ()>;
 
+    /// The version of the tables. Whoever raises it must raise the epoch of the lease as well.
+    fn version(&self) -> Asked<'_, u32>;
+
     /// The lease and the end of the log; `None` if there is no cluster in the database.
     fn head(&self) -> Asked<'_, Option<Head>>;
 

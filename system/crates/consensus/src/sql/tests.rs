@@ -390,3 +390,28 @@ async fn of_two_processes_of_a_node_the_later_one_stays() {
     assert!(reason.contains("another process"), "{reason}");
     assert!(until(|| later.log.leads_in()).await > epoch);
 }
+
+#[tokio::test(start_paused = true)]
+async fn newer_tables_stop_running_and_starting_nodes_and_stay_as_they_are() {
+    let mut scene = Scene::new().await;
+    scene.register(0).await;
+    scene.tables.upgrade(crate::SQL_FORMAT.written + 1);
+    let before = (scene.tables.epoch(), scene.tables.extent());
+    scene.stop(1).await;
+    scene.start(1).await;
+    for node in scene.nodes.values() {
+        let reason = node.log.failed().await;
+        assert!(
+            reason.ends_with("veil_format: version is 2, this program reads 1: upgrade the program"),
+            "{reason}"
+        );
+    }
+    assert!(scene.nodes.values().all(|node| node.log.leads_in() != before.0));
+    assert_eq!((scene.tables.epoch(), scene.tables.extent()), before);
+
+    scene.tables.remove();
+    scene.tables.upgrade(crate::SQL_FORMAT.written + 1);
+    let founder = scene.process(1);
+    founder.log.failed().await;
+    assert!(!scene.tables.is_founded());
+}

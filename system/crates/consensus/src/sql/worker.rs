@@ -8,7 +8,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout_at},
 };
 use veil_env::executor;
-use veil_types::NodeId;
+use veil_types::{NodeId, UnreadableVersion};
 use veil_wire::{
     alarm::Alarm,
     client::{Leadership, MemberRole},
@@ -24,7 +24,7 @@ use super::{
     store::{Head, Lease, StoreError, within},
     tail::{TailError, catch_up},
 };
-use crate::{Progress, ProposeError, WriteStage};
+use crate::{Progress, ProposeError, SQL_FORMAT, WriteStage};
 
 /// The interval at which a node that does not lead checks for new batches.
 const LOOK: Duration = Duration::from_millis(25);
@@ -45,6 +45,8 @@ pub(super) struct Worker {
     tenure: Option<LeaseTenure>,
     /// The epoch at the first look.
     first_epoch: Option<u64>,
+    /// The epoch in which the version of the tables was last checked.
+    checked_epoch: Option<u64>,
     was_member: bool,
     /// When the last successful look ended.
     looked: Instant,
@@ -69,6 +71,8 @@ enum Trouble {
     Tail(#[from] TailError),
     #[error("it contains no cluster")]
     NoCluster,
+    #[error("table veil_format: {0}")]
+    Version(UnreadableVersion),
 }
 
 impl Worker {
@@ -83,6 +87,7 @@ impl Worker {
             founding,
             tenure: None,
             first_epoch: None,
+            checked_epoch: None,
             was_member: false,
             looked: Instant::now(),
             loss: None,
@@ -184,9 +189,17 @@ impl Worker {
 
     /// Reads the lease, and then applies what is in the log. Returns `None` if there is no cluster.
     async fn read_log(&mut self) -> Result<Option<Head>, Trouble> {
+        // Later tables may not even have a lease.
+        if self.checked_epoch.is_none() {
+            self.check_version().await?;
+        }
         let (log, asked) = (self.log.clone(), Instant::now());
         let Some(head) = within(LEASE, log.store.head()).await? else { return Ok(None) };
         log.clock.note(head.now_ms, asked);
+        if self.checked_epoch != Some(head.lease.epoch) {
+            self.check_version().await?;
+            self.checked_epoch = Some(head.lease.epoch);
+        }
         let caught_up = catch_up(&*log.store, &log.machine, &head.at).await;
         match caught_up {
             Err(forgotten @ TailError::Forgotten { .. }) => {
@@ -207,6 +220,13 @@ impl Worker {
         let progress = Progress { first_log: head.first, last_log, applied, snapshot: head.snapshot };
         log.see(asked, &head.members, progress);
         Ok(Some(head))
+    }
+
+    /// Stops this node if it does not read the tables.
+    async fn check_version(&self) -> Result<(), Trouble> {
+        let checked =
+            SQL_FORMAT.check(within(LEASE, self.log.store.version()).await?).map_err(Trouble::Version);
+        checked.inspect_err(|other| self.log.end(format!("the database is of another version: {other}")))
     }
 
     fn lease(&self, epoch: u64) -> Lease {

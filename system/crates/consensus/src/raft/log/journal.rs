@@ -127,6 +127,27 @@ impl Journal {
     pub fn open(segments: Arc<dyn Segments>, fresh: DiskId, length: u64) -> Result<Self, LogError> {
         let mut found = Found::default();
         found.read_all(&*segments)?;
+        Self::continue_after(found, 1, segments, fresh, length)
+    }
+
+    /// Begins a new log of disk `disk` in segment `first`. Other segments are neither read nor deleted.
+    pub(in crate::raft) fn begin_at(
+        first: u64,
+        segments: Arc<dyn Segments>,
+        disk: DiskId,
+        length: u64,
+    ) -> Result<Self, LogError> {
+        Self::continue_after(Found::default(), first, segments, disk, length)
+    }
+
+    /// If no log was found, it begins in segment `first`.
+    fn continue_after(
+        found: Found,
+        first: u64,
+        segments: Arc<dyn Segments>,
+        fresh: DiskId,
+        length: u64,
+    ) -> Result<Self, LogError> {
         let Found { state, mut index, newest, sequence, left } = found;
         let maintenance = Maintenance::start(segments.clone(), length)?;
         let is_new = newest.is_none();
@@ -136,7 +157,7 @@ impl Journal {
                 (newest.segment, newest.end as u64, newest.continued)
             }
             None => {
-                let segment = make(&*segments, 1, length)?;
+                let segment = make(&*segments, first, length)?;
                 index.add_file(segment.clone());
                 (segment, HEAD as u64, false)
             }

@@ -6,7 +6,7 @@ use veil_types::codec::{self, CodecError};
 use crate::raft::types::{DiskId, LogId, Vote};
 
 /// The version of this format.
-pub(super) const FORMAT: u8 = 7;
+pub(super) const FORMAT: u8 = crate::LOG_FORMAT.written as u8;
 /// Length of the head of a segment, bytes.
 pub(super) const HEAD: usize = 32;
 const MAGIC: &[u8; 7] = b"VEILLOG";

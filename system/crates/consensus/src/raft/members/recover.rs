@@ -13,11 +13,13 @@ use std::{
 };
 
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
+use veil_directory::legacy::FirstDirectory;
 use veil_env::{disk::Disk, network::Network};
 use veil_types::{Member, NodeId, codec};
 
 use crate::raft::{
     error::OpenError,
+    legacy,
     log::{Journal, LogRecord, SEGMENT, replay},
     network::message::{ClusterAnswer, NodeIdentity},
     snapshot::{MachineState, SnapshotStore},
@@ -123,6 +125,7 @@ impl Survivor {
         if segments.list().map_err(RecoverError::Io)?.is_empty() {
             return Err(RecoverError::Empty);
         }
+        legacy::upgrade(&*disk, &segments, DiskId::default())?;
         let (_, mut machine) = SnapshotStore::open(disk).map_err(OpenError::from)?;
         let journal = Journal::open(segments, DiskId::default(), SEGMENT).map_err(OpenError::from)?;
         let state = journal.state();
@@ -219,6 +222,11 @@ impl Survivor {
 fn apply(machine: &mut MachineState, entry: Entry) -> io::Result<()> {
     match entry.payload {
         EntryPayload::Blank => {}
+        EntryPayload::Normal(proposal) if let Some(command) = proposal.first_release_command() => {
+            let commands = vec![command.map_err(io::Error::other)?];
+            machine.directory =
+                FirstDirectory::apply_late(&machine.directory, commands).map_err(io::Error::other)?;
+        }
         EntryPayload::Normal(proposal) => {
             // Nobody waits for the answer.
             let _ = machine.directory.apply(proposal.command().map_err(io::Error::other)?);

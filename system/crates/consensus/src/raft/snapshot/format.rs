@@ -14,7 +14,7 @@ use super::SnapshotError;
 
 const MAGIC: &[u8; 8] = b"VEILSNAP";
 /// The version of the format.
-pub(super) const VERSION: u8 = 5;
+pub(super) const VERSION: u8 = crate::SNAPSHOT_FORMAT.written as u8;
 /// Length of the header, bytes.
 pub(in crate::raft) const HEADER: usize = MAGIC.len() + 1;
 /// Length of the head of a chunk, bytes.

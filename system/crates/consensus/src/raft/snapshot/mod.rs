@@ -18,6 +18,7 @@ pub(super) use self::{
     read::{Chunks, Restoring},
     receive::{Received, Receiving},
     store::{SnapshotStore, StoredSnapshot},
+    write::write as write_state,
 };
 use veil_directory::{Directory, ImportError};
 use veil_types::codec::CodecError;

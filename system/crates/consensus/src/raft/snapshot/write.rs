@@ -18,7 +18,7 @@ use crate::raft::types::LogId;
 ///
 /// # Errors
 /// If the disk reports an error.
-pub(super) fn write(state: &MachineState, to: &mut dyn NewSnapshot) -> Result<(), SnapshotError> {
+pub(in crate::raft) fn write(state: &MachineState, to: &mut dyn NewSnapshot) -> Result<(), SnapshotError> {
     let mut writer = Writer::begin(to)?;
     let beyond = u64::from(is_planted(Mutant::PurgeOffByOne));
     let applied = state.applied.map(|LogId { leader_id, index }| LogId { leader_id, index: index + beyond });

@@ -290,7 +290,7 @@ async fn what_cannot_be_read_is_told_apart_from_what_is_damaged() {
         memory.put_snapshot(bytes.to_vec());
         memory
     };
-    let other = start(with(b"VEILSNAP\x04and so on")).await;
+    let other = start(with(b"VEILSNAP\x06and so on")).await;
     assert!(matches!(other, StartError::OtherVersion { .. }), "{other}");
     let damaged = start(with(b"VEILSNAP\x05and so on")).await;
     assert!(matches!(damaged, StartError::Damaged { node: 3, .. }), "{damaged}");

@@ -34,6 +34,7 @@ impl Default for Tables {
 
 #[derive(Default)]
 struct Content {
+    version: Option<u32>,
     /// The lease, and until when it lasts.
     lease: Option<(Lease, u64)>,
     members: Vec<MemberRole>,
@@ -83,6 +84,18 @@ impl Tables {
     pub fn chunks(&self) -> (usize, usize) {
         let content = self.content.lock();
         (content.chunks.len(), content.refused)
+    }
+
+    /// Does what a later release would: raises the version, and the epoch with it.
+    pub fn upgrade(&self, version: u32) {
+        let mut content = self.content.lock();
+        content.version = Some(version);
+        content.lease.iter_mut().for_each(|(lease, _)| lease.epoch += 1);
+    }
+
+    /// The epoch of the lease.
+    pub fn epoch(&self) -> Option<u64> {
+        self.content.lock().lease.as_ref().map(|(lease, _)| lease.epoch)
     }
 
     /// Removes all tables.
@@ -151,6 +164,10 @@ impl Store for Connection {
                 content.log.insert(0, Batch { at: LogPosition::default(), commands: Vec::new() });
             }
         })
+    }
+
+    fn version(&self) -> Asked<'_, u32> {
+        self.answer(|content| content.version.unwrap_or(1))
     }
 
     fn head(&self) -> Asked<'_, Option<Head>> {
