@@ -8,6 +8,7 @@ mod coordinator;
 #[cfg(feature = "sql")]
 pub mod database;
 mod error;
+mod legacy;
 mod settings;
 mod timing;
 
@@ -28,7 +29,11 @@ pub use self::{
 };
 use veil_crypto::identity::ClusterKeys;
 use veil_directory::Quotas;
-use veil_types::{Member, NodeId};
+use veil_types::{Member, NodeId, StoredFormat};
+
+/// The versions of `node.toml`, and of the keys that it names. A file without the key `version` has version 2, or 1 if it
+/// says `peer` instead of `cluster`.
+pub const CONFIG_FORMAT: StoredFormat = StoredFormat { name: "node.toml", oldest: 1, written: 2 };
 
 /// The content of `node.toml`. Unknown keys are errors.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -152,8 +157,7 @@ impl NodeConfig {
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = std::fs::read_to_string(path)
             .map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
-        let mut config: Self = toml::from_str(&text)
-            .map_err(|reason| ConfigError::Syntax { path: path.to_owned(), reason: Box::new(reason) })?;
+        let mut config = Self::parse(&text, path)?;
         let in_file = |problem| ConfigError::In { path: path.to_owned(), problem: Box::new(problem) };
         let checked =
             config.check().and_then(|()| config.check_addresses()).and_then(|()| config.check_links());
@@ -163,6 +167,30 @@ impl NodeConfig {
             config.data = folder.join(&config.data);
             config.cluster_key = folder.join(&config.cluster_key);
             config.tls = config.tls.map(|files| files.seen_from(folder));
+        }
+        Ok(config)
+    }
+
+    fn parse(text: &str, path: &Path) -> Result<Self, ConfigError> {
+        #[derive(Deserialize)]
+        struct Head {
+            version: Option<u32>,
+        }
+        let syntax = |mut reason: toml::de::Error| {
+            reason.set_input(Some(text));
+            ConfigError::Syntax { path: path.to_owned(), reason: Box::new(reason) }
+        };
+        // The rest of a newer file may have unknown keys.
+        let Head { version } = toml::from_str(text).map_err(syntax)?;
+        let checked = version.map_or(Ok(()), |version| CONFIG_FORMAT.check(version));
+        checked.map_err(|other| ConfigError::Io { path: path.to_owned(), source: other.into() })?;
+        let mut file = toml::de::DeTable::parse(text).map_err(syntax)?;
+        file.get_mut().remove("version");
+        let is_first = legacy::rename_peer(file.get_mut());
+        let mut config = Self::deserialize(toml::de::Deserializer::from(file)).map_err(syntax)?;
+        if is_first {
+            // That version had no such limit.
+            config.raft.keep_entries = config.raft.keep_entries.max(config.raft.snapshot_every);
         }
         Ok(config)
     }

@@ -35,8 +35,8 @@ pub use self::{
     process::{ProcessError, run},
 };
 pub use veil_config::{
-    ConfigError, CoordinatorConfig, ExperimentConfig, LimitsConfig, Listen, NodeConfig, RaftConfig, Route,
-    SealingConfig, TlsFileError, TlsFiles,
+    CONFIG_FORMAT, ConfigError, CoordinatorConfig, ExperimentConfig, LimitsConfig, Listen, NodeConfig,
+    RaftConfig, Route, SealingConfig, TlsFileError, TlsFiles,
 };
 use veil_consensus::{
     DiskId, ReplicatedLog,
