@@ -11,6 +11,7 @@ pub(crate) mod bans;
 mod error;
 mod event;
 mod find;
+mod formats;
 mod lan;
 mod library;
 mod listed;
@@ -28,6 +29,7 @@ pub use self::{
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
     find::{FindError, Named, file_of, find, newest_to_view},
+    formats::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, PARTIAL_FORMAT},
     library::{
         Audience, Item, KeepError, Kept, Library, Stamp,
         store::{Extras, NotStored, ThumbnailFor, store_sealed},

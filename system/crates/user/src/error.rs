@@ -104,7 +104,7 @@ pub enum UserError {
         /// How many can wait.
         limit: usize,
     },
-    /// The file with the queued changes is damaged, or of another version.
+    /// The file with the queued changes is damaged.
     #[error("{}: not a list of queued changes; delete the file to drop them", shown(path))]
     QueueUnreadable { path: PathBuf },
     /// The rules for answers are malformed.

@@ -20,7 +20,7 @@ const ALPHABET: &[u8; 32] = b"qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 /// Maximum length in characters. In longer texts, the checksum could miss a single wrong character.
 const MAX_LEN: usize = 1_023;
 /// The version of the format.
-const VERSION: u8 = 1;
+const VERSION: u8 = crate::INVITATION_FORMAT.written as u8;
 /// Maximum number of nodes that are named. One running node is enough, and a short text is easier to pass on.
 const MAX_NODES: usize = 5;
 /// Maximum number of nodes that are read.
@@ -64,7 +64,7 @@ pub enum BadInvitation {
     Damaged,
     /// It has a later format.
     #[error(
-        "the invitation was made for a newer veil: its format is {version}, this program reads {VERSION}"
+        "the invitation was made for a newer veil: its format is {version}, this program reads {VERSION}: upgrade the program"
     )]
     Newer {
         /// The version of its format.

@@ -12,6 +12,7 @@ mod device;
 mod device_sealer;
 mod error;
 mod folder;
+mod formats;
 mod group;
 mod inbox;
 mod invitation;
@@ -40,6 +41,7 @@ pub use self::{
     },
     error::UserError,
     folder::{Restoration, Restored, RestoredFile, pictures, sealed_images},
+    formats::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT},
     inbox::Inbox,
     invitation::{BadInvitation, Invitation},
     join::Joined,

@@ -102,6 +102,7 @@ impl LoggedIn {
 
     /// Writes a request to a file before it is sent.
     pub(crate) async fn note(&self, intent: Intent<'_>) -> Result<Pending, UserError> {
+        self.home.check_version()?;
         Pending::note(&self.home.pending(), &self.client, intent, self.timeout, &self.on_progress).await
     }
 }

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use veil_types::{ImageId, UserName, codec, shown};
 
 use super::{Item, Stamp, database};
-use crate::transfer::SignedManifest;
+use crate::{INDEX_FORMAT, transfer::SignedManifest};
 
 const NAME: &str = "index.redb";
-/// The files by path. A new format needs a new name.
+/// The files by path. The name ends with the version.
 const FILES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("files 1");
 
 /// What is remembered of a file.
@@ -37,7 +37,7 @@ impl Index {
     /// Opens the index in this folder. Instead of a damaged one, there is an empty one.
     pub fn open(folder: &Path) -> Self {
         let path = folder.join(NAME);
-        let database = database::open(&path);
+        let database = database::open(&path, INDEX_FORMAT);
         let database = database.map_err(|error| veil_env::warn!("{}: no index: {error}", shown(&path)));
         Self { path, database: database.ok() }
     }
@@ -92,5 +92,20 @@ impl Index {
             }
         }
         Ok(write.commit()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_index_of_a_release_is_read() {
+        let folder = tempfile::tempdir().unwrap();
+        test_support::released::unpack("facbc0a", folder.path());
+        let image = std::fs::read_to_string(folder.path().join("fetched.id")).unwrap().parse().unwrap();
+        let items = Index::open(&folder.path().join("home/library/anna/.veil")).items();
+        let item = items.iter().find(|item| item.image == image).unwrap();
+        assert_eq!((item.owner.as_str(), item.manifest.unwrap().unverified().image), ("anna", image));
     }
 }

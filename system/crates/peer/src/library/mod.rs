@@ -32,12 +32,15 @@ pub use self::{
 };
 use veil_env::{
     FileError,
-    files::{Existing, Readers, TemporaryFile},
+    files::{Existing, Readers, TemporaryFile, check_folder_version},
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{Home, UserError};
 
-use crate::transfer::{file_name, image_in};
+use crate::{
+    LIBRARY_FORMAT,
+    transfer::{check_partial_version, file_name, image_in},
+};
 
 /// The hidden folder for what belongs to the peer.
 const HIDDEN: &str = ".veil";
@@ -97,9 +100,15 @@ impl Library {
     /// The library of a user on this device.
     ///
     /// # Errors
-    /// If the file that names the folder cannot be read.
+    /// If the file that names the folder cannot be read, or a newer program has written the library.
     pub fn of(home: &Home, user: &UserName) -> Result<Self, UserError> {
-        Ok(Self { folder: home.library(user)? })
+        let library = Self { folder: home.library(user)? };
+        library.check_version()?;
+        Ok(library)
+    }
+
+    fn check_version(&self) -> Result<(), FileError> {
+        check_folder_version(&self.hidden(), LIBRARY_FORMAT)
     }
 
     /// The library in this folder.
@@ -131,6 +140,7 @@ impl Library {
     /// # Errors
     /// If another peer of `user` keeps it, or a file cannot be used.
     pub fn keep(&self, user: &UserName) -> Result<Kept, KeepError> {
+        self.check_version()?;
         let hidden = self.hidden();
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&hidden);
         made.map_err(FileError::at(&hidden))?;
@@ -149,6 +159,7 @@ impl Library {
     /// # Errors
     /// If the file cannot be written.
     pub fn put(&self, image: ImageId, title: &str, sealed: &[u8]) -> Result<PathBuf, FileError> {
+        self.check_version()?;
         let path = self.path_for(image, title);
         let write = || -> io::Result<()> {
             let mut file = TemporaryFile::new(&path, Readers::Usual)?;
@@ -209,6 +220,7 @@ impl Library {
     /// If a file cannot be deleted.
     pub(crate) fn discard_begun(&self, image: ImageId) -> Result<(), FileError> {
         let Some(begun) = self.begun(image) else { return Ok(()) };
+        check_partial_version(&begun).map_err(FileError::at(&begun))?;
         // The file that names the others goes last.
         for ending in ["part.info", PARTIAL] {
             let path = begun.with_added_extension(ending);

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
 
+use stego::StegoError;
 use veil_client::ClientError;
+use veil_crypto::seal::SealError;
 use veil_directory::Listing;
 use veil_env::{FileError, network::Network};
 use veil_types::ImageId;
@@ -25,7 +27,11 @@ pub fn set_damaged_aside(library: &Library, timeout: Duration) -> Result<Vec<(Im
         // Without a permission block, only the name tells a damaged file from another picture.
         let in_name = || image_in(path.file_name()?.to_str()?);
         let Some(image) = readable.get(&path).copied().or_else(in_name) else { continue };
-        if let Err(CopyError::Seal(_)) = Reading::open(&path, timeout).and_then(|copy| copy.read()) {
+        if let Err(CopyError::Seal(error)) = Reading::open(&path, timeout).and_then(|copy| copy.read()) {
+            if matches!(error, SealError::Picture(StegoError::NewerVersion { .. })) {
+                veil_env::warn!("{}: {error}", veil_types::shown(&path));
+                continue;
+            }
             let aside = path.with_added_extension("damaged");
             fs::rename(&path, &aside).map_err(FileError::at(&path))?;
             damaged.push((image, aside));

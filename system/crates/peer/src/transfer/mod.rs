@@ -31,6 +31,7 @@ mod thumbnail;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::partial::check_partial_version;
 use self::pieces::{piece_bytes, piece_count};
 pub use self::{
     download::Wanted,

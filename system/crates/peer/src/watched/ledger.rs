@@ -15,10 +15,13 @@ use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition,
 use serde::{Deserialize, Serialize};
 use veil_types::{RequestId, codec};
 
-use crate::library::{Stamp, database};
+use crate::{
+    LEDGER_FORMAT,
+    library::{Stamp, database},
+};
 
-const NAME: &str = "watched.redb";
-/// The folders that were ever watched. Another format gets another name, here and below.
+pub const NAME: &str = "watched.redb";
+/// The folders that were ever watched. The names end with the version, here and below.
 const FOLDERS: TableDefinition<'_, &[u8], ()> = TableDefinition::new("folders 1");
 /// The result for each file, by path.
 const FILES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("files 1");
@@ -68,7 +71,7 @@ pub struct Ledger {
 impl Ledger {
     /// Opens the ledger in this folder. A damaged one is renamed.
     pub fn open(folder: &Path) -> Result<Self, redb::Error> {
-        Ok(Self { database: database::open(&folder.join(NAME))? })
+        Ok(Self { database: database::open(&folder.join(NAME), LEDGER_FORMAT)? })
     }
 
     /// What is remembered of the files of a folder. `None` if it was never watched.
@@ -179,6 +182,20 @@ mod tests {
         fs::write(folder.path().join(NAME), vec![7; 10_000]).unwrap();
         assert_eq!(Ledger::open(folder.path()).unwrap().entries(Path::new("/photos")).unwrap(), None);
         assert!(folder.path().join("watched.redb.damaged").exists());
+    }
+
+    #[test]
+    fn the_ledger_of_a_release_is_read() {
+        let folder = tempfile::tempdir().unwrap();
+        test_support::released::unpack("facbc0a", folder.path());
+        let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
+        let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
+        let watched = Path::new("/tmp/veil-fixture/watched");
+        let entries = ledger.entries(watched).unwrap().unwrap();
+        let fates = ["before.png", "party.png"].map(|name| entries[&watched.join(name)].fate);
+        assert_eq!(fates, [Fate::Before, Fate::Sealed]);
+        let begun = ledger.photo(blake3::hash(&read("party.png")).as_bytes()).unwrap().unwrap();
+        assert_eq!((begun.request.to_string().into_bytes(), begun.done), (read("fetched.id"), true));
     }
 
     #[test]

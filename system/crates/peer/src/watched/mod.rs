@@ -84,7 +84,10 @@ impl WatchedFolder {
             }
             let ledger = Ledger::open(&library.hidden());
             let ledger = ledger.map_err(|error| PeerError::Broken {
-                reason: format!("the list of sealed photos cannot be opened: {error}"),
+                reason: format!(
+                    "the list of sealed photos cannot be opened: {}: {error}",
+                    veil_types::shown(&library.hidden().join(ledger::NAME))
+                ),
             })?;
             let (ledger, cover) = (Arc::new(ledger), Arc::new(Cover::standard()));
             Ok(Self { rule: WatchRule { folder, ..rule }, me, live_library, ledger, cover, on_event })

@@ -11,10 +11,7 @@ use veil_env::files::secret;
 use veil_types::{GroupName, UserName};
 
 use super::toml_text;
-use crate::{Home, UserError};
-
-/// The version of the format.
-const VERSION: u32 = 1;
+use crate::{Home, RULES_FORMAT, UserError};
 
 const HEADER: &str = "# How many views your peer grants to whoever asks for the first time for views of an image of yours.\n\
                       # `veil rules` changes that.\n";
@@ -37,7 +34,7 @@ pub struct AnswerRules {
 
 impl Default for AnswerRules {
     fn default() -> Self {
-        Self { version: VERSION, contacts: 0, users: BTreeMap::new(), groups: BTreeMap::new() }
+        Self { version: RULES_FORMAT.written, contacts: 0, users: BTreeMap::new(), groups: BTreeMap::new() }
     }
 }
 
@@ -63,9 +60,6 @@ impl AnswerRules {
 
     /// What is wrong with the rules, if anything.
     fn problem(&self) -> Option<String> {
-        if self.version != VERSION {
-            return Some(format!("version is {}, this program reads {VERSION}", self.version));
-        }
         let all = [&self.contacts].into_iter().chain(self.users.values()).chain(self.groups.values());
         let most = all.max().copied().unwrap_or_default();
         (most > MAX_VIEWS).then(|| format!("{most} views, the limit is {MAX_VIEWS}"))
@@ -83,7 +77,9 @@ impl Home {
     /// If the file is malformed or cannot be read.
     pub fn answer_rules(&self, user: &UserName) -> Result<AnswerRules, UserError> {
         let path = self.rules_file(user);
-        let Some(rules) = toml_text::read::<AnswerRules>(&path)? else { return Ok(AnswerRules::default()) };
+        let Some(rules) = toml_text::read::<AnswerRules>(&path, RULES_FORMAT)? else {
+            return Ok(AnswerRules::default());
+        };
         checked(rules, &path)
     }
 

@@ -14,14 +14,12 @@ use veil_env::{FileError, files::secret, network::address};
 use veil_types::{ClusterName, shown};
 
 use super::toml_text;
-use crate::{Home, Invitation};
+use crate::{CLUSTERS_FORMAT, Home, Invitation};
 
 /// The name of the file, in the home folder.
 const FILE: &str = "clusters.toml";
 /// The name of the file that says to which cluster a home belongs, by the fingerprint of its authority.
 const AUTHORITY: &str = "authority";
-/// The version of its format.
-const VERSION: u32 = 1;
 /// Maximum number of clusters.
 const MAX_CLUSTERS: usize = 100;
 
@@ -202,14 +200,12 @@ impl JoinedClusters {
     }
 
     fn read(&self) -> Result<Content, ClustersError> {
-        let Some(content) = toml_text::read::<Content>(&self.path)? else {
-            return Ok(Content { version: VERSION, current: None, clusters: Vec::new() });
+        self.home.check_version()?;
+        let Some(content) = toml_text::read::<Content>(&self.path, CLUSTERS_FORMAT)? else {
+            return Ok(Content { version: CLUSTERS_FORMAT.written, current: None, clusters: Vec::new() });
         };
         let malformed = |reason: String| ClustersError::Malformed { path: self.path.clone(), reason };
         let content = content.map_err(malformed)?;
-        if content.version != VERSION {
-            return Err(malformed(format!("version is {}, this program reads {VERSION}", content.version)));
-        }
         for cluster in &content.clusters {
             let JoinedCluster { name, nodes, .. } = cluster;
             if nodes.is_empty() {

@@ -12,12 +12,12 @@ use directories::ProjectDirs;
 use veil_crypto::identity::{KeyPair, SessionToken};
 use veil_env::{
     Entropy,
-    files::{FileError, secret},
+    files::{FileError, check_folder_version, secret},
 };
 use veil_types::UserName;
 
 use super::known_nodes::KnownFile;
-use crate::{OnProgress, UserError};
+use crate::{HOME_FORMAT, OnProgress, UserError};
 
 /// The file that contains the name of the last user.
 const LAST: &str = "last";
@@ -66,6 +66,11 @@ impl Home {
         &self.0
     }
 
+    /// Refuses a home that a newer program has written.
+    pub(crate) fn check_version(&self) -> Result<(), FileError> {
+        check_folder_version(&self.0, HOME_FORMAT)
+    }
+
     /// The file of a user with this extension.
     fn file(&self, user: &UserName, ending: &str) -> PathBuf {
         self.users().join(format!("{user}.{ending}"))
@@ -76,6 +81,7 @@ impl Home {
     }
 
     fn make_users(&self) -> Result<(), UserError> {
+        self.check_version()?;
         let users = self.users();
         // An existing folder keeps its mode.
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&users);
@@ -92,6 +98,7 @@ impl Home {
 
     /// The key of a user, if it is on this device.
     pub fn key(&self, user: &UserName) -> Result<Option<KeyPair>, UserError> {
+        self.check_version()?;
         let path = self.file(user, "key");
         secret::read_if_there(&path)?.map(|text| key_in(&text, &path)).transpose()
     }
@@ -110,6 +117,7 @@ impl Home {
     /// Generates a new key, or returns the one that an earlier attempt has generated.
     pub fn draw_next_key(&self, user: &UserName) -> Result<KeyPair, UserError> {
         let path = self.next_key_path(user);
+        self.check_version()?;
         let pair = Entropy::from_system().draw(KeyPair::generate);
         match secret::create(&path, &pair.to_text())? {
             Some(_) => Ok(pair),
@@ -129,6 +137,7 @@ impl Home {
 
     /// The stored session of a user.
     pub fn session(&self, user: &UserName) -> Result<Option<StoredSession>, UserError> {
+        self.check_version()?;
         let path = self.file(user, "session");
         let Some(text) = secret::read_if_there(&path)? else { return Ok(None) };
         let parse = || {
@@ -174,6 +183,7 @@ impl Home {
     /// The folder in which a user's peer keeps sealed images: the one that was [chosen](Self::store_library), or
     /// `library/NAME` in this folder.
     pub fn library(&self, user: &UserName) -> Result<PathBuf, UserError> {
+        self.check_version()?;
         let path = self.file(user, "library");
         let default = || self.0.join("library").join(user.as_str());
         // The file ends with a line break. The path may contain others.
@@ -210,6 +220,7 @@ impl Home {
 
     /// The user who logged in last on this device.
     pub fn last_user(&self) -> Result<Option<UserName>, UserError> {
+        self.check_version()?;
         let path = self.users().join(LAST);
         let Some(text) = secret::read_if_there(&path)? else { return Ok(None) };
         text.trim().parse().map(Some).map_err(|reason| UserError::NoNameIn { path, reason })

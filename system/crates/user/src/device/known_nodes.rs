@@ -11,11 +11,14 @@ use std::{
 
 use parking_lot::Mutex;
 use veil_crypto::identity::Fingerprint;
-use veil_env::os_error::plain;
+use veil_env::{
+    files::{check_folder_version, folder_of},
+    os_error::{plain, with_causes},
+};
 use veil_types::shown;
 use veil_wire::tls::{KnownNodes, Untrusted};
 
-use crate::{OnProgress, Progress};
+use crate::{HOME_FORMAT, OnProgress, Progress};
 
 /// Maximum number of bytes that are read.
 const LIMIT: u64 = 1 << 20;
@@ -51,6 +54,8 @@ impl KnownFile {
     }
 
     fn lines(&self) -> Result<Vec<Line>, Untrusted> {
+        let checked = check_folder_version(folder_of(&self.path), HOME_FORMAT);
+        checked.map_err(|error| Untrusted::Changed(with_causes(&error)))?;
         let mut text = String::new();
         let read = File::open(&self.path).and_then(|file| file.take(LIMIT).read_to_string(&mut text));
         match read {

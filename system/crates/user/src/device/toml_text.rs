@@ -6,14 +6,23 @@ use std::{
     path::Path,
 };
 
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
 use veil_env::FileError;
+use veil_types::StoredFormat;
 
 /// Maximum size of such a file, bytes.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// Reads a TOML file. `None` if it does not exist. If its content is wrong, the inner error names the line.
-pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<Result<T, String>>, FileError> {
+/// Reads a TOML file. `None` if it does not exist. If its content is wrong, the inner error names the line, or the
+/// version if this program does not read it.
+pub(crate) fn read<T: DeserializeOwned>(
+    path: &Path,
+    format: StoredFormat,
+) -> Result<Option<Result<T, String>>, FileError> {
+    #[derive(Deserialize)]
+    struct Head {
+        version: u32,
+    }
     let mut text = String::new();
     match File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_string(&mut text)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -21,6 +30,10 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<Result<T, 
     };
     if text.len() as u64 > MAX_BYTES {
         return Ok(Some(Err(format!("it has more than {MAX_BYTES} bytes"))));
+    }
+    // The rest of a newer file may have unknown keys.
+    if let Ok(Err(other)) = toml::from_str(&text).map(|Head { version }| format.check(version)) {
+        return Ok(Some(Err(other.to_string())));
     }
     Ok(Some(toml::from_str(&text).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();

@@ -59,7 +59,10 @@ fn people_are_told_what_is_wrong() {
         "the invitation has 10004 characters, the limit is 1023"
     );
     let newer = said(&text_of(&[2, 200, 200]));
-    assert_eq!(newer, "the invitation was made for a newer veil: its format is 2, this program reads 1");
+    assert_eq!(
+        newer,
+        "the invitation was made for a newer veil: its format is 2, this program reads 1: upgrade the program"
+    );
     for bytes in [&[][..], &[1], &[1, 0], &[1, 255, 255, 255]] {
         assert!(said(&text_of(bytes)).starts_with("this is not a valid invitation"), "{bytes:?}");
     }

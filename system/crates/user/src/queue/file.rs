@@ -12,12 +12,12 @@ use veil_env::files::{Existing, FileError, Readers, TemporaryFile};
 use veil_types::{RequestId, codec};
 
 use super::QueuedChange;
-use crate::UserError;
+use crate::{QUEUE_FORMAT, UserError};
 
 /// The name of the file.
 const NAME: &str = "changes";
 /// The version of its format, in its first byte.
-const VERSION: u8 = 1;
+const VERSION: u8 = QUEUE_FORMAT.written as u8;
 /// Maximum number of changes that wait.
 pub const MAX_WAITING: usize = 1_000;
 /// Maximum size of the file, bytes. The longest change takes about 1,000.
@@ -62,6 +62,8 @@ pub(super) fn read(folder: &Path) -> Result<Content, UserError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Content::default()),
         read => read.map_err(FileError::at(&path))?,
     };
+    let checked = QUEUE_FORMAT.refuse_newer(bytes.first().copied().unwrap_or_default().into());
+    checked.map_err(|newer| FileError::at(&path)(newer.into()))?;
     let content = bytes.split_first().filter(|(version, _)| **version == VERSION);
     let content = content.and_then(|(_, content)| codec::decode(content).ok());
     content.ok_or(UserError::QueueUnreadable { path })
@@ -141,9 +143,9 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_version_is_left_alone() {
+    fn a_damaged_file_is_left_alone() {
         let folder = tempfile::tempdir().unwrap();
-        for content in [&b""[..], b"\x02", b"\x01", b"\x01\x05\x01\x01"] {
+        for content in [&b""[..], b"\x00", b"\x01", b"\x01\x05\x01\x01"] {
             fs::write(folder.path().join(NAME), content).unwrap();
             let error = change(folder.path(), |_| ()).unwrap_err();
             assert!(matches!(error, UserError::QueueUnreadable { .. }), "{error}");

@@ -121,6 +121,7 @@ impl PartialFile {
         sources: usize,
     ) -> Result<Self, PartialError> {
         let (part, info) = (beside(path, ".part"), beside(path, ".part.info"));
+        check_partial_version(path)?;
         let file = lock(&part)?;
         if fs::symlink_metadata(path).is_ok() {
             // The last process may have ended right after it finished the file.
@@ -324,6 +325,11 @@ pub fn unrelated_part(path: &Path) -> Option<PathBuf> {
     let part = beside(path, ".part");
     let has_content = fs::symlink_metadata(&part).is_ok_and(|found| found.len() > 0);
     (has_content && !beside(path, ".part.info").exists()).then_some(part)
+}
+
+/// Refuses the partial file for `path` if a newer program has begun it.
+pub(crate) fn check_partial_version(path: &Path) -> io::Result<()> {
+    sidecar::check_version(&beside(path, ".part.info"))
 }
 
 /// The name of a file that belongs to another one.

@@ -10,12 +10,16 @@ use std::{
 };
 
 use veil_crypto::identity::PublicKey;
-use veil_types::{ImageId, codec};
+use veil_types::{ImageId, codec, shown};
 
-use crate::transfer::{PieceHashes, SignedManifest};
+use crate::{
+    PARTIAL_FORMAT,
+    transfer::{PieceHashes, SignedManifest},
+};
 
-/// What the file begins with. The last byte is the version.
-const MAGIC: &[u8; 9] = b"VEILPART\x01";
+/// What the file begins with. The version follows.
+const MAGIC: &[u8; 8] = b"VEILPART";
+const VERSION: u8 = PARTIAL_FORMAT.written as u8;
 /// Length of the checksum at the end, bytes.
 const SUM_LEN: usize = 32;
 /// Maximum length, bytes: the hashes of the largest sealed image, and some more.
@@ -39,7 +43,7 @@ impl Description {
     }
 
     fn to_bytes(&self) -> io::Result<Vec<u8>> {
-        let mut bytes = MAGIC.to_vec();
+        let mut bytes = [&MAGIC[..], &[VERSION]].concat();
         codec::encode_into(&self.manifest, &mut bytes).map_err(io::Error::other)?;
         bytes.extend(self.hashes.to_bytes());
         bytes.extend(blake3::hash(&bytes).as_bytes());
@@ -51,7 +55,7 @@ impl Description {
         if blake3::hash(content).as_bytes() != sum {
             return None;
         }
-        let mut rest = content.strip_prefix(MAGIC)?;
+        let mut rest = content.strip_prefix(MAGIC)?.strip_prefix(&[VERSION])?;
         let manifest: SignedManifest = codec::decode_first(&mut rest).ok()?;
         manifest.verify(image, owner).ok()?;
         Self::new(manifest, rest)
@@ -63,7 +67,7 @@ impl Description {
         File::create_new(path)?.write_all(&self.to_bytes()?)
     }
 
-    /// Reads it back. `None` if there is none, or it is damaged, of another version, or about another image.
+    /// Reads it back. `None` if there is none, or it is damaged or about another image.
     pub fn read(path: &Path, image: ImageId, owner: &PublicKey) -> io::Result<Option<Self>> {
         let mut bytes = Vec::new();
         match File::open(path) {
@@ -73,6 +77,15 @@ impl Description {
         };
         Ok(Self::from_bytes(&bytes, image, owner))
     }
+}
+
+/// Refuses a file that a newer program has written. One that cannot be read says nothing about that.
+pub fn check_version(path: &Path) -> io::Result<()> {
+    let mut head = [0; MAGIC.len() + 1];
+    let is_read = File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok();
+    let found = if is_read && head.starts_with(MAGIC) { head[MAGIC.len()] } else { VERSION };
+    let named = |newer| io::Error::new(io::ErrorKind::Unsupported, format!("{}: {newer}", shown(path)));
+    PARTIAL_FORMAT.refuse_newer(found.into()).map_err(named)
 }
 
 /// Deletes a file, if it exists.
