@@ -8,6 +8,7 @@ mod commands;
 mod dev;
 mod http;
 mod messages;
+mod released;
 #[cfg(feature = "sql")]
 mod sql;
 mod symbols;

@@ -1,0 +1,134 @@
+//! The folders, dumps and sealed images of all releases.
+
+use std::{
+    fs,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use veil::{
+    client::Credential,
+    directory::{Backup, MAX_ASKS_OF_ONE, MAX_NOTICES_OF_ONE, Notice},
+    identity::Password,
+    node::NodeConfig,
+    seal::{SealedFile, reveal},
+    types::ImageId,
+    user::{Sight, UserError, load_directory},
+    wire::tls::{AuthorityCertificate, Certificate, NodeTls},
+};
+
+use super::{Cluster, FIRST, Release, TIMEOUT, releases};
+
+/// Opens the sealed lake, and returns how many views are left.
+pub async fn view(release: &Release, cluster: &Cluster, user: &str) -> Option<u32> {
+    let file = SealedFile::read(&release.read("lake.sealed.png")).unwrap();
+    let sight = cluster.user(user).await.view(&file, || Ok::<_, UserError>(())).await.unwrap();
+    let Sight::Original(viewed) = sight else { panic!("{sight:?}") };
+    assert_eq!(viewed.original, release.read("lake.png"));
+    let left = viewed.views_left;
+    viewed.settle().unwrap();
+    left
+}
+
+#[test_support::simulated]
+async fn a_single_node_opens_whole_with_and_without_a_snapshot() {
+    for name in releases() {
+        for (folder, left) in [("one", 4), ("one-with-snapshot", 3)] {
+            let release = Release::revive(&name);
+            let mut cluster = release.cluster(folder);
+            assert_eq!(cluster.data(1).join("snapshot").exists(), folder != "one");
+            cluster.start(&[1]).await;
+            cluster.assert_as_dumped().await;
+            assert_eq!(view(&release, &cluster, "ben").await, Some(left - 1), "{name} {folder}");
+            let hash = cluster.hash().await;
+            cluster.stop().await;
+            cluster.start(&[1]).await;
+            assert_eq!(cluster.hash().await, hash);
+            cluster.stop().await;
+        }
+    }
+}
+
+#[test_support::simulated]
+async fn three_nodes_open_whole_and_agree() {
+    for name in releases() {
+        let release = Release::revive(&name);
+        let mut cluster = release.cluster("three");
+        // These two elect a leader that lacks what only node 1 has, which nobody has acknowledged.
+        cluster.start(&[2, 3]).await;
+        cluster.assert_as_dumped().await;
+        cluster.start(&[1]).await;
+        cluster.hash().await;
+        assert_eq!(view(&release, &cluster, "ben").await, Some(1), "{name}");
+        let members = cluster.client.operator().members().timeout(TIMEOUT).await.unwrap();
+        let members: Vec<_> = members.iter().map(|role| (role.member.cluster.as_str(), role.voter)).collect();
+        assert_eq!(members, [("127.0.0.1:7201", true), ("127.0.0.1:7202", true), ("127.0.0.1:7203", true)]);
+        cluster.hash().await;
+        cluster.stop().await;
+    }
+}
+
+#[test_support::simulated]
+async fn a_dump_loads_whole_and_its_users_log_in() {
+    for name in releases() {
+        let release = Release::revive(&name);
+        let mut cluster = release.cluster("three");
+        (1..=3).for_each(|id| fs::remove_dir_all(cluster.data(id)).unwrap());
+        cluster.start(&[1, 2, 3]).await;
+        load_directory(&cluster.client, cluster.released_dump(), false, TIMEOUT).await.unwrap();
+        cluster.assert_as_dumped().await;
+        let (anna, ben) = ("anna".parse().unwrap(), "ben".parse().unwrap());
+        let password = Credential::Password(Password::try_from("correct horse".to_owned()).unwrap());
+        cluster.device().log_in(&anna, &password).await.unwrap();
+        cluster.device().log_in(&ben, &Credential::Key(cluster.home.own_key(&ben).unwrap())).await.unwrap();
+        assert_eq!(view(&release, &cluster, "ben").await, Some(1), "{name}");
+        cluster.stop().await;
+    }
+}
+
+#[test]
+fn a_dump_beyond_todays_limits_loses_only_the_surplus() {
+    let mut dump = Backup::parse(&Release::unpack(FIRST).read("one/dump.json")).unwrap();
+    let asked = dump.images.iter().find(|line| !line.image.requests.is_empty()).unwrap().clone();
+    dump.images = vec![asked; MAX_ASKS_OF_ONE + 1];
+    (1..).zip(&mut dump.images).for_each(|(id, line)| line.image.image = ImageId(id));
+    dump.inboxes.truncate(1);
+    let (inbox, count) = (&mut dump.inboxes[0], MAX_NOTICES_OF_ONE + 2);
+    inbox.notices = vec![inbox.notices[0].clone(); count as usize];
+    for (number, record) in (1..).zip(&mut inbox.notices) {
+        let (image, owner) = (ImageId(number.into()), "ben".parse().unwrap());
+        (record.number, record.posted.notice) = (number, Notice::Granted { image, owner, views_left: 1 });
+    }
+    inbox.last = count;
+    assert!(Backup::rehearse(&dump.clone().into_portions()).is_err());
+    assert_eq!(dump.fit_limits(), (2, 1));
+    let inbox = &dump.inboxes[0];
+    assert_eq!((inbox.notices[0].number, inbox.dropped, inbox.last_dropped), (3, 2, 2));
+    Backup::rehearse(&dump.into_portions()).unwrap();
+}
+
+#[test]
+fn configurations_and_certificates_are_read() {
+    for name in releases() {
+        let release = Release::unpack(&name);
+        let config = NodeConfig::load(&release.at("three/n2/node.toml")).unwrap();
+        assert_eq!((config.id, config.listen.cluster.as_str()), (2, "127.0.0.1:7202"));
+        assert_eq!(
+            (config.members[2].cluster.as_str(), config.raft.snapshot_every),
+            ("127.0.0.1:7203", 20_000)
+        );
+        let files = config.tls.unwrap();
+        let authority = AuthorityCertificate::from_pem(&release.read(files.authority)).unwrap();
+        let certificate =
+            Certificate::from_pem(&release.read(files.certificate), &release.read(files.key)).unwrap();
+        certificate.check_number(2).unwrap();
+        NodeTls::new(authority, certificate, UNIX_EPOCH + Duration::from_millis(release.time_ms())).unwrap();
+    }
+}
+
+#[test]
+fn what_was_hidden_is_revealed() {
+    for name in releases() {
+        let release = Release::unpack(&name);
+        assert_eq!(reveal(&release.read("hidden.png"), "open sesame").unwrap(), release.read("lake.png"));
+    }
+}
