@@ -385,3 +385,12 @@ fn a_snapshot_that_raft_does_not_need_is_let_go_of_in_another_thread() {
     drop(Received::new(state(7, 3), Box::new(Unused(sender))));
     assert_ne!(dropped.recv().unwrap(), std::thread::current().id());
 }
+
+#[test]
+fn an_unknown_section_is_of_a_newer_release_and_no_damage() {
+    let (mut chain, mut chunk) = (Chain::begin(), vec![0; HEAD + 1]);
+    chain.seal(200, &mut chunk);
+    let error = read_from_disk([&header()[..], &chunk].concat()).unwrap_err();
+    let said = crate::raft::error::OpenError::from(error).of_node(1).to_string();
+    assert!(said.contains("section 200, which this program does not read: upgrade the program"), "{said}");
+}
