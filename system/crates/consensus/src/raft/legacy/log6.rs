@@ -85,7 +85,7 @@ impl Log {
     /// Reads these segments, which are in ascending order.
     pub fn read(segments: &dyn Segments, numbers: &[u64]) -> Result<Self, LogError> {
         // After a loss of power, deleted segments may be back.
-        let numbers = numbers.chunk_by(|one, next| one + 1 == *next).last().unwrap_or_default();
+        let numbers = numbers.chunk_by(|one, next| one + 1 == *next).next_back().unwrap_or_default();
         let mut log = Self::default();
         for &segment in numbers {
             log.read_segment(segment, &load(segments, segment)?)?;
