@@ -9,6 +9,7 @@ mod dev;
 mod http;
 mod messages;
 mod protocol;
+mod released;
 #[cfg(feature = "sql")]
 mod sql;
 mod symbols;

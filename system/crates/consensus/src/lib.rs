@@ -7,6 +7,7 @@
 
 mod error;
 mod gate;
+mod formats;
 mod news;
 pub mod raft;
 mod replicated_log;
@@ -16,6 +17,7 @@ mod stages;
 
 pub use self::{
     error::{BarrierError, ChangeError, ProposeError, TransferFailure},
+    formats::{LOG_FORMAT, SNAPSHOT_FORMAT, SQL_FORMAT},
     news::{Awaited, News},
     replicated_log::{DiskId, Judgement, LocalDirectory, Progress, ReplicatedLog, Time},
     stages::{StageHistogram, Stages, WriteStage},

@@ -16,6 +16,8 @@ mod command;
 mod deprecated;
 mod dump;
 mod effect;
+#[doc(hidden)]
+pub mod legacy;
 mod lookup;
 mod model;
 pub mod question;

@@ -10,6 +10,7 @@ mod media;
 pub mod mutant;
 mod name;
 mod version;
+mod stored;
 
 pub use self::{
     escape::in_json,
@@ -17,6 +18,7 @@ pub use self::{
     media::Media,
     name::{ClusterName, GroupName, InvalidName, UserName},
     version::VersionRange,
+    stored::{StoredFormat, UnreadableVersion},
 };
 #[doc(hidden)]
 pub use self::{

@@ -6,6 +6,7 @@ mod election;
 mod encoding;
 mod error;
 mod invariants;
+mod legacy;
 mod log;
 mod machine;
 mod members;

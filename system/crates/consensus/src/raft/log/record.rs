@@ -9,7 +9,7 @@ use crate::raft::{
 };
 
 /// The version of this format.
-pub(super) const FORMAT: u8 = 7;
+pub(super) const FORMAT: u8 = crate::LOG_FORMAT.written as u8;
 /// Length of the head of a segment, bytes.
 pub(super) const HEAD: usize = 32;
 const MAGIC: &[u8; 7] = b"VEILLOG";
