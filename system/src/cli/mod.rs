@@ -4,6 +4,7 @@
 
 mod args;
 mod cluster;
+mod deprecated;
 mod dev;
 mod help;
 mod hiding;
@@ -128,6 +129,8 @@ enum Command {
     Connection(help::ConnectionArgs),
     Completions(shell::CompletionsArgs),
     Manual(shell::ManualArgs),
+    #[command(flatten)]
+    Deprecated(deprecated::Command),
 }
 
 /// Options of all commands that talk to a cluster.
@@ -280,6 +283,7 @@ fn run(cli: Cli) -> ExitCode {
         Command::Connection(_) => help::connection(),
         Command::Completions(args) => shell::completions(&args),
         Command::Manual(args) => shell::manual(&args),
+        Command::Deprecated(command) => block_on(deprecated::run(command)),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

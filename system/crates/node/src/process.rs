@@ -71,6 +71,8 @@ struct Listening<'a> {
     member: &'a Member,
     #[serde(skip_serializing_if = "Option::is_none")]
     http: Option<&'a str>,
+    /// The first release's name of `cluster`.
+    peer: &'a str,
 }
 
 /// Runs the node of this configuration file until SIGTERM, SIGINT or SIGQUIT, or until its terminal is closed.
@@ -118,7 +120,7 @@ pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
         }
         let hung_up = hang_ups()?;
         let node = Node::start(config.clone(), environment).await?;
-        let listening = Listening { member: node.member(), http: node.http() };
+        let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
         veil_env::info!(node = config.id, "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
         let failed = tokio::select! {

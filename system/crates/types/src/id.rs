@@ -88,8 +88,7 @@ impl<'de> Deserialize<'de> for ImageId {
 pub type NodeId = u64;
 
 /// A member of the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
 pub struct Member {
     /// The number of the node.
     pub id: NodeId,

@@ -3,6 +3,8 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 pub mod codec;
+#[doc(hidden)]
+pub mod deprecated;
 mod escape;
 mod id;
 mod media;

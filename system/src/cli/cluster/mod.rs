@@ -270,7 +270,8 @@ fn add_node(AddNodeArgs { folder, id, host, made }: &AddNodeArgs) -> anyhow::Res
     let add = format!("veil member add {id} --client {client} --cluster {cluster}");
     let config = shown(&path.join("node.toml"));
     let text = format!("{}: start it with `veil node --config {config}`, then `{add}`", shown(&path));
-    say_made(made, text, &json!({ "id": id, "folder": in_json(&path), "client": client, "cluster": cluster }))
+    let json = json!({ "id": id, "folder": in_json(&path), "client": client, "cluster": cluster });
+    say_made(made, text, &veil_types::deprecated::with_peer(json))
 }
 
 /// Creates the folder of a cluster on this machine, as described at [`InitArgs`].

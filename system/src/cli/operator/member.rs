@@ -3,9 +3,9 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 use veil_env::network::address;
-use veil_types::{Member, NodeId};
+use veil_types::{Member, NodeId, deprecated::with_peer};
 
-use crate::cli::{ClusterArgs, say};
+use crate::cli::{ClusterArgs, say, say_json};
 
 /// List, add and remove members of the cluster.
 #[derive(Debug, Args)]
@@ -73,7 +73,7 @@ pub(crate) async fn run(args: MemberArgs) -> anyhow::Result<()> {
 async fn list(ListArgs { cluster }: ListArgs) -> anyhow::Result<()> {
     let members = cluster.client()?.operator().members().deadline(cluster.deadline()).await?;
     if cluster.json {
-        return Ok(say(serde_json::to_string(&members)?)?);
+        return Ok(say_json(&with_peer(json!(members)))?);
     }
     say(format_args!("{:>4}  {:21}  {:21}  ROLE", "NODE", "CLIENTS", "NODES"))?;
     for role in members {

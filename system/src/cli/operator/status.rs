@@ -42,7 +42,7 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
             }),
             Err(error) => json!({ "address": address, "error": plain(&error.to_string()) }),
         });
-        say_json(&serde_json::Value::from_iter(rows))?;
+        say_json(&veil_types::deprecated::with_peer(rows.collect()))?;
     } else {
         say(format_args!(
             "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}",

@@ -8,6 +8,7 @@ use hyper::{
     Method, Response, StatusCode,
     header::{ALLOW, CONTENT_TYPE, HeaderValue},
 };
+use veil_types::deprecated::with_peer;
 use veil_wire::{alarm::ActiveAlarm, connections::Connections};
 
 use super::Page;
@@ -62,8 +63,8 @@ impl Pages {
     }
 
     fn status(&self) -> Page {
-        match serde_json::to_vec(&self.service.status()) {
-            Ok(json) => page(StatusCode::OK, JSON, json),
+        match serde_json::to_value(self.service.status()) {
+            Ok(json) => page(StatusCode::OK, JSON, with_peer(json).to_string().into_bytes()),
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
         }
     }
