@@ -22,9 +22,8 @@ use crate::{
 };
 
 const MAGIC: &[u8; 8] = b"VEILHIST";
-const VERSION: u8 = 2;
-/// The oldest readable version. Its records have the same meaning today, but it lacks some kinds.
-const FIRST_VERSION: u8 = 1;
+const VERSION: u8 = crate::formats::HISTORY.written;
+const FIRST_VERSION: u8 = crate::formats::HISTORY.oldest;
 const _: () = assert!(HISTORY_HEAD == MAGIC.len() + 1, "magic and version");
 /// The maximum length of a record, bytes. A larger length means that the file is damaged.
 const MAX_RECORD: usize = 1 << 20;

@@ -8,6 +8,7 @@ mod bounds;
 mod call;
 mod count;
 mod events;
+pub mod formats;
 mod history;
 pub mod interval;
 mod latency;

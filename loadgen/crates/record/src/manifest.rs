@@ -9,11 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Bounds, HistoryCount, RecordError,
     bounds::{MAX_NAME, MAX_NODES, MAX_REASON, MAX_RECORDS, MAX_TIME_S},
-    untrusted,
+    formats, untrusted,
 };
 
-/// The format of the run directory.
-const FORMAT: u32 = 1;
 /// The maximum size of a manifest, bytes.
 const MAX_BYTES: u64 = 4 << 20;
 /// The maximum number of processors.
@@ -160,11 +158,8 @@ impl Manifest {
     /// If the file cannot be read, or is malformed, of another format, or impossible.
     pub fn read(path: &Path) -> Result<Self, RecordError> {
         let text = untrusted::read_text(path, MAX_BYTES)?;
+        formats::MANIFEST.check_json(path, &text)?;
         let manifest: Self = serde_json::from_str(&text).map_err(|e| RecordError::malformed(path, e))?;
-        if manifest.format != FORMAT {
-            let reason = format!("format is {}, this program reads {FORMAT}", manifest.format);
-            return Err(RecordError::malformed(path, reason));
-        }
         manifest.check(Bounds::of(path))?;
         Ok(manifest)
     }

@@ -18,7 +18,7 @@ use crate::{
 const MAX_COUNT: u64 = 1 << 48;
 /// The magic at the start of the file, since version 2.
 const MAGIC: &[u8; 8] = b"VEILREAD";
-const VERSION: u8 = 3;
+const VERSION: u8 = crate::formats::READBACK.written;
 
 /// The directories of all nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

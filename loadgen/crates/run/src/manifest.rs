@@ -45,7 +45,7 @@ pub(crate) fn in_short(failures: &[String]) -> String {
 pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime) -> Manifest {
     let RunOptions { scenario, name, .. } = options;
     Manifest {
-        format: 1,
+        format: loadgen_record::formats::MANIFEST.written.into(),
         name: folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(),
         scenario: name.clone(),
         seed: scenario.seed,

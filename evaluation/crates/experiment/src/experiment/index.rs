@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use evaluation_report::Folder;
-use loadgen_record::{Machine, untrusted};
+use loadgen_record::{Machine, formats, untrusted};
 use loadgen_run::describe_machine;
 use loadgen_scenario::{Experiment, Scenario};
 use rand::{SeedableRng as _, seq::SliceRandom as _};
@@ -17,13 +17,13 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 /// The name of the file.
-const FILE: &str = "experiment.json";
+const FILE: &str = formats::EXPERIMENT.file;
 /// The folder of the run directories.
 const RUNS: &str = "runs";
 /// Maximum size of an index, bytes: a scenario with a thousand faults for each possible run.
 const MAX_BYTES: u64 = 256 << 20;
-/// The format that is written and read.
-const FORMAT: u32 = 1;
+/// The format that is written.
+const FORMAT: u32 = formats::EXPERIMENT.written as u32;
 
 /// The runs of an experiment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -86,13 +86,8 @@ impl Index {
     pub(super) fn read(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join(FILE);
         let text = untrusted::read_text(&path, MAX_BYTES)?;
+        formats::EXPERIMENT.check_json(&path, &text)?;
         let index: Self = serde_json::from_str(&text).with_context(|| path.display().to_string())?;
-        anyhow::ensure!(
-            index.format == FORMAT,
-            "{}: format is {}, not {FORMAT}",
-            path.display(),
-            index.format
-        );
         let most = Experiment::MAX_RUNS;
         anyhow::ensure!(index.runs.len() <= most, "{}: there are more than {most} runs", path.display());
         for name in index.runs.iter().filter_map(|run| run.folder.as_deref()) {

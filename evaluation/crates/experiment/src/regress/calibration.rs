@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use evaluation_analysis::inference::{noise, smallest_change};
 use evaluation_report::terminal::table;
 use loadgen_console as console;
-use loadgen_record::untrusted;
+use loadgen_record::{formats, untrusted};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -18,8 +18,8 @@ use crate::{
 pub(super) const USUAL: &str = "reports/calibration.json";
 /// Maximum size of a calibration, bytes.
 const MAX_BYTES: u64 = 16 << 20;
-/// The format that is written and read.
-const FORMAT: u32 = 1;
+/// The format that is written.
+const FORMAT: u32 = formats::CALIBRATION.written as u32;
 
 /// The results of comparing a version with itself.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -79,9 +79,8 @@ impl Calibration {
     /// Reads a calibration, and checks its format.
     fn read(path: &Path) -> anyhow::Result<Self> {
         let text = untrusted::read_text(path, MAX_BYTES)?;
-        let read: Self = serde_json::from_str(&text).with_context(|| path.display().to_string())?;
-        anyhow::ensure!(read.format == FORMAT, "{}: format is {}, not {FORMAT}", path.display(), read.format);
-        Ok(read)
+        formats::CALIBRATION.check_json(path, &text)?;
+        serde_json::from_str(&text).with_context(|| path.display().to_string())
     }
 
     /// The calibration at this path, or an empty one if there is none yet.
