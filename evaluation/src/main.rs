@@ -19,7 +19,7 @@ use evaluation_experiment::{
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
 };
-use evaluation_report::{Made, ci, summary::Summary, terminal};
+use evaluation_report::{Made, ci, summary_json, terminal, words};
 use evaluation_run::escape;
 use indicatif::ProgressBar;
 use loadgen_console::{self as console, Verbosity};
@@ -277,8 +277,13 @@ fn report(run: &Path, json: bool, junit: Option<&Path>, about: Option<&Path>) ->
     let Made { run, assessment, html } = show("making the report", || evaluation_report::make(run))?;
     ci::tell(&[ci::of_run(&run, &assessment)], junit, about)?;
 
-    let text =
-        if json { Summary::of(&run, &assessment).to_json() } else { terminal::render(&assessment, &html) };
+    let text = if json {
+        summary_json(&run, &assessment)
+    } else {
+        let note =
+            words::earlier_rules(&run, &assessment).map(|note| format!("note: {}\n", escape::line(&note)));
+        terminal::render(&assessment, &html) + &note.unwrap_or_default()
+    };
     console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(assessment.judgement.verdict.into())
 }

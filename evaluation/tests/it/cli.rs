@@ -46,7 +46,7 @@ fn write_run(root: &Path, driver: &str) -> PathBuf {
         scenario: "tiny".into(),
         seed: 1,
         driver: driver.into(),
-        version: "0.1.0".into(),
+        version: env!("CARGO_PKG_VERSION").into(),
         commit: None,
         build: "debug".into(),
         started: "2026-11-21T01:55:36Z".into(),

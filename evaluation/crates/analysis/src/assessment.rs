@@ -10,6 +10,7 @@ use loadgen_scenario::{OperationKind, OutcomeKind};
 use crate::{
     failover::{self, Failover, KindFigures},
     limit::{self, LimitReport},
+    released,
     series::{self, Bucket},
     verdict::{self, Judgement},
     waits::{self, Wait},
@@ -120,7 +121,11 @@ impl Count {
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
     let checks = evaluation_check::run_all(run);
-    let limits = limit::evaluate(run, &failovers);
+    let (limits, judgement) = released::judge(run, &failovers, &checks).unwrap_or_else(|| {
+        let limits = limit::evaluate(run, &failovers);
+        let judgement = verdict::judge(run, &failovers, &checks, &limits);
+        (limits, judgement)
+    });
     let mut counts: BTreeMap<OperationKind, Count> = BTreeMap::new();
     for operation in run.measured() {
         counts.entry(operation.kind).or_default().add(operation);
@@ -129,7 +134,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
     let stalls = run.stalls();
     Assessment {
-        judgement: verdict::judge(run, &failovers, &checks, &limits),
+        judgement,
         total: Tally::sum(by_operation.values()),
         by_operation,
         checks,

@@ -6,6 +6,8 @@ pub mod heat_map;
 pub mod inference;
 pub mod limit;
 pub mod quantile_line;
+#[doc(hidden)]
+pub mod released;
 pub mod series;
 pub mod verdict;
 pub mod waits;

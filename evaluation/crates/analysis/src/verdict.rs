@@ -70,6 +70,17 @@ pub fn judge(
     checks: &[CheckReport],
     limits: &[LimitReport],
 ) -> Judgement {
+    judge_with_restarts(run, failovers, checks, limits, &run.manifest.failed_restarts())
+}
+
+/// The same, with the nodes that fail the run because they did not start again.
+pub(crate) fn judge_with_restarts(
+    run: &RunDirectory,
+    failovers: &[Failover],
+    checks: &[CheckReport],
+    limits: &[LimitReport],
+    failed_restarts: &[u64],
+) -> Judgement {
     let mut failures = Vec::new();
     let mut doubts = Vec::new();
     let needs_operator = run.readback.as_ref().is_some_and(Readback::needs_operator);
@@ -97,7 +108,7 @@ pub fn judge(
         [name] => format!("check {name} could not be made: {reason}"),
         _ => format!("{} checks could not be made ({}): {reason}", names.len(), names.join(", ")),
     }));
-    for node in run.manifest.failed_restarts() {
+    for node in failed_restarts {
         failures.push(format!("n{node} did not start again"));
     }
     for limit in limits.iter().filter(|l| !l.holds) {

@@ -2,12 +2,15 @@
 
 use evaluation_analysis::{
     failover::{Failover, Recover, Unavailable},
+    released::Gaps,
     series::Bucket,
     waits::Wait,
 };
 use evaluation_run::{ErrorCount, escape::cell};
 use loadgen_record::process_name;
 use loadgen_scenario::OperationKind;
+
+use crate::deprecated;
 
 /// The columns of an outage, after its name.
 const OUTAGE: [&str; 12] = [
@@ -26,7 +29,7 @@ const OUTAGE: [&str; 12] = [
 ];
 
 /// One row a fault.
-pub fn failover(failovers: &[Failover]) -> String {
+pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
     let mut header: Vec<String> = [
         "fault",
         "kind",
@@ -54,8 +57,9 @@ pub fn failover(failovers: &[Failover]) -> String {
         header.extend(OperationKind::ALL.iter().map(|kind| format!("unavailable_{}_{side}_ms", kind.name())));
     }
     header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
+    header.extend(deprecated::header());
     let mut rows = vec![header];
-    for fault in failovers {
+    for (fault, gaps) in failovers.iter().zip(gaps) {
         let nodes: Vec<String> = fault.nodes.iter().map(|node| process_name(*node)).collect();
         let mut row = vec![
             fault.index.to_string(),
@@ -84,6 +88,7 @@ pub fn failover(failovers: &[Failover]) -> String {
         row.extend(of_each(Unavailable::at_most_ms));
         let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
         row.extend(kinds.map(|kind| kind.map_or("", OperationKind::name).to_owned()));
+        row.extend(deprecated::cells(gaps));
         rows.push(row);
     }
     text(rows)

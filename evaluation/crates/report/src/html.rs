@@ -55,6 +55,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -
         h1 { (name) }
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
+        @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
         (tiles(assessment))
         nav.contents aria-label="Contents" { ul {
             @for (title, _) in &sections { li { a href={ "#" (anchor(title)) } { (title) } } }

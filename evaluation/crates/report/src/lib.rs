@@ -3,6 +3,7 @@
 
 pub mod ci;
 mod csv;
+mod deprecated;
 #[doc(hidden)]
 pub mod environment;
 mod explorer;
@@ -25,13 +26,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use evaluation_analysis::assessment::{Assessment, assess};
+pub use deprecated::summary_json;
+use evaluation_analysis::{
+    assessment::{Assessment, assess},
+    released,
+};
 use evaluation_run::{RunDirectory, RunDirectoryError};
 #[doc(hidden)]
 pub use folder::{Folder, check_writable};
-use loadgen_record::file as recorded;
+use loadgen_record::{file as recorded, formats, untrusted};
 
 use self::figure::{Figure, PaintError};
+
+/// The size up to which the version of an existing summary is read, bytes.
+const MAX_SUMMARY: u64 = 64 << 20;
 
 /// Names of the derived files.
 pub mod file {
@@ -137,17 +145,22 @@ pub fn make(path: &Path) -> Result<Made, ReportError> {
 /// a link, and readers see each file either complete or as it was before.
 ///
 /// # Errors
-/// If a file cannot be written or a figure cannot be painted.
+/// If a file cannot be written, a figure cannot be painted, or the folder has a summary of a newer format.
 pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result<(), ReportError> {
+    let summary = path.join(file::SUMMARY);
+    // Whatever cannot be read is replaced, but not the report of a newer program.
+    if let Ok(text) = untrusted::read_text(&summary, MAX_SUMMARY) {
+        formats::SUMMARY.check_json(&summary, &text).map_err(RunDirectoryError::from)?;
+    }
     let figures = figure::all(run, assessment)?;
     let folder = Folder::open(path)?;
     write_figures(&folder, &figures)?.remove(|name| is_figure(name) && !is_among(name, &figures))?;
-    folder.put(file::FAILOVER, csv::failover(&assessment.failovers).as_bytes())?;
+    let gaps = released::gaps(run, &assessment.failovers);
+    folder.put(file::FAILOVER, csv::failover(&assessment.failovers, &gaps).as_bytes())?;
     folder.put(file::TIMESERIES, csv::timeseries(&assessment.series).as_bytes())?;
     folder.put(file::WAITS, csv::waits(&assessment.waits).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors).as_bytes())?;
-    let summary = summary::Summary::of(run, assessment);
-    folder.put(file::SUMMARY, summary.to_json().as_bytes())?;
+    folder.put(file::SUMMARY, deprecated::summary_with(run, assessment, &gaps).as_bytes())?;
     folder.put(file::MARKDOWN, markdown::render(run, assessment).as_bytes())?;
     folder.put(file::HTML, html::render(run, assessment, &figures).as_bytes())
 }

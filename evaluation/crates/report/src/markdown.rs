@@ -37,8 +37,8 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         let _ = writeln!(out, "{gap}{}.\n", plain(&words::story(assessment)));
     }
     let _ = writeln!(out, "Tested: {}.\n", plain(&words::subject(run)));
-    if let Some(stalls) = words::stalls(assessment) {
-        let _ = writeln!(out, "Note: {}.\n", plain(&stalls));
+    for note in [words::earlier_rules(run, assessment), words::stalls(assessment)].into_iter().flatten() {
+        let _ = writeln!(out, "Note: {}.\n", plain(&note));
     }
 
     let kinds = words::kinds(&assessment.kinds);

@@ -113,7 +113,10 @@ fn summary_json_has_the_keys_that_scripts_read() {
             &["at_least_ms", "at_most_ms", "worst_at_least_ms", "worst_at_most_ms", "times"],
         );
     }
-    assert!(summary["faults"][0].get("unavailable_ms").is_none(), "it meant something else");
+    assert_eq!(
+        summary["faults"][0]["unavailable_ms"], summary["faults"][0]["longest_gap_ms"],
+        "it keeps its first meaning"
+    );
     has(&summary["checks"][0], &["name", "result", "operations"]);
     has(&summary["limits"][0], &["text", "holds", "value"]);
 
@@ -132,7 +135,7 @@ fn summary_json_has_the_keys_that_scripts_read() {
     assert_eq!((&summary["started"], &summary["duration_s"]), (&"2026-11-21T01:55:36Z".into(), &45.0.into()));
     let achieved = summary["rate_per_s"]["achieved"].as_f64().unwrap();
     assert!((achieved * 45.0 - operations["ok"].as_f64().unwrap()).abs() < 1.0, "{achieved}");
-    assert_eq!(summary["versions"]["run"], "0.1.0");
+    assert_eq!(summary["versions"]["run"], env!("CARGO_PKG_VERSION"));
 }
 
 #[test]

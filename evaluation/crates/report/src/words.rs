@@ -54,6 +54,11 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
     })
 }
 
+/// By which rules a run of an earlier release is judged, and what they do not check; `None` for other runs.
+pub fn earlier_rules(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
+    evaluation_analysis::released::note(run, &assessment.failovers, &assessment.checks)
+}
+
 /// What happened in a run, in one sentence.
 pub fn story(assessment: &Assessment) -> String {
     let mut parts = Vec::new();

@@ -9,6 +9,7 @@ use crate::{
     errors::{ErrorCount, Errors},
     exchange::{self, Exchanges},
     listings::{self, Asked, Listings},
+    release::Release,
     sort::sort,
 };
 
@@ -182,7 +183,9 @@ impl Join {
 /// complete.
 pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
     let Some(recorded) = &manifest.history else {
-        return Some("the version that made the run did not count its records".to_owned());
+        // The first release did not ask for a count.
+        let is_needed = Release::of(manifest) != Some(Release::First);
+        return is_needed.then(|| "the version that made the run did not count its records".to_owned());
     };
     if let Some(missing) = recorded.missing(manifest.generators) {
         return Some(missing);

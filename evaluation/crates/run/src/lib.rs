@@ -17,6 +17,7 @@ pub mod parallel;
 mod phases;
 mod quotes;
 mod reading;
+mod release;
 mod sample;
 mod sort;
 #[cfg(any(test, feature = "synthetic"))]
@@ -51,6 +52,8 @@ pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use phases::Phases;
 pub use quotes::{LogLine, is_around};
+#[doc(hidden)]
+pub use release::Release;
 pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.
@@ -150,6 +153,8 @@ impl RunDirectory {
                 return Err(RunDirectoryError::Unfinished { path });
             }
         }
+        // The scenario of a newer run may be unreadable too, but its manifest says why.
+        read_manifest(path)?;
         let (scenario, scenario_text) = load_scenario(&path.join(file::SCENARIO))?;
         let mut run = Self::read_records(path, scenario)?;
         run.scenario_text = scenario_text;
@@ -159,8 +164,7 @@ impl RunDirectory {
     /// Reads everything except the scenario.
     fn read_records(path: &Path, scenario: Scenario) -> Result<Self, RunDirectoryError> {
         let is_finished = is_there(&path.join(file::MANIFEST));
-        let manifest =
-            Manifest::read(&path.join(if is_finished { file::MANIFEST } else { file::UNFINISHED }))?;
+        let manifest = read_manifest(path)?;
         let events = if_present(&path.join(file::EVENTS), loadgen_record::read_events)?.unwrap_or_default();
         let machine =
             if_present(&path.join(file::MACHINE), loadgen_record::read_machine_samples)?.unwrap_or_default();
@@ -298,6 +302,11 @@ impl RunDirectory {
         ids.dedup();
         ids
     }
+}
+
+fn read_manifest(run: &Path) -> Result<Manifest, RecordError> {
+    let finished = run.join(file::MANIFEST);
+    Manifest::read(&if is_there(&finished) { finished } else { run.join(file::UNFINISHED) })
 }
 
 fn if_present<T>(

@@ -83,7 +83,7 @@ pub fn manifest() -> Manifest {
         scenario: "small".into(),
         seed: 1,
         driver: "process".into(),
-        version: "0.1.0".into(),
+        version: env!("CARGO_PKG_VERSION").into(),
         commit: None,
         build: "debug".into(),
         started: "2026-11-21T01:55:36Z".into(),

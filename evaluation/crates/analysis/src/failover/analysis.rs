@@ -31,6 +31,13 @@ pub fn analyse(run: &RunDirectory) -> Vec<Failover> {
     if part.tells_all_of(&failovers) { failovers } else { analyse_service(run, &Service::of(run)) }
 }
 
+/// The same, but a fault is over with the first good second, whatever happens after it.
+pub(crate) fn analyse_until_good(run: &RunDirectory) -> Vec<Failover> {
+    let mut service = Service::of(run);
+    service.counts_relapses = false;
+    analyse_service(run, &service)
+}
+
 pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Failover> {
     let occurrences = Occurrence::all(&run.events);
     let mut failovers: Vec<Failover> = Vec::with_capacity(occurrences.len());
@@ -41,7 +48,8 @@ pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Fail
         // Elections can go on after the end of the load.
         let next_asked_s = Ends::of(service, fault, later.first()).next_asked_s;
         let elect = tenures.elect(fault, next_asked_s.unwrap_or(f64::INFINITY));
-        let ends = Ends::of(service, fault, later.get(outlasted(service, fault, later)));
+        let outlasted = if service.counts_relapses { outlasted(service, fault, later) } else { 0 };
+        let ends = Ends::of(service, fault, later.get(outlasted));
         let earlier = Earlier { last: failovers.last(), disturbances: &disturbances };
         let leadership = (tenures.before(fault.asked_s), elect);
         let mut failover = figures(run, (service, &stalls), fault, ends, leadership, earlier);
@@ -134,6 +142,7 @@ fn figures(
 
     // The first good second after the last loss of work before `to_s`.
     let good_after_losses = |good_s: f64, to_s: f64| match baseline
+        .filter(|_| service.counts_relapses)
         .and_then(|before| service.last_loss(&before, good_s, to_s.min(limit_s).min(seen_s)))
     {
         Some(lost_s) => good_from(lost_s + ROUNDING_S),
@@ -144,8 +153,9 @@ fn figures(
     // that were in flight then belong to the healing.
     let active_until_s = fault.healing_s.map_or(limit_s, |at_s| at_s - AT_FAULT_S).min(limit_s).min(seen_s);
     let mut good_s = good_from(start).and_then(|good_s| good_after_losses(good_s, active_until_s));
-    while let Some(from_s) =
-        good_s.map(|good_s| good_s + service::SECOND_S).filter(|at_s| *at_s < active_until_s)
+    while let Some(from_s) = good_s
+        .map(|good_s| good_s + service::SECOND_S)
+        .filter(|at_s| service.counts_relapses && *at_s < active_until_s)
     {
         let later = measure(Window { from_s, to_s: active_until_s, seen_s });
         let Stretch { from_s: began_s, to_s: ended_s, next_answer_s, .. } = later.stretch;
@@ -209,6 +219,10 @@ fn figures(
         (None, _) => undecided(start, start),
     };
     let charged_s = until_s.min(seen_s).max(fault.asked_s);
+    let lost_until_s = match service.counts_relapses {
+        true => (until_s + service::SECOND_S).min(limit_s),
+        false => recovered_s.unwrap_or(limit_s),
+    };
     let planned = run.scenario.faults.get(fault.index);
     Failover {
         index: fault.index,
@@ -236,7 +250,7 @@ fn figures(
             Some(_) => service.answered_again(baseline.as_ref(), start, (healed_s.max(start), limit_s)),
         }),
         settled_s,
-        lost_work: service.lost_between(start, (until_s + service::SECOND_S).min(limit_s)),
+        lost_work: service.lost_between(start, lost_until_s),
         caught_up_ms: None,
         baseline,
         until_s,

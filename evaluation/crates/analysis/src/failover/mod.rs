@@ -32,6 +32,7 @@ use loadgen_record::process_name;
 use loadgen_scenario::{FailoverFigure, OperationKind};
 
 pub use analysis::analyse;
+pub(crate) use analysis::analyse_until_good;
 use disturbance::Disturbances;
 pub use kind::{KindFigures, kinds};
 pub use noise::Noise;

@@ -124,6 +124,8 @@ pub(super) struct Service {
     pub end_s: f64,
     /// Whether it was ended early.
     pub cut_off: bool,
+    /// Whether outages and losses after the first good second belong to a fault.
+    pub counts_relapses: bool,
     /// When successes completed, ascending.
     successes: Vec<f64>,
     /// How long operations waited, in the order in which they were due.
@@ -159,6 +161,7 @@ impl Service {
         let mut service = Self {
             end_s,
             cut_off: run.manifest.interrupted.is_some(),
+            counts_relapses: true,
             successes: Vec::new(),
             waits: Vec::with_capacity(operations.len()),
             stretches: Stretches::default(),

@@ -14,6 +14,9 @@ use super::{
 };
 use crate::failover::{Again, Failover, Recover};
 
+/// The text of the limit on the end of the load.
+pub(crate) const AT_THE_END: &str = "every kind of operation was answered at the end";
+
 /// Evaluates the implied limits of a run, in the order of reports, except those that the scenario disables.
 pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<LimitReport> {
     let mut reports = Vec::new();
@@ -28,10 +31,7 @@ pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stal
                 if !run.scenario.faults.is_empty() {
                     add("service answered again after every healed fault", recovered(run, failovers));
                 }
-                add(
-                    "every kind of operation was answered at the end",
-                    beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)),
-                );
+                add(AT_THE_END, beside_stalls(stalls, |stalls| at_the_end(run, failovers, stalls)));
             }
             Implied::HalfAnswered => {
                 add("ok_ratio >= 0.5", beside_stalls(stalls, |stalls| half_answered(run, failovers, stalls)));

@@ -13,6 +13,7 @@ use loadgen_record::limit::{Exclusions, Population, Stalls, unstalled_elections}
 use loadgen_scenario::OutcomeKind;
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
+pub(crate) use self::implied::AT_THE_END;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
     windows::{Lateness, Windows},
@@ -47,7 +48,8 @@ pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> 
     reports
 }
 
-fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+/// Measures every limit, without regard to an early end or a late load generator.
+pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let (windows, stalls) = (Windows::of(run, failovers), run.stalls());
     let exclusions = Exclusions::of(&stalls);
     // For each window.
@@ -72,7 +74,11 @@ fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<Limit
     let written = run.scenario.pass.limits.iter();
     let written = written
         .map(|limit| exclusions.judge(limit, ended_early, |place, stalls| measure(limit, place, stalls)));
-    let mut reports: Vec<LimitReport> = written.chain(implied::evaluate(run, failovers, &stalls)).collect();
+    written.chain(implied::evaluate(run, failovers, &stalls)).collect()
+}
+
+fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
+    let mut reports = measure_all(run, failovers);
     // A count that is too low might have been reached later, unless the run was aborted because it could not.
     if run.manifest.interrupted.as_ref().is_some_and(|why| !why.starts_with("--abort-on-fail")) {
         for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
@@ -83,7 +89,11 @@ fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<Limit
             report.undecided |= is_count && can_grow && !report.holds;
         }
     }
-    // A generator that was late has measured itself.
+    doubt_if_late(reports)
+}
+
+/// A generator that was late has measured itself.
+pub(crate) fn doubt_if_late(mut reports: Vec<LimitReport>) -> Vec<LimitReport> {
     if reports.iter().any(|report| report.implied == Some(Implied::InTime) && !report.holds) {
         for report in reports.iter_mut().filter(|report| !report.holds && !report.undecided) {
             report.undecided = true;

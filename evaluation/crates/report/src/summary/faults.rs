@@ -141,7 +141,7 @@ pub struct OverFaults {
 }
 
 impl Fault {
-    pub(super) fn of(fault: &Failover) -> Self {
+    pub(crate) fn of(fault: &Failover) -> Self {
         Self {
             index: fault.index,
             kind: fault.kind.clone(),
@@ -196,7 +196,7 @@ impl Outage {
 }
 
 impl Kind {
-    pub(super) fn of(kind: &KindFigures) -> Self {
+    pub(crate) fn of(kind: &KindFigures) -> Self {
         Self {
             kind: kind.kind.clone(),
             n: kind.faults,
@@ -215,7 +215,7 @@ impl Kind {
 }
 
 impl OverFaults {
-    fn of(values: &Distribution) -> Self {
+    pub(crate) fn of(values: &Distribution) -> Self {
         let quantile = |q| values.quantile(q).filter(|value| value.is_finite()).map(rounded);
         Self {
             n: values.count(),

@@ -7,7 +7,7 @@ mod faults;
 
 use std::collections::BTreeMap;
 
-use loadgen_record::{Containers, Machine, NodeLimits, NodeManifest, StageSample};
+use loadgen_record::{Containers, Machine, NodeLimits, NodeManifest, StageSample, formats};
 use loadgen_scenario::System;
 use serde::Serialize;
 
@@ -32,7 +32,7 @@ const MAX_WAITS: usize = 20;
 /// Values that
 /// did not exist or were not observed are `null`.
 #[derive(Debug, Clone, Serialize)]
-pub struct Summary {
+pub struct Summary<F = Fault, K = Kind> {
     /// The version of this format; 2.
     pub format: u32,
     /// The run's name.
@@ -57,9 +57,9 @@ pub struct Summary {
     /// How long after it was due each operation was sent, of all at the top, and of each operation under its name.
     pub send_error_ms: WithEach<Quantiles>,
     /// Every fault, in order of time.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<F>,
     /// The same, grouped by kind.
-    pub fault_kinds: Vec<Kind>,
+    pub fault_kinds: Vec<K>,
     /// Where writes spent their time; empty, if the nodes have not told.
     pub stages: Vec<StageSample>,
     /// The results of all checks.
@@ -227,14 +227,27 @@ pub struct Check {
 impl Summary {
     /// Summarizes an assessed run.
     pub fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
+        let faults = assessment.failovers.iter().map(Fault::of).collect();
+        Self::with(run, assessment, faults, assessment.kinds.iter().map(Kind::of).collect())
+    }
+}
+
+impl<F: Serialize, K: Serialize> Summary<F, K> {
+    pub(crate) fn with(
+        run: &RunDirectory,
+        assessment: &Assessment,
+        faults: Vec<F>,
+        fault_kinds: Vec<K>,
+    ) -> Self {
+        let note = words::earlier_rules(run, assessment).map_or_else(String::new, |note| format!("; {note}"));
         Self {
-            format: 2,
+            format: formats::SUMMARY.written.into(),
             run: run.manifest.name.clone(),
             scenario: run.manifest.scenario.clone(),
             seed: run.manifest.seed,
             commit: run.manifest.commit.clone(),
             verdict: assessment.judgement.verdict.name(),
-            sentence: words::sentence(assessment),
+            sentence: words::sentence(assessment) + &note,
             reasons: assessment.judgement.reasons.clone(),
             operations: WithEach::of(assessment, |tally| Counts {
                 offered: tally.offered,
@@ -245,8 +258,8 @@ impl Summary {
             }),
             latency_ms: WithEach::of(assessment, |tally| Quantiles::of(&tally.latencies)),
             send_error_ms: WithEach::of(assessment, |tally| Quantiles::of(&tally.send_errors)),
-            faults: assessment.failovers.iter().map(Fault::of).collect(),
-            fault_kinds: assessment.kinds.iter().map(Kind::of).collect(),
+            faults,
+            fault_kinds,
             stages: run.stages.clone(),
             checks: assessment.checks.iter().map(Check::of).collect(),
             limits: assessment.limits.clone(),
@@ -329,6 +342,6 @@ fn per_s(count: u64, seconds: f64) -> f64 {
 }
 
 /// Milliseconds to the microsecond: further digits are noise.
-fn rounded(value: f64) -> f64 {
+pub(crate) fn rounded(value: f64) -> f64 {
     (value * 1e3).round() / 1e3
 }

@@ -136,7 +136,7 @@ pub fn manifest() -> Manifest {
         scenario: "leader-kill.toml".into(),
         seed: 42,
         driver: "process".into(),
-        version: "0.1.0".into(),
+        version: env!("CARGO_PKG_VERSION").into(),
         commit: Some("fcd257a".into()),
         build: "release".into(),
         started: "2026-11-21T01:55:36Z".into(),
