@@ -1,6 +1,8 @@
 //! A program that was written against a release still compiles.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
+mod runs;
+
 use ring::digest::{SHA256, digest};
 
 /// Imports names of a module, or variants of an enum.

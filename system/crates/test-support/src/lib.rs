@@ -7,6 +7,7 @@ pub mod browser;
 pub mod delays;
 pub mod ports;
 pub mod processes;
+pub mod released;
 pub mod symbols;
 
 use std::{

@@ -2,6 +2,7 @@
 //! read, requests without an answer. No view, file or answer may be lost.
 
 mod away;
+mod deprecated;
 mod examples;
 mod joining;
 mod names;
