@@ -5,6 +5,7 @@
 mod args;
 #[doc(hidden)]
 pub mod cluster;
+mod deprecated;
 mod dev;
 mod help;
 mod hiding;
@@ -138,6 +139,8 @@ enum Command {
     Connection(help::ConnectionArgs),
     Completions(shell::CompletionsArgs),
     Manual(shell::ManualArgs),
+    #[command(flatten)]
+    Deprecated(deprecated::Command),
 }
 
 /// Options of all commands that talk to a cluster.
@@ -291,6 +294,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Connection(_) => help::connection(),
         Command::Completions(args) => shell::completions(&args),
         Command::Manual(args) => shell::manual(&args),
+        Command::Deprecated(command) => block_on(deprecated::run(command)),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -2,6 +2,7 @@
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
 mod wrappers;
+mod runs;
 
 use ring::digest::{SHA256, digest};
 

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{task::JoinHandle, time::Instant};
 use veil::{
+    directory::CLUSTER_VERSIONS,
     balance::{PolicyName, TaskRecord},
     client::{Client, ClientError},
     consensus::{
@@ -14,7 +15,7 @@ use veil::{
     node::RaftConfig,
     types::{Member, UserName},
     wire::{
-        client::{AddressOf, Answer, Asked, MemberError, NodeStatus, Reply, Request},
+        client::{AddressOf, Answer, Asked, MemberError, NodeStatus, NodeVersions, Reply, Request},
         connections::Connections,
         frame::Link,
         server::{Caller, Service, serve},
@@ -257,6 +258,7 @@ impl Service for OnlyStatus {
     async fn answer(self: Arc<Self>, _caller: Caller, asked: Asked) -> Answer {
         match asked.request {
             Request::Status => Ok(Reply::Status(Box::new(self.0.clone()))),
+            Request::Versions => Ok(Reply::Versions(NodeVersions { cluster: 1, supported: CLUSTER_VERSIONS, held_at: None })),
             _ => std::future::pending().await,
         }
     }

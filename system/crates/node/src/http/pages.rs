@@ -8,12 +8,9 @@ use hyper::{
     Method, Response, StatusCode,
     header::{ALLOW, CONTENT_TYPE, HeaderValue},
 };
-use serde::Serialize;
-use veil_wire::{
-    alarm::ActiveAlarm,
-    client::{NodeStatus, NodeVersions},
-    connections::Connections,
-};
+use serde_json::json;
+use veil_types::deprecated::with_peer;
+use veil_wire::{alarm::ActiveAlarm, connections::Connections};
 
 use super::Page;
 use crate::{liveness::Liveness, metrics::Metrics, service::ClientService};
@@ -67,17 +64,11 @@ impl Pages {
     }
 
     fn status(&self) -> Page {
-        #[derive(Serialize)]
-        struct Status {
-            #[serde(flatten)]
-            node: NodeStatus,
-            versions: NodeVersions,
-        }
-        match serde_json::to_vec(&Status {
-            node: self.service.status(),
-            versions: self.service.version.own(),
-        }) {
-            Ok(json) => page(StatusCode::OK, JSON, json),
+        match serde_json::to_value(self.service.status()) {
+            Ok(mut status) => {
+                status["versions"] = json!(self.service.version.own());
+                page(StatusCode::OK, JSON, with_peer(status).to_string().into_bytes())
+            }
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
         }
     }

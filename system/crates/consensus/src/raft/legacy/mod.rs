@@ -18,13 +18,14 @@ use std::{collections::BTreeMap, io, sync::Arc};
 use openraft::{EntryPayload, vote::leader_id_std::CommittedLeaderId};
 use veil_directory::legacy::FirstCommand;
 use veil_env::disk::{Disk, Segments, ShortSegments};
-use veil_types::{Member, codec};
+use veil_types::Member;
 
 use self::{
     log6::{Log, Payload},
     snapshot4::Snapshot,
 };
 use super::{
+    encoding,
     error::OpenError,
     log::{Damage, Journal, LogError, LogRecord, SEGMENT},
     snapshot::{MachineState, write_state},
@@ -151,7 +152,7 @@ impl Migration {
                 }
                 Payload::Membership(old) => EntryPayload::Membership(membership(old)?),
             };
-            let entry = codec::encode(&Entry { log_id: log_id(id), payload });
+            let entry = encoding::encode(&Entry { log_id: log_id(id), payload });
             tail.push((index, entry.map_err(|error| error.to_string())?));
         }
         let applied = applied.map(log_id);
