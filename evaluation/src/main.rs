@@ -24,7 +24,7 @@ use evaluation_run::escape;
 use indicatif::ProgressBar;
 use loadgen_console::{self as console, Verbosity};
 use loadgen_run::cli::{
-    Failure, Reseed, RunArgs, ShellCommand, end_on_signals,
+    Failure, LONG_VERSION, Reseed, RunArgs, ShellCommand, end_on_signals,
     node::{self as child, NodeCommand},
     run_scenario,
 };
@@ -32,7 +32,7 @@ use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 /// Run scenarios, and turn runs into figures, tables, reports and verdicts.
 #[derive(Debug, Parser)]
-#[command(version, after_help = EXIT_CODES)]
+#[command(version, long_version = LONG_VERSION.as_str(), after_help = EXIT_CODES)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,

@@ -40,8 +40,8 @@ pub use self::deprecated::stego;
 pub mod types {
     pub use veil_crypto::ContentKey;
     pub use veil_types::{
-        ClusterName, GroupName, ImageId, InvalidId, InvalidName, Media, Member, NodeId, RequestId, UserName,
-        in_json,
+        ClusterName, GroupName, ImageId, InvalidId, InvalidName, Media, Member, NodeId, RequestId,
+        StoredFormat, UnreadableVersion, UserName, VersionRange, in_json,
     };
 }
 

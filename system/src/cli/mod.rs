@@ -21,6 +21,7 @@ mod users;
 use std::{
     pin::{Pin, pin},
     process::ExitCode,
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -63,12 +64,20 @@ use self::{
     users::{account, block, group, invite, join, keepers, register, usage},
 };
 
+static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
+    use veil_peer::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, PARTIAL_FORMAT};
+    use veil_user::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT};
+    let of_users = [HOME_FORMAT, QUEUE_FORMAT, CLUSTERS_FORMAT, RULES_FORMAT, INVITATION_FORMAT];
+    let of_peers = [LIBRARY_FORMAT, INDEX_FORMAT, LEDGER_FORMAT, PARTIAL_FORMAT];
+    veil_node::version_text(of_users.into_iter().chain(of_peers))
+});
+
 /// Share images, and decide who may view them, and how often.
 ///
 /// The owner hides a photo in a cover picture and grants views of it. Viewers open the sealed file. The
 /// cluster counts every view; when the views are used up, the cover is all they see.
 #[derive(Debug, Parser)]
-#[command(name = "veil", version, max_term_width = 100)]
+#[command(name = "veil", version, long_version = LONG_VERSION.as_str(), max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

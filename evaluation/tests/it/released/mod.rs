@@ -1,8 +1,8 @@
 //! A program that was written against a release still compiles.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
-mod wrappers;
 mod runs;
+mod wrappers;
 
 use ring::digest::{SHA256, digest};
 

@@ -3,9 +3,11 @@
 use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::{Cluster, LinkNeeds, NodeStates, StartOptions, access::NodeAccess};
+use loadgen_cluster::{
+    Cluster, DriverError, LinkNeeds, NodeStates, StartOptions, access::NodeAccess, link::Quality,
+};
 use loadgen_record::{Readback, StageSample};
-use loadgen_scenario::{Stage, Target};
+use loadgen_scenario::{Distance, Stage, Target};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
@@ -62,6 +64,8 @@ pub(crate) struct Running {
 pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running, RunError> {
     let RunOptions { scenario, program, keep_data, .. } = options;
     let links = scenario.link_needs(|target| !matches!(target, Target::Peer | Target::Database(_)));
+    let distance = &scenario.cluster.distance;
+    let links = if distance.round_trips().next().is_some() { links.max(LinkNeeds::Shapes) } else { links };
     let external = start_servers(SystemOptions {
         system: scenario.cluster.system,
         nodes: scenario.cluster.nodes,
@@ -73,6 +77,7 @@ pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running
     });
     let Some(started) = external.await? else { return Veil::start(options, folder, links).await };
     let cluster = started.cluster.clone();
+    move_apart(&*cluster, distance).await?;
     Ok(Running {
         system: Box::new(started),
         access: cluster.access(),
@@ -80,6 +85,15 @@ pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running
         cluster: Some(cluster),
         database: None,
     })
+}
+
+/// Delays each direction of each link by half of its round trip.
+async fn move_apart(cluster: &dyn Cluster, distance: &Distance) -> Result<(), DriverError> {
+    for ((from, to), round_trip) in distance.round_trips() {
+        let way = Quality { delay: round_trip / 2, ..Quality::HARMLESS };
+        cluster.change_links(&[(from, to), (to, from)], &|shape| shape.worsen(way)).await?;
+    }
+    Ok(())
 }
 
 impl SystemUnderTest for Started {
@@ -117,6 +131,13 @@ impl Veil {
         let RunOptions { scenario, nodes, program, keep_data, .. } = options;
         let count = scenario.cluster.nodes;
         let (cluster, database, addresses, access) = match nodes.clone() {
+            Some(_)
+                if scenario.cluster.distance != Distance::default()
+                    || scenario.cluster.programs.named().count() > 0 =>
+            {
+                let reason = "cluster.distance, program and upgrade_to need a cluster that the run starts: leave out --nodes";
+                return Err(DriverError::new(reason).into());
+            }
             Some((addresses, access)) => (None, None, addresses, access),
             None => {
                 let LogDatabase { address: store, servers } = start_database(options, folder).await?;
@@ -143,6 +164,7 @@ impl Veil {
                 };
                 let (driver, programs) = (scenario.cluster.driver, scenario.cluster.programs.clone());
                 let cluster = start_nodes(driver, &scenario.cluster.hosts, options, programs).await?;
+                move_apart(&*cluster, &scenario.cluster.distance).await?;
                 (Some(cluster.clone()), servers, client_addresses(&*cluster), cluster.access())
             }
         };

@@ -144,6 +144,7 @@ mod tests {
             coordinator: Default::default(),
             store: None,
             programs: Default::default(),
+            distance: Default::default(),
         }
     }
 

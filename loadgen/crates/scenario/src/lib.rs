@@ -7,6 +7,7 @@ mod change;
 mod chaos;
 mod check;
 mod deprecated;
+mod distance;
 mod document;
 mod error;
 mod experiment;
@@ -32,6 +33,7 @@ use std::time::Duration;
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
+pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
 pub use file::ScenarioText;
@@ -95,6 +97,8 @@ pub struct Cluster {
     pub store: Option<Database>,
     /// The executables of the nodes.
     pub programs: NodePrograms,
+    /// The round trips between nodes, and to the clients.
+    pub distance: Distance,
 }
 
 /// The checks and limits that a run has to pass.

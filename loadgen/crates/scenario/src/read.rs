@@ -14,8 +14,8 @@ use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfi
 use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
-    Arrival, Cluster, Database, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric, NodeLimits,
-    NodePrograms, Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
+    Arrival, Cluster, Database, Distance, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric,
+    NodeLimits, NodePrograms, Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
     document::{Invalid, Item, Keys, MAX_DURATION, Section, Source},
 };
 
@@ -54,6 +54,7 @@ const CLUSTER: Keys<'static> = Keys {
         "store",
         "program",
         "upgrade_to",
+        "distance",
     ],
     later: &[],
 };
@@ -139,6 +140,7 @@ fn cluster(section: &Section) -> Result<Cluster, Invalid> {
     let store = section.get("store").map(|item| store(&item, driver, section)).transpose()?;
     let program = |key| section.get(key).map(|item| program(&item)).transpose();
     let programs = NodePrograms { initial: program("program")?, upgraded: program("upgrade_to")? };
+    let distance = section.get("distance").map(|item| Distance::read(&item, nodes + workers)).transpose()?;
     Ok(Cluster {
         system,
         nodes,
@@ -153,6 +155,7 @@ fn cluster(section: &Section) -> Result<Cluster, Invalid> {
         coordinator,
         store,
         programs,
+        distance: distance.unwrap_or_default(),
     })
 }
 

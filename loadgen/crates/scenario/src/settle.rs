@@ -64,6 +64,7 @@ impl Scenario {
             self.faults = chaos.draw(&self.cluster, self.seed);
         }
         self.draw_times();
+        self.cluster.distance.settle(self.cluster.nodes + self.cluster.workers, self.seed);
         Ok(self)
     }
 

@@ -55,6 +55,7 @@ impl Scenario {
             out,
             self.cluster.programs.named().map(|(key, path)| (key, quoted(&path.to_string_lossy()))),
         )?;
+        write_keys(out, self.cluster.distance.write().map(|distance| ("distance", distance)))?;
         writeln!(out)?;
         let load = &self.load;
         writeln!(out, "[load]\nclients = {}", load.clients)?;

@@ -6,8 +6,8 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod error;
-mod gate;
 mod formats;
+mod gate;
 mod news;
 pub mod raft;
 mod replicated_log;

@@ -22,6 +22,7 @@ mod process;
 mod rewrap;
 mod sealing;
 mod service;
+mod version_text;
 
 use std::{sync::Arc, time::Duration};
 
@@ -34,6 +35,7 @@ pub use self::{
     environment::Environment,
     keys::{KeysRefused, SharedKeys},
     process::{ProcessError, run, run_held},
+    version_text::version_text,
 };
 pub use veil_config::{
     CONFIG_FORMAT, ConfigError, CoordinatorConfig, ExperimentConfig, LimitsConfig, Listen, NodeConfig,

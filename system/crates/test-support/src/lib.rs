@@ -8,6 +8,7 @@ pub mod delays;
 pub mod ports;
 pub mod processes;
 pub mod released;
+pub mod stored;
 pub mod symbols;
 
 use std::{

@@ -11,16 +11,16 @@ mod media;
 #[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 mod name;
-mod version;
 mod stored;
+mod version;
 
 pub use self::{
     escape::in_json,
     id::{ImageId, InvalidId, Member, NodeId, RequestId},
     media::Media,
     name::{ClusterName, GroupName, InvalidName, UserName},
-    version::VersionRange,
     stored::{StoredFormat, UnreadableVersion},
+    version::VersionRange,
 };
 #[doc(hidden)]
 pub use self::{

@@ -4,13 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{task::JoinHandle, time::Instant};
 use veil::{
-    directory::CLUSTER_VERSIONS,
     balance::{PolicyName, TaskRecord},
     client::{Client, ClientError},
     consensus::{
         DiskId,
         raft::{ClusterAnswer, ClusterRequest, NodeIdentity},
     },
+    directory::CLUSTER_VERSIONS,
     env::network::Network,
     node::RaftConfig,
     types::{Member, UserName},
@@ -258,7 +258,9 @@ impl Service for OnlyStatus {
     async fn answer(self: Arc<Self>, _caller: Caller, asked: Asked) -> Answer {
         match asked.request {
             Request::Status => Ok(Reply::Status(Box::new(self.0.clone()))),
-            Request::Versions => Ok(Reply::Versions(NodeVersions { cluster: 1, supported: CLUSTER_VERSIONS, held_at: None })),
+            Request::Versions => {
+                Ok(Reply::Versions(NodeVersions { cluster: 1, supported: CLUSTER_VERSIONS, held_at: None }))
+            }
             _ => std::future::pending().await,
         }
     }

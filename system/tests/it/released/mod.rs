@@ -46,8 +46,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The names of all archives.
 fn releases() -> Vec<String> {
-    let names =
-        fs::read_dir(test_support::released::folder()).unwrap().map(|entry| entry.unwrap().file_name());
+    let names = fs::read_dir(test_support::stored::folder()).unwrap().map(|entry| entry.unwrap().file_name());
     let releases: Vec<_> =
         names.filter_map(|name| Some(name.to_str()?.strip_suffix(".tar.gz")?.to_owned())).collect();
     assert!(releases.len() >= 2, "{releases:?}");
@@ -60,7 +59,7 @@ struct Release(tempfile::TempDir);
 impl Release {
     fn unpack(name: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        test_support::released::unpack(name, folder.path());
+        test_support::stored::unpack(name, folder.path());
         Self(folder)
     }
 

@@ -91,7 +91,7 @@ fn every_written_version_has_a_fixture_and_every_released_one_is_read() {
         released.into_iter().for_each(|found| format.check(found).expect(name));
     }
     // A test of `veil-consensus` compares the tables with this file.
-    let tables = test_support::released::folder().join(format!("sql-store-{}.sql", SQL_FORMAT.written));
+    let tables = test_support::stored::folder().join(format!("sql-store-{}.sql", SQL_FORMAT.written));
     assert!(tables.exists() && SQL_FORMAT.oldest == 1, "{} is missing", tables.display());
 }
 

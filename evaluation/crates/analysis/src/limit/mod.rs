@@ -14,9 +14,9 @@ use loadgen_scenario::OutcomeKind;
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
 // Public because a release had it.
+pub(crate) use self::implied::AT_THE_END;
 #[doc(hidden)]
 pub use self::windows::Windows;
-pub(crate) use self::implied::AT_THE_END;
 use self::{
     faults::{Delays, distinguishable, fault_figure, quantile_of_faults},
     windows::Lateness,

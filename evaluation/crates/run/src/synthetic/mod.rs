@@ -107,6 +107,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             coordinator: Default::default(),
             store: None,
             programs: Default::default(),
+            distance: Default::default(),
         },
         load: Load {
             clients: 256,

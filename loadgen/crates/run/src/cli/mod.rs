@@ -11,8 +11,10 @@ use std::{
     io::Write as _,
     path::{Path, PathBuf},
     process::ExitCode,
+    sync::LazyLock,
     time::Duration,
 };
+use veil_types::StoredFormat;
 
 use anyhow::Context;
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
@@ -32,13 +34,23 @@ use crate::{RunError, RunOptions, WatchOptions, live::DisplayMode, run};
 
 /// How long interrupted work may take to finish.
 const ENDING: Duration = Duration::from_secs(2);
+/// What `--version` prints.
+#[doc(hidden)]
+pub static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
+    veil_node::version_text(loadgen_record::formats::ALL.iter().map(|format| StoredFormat {
+        name: format.file,
+        oldest: format.oldest.into(),
+        written: format.written.into(),
+    }))
+});
+
 /// Maximum length of the part of a run folder's name that comes from the scenario, bytes. A file name has at most 255,
 /// and a time and a number follow.
 const MAX_RUN_NAME: usize = 200;
 
 /// Load a Veil cluster at a fixed rate while faults are injected on a schedule, and record what happens.
 #[derive(Debug, Parser)]
-#[command(name = "loadgen", version, max_term_width = 100)]
+#[command(name = "loadgen", version, long_version = LONG_VERSION.as_str(), max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -66,7 +66,7 @@ impl<'a> Source<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct Keys<'k> {
     /// The supported keys.
-    pub known: &'k [&'static str],
+    pub known: &'k [&'k str],
     /// Keys that are part of the format, but not supported by this version.
     pub later: &'k [&'static str],
 }

@@ -173,6 +173,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
             coordinator: Default::default(),
             store: None,
             programs: Default::default(),
+            distance: Default::default(),
         },
     )
 }

@@ -367,7 +367,7 @@ mod tests {
 
     #[test]
     fn the_tables_are_those_of_their_version() {
-        let golden = test_support::released::folder().join(format!("sql-store-{}.sql", SQL_FORMAT.written));
+        let golden = test_support::stored::folder().join(format!("sql-store-{}.sql", SQL_FORMAT.written));
         assert_eq!(SCHEMA.join(";\n") + ";\n", std::fs::read_to_string(golden).unwrap());
     }
 }

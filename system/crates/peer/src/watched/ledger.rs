@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn the_ledger_of_a_release_is_read() {
         let folder = tempfile::tempdir().unwrap();
-        test_support::released::unpack("facbc0a", folder.path());
+        test_support::stored::unpack("facbc0a", folder.path());
         let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
         let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
         let watched = Path::new("/tmp/veil-fixture/watched");

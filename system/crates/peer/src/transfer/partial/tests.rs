@@ -100,7 +100,7 @@ fn a_link_in_the_place_of_the_partial_file_is_not_followed() {
 #[test]
 fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone() {
     let folder = tempfile::tempdir().unwrap();
-    test_support::released::unpack("facbc0a", folder.path());
+    test_support::stored::unpack("facbc0a", folder.path());
     let at = |name: &str| folder.path().join(name);
     let image = fs::read_to_string(at("fetched.id")).unwrap().parse().unwrap();
     let owner = veil_user::Home::new(at("home")).own_key(&"anna".parse().unwrap()).unwrap().public();
