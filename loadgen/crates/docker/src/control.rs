@@ -149,17 +149,17 @@ impl LinkControl for DockerCluster {
                 return Ok(routes.comes_through(&*network, from, to).await);
             }
             let cluster = &self.0.node(to)?.config.listen.cluster;
-            let from = self.0.node(from)?;
+            let (link, from) = (self.shape((from, to)), self.0.node(from)?);
             if let Location::There = from.spec.place {
                 // Links between hosts that faults disturb have proxies. This link has none, so it is enough to ask the
                 // node from here.
                 let network = self.0.credentials.as_a_node(Arc::new(Tcp::default()));
-                return Ok(says_hello(&*network, cluster).await);
+                return Ok(says_hello(&*network, cluster, &link).await);
             }
             match self.0.namespace(from).await? {
                 Some(namespace) => {
                     let network = self.0.credentials.as_a_node(Arc::new(namespace));
-                    Ok(says_hello(&*network, cluster).await)
+                    Ok(says_hello(&*network, cluster, &link).await)
                 }
                 // There is no node to connect to.
                 None => Ok(None),

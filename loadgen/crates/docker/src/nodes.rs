@@ -154,7 +154,11 @@ impl Nodes {
         self.bring_in_line(id).await?;
         let deadline = Instant::now() + START_TIMEOUT;
         let network = self.credentials.as_a_node(Arc::new(Tcp::default()));
-        while says_hello(&*network, &node.config.listen.cluster).await.is_none() {
+        let link = match &self.links {
+            Routing::ByKernel { links, .. } => links.shape((OUTSIDE, id)),
+            Routing::Direct | Routing::Proxies { .. } => Default::default(),
+        };
+        while says_hello(&*network, &node.config.listen.cluster, &link).await.is_none() {
             if !node.engine.is_up(name).await? {
                 return Err(LocalError::Start { node: id, reason: self.last_words(node).await }.into());
             }

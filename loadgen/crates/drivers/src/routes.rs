@@ -11,7 +11,7 @@ use std::{
 use loadgen_cluster::{
     DriverError,
     error::{LocalError, at_path},
-    link::{Links, OUTSIDE, Proxy},
+    link::{Links, OUTSIDE, Proxy, Shape},
 };
 use tokio::time::Instant;
 use veil_config::Route;
@@ -20,7 +20,7 @@ use veil_env::network::Network;
 use veil_types::{Member, NodeId};
 use veil_wire::{connection::Connection, frame::Link};
 
-/// A probe without an answer within this time has failed.
+/// A probe without an answer within this time has failed. The distance of its link adds to it.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// The routes of one cluster, and the proxies behind them.
@@ -83,15 +83,16 @@ impl Routes {
     /// connection takes the same route as those of the node `from`.
     pub async fn comes_through(&self, network: &dyn Network, from: NodeId, to: NodeId) -> Option<Duration> {
         let address = self.cluster_ports.get(&(from, to))?;
-        says_hello(network, &address.to_string()).await
+        says_hello(network, &address.to_string(), &self.links.shape((from, to))).await
     }
 }
 
-/// How long the node at this cluster address takes to say hello over `network`; `None` if it does not.
-pub async fn says_hello(network: &dyn Network, address: &str) -> Option<Duration> {
+/// How long the node at this cluster address takes to say hello over `network`, along a link of this shape; `None` if
+/// it does not.
+pub async fn says_hello(network: &dyn Network, address: &str, link: &Shape) -> Option<Duration> {
     let began = Instant::now();
-    let opened =
-        Connection::<ClusterRequest, ClusterAnswer>::open(network, address, Link::Cluster, PROBE_TIMEOUT);
+    let limit = PROBE_TIMEOUT + link.opening_delay();
+    let opened = Connection::<ClusterRequest, ClusterAnswer>::open(network, address, Link::Cluster, limit);
     opened.await.is_ok().then(|| began.elapsed())
 }
 

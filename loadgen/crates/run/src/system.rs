@@ -3,9 +3,7 @@
 use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::{
-    Cluster, DriverError, LinkNeeds, NodeStates, StartOptions, access::NodeAccess, link::Quality,
-};
+use loadgen_cluster::{Cluster, DriverError, LinkNeeds, NodeStates, StartOptions, access::NodeAccess};
 use loadgen_record::{Readback, StageSample};
 use loadgen_scenario::{Distance, Stage, Target};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
@@ -90,8 +88,7 @@ pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running
 /// Delays each direction of each link by half of its round trip.
 async fn move_apart(cluster: &dyn Cluster, distance: &Distance) -> Result<(), DriverError> {
     for ((from, to), round_trip) in distance.round_trips() {
-        let way = Quality { delay: round_trip / 2, ..Quality::HARMLESS };
-        cluster.change_links(&[(from, to), (to, from)], &|shape| shape.worsen(way)).await?;
+        cluster.change_links(&[(from, to), (to, from)], &|shape| shape.distance = round_trip / 2).await?;
     }
     Ok(())
 }

@@ -44,7 +44,7 @@ where
     Q: Serialize + 'static,
     A: DeserializeOwned + Send + 'static,
 {
-    /// Waits up to `timeout` after `asked` until any attempt succeeds, or the latest one fails.
+    /// Waits up to `timeout` after `asked` until any attempt gets an answer, or the latest one ends.
     async fn open(
         &mut self,
         (network, link): (&Arc<dyn Network>, Link),
@@ -68,10 +68,13 @@ where
         }
         let until = asked + timeout;
         while let Ok(Some(Ok((number, opened)))) = timeout_at(until, self.opening.join_next()).await {
-            if opened.is_ok() || number == self.latest.0 {
+            if number == self.latest.0 {
                 self.latest.1 = None;
-                return opened;
+            } else if matches!(opened, Err(CallError::Connect { source: WireError::Silent(_), .. })) {
+                continue;
             }
+            // The error of an earlier attempt counts: at a distance, no other comes in time.
+            return opened;
         }
         Err(CallError::Connect { address: address.to_owned(), source: WireError::Silent(timeout) })
     }

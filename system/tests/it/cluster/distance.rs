@@ -72,6 +72,8 @@ async fn a_distant_client_connects_and_is_answered_by_any_node() {
     let (cluster, _, _) = apart(400).await;
     let far = Client::new(cluster.wires.of(0), vec![member(2).client], 1).unwrap();
     assert_eq!(far.node(&member(3).client).status(TIMEOUT).await.unwrap().node, 3);
+    let wrong_port = far.node(&member(3).cluster).status(TIMEOUT).await.unwrap_err().to_string();
+    assert!(wrong_port.contains("is this the right address?"), "{wrong_port}");
     let ben = join(&far, "ben").await;
     ben.list(name("ben"), None).deadline(soon()).await.unwrap();
 }

@@ -141,10 +141,32 @@ async fn a_retry_after_the_upgrade_spends_no_second_view() {
 async fn a_cluster_is_recovered_from_one_old_folder() {
     let release = Release::revive(FIRST);
     let mut cluster = release.cluster("three");
-    let survivor = Survivor::open(1, Arc::new(Folder::create(cluster.data(1)).unwrap())).unwrap();
-    survivor.recover(DiskId::new(1, 1)).unwrap();
+    let data = cluster.data(1);
+    let open = || Survivor::open(1, Arc::new(Folder::create(&data).unwrap()));
+    let before = files(&data);
+    let refused = open().err().unwrap().to_string();
+    assert!(refused.contains("start the node once"), "{refused}");
+    assert_eq!(files(&data), before);
+    cluster.start(&[1]).await;
+    cluster.stop().await;
+    open().unwrap().recover(DiskId::new(1, 1)).unwrap();
     cluster.start(&[1]).await;
     assert_eq!(cluster.views_left("ben").await, 9);
+}
+
+#[test_support::simulated]
+async fn a_folder_that_never_had_an_entry_founds_a_cluster_and_starts_again() {
+    let release = Release::revive(FIRST);
+    let mut cluster = release.cluster("one");
+    let mut log = OldLog::read(&cluster.data(1));
+    log.0.truncate(1);
+    assert!(log.0[0].iter().all(|record| record[8] != ENTRY));
+    log.write(&cluster.data(1));
+    for _ in 0..2 {
+        cluster.start(&[1]).await;
+        cluster.hash().await;
+        cluster.stop().await;
+    }
 }
 
 #[test_support::simulated]

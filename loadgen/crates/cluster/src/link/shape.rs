@@ -13,6 +13,8 @@ pub struct Shape {
     pub resets: u32,
     /// The effects of faults that do not cut the link. [`Shape::quality`] combines them.
     pub qualities: Vec<Quality>,
+    /// The delay without any fault.
+    pub distance: Duration,
 }
 
 impl Shape {
@@ -24,6 +26,11 @@ impl Shape {
     /// Whether connections are reset, even if another fault cuts the link silently.
     pub fn is_reset(&self) -> bool {
         self.resets > 0
+    }
+
+    /// The longest time that the distance adds to opening a connection: three round trips.
+    pub fn opening_delay(&self) -> Duration {
+        6 * self.distance
     }
 
     /// Adds the effects of a fault.
@@ -40,7 +47,9 @@ impl Shape {
 
     /// The combined quality, as if data passed through all of them one after the other.
     pub fn quality(&self) -> Quality {
-        self.qualities.iter().fold(Quality::default(), |all, one| all.and(one))
+        self.qualities
+            .iter()
+            .fold(Quality { delay: self.distance, ..Quality::HARMLESS }, |all, one| all.and(one))
     }
 }
 

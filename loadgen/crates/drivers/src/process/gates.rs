@@ -102,7 +102,11 @@ impl Gates {
     pub(super) async fn comes_through(&self, from: NodeId, to: NodeId) -> Option<Duration> {
         let address = self.cluster.get(&to)?;
         let began = Instant::now();
-        let answer = timeout(PROBE_TIMEOUT, ask(from, *address, self.greeting)).await;
+        let answer = timeout(
+            PROBE_TIMEOUT + self.links().shape((from, to)).opening_delay(),
+            ask(from, *address, self.greeting),
+        )
+        .await;
         matches!(answer, Ok(Ok(_))).then(|| began.elapsed())
     }
 }

@@ -148,7 +148,7 @@ impl LinkControl for SimulatedCluster {
         Box::pin(async move {
             let member = self.members.iter().find(|member| member.id == to);
             let member = member.ok_or(LocalError::UnknownNode { node: to })?;
-            Ok(says_hello(&self.network.of(from), &member.cluster).await)
+            Ok(says_hello(&self.network.of(from), &member.cluster, &self.shape((from, to))).await)
         })
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn open(
         io::ErrorKind::InvalidData => OpenError::OtherVersion(error.to_string()),
         _ => OpenError::Log(error),
     })?;
-    legacy::upgrade(&*disk, &segments, fresh)?;
+    legacy::upgrade(&*disk, &segments, Some(fresh))?;
     let machine = Machine::open(disk, stages.clone(), alarms)?;
     let (log, closed) = LogStore::open(segments, fresh, stages)?;
     Ok((log, closed, machine))

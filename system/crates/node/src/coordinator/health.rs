@@ -23,8 +23,8 @@ use crate::pool::Pool;
 
 /// The interval at which nodes measure themselves and ask each other.
 const PERIOD: Duration = Duration::from_millis(250);
-/// Time limit for an answer. It is not longer than the interval, so that a silent node does not delay the
-/// next round.
+/// Time limit for an answer, in addition to a round trip. It is not longer than the interval, so that a silent node does
+/// not delay the next round.
 const TIMEOUT: Duration = PERIOD;
 
 /// The latest measurements of this node and the others, and the policy that chooses a worker by them.
@@ -121,12 +121,13 @@ pub(crate) async fn ask_others(
     loop {
         ticks.tick().await;
         let others = consensus.members().into_iter().filter(|member| member.id != id);
+        let timeout = TIMEOUT + consensus.round_trip();
         let asking = others.map(|member| {
             let (links, health) = (&links, &health);
             async move {
                 let asked = health.started.elapsed();
                 let answer =
-                    links.ask(&member.client, &Asked::unauthenticated(Request::Status), TIMEOUT).await;
+                    links.ask(&member.client, &Asked::unauthenticated(Request::Status), timeout).await;
                 let took = answer.is_ok().then(|| health.started.elapsed() - asked);
                 match answer {
                     // A node that knows no leader cannot record a sealed image, so it must not be chosen.

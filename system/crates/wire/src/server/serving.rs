@@ -71,7 +71,13 @@ pub(super) async fn serve_stream<S: Service>(
     };
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let connection = NEXT.fetch_add(1, Ordering::Relaxed);
-    let caller = Caller { address, standing, connection, conduct: slot.conduct() };
+    let caller = Caller {
+        address,
+        standing,
+        connection,
+        protocol: frames.codec().protocol(),
+        conduct: slot.conduct(),
+    };
     if matches!(standing, Standing::Operator | Standing::Node) {
         caller.vouch();
     }

@@ -211,7 +211,7 @@ impl Effect for Worse {
     fn verify_healed<'a>(&'a self, cluster: &'a dyn Cluster, healthy: Healthy<'a>) -> FaultFuture<'a> {
         let delay = self.quality.delay.max(BUSY);
         let good = move |Probe { link: (from, to), took }: Probe| match took {
-            Some(took) if took < delay => Ok(()),
+            Some(took) if took < delay + cluster.shape((from, to)).opening_delay() => Ok(()),
             Some(took) => Err(FaultError::StillSlow { from, to, took }),
             None => Err(FaultError::StillCut { from, to }),
         };

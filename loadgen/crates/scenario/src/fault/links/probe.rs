@@ -97,7 +97,7 @@ pub(crate) async fn until(
 fn is_undisturbed(cluster: &dyn Cluster, (from, to): DirectedLink, healthy: Healthy<'_>) -> bool {
     let is_undisturbed = |link: DirectedLink| {
         let shape = cluster.shape(link);
-        !shape.is_cut() && shape.quality() == Quality::HARMLESS
+        !shape.is_cut() && shape.qualities.iter().all(|quality| *quality == Quality::HARMLESS)
     };
     healthy(from) && healthy(to) && is_undisturbed((from, to)) && is_undisturbed((to, from))
 }

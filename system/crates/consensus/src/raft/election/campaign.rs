@@ -17,8 +17,11 @@ use crate::{
     raft::{
         Consensus,
         network::message::ClusterAnswer,
-        tracking::suspicion::{
-            Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, election_timeout, until_next_try,
+        tracking::{
+            round_trip::RoundTrip,
+            suspicion::{
+                Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, election_timeout, until_next_try,
+            },
         },
         types::{TypeConfig, Vote},
     },
@@ -32,6 +35,8 @@ struct Situation {
     /// This node's position among the possible candidates, and their number.
     rank: u32,
     ranks: u32,
+    /// To the most distant of them. The leader and the learners have no part in the election.
+    round_trip: RoundTrip,
 }
 
 impl Consensus {
@@ -73,7 +78,7 @@ impl Consensus {
             };
             let silence = attention.look(heard.max(Some(since)), now);
             let alone = situation.ranks == 1 && situation.leader.is_none();
-            let (pace, round_trip) = (self.slowest_pace(now), self.round_trip());
+            let (pace, round_trip) = (self.slowest_pace(now), situation.round_trip);
             let timeout = match situation.leader {
                 Some(_) => self.lease,
                 // The votes, and then the first message of the winner.
@@ -139,7 +144,14 @@ impl Consensus {
         let candidates: Vec<_> =
             metrics.membership_config.voter_ids().filter(|voter| Some(*voter) != leader).collect();
         let rank = candidates.iter().position(|voter| *voter == own)?;
-        Some(Situation { vote: metrics.vote, leader, rank: rank as u32, ranks: candidates.len() as u32 })
+        let round_trip = self.contacts.evidence(|evidence| evidence.round_trip_among(&candidates));
+        Some(Situation {
+            vote: metrics.vote,
+            leader,
+            rank: rank as u32,
+            ranks: candidates.len() as u32,
+            round_trip,
+        })
     }
 
     /// Starts a Pre-Vote. If a majority would vote for this node, openraft holds the election.

@@ -37,8 +37,12 @@ const OLD_LOG: u8 = 6;
 const OLD_SNAPSHOT: u8 = 4;
 
 /// Refuses versions that this program does not read, and migrates older ones. The log is not opened yet. An old log
-/// without any record gets the disk number `fresh`.
-pub(super) fn upgrade(disk: &dyn Disk, segments: &Arc<dyn Segments>, fresh: DiskId) -> Result<(), OpenError> {
+/// without any record gets the disk number `fresh`. Without such a number, older versions are refused as well.
+pub(super) fn upgrade(
+    disk: &dyn Disk,
+    segments: &Arc<dyn Segments>,
+    fresh: Option<DiskId>,
+) -> Result<(), OpenError> {
     let (mut old, mut others) = (Vec::new(), Vec::new());
     for number in segments.list().map_err(OpenError::Log)? {
         let file = segments.open(number).map_err(OpenError::Log)?;
@@ -69,6 +73,10 @@ pub(super) fn upgrade(disk: &dyn Disk, segments: &Arc<dyn Segments>, fresh: Disk
         return if others.is_empty() { mixed("the log") } else { Ok(()) };
     }
 
+    let Some(fresh) = fresh else {
+        let advice = "start the node once and stop it, which migrates the folder";
+        return Err(OpenError::OtherVersion(format!("its log has version {OLD_LOG}: {advice}")));
+    };
     let log = Log::read(&**segments, &old)?;
     let snapshot = file.map(|file| Snapshot::read(&*file)).transpose()?.unwrap_or_default();
     let migration = Migration::plan(log, snapshot, fresh).map_err(OpenError::Damaged)?;

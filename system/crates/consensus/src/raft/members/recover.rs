@@ -125,7 +125,8 @@ impl Survivor {
         if segments.list().map_err(RecoverError::Io)?.is_empty() {
             return Err(RecoverError::Empty);
         }
-        legacy::upgrade(&*disk, &segments, DiskId::default())?;
+        // Opening must change nothing, and a migration cannot be undone.
+        legacy::upgrade(&*disk, &segments, None)?;
         let (_, mut machine) = SnapshotStore::open(disk).map_err(OpenError::from)?;
         let journal = Journal::open(segments, DiskId::default(), SEGMENT).map_err(OpenError::from)?;
         let state = journal.state();
@@ -229,8 +230,10 @@ fn apply(machine: &mut MachineState, entry: Entry) -> io::Result<()> {
                 FirstDirectory::apply_late(&machine.directory, commands).map_err(io::Error::other)?;
         }
         EntryPayload::Normal(proposal) => {
+            let command = proposal.command().map_err(io::Error::other)?;
+            command.action.check_supported().map_err(io::Error::other)?;
             // Nobody waits for the answer.
-            let _ = machine.directory.apply(proposal.command().map_err(io::Error::other)?);
+            let _ = machine.directory.apply(command);
         }
         EntryPayload::Membership(members) => {
             machine.membership = StoredMembership::new(Some(entry.log_id), members);

@@ -37,7 +37,7 @@ use crate::raft::{
 /// died.
 pub(crate) const HOLD: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(300);
-/// Time limits for opening a connection, in turn. The short one soon tries again after a network failure, and the long
+/// Time limits for opening a connection, in turn, in addition to three round trips of the last one. The short one soon tries again after a network failure, and the long
 /// one reaches any distance.
 const OPEN_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// The pause after a failed connection attempt. It doubles up to [`PAUSE_MAX`].
@@ -218,11 +218,11 @@ impl Contacts {
 
     /// Keeps a connection to one member. Never returns.
     pub(crate) async fn keep(self, id: NodeId, record: MemberRecord) {
-        let (mut pause, mut failures) = (PAUSE_MIN, 0);
+        let (mut pause, mut failures, mut round_trip) = (PAUSE_MIN, 0, Duration::ZERO);
         loop {
             let address = &record.member.cluster;
-            match Connection::open(&*self.network, address, Link::Cluster, OPEN_TIMEOUTS[failures % 2]).await
-            {
+            let limit = OPEN_TIMEOUTS[failures % 2] + 3 * round_trip;
+            match Connection::open(&*self.network, address, Link::Cluster, limit).await {
                 Ok(connection) => {
                     if self.evidence.lock().reach(id) {
                         veil_env::info!(node = id, "reached again");
@@ -230,6 +230,7 @@ impl Contacts {
                     let _listed = Listed::enter(&self, id, &record, &connection);
                     (pause, failures) = (PAUSE_MIN, 0);
                     self.hold(id, &record, &connection).await;
+                    round_trip = connection.round_trip();
                     // Reconnect without a pause: the question is whether the node still accepts connections.
                 }
                 Err(error) => {

@@ -15,6 +15,7 @@ pub(crate) struct RoundTrip {
 impl RoundTrip {
     /// The estimate after one more measurement.
     pub(crate) fn after(known: Option<Self>, measured: Duration) -> Self {
+        let measured = measured.min(LONGEST);
         match known {
             None => Self { smoothed: measured, variation: measured / 2 },
             Some(Self { smoothed, variation }) => Self {

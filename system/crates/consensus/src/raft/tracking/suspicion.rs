@@ -138,6 +138,11 @@ impl Evidence {
         self.round_trips.values().copied().max().unwrap_or_default()
     }
 
+    /// The same among some nodes.
+    pub(crate) fn round_trip_among(&self, nodes: &[NodeId]) -> RoundTrip {
+        nodes.iter().filter_map(|node| self.round_trips.get(node)).copied().max().unwrap_or_default()
+    }
+
     /// The latest time such that a majority of `voters` has answered at or after it. `own` counts as
     /// answering now.
     pub(crate) fn heard_majority(&self, own: NodeId, voters: &[NodeId], now: Instant) -> Option<Instant> {

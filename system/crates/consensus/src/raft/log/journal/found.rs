@@ -69,7 +69,7 @@ impl Found {
         let purged = self.state.purged.map(|log_id| log_id.index);
         let begins = self.index.bounds().map(|(first, _)| first).or(self.state.last.map(|last| last + 1));
         match begins {
-            Some(index) if *first > 1 && purged.is_none_or(|purged| index > purged + 1) => {
+            Some(index) if *first > 1 && index > purged.map_or(0, |purged| purged + 1) => {
                 Err(Damage::Gap { index }.into())
             }
             _ => Ok(()),
