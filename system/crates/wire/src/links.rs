@@ -30,11 +30,13 @@ const OPEN_LIMIT: Duration = Duration::from_secs(5);
 /// A place for one connection. If it is empty, the first caller opens a connection while the others wait.
 type Slot<Q, A> = tokio::sync::Mutex<SlotState<Q, A>>;
 
+type Opened<Q, A> = Result<Connection<Q, A>, CallError>;
+
 struct SlotState<Q, A> {
     connection: Option<Connection<Q, A>>,
     failed: Option<(Instant, String)>,
     /// Attempts to open it, each with its number. A new one begins beside the others, because these may have been lost.
-    opening: JoinSet<(u64, Result<Connection<Q, A>, CallError>)>,
+    opening: JoinSet<(u64, Opened<Q, A>)>,
     /// The number of the latest attempt, and when it began if it is still going on.
     latest: (u64, Option<Instant>),
 }

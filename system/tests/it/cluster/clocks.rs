@@ -19,6 +19,7 @@ use veil::{
 use super::{
     harness::{
         Cluster, TIMEOUT, Writer, alarmed, join, key, leader, name, register, soon, steady, timed_out,
+        until_risen,
     },
     photo,
 };
@@ -158,6 +159,7 @@ async fn a_client_whose_clock_is_wrong_is_told_so_at_once_and_nothing_is_logged(
     let client = cluster.client();
     register(&client, "anna", soon()).await.unwrap();
     let leads = leader(&client).await;
+    until_risen(&client, leads).await;
     let log = async || client.node(&cluster.members[&leads].client).status(TIMEOUT).await.unwrap().last_log;
     let before = log().await;
     for ahead_ms in [YEAR_MS, -YEAR_MS] {

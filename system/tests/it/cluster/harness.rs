@@ -14,7 +14,7 @@ use tokio::{task::JoinHandle, time::Instant};
 use veil::{
     alarm::Alarm,
     client::{Client, ClientError, Credential, NewSession},
-    directory::Quotas,
+    directory::{CLUSTER_VERSIONS, Quotas},
     env::{
         Entropy, UnixClock,
         disk::{Disk, Folder, SlowDisk},
@@ -227,6 +227,18 @@ impl Cluster {
             }
         }
     }
+}
+
+/// Waits until a node has the newest cluster version. The entry that raises it is the last that nobody has asked for.
+pub async fn until_risen(client: &Client, id: u64) {
+    let risen = async {
+        while client.node(&member(id).client).versions(TIMEOUT).await.unwrap().cluster
+            < CLUSTER_VERSIONS.newest
+        {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout_at(soon(), risen).await.unwrap();
 }
 
 /// The addresses of node `id`.

@@ -19,7 +19,7 @@ use veil::{
 };
 
 use super::{
-    harness::{Cluster, TIMEOUT, alarmed, join, leader, log_in, name, soon, timed_out},
+    harness::{Cluster, TIMEOUT, alarmed, join, leader, log_in, name, soon, timed_out, until_risen},
     photo,
 };
 
@@ -276,6 +276,7 @@ async fn what_is_wrapped_under_keys_of_another_cluster_is_refused_and_nothing_is
     from.operator().check_keys(1, &keys).deadline(soon()).await.unwrap();
     from.operator().check_keys(1, &[]).deadline(soon()).await.unwrap();
 
+    until_risen(&to, leader(&to).await).await;
     let address = &ours.members[&leader(&to).await].client;
     let before = to.node(address).hash(TIMEOUT).await.unwrap();
     let refused = |refused: ClientError| {

@@ -9,7 +9,7 @@ use veil::{
     types::ImageId,
 };
 
-use super::harness::{Cluster, join, leader, name, soon, steady};
+use super::harness::{Cluster, join, leader, name, soon, steady, until_risen};
 
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -36,6 +36,7 @@ async fn peers_come_go_and_crash_and_the_log_does_not_grow() {
     let cluster = Cluster::start(3, steady()).await;
     let client = cluster.client();
     let (anna, ben) = (join(&client, "anna").await, join(&client, "ben").await);
+    until_risen(&client, leader(&client).await).await;
     let address = &cluster.members[&leader(&client).await].client;
     let before = client.node(address).status(soon() - tokio::time::Instant::now()).await.unwrap().last_log;
 

@@ -3,24 +3,15 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use veil::{client::Client, directory::CLUSTER_VERSIONS, node::RaftConfig};
+use veil::{client::Client, node::RaftConfig};
 
-use super::harness::{Cluster, TIMEOUT, member, register_many, soon};
+use super::harness::{Cluster, TIMEOUT, member, register_many, until_risen};
 
 /// Far longer than the leader takes to raise the version.
 const LONG: Duration = Duration::from_secs(5);
 
 async fn version_at(client: &Client, id: u64) -> u16 {
     client.node(&member(id).client).versions(TIMEOUT).await.unwrap().cluster
-}
-
-async fn until_risen(client: &Client, id: u64) {
-    let risen = async {
-        while version_at(client, id).await < CLUSTER_VERSIONS.newest {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout_at(soon(), risen).await.unwrap();
 }
 
 #[test_support::simulated]

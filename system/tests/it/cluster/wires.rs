@@ -97,7 +97,7 @@ impl Wires {
                 let _ = sender.send((due, bytes[..length].to_vec())).await;
             }
             drop(sender);
-            pending().await
+            pending::<()>().await;
         };
         let writing = async {
             while let Some((due, bytes)) = under_way.recv().await {

@@ -97,7 +97,7 @@ async fn a_node_answers_a_recorded_client_as_the_recorded_node_did() {
         ) {
             // Keys and times differ.
             (Ok(reply), Ok(expected)) => {
-                assert_eq!(discriminant(&reply), discriminant(&expected), "{asked:?}")
+                assert_eq!(discriminant(&reply), discriminant(&expected), "{asked:?}");
             }
             (answer, expected) => assert_eq!(answer, expected, "{asked:?}"),
         }

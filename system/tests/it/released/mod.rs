@@ -150,6 +150,16 @@ impl Cluster {
 
     /// The hash of the directory, which is the same on all running nodes once they have applied all that is committed.
     async fn hash(&self) -> [u8; 32] {
+        let first = self.client.node(&self.client.nodes()[0]);
+        // The cluster version is part of it, and rises by itself if all members run.
+        while self.nodes.len() == self.client.nodes().len()
+            && !first
+                .versions(TIMEOUT)
+                .await
+                .is_ok_and(|it| it.cluster >= veil::directory::CLUSTER_VERSIONS.newest)
+        {
+            sleep(Duration::from_millis(20)).await;
+        }
         let (committed, _) =
             self.client.operator().dump(DumpCursor::Settings).timeout(TIMEOUT).await.unwrap();
         let mut hashes = Vec::new();

@@ -208,7 +208,8 @@ async fn lengths_that_nobody_can_have_meant_end_their_own_connection() {
         stream.flush().await.unwrap();
         let mut rest = Vec::new();
         let _ = stream.read_to_end(&mut rest).await;
-        assert!(rest.len() <= 10, "{} bytes came back", rest.len());
+        // The hello, with its length.
+        assert!(rest.len() <= 12, "{} bytes came back", rest.len());
 
         // Inside a value: an original of 2^46 bytes.
         let mut frames = greeted(&scene, node).await;

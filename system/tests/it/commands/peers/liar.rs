@@ -33,7 +33,7 @@ pub struct Lie {
     other_signer: bool,
     /// Changes the manifest before it is signed.
     describe: fn(&mut Manifest),
-    /// Changes the content of a frame. The first one is the hello, the second one the answer. Then the pieces follow.
+    /// Changes the content of a frame. The hello, the versions and the answer come first. Then the pieces follow.
     change: fn(usize, &mut Vec<u8>),
 }
 
@@ -44,7 +44,7 @@ pub const LIES: &[Lie] = &[
     Lie {
         told: "it sent wrong bytes in piece 1",
         change: |number, frame| {
-            if number == 3 {
+            if number == 4 {
                 frame[9] ^= 1;
             }
         },
@@ -53,7 +53,7 @@ pub const LIES: &[Lie] = &[
     Lie {
         told: "it sent 16385 bytes as piece 1, expected 16384",
         change: |number, frame| {
-            if number == 3 {
+            if number == 4 {
                 frame.push(0);
             }
         },
@@ -62,7 +62,7 @@ pub const LIES: &[Lie] = &[
     Lie {
         told: "a frame of 300000 bytes, the limit is 270336",
         change: |number, frame| {
-            if number == 3 {
+            if number == 4 {
                 frame.resize(300_000, 0);
             }
         },
@@ -75,7 +75,7 @@ pub const LIES: &[Lie] = &[
     Lie {
         told: "malformed frame",
         change: |number, frame| {
-            if number == 1 {
+            if number == 2 {
                 *frame = vec![9];
             }
         },
@@ -172,7 +172,7 @@ async fn tell(stream: TcpStream, lie: Lie, key: KeyPair, holding: Holding) -> Op
             let mut frame = vec![0; from_honest.read_u32().await.ok()? as usize];
             from_honest.read_exact(&mut frame).await.ok()?;
             // After the kind of answer.
-            if number == 1 && frame[1..].starts_with(&honest_manifest) {
+            if number == 2 && frame[1..].starts_with(&honest_manifest) {
                 drop(frame.splice(1..=honest_manifest.len(), manifest.iter().copied()));
             }
             (lie.change)(number, &mut frame);
