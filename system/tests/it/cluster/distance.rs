@@ -9,15 +9,17 @@ use veil::{
     node::RaftConfig,
 };
 
-use super::harness::{Cluster, TIMEOUT, join, leader, member, name, register, soon};
+use super::harness::{Cluster, TIMEOUT, join, leader, member, name, register, register_many, soon};
 
 const DISTANCES_MS: [u64; 4] = [20, 80, 200, 400];
 /// What a write takes on the simulated clock apart from the network: a few syncs.
 const SYNCS: Duration = Duration::from_millis(25);
 
-/// Three nodes that have always been this far apart, and a user who is near all of them.
+/// Three nodes that are this far apart, and a user who is near all of them. The log is not short, because a new leader
+/// searches it for what the others have.
 async fn apart(round_trip_ms: u64) -> (Cluster, Client, Duration) {
     let cluster = Cluster::start(3, RaftConfig::default()).await;
+    register_many(&cluster, &cluster.client(), 0..300).await;
     let round_trip = Duration::from_millis(round_trip_ms);
     cluster.wires.set_round_trip(round_trip);
     for (from, to) in (1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))) {

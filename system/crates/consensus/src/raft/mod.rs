@@ -46,7 +46,9 @@ use self::{
         retention::{FirstKept, Retention, Transfers},
     },
     machine::{Machine, Raft},
-    network::{MemberNetwork, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts},
+    network::{
+        MemberNetwork, appending::VoterLogs, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts,
+    },
     opening::{check_consistent, open},
     requests::read_index::IndexQueue,
     tracking::{age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence},
@@ -167,6 +169,7 @@ impl Consensus {
             network: network.clone(),
             contacts: contacts.clone(),
             ballots: ballots.clone(),
+            voter_logs: VoterLogs::default(),
             stages: stages.clone(),
             snapshots: machine.snapshots().clone(),
             alarms: alarms.clone(),

@@ -2,7 +2,7 @@
 //! and snapshots, so that a long transfer never delays a heartbeat.
 
 pub(super) mod answering;
-mod appending;
+pub(super) mod appending;
 pub(super) mod arriving;
 pub(crate) mod ballots;
 pub(super) mod contacts;
@@ -38,7 +38,7 @@ use veil_wire::{
 };
 
 use self::{
-    appending::{Appended, Appending},
+    appending::{Appended, Appending, VoterLogs},
     ballots::Ballots,
     contacts::{ClusterConnection, Contacts},
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
@@ -64,6 +64,7 @@ pub(super) struct MemberNetwork {
     pub(super) network: Arc<dyn Network>,
     pub(super) contacts: Contacts,
     pub(super) ballots: Ballots,
+    pub(super) voter_logs: VoterLogs,
     pub(super) stages: Stages,
     pub(super) snapshots: Arc<SnapshotStore>,
     pub(super) alarms: Alarms,
@@ -83,6 +84,7 @@ impl RaftNetworkFactory<TypeConfig> for MemberNetwork {
             network: self.network.clone(),
             contacts: self.contacts.clone(),
             ballots: self.ballots.clone(),
+            voter_logs: self.voter_logs.clone(),
             stages: self.stages.clone(),
             snapshots: self.snapshots.clone(),
             alarms: self.alarms.clone(),
@@ -107,6 +109,7 @@ pub(super) struct MemberLink {
     network: Arc<dyn Network>,
     contacts: Contacts,
     ballots: Ballots,
+    voter_logs: VoterLogs,
     stages: Stages,
     snapshots: Arc<SnapshotStore>,
     alarms: Alarms,
@@ -346,8 +349,14 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         request: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let term = request.vote.leader_id.term;
         match self.solicit(RaftMessage::Vote(request), LONGEST_ELECTION).await? {
-            ClusterAnswer::Vote(answer) => Ok(answer),
+            ClusterAnswer::Vote(answer) => {
+                if let Some(last) = answer.last_log_id.filter(|_| answer.vote_granted) {
+                    self.voter_logs.note(self.target, term, last);
+                }
+                Ok(answer)
+            }
             answer => Err(unexpected(&answer)),
         }
     }

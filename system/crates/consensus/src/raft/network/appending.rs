@@ -1,6 +1,11 @@
 //! Sends several append requests without waiting for each answer.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    future::ready,
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
@@ -11,7 +16,9 @@ use openraft::{
     errors::Unreachable,
     raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
 };
+use parking_lot::Mutex;
 use tokio::time::Instant;
+use veil_types::NodeId;
 use veil_wire::connection::CallError;
 
 use super::{
@@ -34,6 +41,30 @@ const MAX_APPENDS: usize = 32;
 
 /// The result of an append request.
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
+
+/// For each node that voted for this one, the term of the vote and the last entry that it had then.
+///
+/// A new leader finds the end of each follower's log by a binary search, with a round trip for each step. The votes answer
+/// most steps. That commits nothing: only an entry of the leader's own term does, and no voter had one.
+#[derive(Clone, Default)]
+pub(in crate::raft) struct VoterLogs(Arc<Mutex<BTreeMap<NodeId, (u64, LogId)>>>);
+
+impl VoterLogs {
+    pub(super) fn note(&self, voter: NodeId, term: u64, last: LogId) {
+        self.0.lock().insert(voter, (term, last));
+    }
+
+    /// Whether the voter had `entry`, and so all entries before it. Those of one term come from one leader, in order.
+    fn had(&self, voter: NodeId, term: u64, entry: LogId) -> bool {
+        self.0.lock().get(&voter).is_some_and(|(voted_in, last)| {
+            *voted_in == term && entry.leader_id == last.leader_id && entry.index <= last.index
+        })
+    }
+
+    fn forget(&self, voter: NodeId) {
+        self.0.lock().remove(&voter);
+    }
+}
 
 /// Append requests, some of them in flight.
 pub(super) struct Appending<'a, S> {
@@ -107,6 +138,14 @@ where
             let reason = format!("entry {first} is not kept any longer: the node gets a snapshot");
             return Err(Unreachable::from_string(reason).into());
         }
+        let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
+        let term = request.vote.leader_id.term;
+        if brings && end.is_some_and(|end| self.link.voter_logs.had(self.link.target, term, end)) {
+            let answer = Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)));
+            self.asked.push_back(ready(Answered { before, end, term, took: None, answer }).boxed());
+            self.ends.push_back(end);
+            return Ok(());
+        }
         if brings {
             self.link.announce(&request);
         }
@@ -116,8 +155,6 @@ where
             false => self.link.own().cloned().ok_or_else(|| self.link.lost()),
         };
         let connection = connection.map_err(failed)?;
-        let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
-        let term = request.vote.leader_id.term;
         let probing = (!brings).then(|| self.link.keep_probing(connection.clone(), request.vote));
         let request = self.link.addressed(RaftMessage::Append(request));
         // Requests ahead of this one may use up their own limits first.
@@ -152,6 +189,10 @@ where
                 Err(unexpected(&ClusterAnswer::Append(answer)))
             }
             ClusterAnswer::Append(answer) => {
+                // The follower may have been restored from a copy since it voted.
+                if matches!(answer, AppendEntriesResponse::Conflict) {
+                    self.link.voter_logs.forget(self.link.target);
+                }
                 if let Some(took) = took {
                     self.link.stages.record(WriteStage::Replicate, took);
                 }

@@ -102,6 +102,7 @@ async fn leader_and_follower(connections: usize) -> Both {
         network,
         contacts,
         ballots: Ballots::new(Arc::new(())),
+        voter_logs: VoterLogs::default(),
         stages: Stages::new(),
         snapshots: Arc::new(snapshots),
         alarms: Alarms::default(),
