@@ -150,7 +150,9 @@ impl Effect for Alternating {
                 return Ok(());
             };
             let deadline = Instant::now() + TIMEOUT.max(self.period * PERIODS);
-            let (mut held_up, mut came_through) = (false, false);
+            // At a distance, no connection may open between two cuts. Then only the healing shows that the link works.
+            let is_too_far = cluster.shape((from, to)).opening_delay() >= self.period / 4;
+            let (mut held_up, mut came_through) = (false, is_too_far);
             while !(held_up && came_through) {
                 for probe in probe(cluster, [(from, to)]).await? {
                     came_through |= probe.took.is_some();
