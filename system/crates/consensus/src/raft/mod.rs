@@ -46,12 +46,13 @@ use self::{
         retention::{FirstKept, Retention, Transfers},
     },
     machine::{Machine, Raft},
-    network::{
-        MemberNetwork, appending::VoterLogs, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts,
-    },
+    network::{MemberNetwork, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts},
     opening::{check_consistent, open},
     requests::read_index::IndexQueue,
-    tracking::{age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence},
+    tracking::{
+        age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence,
+        voter_logs::VoterLogs,
+    },
     types::{Acting, Vote},
 };
 pub use self::{
@@ -87,6 +88,7 @@ pub struct Consensus {
     promises: Promises,
     clocks: Clocks,
     ballots: Ballots,
+    voter_logs: VoterLogs,
     stages: Stages,
     alarms: Alarms,
     lease: Duration,
@@ -139,6 +141,7 @@ impl Consensus {
     ) -> Result<Self, StartError> {
         let config = machine::config(&timing)?;
         let ballots = Ballots::new(tally);
+        let voter_logs = VoterLogs::default();
         let stages = Stages::new();
         let alarms = Alarms::default();
         let (measuring, warning) = (stages.clone(), alarms.clone());
@@ -169,7 +172,7 @@ impl Consensus {
             network: network.clone(),
             contacts: contacts.clone(),
             ballots: ballots.clone(),
-            voter_logs: VoterLogs::default(),
+            voter_logs: voter_logs.clone(),
             stages: stages.clone(),
             snapshots: machine.snapshots().clone(),
             alarms: alarms.clone(),
@@ -203,6 +206,7 @@ impl Consensus {
             promises,
             clocks,
             ballots,
+            voter_logs,
             stages,
             lease: timing.lease,
             heartbeat: timing.heartbeat,

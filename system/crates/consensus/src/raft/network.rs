@@ -2,7 +2,7 @@
 //! and snapshots, so that a long transfer never delays a heartbeat.
 
 pub(super) mod answering;
-pub(super) mod appending;
+mod appending;
 pub(super) mod arriving;
 pub(crate) mod ballots;
 pub(super) mod contacts;
@@ -38,7 +38,7 @@ use veil_wire::{
 };
 
 use self::{
-    appending::{Appended, Appending, VoterLogs},
+    appending::{Appended, Appending},
     ballots::Ballots,
     contacts::{ClusterConnection, Contacts},
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
@@ -47,7 +47,10 @@ use super::{
     error::Ending,
     log::retention::{FirstKept, Transfers},
     snapshot::{Snapshot, SnapshotData, SnapshotStore},
-    tracking::suspicion::{Evidence, election_timeout},
+    tracking::{
+        suspicion::{Evidence, election_timeout},
+        voter_logs::VoterLogs,
+    },
     types::{Acting, LONGEST_ELECTION, MemberRecord, TypeConfig, Vote},
 };
 use crate::Stages;
@@ -353,7 +356,7 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         match self.solicit(RaftMessage::Vote(request), LONGEST_ELECTION).await? {
             ClusterAnswer::Vote(answer) => {
                 if let Some(last) = answer.last_log_id.filter(|_| answer.vote_granted) {
-                    self.voter_logs.note(self.target, term, last);
+                    self.voter_logs.note(self.target, self.record.disk, term, last);
                 }
                 Ok(answer)
             }

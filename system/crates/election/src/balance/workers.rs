@@ -9,7 +9,7 @@ use veil_types::NodeId;
 
 use super::{Candidate, HealthSample, Policy, PolicyName};
 
-/// A node whose latest measurement is older gets no tasks.
+/// A node whose latest measurement is older gets no tasks. Two round trips are added.
 const STALE_AFTER: Duration = Duration::from_millis(800);
 /// How long a client may take to learn its worker and to send the image there. Only later measurements include the
 /// task.
@@ -34,12 +34,18 @@ struct Known {
 pub struct Workers {
     known: BTreeMap<NodeId, Known>,
     policy: Box<dyn Policy>,
+    stale_after: Duration,
 }
 
 impl Workers {
     /// Starts without any nodes.
     pub fn new(policy: PolicyName) -> Self {
-        Self { known: BTreeMap::new(), policy: policy.policy() }
+        Self { known: BTreeMap::new(), policy: policy.policy(), stale_after: STALE_AFTER }
+    }
+
+    /// Sets how far away the nodes are. A sample is a round trip old when it arrives, and the next one takes another.
+    pub fn set_round_trip(&mut self, round_trip: Duration) {
+        self.stale_after = STALE_AFTER + 2 * round_trip;
     }
 
     /// Stores the sample of a node, which was taken at `taken`, or later.
@@ -72,7 +78,7 @@ impl Workers {
 
     /// Whether a node has reported before, and is unreachable or silent now.
     pub fn is_lost(&self, node: NodeId, now: Duration) -> bool {
-        self.known.get(&node).is_some_and(|known| !known.is_fresh(now))
+        self.known.get(&node).is_some_and(|known| !known.is_fresh(now, self.stale_after))
     }
 
     /// Chooses a node with a recent sample, and counts the task that will be sent there. Nodes in `avoid` are only chosen
@@ -83,8 +89,11 @@ impl Workers {
         now: Duration,
         random: &mut dyn FnMut() -> u64,
     ) -> Option<NodeId> {
-        let fresh: Vec<Candidate> =
-            self.known.iter().filter_map(|(node, known)| known.candidate(*node, now)).collect();
+        let fresh: Vec<Candidate> = self
+            .known
+            .iter()
+            .filter_map(|(node, known)| known.candidate(*node, now, self.stale_after))
+            .collect();
         let others: Vec<Candidate> =
             fresh.iter().filter(|candidate| !avoid.contains(&candidate.node)).copied().collect();
         let node = self.policy.choose(if others.is_empty() { &fresh } else { &others }, random)?;
@@ -100,16 +109,16 @@ impl Known {
         now.saturating_sub(self.taken)
     }
 
-    fn is_fresh(&self, now: Duration) -> bool {
-        !self.unreachable && self.age(now) <= STALE_AFTER
+    fn is_fresh(&self, now: Duration, stale_after: Duration) -> bool {
+        !self.unreachable && self.age(now) <= stale_after
     }
 
     /// The node as a candidate, if the sample is recent enough.
-    fn candidate(&self, node: NodeId, now: Duration) -> Option<Candidate> {
-        self.is_fresh(now).then(|| Candidate {
+    fn candidate(&self, node: NodeId, now: Duration, stale_after: Duration) -> Option<Candidate> {
+        self.is_fresh(now, stale_after).then(|| Candidate {
             node,
             sample: self.sample,
-            trust: 1.0 - self.age(now).as_secs_f32() / STALE_AFTER.as_secs_f32(),
+            trust: 1.0 - self.age(now).as_secs_f32() / stale_after.as_secs_f32(),
             assigned: self.assigned.len() as u32,
             cpu_average: self.cpu_average,
         })

@@ -23,8 +23,8 @@ use crate::pool::Pool;
 
 /// The interval at which nodes measure themselves and ask each other.
 const PERIOD: Duration = Duration::from_millis(250);
-/// Time limit for an answer, in addition to a round trip. It is not longer than the interval, so that a silent node does
-/// not delay the next round.
+/// Time limit for an answer, in addition to a round trip. It is not longer than the interval, so that a silent node
+/// delays the next round by no more than that round trip.
 const TIMEOUT: Duration = PERIOD;
 
 /// The latest measurements of this node and the others, and the policy that chooses a worker by them.
@@ -121,7 +121,9 @@ pub(crate) async fn ask_others(
     loop {
         ticks.tick().await;
         let others = consensus.members().into_iter().filter(|member| member.id != id);
-        let timeout = TIMEOUT + consensus.round_trip();
+        let round_trip = consensus.round_trip();
+        health.workers.lock().set_round_trip(round_trip);
+        let timeout = TIMEOUT + round_trip;
         let asking = others.map(|member| {
             let (links, health) = (&links, &health);
             async move {

@@ -1,11 +1,6 @@
 //! Sends several append requests without waiting for each answer.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    future::ready,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, future::ready, time::Duration};
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
@@ -15,10 +10,9 @@ use futures_util::{
 use openraft::{
     errors::Unreachable,
     raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
+    type_config::TypeConfigExt as _,
 };
-use parking_lot::Mutex;
 use tokio::time::Instant;
-use veil_types::NodeId;
 use veil_wire::connection::CallError;
 
 use super::{
@@ -42,30 +36,6 @@ const MAX_APPENDS: usize = 32;
 /// The result of an append request.
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
 
-/// For each node that voted for this one, the term of the vote and the last entry that it had then.
-///
-/// A new leader finds the end of each follower's log by a binary search, with a round trip for each step. The votes answer
-/// most steps. That commits nothing: only an entry of the leader's own term does, and no voter had one.
-#[derive(Clone, Default)]
-pub(in crate::raft) struct VoterLogs(Arc<Mutex<BTreeMap<NodeId, (u64, LogId)>>>);
-
-impl VoterLogs {
-    pub(super) fn note(&self, voter: NodeId, term: u64, last: LogId) {
-        self.0.lock().insert(voter, (term, last));
-    }
-
-    /// Whether the voter had `entry`, and so all entries before it. Those of one term come from one leader, in order.
-    fn had(&self, voter: NodeId, term: u64, entry: LogId) -> bool {
-        self.0.lock().get(&voter).is_some_and(|(voted_in, last)| {
-            *voted_in == term && entry.leader_id == last.leader_id && entry.index <= last.index
-        })
-    }
-
-    fn forget(&self, voter: NodeId) {
-        self.0.lock().remove(&voter);
-    }
-}
-
 /// Append requests, some of them in flight.
 pub(super) struct Appending<'a, S> {
     link: &'a mut MemberLink,
@@ -84,7 +54,9 @@ struct Answered {
     term: u64,
     /// How long it took, if it contained entries.
     took: Option<Duration>,
-    /// The answer; `None` if it timed out.
+    /// False if the follower's vote has answered it.
+    sent: bool,
+    /// The answer; `None` if it timed out, or was not sent.
     answer: Option<Result<ClusterAnswer, CallError>>,
 }
 
@@ -140,9 +112,12 @@ where
         }
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let term = request.vote.leader_id.term;
-        if brings && end.is_some_and(|end| self.link.voter_logs.had(self.link.target, term, end)) {
-            let answer = Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)));
-            self.asked.push_back(ready(Answered { before, end, term, took: None, answer }).boxed());
+        let MemberLink { voter_logs, target, record, .. } = &*self.link;
+        if brings
+            && end.is_some_and(|end| voter_logs.answer(*target, record.disk, term, end, TypeConfig::now()))
+        {
+            let answered = Answered { before, end, term, took: None, sent: false, answer: None };
+            self.asked.push_back(ready(answered).boxed());
             self.ends.push_back(end);
             return Ok(());
         }
@@ -166,14 +141,21 @@ where
                 answer = tokio::time::timeout(timeout, connection.call(&request)) => answer.ok(),
                 Some(never) = OptionFuture::from(probing) => match never {},
             };
-            Answered { before, end, term, took: brings.then(|| sent.elapsed()), answer }
+            Answered { before, end, term, took: brings.then(|| sent.elapsed()), sent: true, answer }
         };
         self.asked.push_back(asked.boxed());
         self.ends.push_back(end);
         Ok(())
     }
 
-    fn settle(&mut self, Answered { before, end, term, took, answer }: Answered) -> Appended {
+    fn settle(&mut self, Answered { before, end, term, took, sent, answer }: Answered) -> Appended {
+        if !sent {
+            return Ok(Ok(end));
+        }
+        // The follower may be gone, or may have been restored from a copy since it voted.
+        if !matches!(answer, Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)))) {
+            self.link.voter_logs.forget(self.link.target);
+        }
         let Some(answer) = answer else { return Err(failed(self.link.lost())) };
         self.link.silent_since = None;
         if answer.is_ok() {
@@ -189,10 +171,6 @@ where
                 Err(unexpected(&ClusterAnswer::Append(answer)))
             }
             ClusterAnswer::Append(answer) => {
-                // The follower may have been restored from a copy since it voted.
-                if matches!(answer, AppendEntriesResponse::Conflict) {
-                    self.link.voter_logs.forget(self.link.target);
-                }
                 if let Some(took) = took {
                     self.link.stages.record(WriteStage::Replicate, took);
                 }

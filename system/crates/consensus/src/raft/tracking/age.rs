@@ -106,7 +106,9 @@ impl Consensus {
         let id = *self.raft.node_id();
         match metrics.membership_config.voter_ids().all(|voter| voter == id) {
             true => Some(Duration::ZERO),
-            false => metrics.last_quorum_acked.map(|at| at.elapsed()),
+            false => {
+                metrics.last_quorum_acked.filter(|at| self.voter_logs.is_real(**at)).map(|at| at.elapsed())
+            }
         }
     }
 }

@@ -5,3 +5,4 @@ pub(super) mod clocks;
 pub(crate) mod promise;
 pub(crate) mod round_trip;
 pub(super) mod suspicion;
+pub(super) mod voter_logs;

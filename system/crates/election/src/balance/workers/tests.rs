@@ -110,7 +110,7 @@ impl Worker {
 /// milliseconds that it takes at each node. The nodes are measured every 250 ms, and the coordinator learns the result
 /// after another 200 ms.
 fn longest_queue(policy: Box<dyn Policy>, every: usize, each: [u32; 3]) -> usize {
-    let mut workers = Workers { known: BTreeMap::new(), policy };
+    let mut workers = Workers { stale_after: STALE_AFTER, known: BTreeMap::new(), policy };
     let mut nodes = each.map(|each| (each, Worker::default()));
     let (mut measured, mut longest) = (Vec::new(), 0);
     for now in 0..10_000_u32 {
@@ -144,4 +144,14 @@ fn old_measurements_do_not_send_everything_to_one_node() {
         let spread = longest_queue(PolicyName::Health.policy(), every, each);
         assert!(herd > 60 && spread < 20, "{herd} tasks at a node, and {spread} by health");
     }
+}
+
+#[test]
+fn a_distant_worker_is_not_lost_between_two_samples() {
+    let (mut workers, round_trip) = (Workers::new(PolicyName::default()), Duration::from_millis(400));
+    workers.report(1, sample(0, 5.0, 0.0), NOW);
+    workers.set_round_trip(round_trip);
+    let limit = NOW + STALE_AFTER + 2 * round_trip;
+    assert_eq!(workers.assign(&[], limit - round_trip, &mut || 0), Some(1));
+    assert!(!workers.is_lost(1, limit) && workers.is_lost(1, limit + Duration::from_millis(1)));
 }
