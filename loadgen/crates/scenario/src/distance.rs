@@ -65,8 +65,12 @@ impl Distance {
         }
     }
 
-    /// Reads the name of a preset, or a table of round trips.
+    /// Reads the round trip between all nodes, the name of a preset, or a table of round trips.
     pub(crate) fn read(item: &Item, nodes: u32) -> Result<Self, Invalid> {
+        if item.string("").is_ok_and(|text| text.starts_with(|first: char| first.is_ascii_digit())) {
+            let between = round_trip(item)?;
+            return Ok(Self::of(nodes, |(from, _)| if from == OUTSIDE { Duration::ZERO } else { between }));
+        }
         if item.is_string() {
             let Some(sites) = item.choice(&PRESETS, &[])? else { return Ok(Self::Random) };
             return Ok(Self::of(nodes, |(from, to)| {
@@ -80,13 +84,7 @@ impl Distance {
         let section = item.section(&Keys { known: &known, later: &[] })?;
         let mut given = BTreeMap::new();
         for (key, item) in known.iter().filter_map(|key| Some((*key, section.get(key)?))) {
-            match item.duration()? {
-                round_trip if round_trip <= LONGEST => given.insert(key, round_trip),
-                _ => {
-                    return Err(item
-                        .invalid("is too long", format_args!("a round trip of at most {}", time(LONGEST))));
-                }
-            };
+            given.insert(key, round_trip(&item)?);
         }
         Ok(Self::of(nodes, |pair| {
             let all = if pair.0 == OUTSIDE { "clients" } else { "nodes" };
@@ -102,6 +100,13 @@ impl Distance {
             (Self::Random, _) => Some(quoted("random")),
             (Self::Fixed(_), pairs) => (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", "))),
         }
+    }
+}
+
+fn round_trip(item: &Item) -> Result<Duration, Invalid> {
+    match item.duration()? {
+        round_trip if round_trip <= LONGEST => Ok(round_trip),
+        _ => Err(item.invalid("is too long", format_args!("a round trip of at most {}", time(LONGEST)))),
     }
 }
 
@@ -139,6 +144,7 @@ mod tests {
             settled("{ nodes = '20ms', n1-n3 = '0ms', clients-n2 = '5ms' }").unwrap(),
             r#"{ clients-n2 = "5ms", n1-n2 = "20ms", n2-n3 = "20ms" }"#
         );
+        assert_eq!(settled("'80ms'").unwrap(), r#"{ n1-n2 = "80ms", n1-n3 = "80ms", n2-n3 = "80ms" }"#);
         assert!(settled("'random'").unwrap().contains("n1-n2"));
     }
 
