@@ -175,6 +175,9 @@ impl Nodes {
         let log = node.engine.log(&node.spec.name).await.unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<_> = log.lines().rev().take(LAST_WORDS).collect();
+        if lines.is_empty() {
+            return "it has ended without a message".to_owned();
+        }
         lines.into_iter().rev().collect::<Vec<_>>().join("\n")
     }
 
