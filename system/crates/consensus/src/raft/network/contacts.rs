@@ -32,13 +32,12 @@ use crate::raft::{
     types::{MemberRecord, ServerMetrics, Vote},
 };
 
-/// How often the other side is asked and how long it waits before it answers; and how much longer than
-/// two round trips the answer may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has
-/// died.
+/// How often the other side is asked and how long it waits before it answers; and how much longer than two round trips the
+/// answer may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has died.
 pub(crate) const HOLD: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(300);
-/// Time limits for opening a connection, in turn, in addition to three round trips of the last one. The short one soon tries again after a network failure, and the long
-/// one reaches any distance.
+/// Time limits for opening a connection, used in turn. Three round trips of the last connection are added. The short limit
+/// retries soon after a network failure, and the long one reaches a distant node that was not measured yet.
 const OPEN_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 /// The pause after a failed connection attempt. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(1);

@@ -242,9 +242,9 @@ pub(crate) fn ask_leader(
     })
 }
 
-/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight, or, if the nodes are distant,
-/// after [`SPACING`]. A round answers all requests
-/// that arrived before it began. Later ones may have to see later changes, so they need a later round.
+/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight, or, if the nodes are distant, after
+/// [`SPACING`]. A round answers all requests that arrived before it began. Later ones may have to see later changes, so they
+/// need a later round.
 fn in_rounds<F>(
     is_distant: impl Fn() -> bool + Send + 'static,
     round: impl Fn() -> F + Send + 'static,
