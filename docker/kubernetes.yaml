@@ -1,5 +1,5 @@
-# Load generators on Kubernetes for a cluster of Veil that exists: a Job with a pod for each. docs/hosts.md says how to use
-# it.
+# Load generators on Kubernetes for a cluster of Veil that exists: a Job with a pod for each. docs/testing/hosts.md says
+# how to use it.
 apiVersion: batch/v1
 kind: Job
 metadata:

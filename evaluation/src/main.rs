@@ -150,7 +150,7 @@ enum Command {
     },
     /// Judge whether a version is worse than another one: build both, and play runs of them in turns.
     ///
-    /// Ends as soon as the result is clear. docs/regression.md states the rule.
+    /// Ends as soon as the result is clear. docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
     /// Play a scenario in many simulated worlds, and stop at the first in which an invariant is broken.

@@ -26,7 +26,7 @@ const GROUPS: &[(&str, &[&str])] = &[
 
 /// The options of all commands that talk to a cluster.
 ///
-/// Without them, commands use the cluster that you have joined. `veil join` and docs/commands.md say more.
+/// Without them, commands use the cluster that you have joined. `veil join` and docs/sharing/command-line.md say more.
 #[derive(Debug, Args)]
 #[command(override_usage = "veil COMMAND [OPTIONS]")]
 pub(super) struct ConnectionArgs {

@@ -28,12 +28,15 @@ include!("fcad41b.rs");
 
 #[test]
 fn every_path_that_is_left_out_is_documented() {
-    let page = include_str!("../../../../docs/upgrading-rust.md");
+    let page = include_str!("../../../../docs/reference/upgrading-rust.md");
     let lines = include_str!("fcad41b-exceptions.txt").lines().filter(|line| !line.starts_with('#'));
     for path in lines.filter_map(|line| line.split_whitespace().next()) {
         let mut names = path.rsplit("::");
         let (member, owner) = (names.next().unwrap(), names.next().unwrap());
-        assert!(page.contains(&format!("{owner}::{member}`")), "docs/upgrading-rust.md lacks {path}");
+        assert!(
+            page.contains(&format!("{owner}::{member}`")),
+            "docs/reference/upgrading-rust.md lacks {path}"
+        );
     }
 }
 

@@ -61,7 +61,7 @@ fn the_policy_for_seals_is_named_as_in_the_documentation() {
     for policy in PolicyName::ALL {
         assert_eq!(with(policy.name()).unwrap().sealing.policy, policy);
         let row = format!("| `{}` |", policy.name());
-        assert!(include_str!("../../../../docs/workers.md").contains(&row), "{row} is missing");
+        assert!(include_str!("../../../../docs/internals/workers.md").contains(&row), "{row} is missing");
     }
     assert_eq!(load(GOOD).unwrap().sealing.policy, PolicyName::Health);
     let unknown = with("fastest").unwrap_err();

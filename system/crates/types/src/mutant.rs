@@ -14,8 +14,8 @@ macro_rules! invariant {
     };
 }
 
-/// Each bug has a name, the number of the invariant that it breaks (see `docs/evidence.md`), the conditions that reveal
-/// it (see `Needs`), and a description. Bugs that only cost time break no invariant.
+/// Each bug has a name, the number of the invariant that it breaks (see `docs/testing/evidence.md`), the conditions
+/// that reveal it (see `Needs`), and a description. Bugs that only cost time break no invariant.
 macro_rules! mutants {
     ($($name:ident breaks $invariant:tt, needs $needs:ident: $broken:literal;)*) => {
         /// A bug that can be planted.

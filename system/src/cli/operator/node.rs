@@ -17,7 +17,7 @@ pub(crate) struct ServeArgs {
     #[command(flatten)]
     node: NodeArgs,
     /// Keep the cluster version from rising above N, so that nodes can go back to an older program; see
-    /// docs/upgrading.md.
+    /// docs/operating/upgrading.md.
     #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
     max_cluster_version: Option<u16>,
 }
@@ -25,7 +25,7 @@ pub(crate) struct ServeArgs {
 /// The node to run.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// The configuration file; see docs/node-configuration.md.
+    /// The configuration file; see docs/reference/node-configuration.md.
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
 }

@@ -1,4 +1,4 @@
-//! Where the hidden bytes lie, in the picture and in its file. docs/sealed-image.md specifies it.
+//! Where the hidden bytes lie, in the picture and in its file. docs/internals/sealed-image.md specifies it.
 //!
 //! A **header**, two **slots** for the permission block, and the **body**, the ciphertext, in row order
 //! from the top. See [`Geometry`] for rows and bands.

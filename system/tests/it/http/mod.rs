@@ -284,7 +284,7 @@ async fn every_metric_is_explained_and_documented() {
     node.kill();
 
     // The documentation lists all series; histograms by their base name.
-    let documentation = include_str!("../../../../docs/monitoring.md");
+    let documentation = include_str!("../../../../docs/operating/monitoring.md");
     let words = documentation.split(|c: char| !c.is_ascii_lowercase() && c != '_');
     let documented: BTreeSet<_> = words.filter(|word| word.starts_with("veil_")).collect();
     let series = metrics.lines().filter(|line| !line.starts_with('#'));

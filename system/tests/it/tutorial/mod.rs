@@ -1,5 +1,5 @@
-//! Runs docs/tutorial.md: its `sh` blocks form one script, and each `text` block is the expected output of
-//! the `sh` block before it.
+//! Runs docs/getting-started/tutorial.md: its `sh` blocks form one script, and each `text` block is the expected output
+//! of the `sh` block before it.
 //!
 //! In a `text` block, `…` stands for any text within a line. Ids and ports only need to look alike, so the
 //! page can show real ones.
@@ -15,7 +15,7 @@ use std::{
 
 use page::{Step, fits, steps};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/tutorial.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/getting-started/tutorial.md");
 /// Marks the beginning of each step in the output.
 const MARK: &str = "@@ step";
 

@@ -315,9 +315,9 @@ fn every_check_has_an_invariant() {
 #[test]
 fn every_check_has_a_row_on_three_pages() {
     let pages = [
-        ("scenarios.md", include_str!("../../../../../docs/scenarios.md")),
-        ("evidence.md", include_str!("../../../../../docs/evidence.md")),
-        ("run-directory.md", include_str!("../../../../../docs/run-directory.md")),
+        ("scenarios.md", include_str!("../../../../../docs/reference/scenarios.md")),
+        ("evidence.md", include_str!("../../../../../docs/testing/evidence.md")),
+        ("run-directory.md", include_str!("../../../../../docs/reference/run-directory.md")),
     ];
     for (name, page) in pages {
         for check in HistoryCheck::ALL.map(HistoryCheck::name) {

@@ -1,5 +1,5 @@
 //! Decides whether runs of one version are worse than those of another, with the certainty that a CI job needs.
-//! `docs/regression.md` states the rule.
+//! `docs/testing/regression.md` states the rule.
 //!
 //! A run is reduced to [`Numbers`], with one value for each [`Metric`], and [`decide`] compares pairs of them. Both are
 //! pure.

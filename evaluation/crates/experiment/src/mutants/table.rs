@@ -92,7 +92,7 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `worlds.md`: for each bug, the number of simulations that found it, in the format of `docs/evidence.md`.
+/// `worlds.md`: for each bug, the number of simulations that found it, in the format of `docs/testing/evidence.md`.
 pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =

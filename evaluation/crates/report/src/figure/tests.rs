@@ -276,7 +276,7 @@ fn every_figure_is_documented() {
     plan.stages.extend([stage(5, 200.0, false), stage(5, 300.0, false)]);
     let mut run = plan.run();
     run.stages = stages();
-    let (assessment, page) = (assess(&run), include_str!("../../../../../docs/run-directory.md"));
+    let (assessment, page) = (assess(&run), include_str!("../../../../../docs/reference/run-directory.md"));
     for draw in FIGURES {
         let sketches = draw(&run, &assessment);
         let name = &sketches.first().expect("a figure of a run with everything in it").name;

@@ -55,7 +55,7 @@ pub struct WatchArgs {
 /// The node to run.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// The configuration file; for a node, see docs/node-configuration.md.
+    /// The configuration file; for a node, see docs/reference/node-configuration.md.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 }

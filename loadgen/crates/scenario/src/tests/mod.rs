@@ -353,7 +353,7 @@ fn everything_is_a_mix_of_all_operations_and_is_written_out() {
 
 #[test]
 fn every_operation_has_a_row_on_the_page_about_scenarios() {
-    let page = include_str!("../../../../../docs/scenarios.md");
+    let page = include_str!("../../../../../docs/reference/scenarios.md");
     for name in OperationKind::NAMES {
         let row = format!("| `{name}` |");
         assert!(page.lines().any(|line| line.starts_with(&row)), "{name} has no row");

@@ -152,7 +152,7 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = include_str!("../../../../../docs/monitoring.md");
+    const PAGE: &str = include_str!("../../../../../docs/operating/monitoring.md");
 
     #[test]
     fn the_page_about_monitoring_lists_every_kind() {

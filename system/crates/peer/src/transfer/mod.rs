@@ -1,4 +1,5 @@
-//! Sends sealed files from peer to peer, verified and resumable. docs/peer-protocol.md describes format and protocol.
+//! Sends sealed files from peer to peer, verified and resumable. docs/internals/peer-protocol.md describes format and
+//! protocol.
 //!
 //! This module does not depend on a cluster. Its callers provide byte streams, a folder, and decisions:
 //!

@@ -1,4 +1,4 @@
-//! The messages between two peers. docs/peer-protocol.md describes them.
+//! The messages between two peers. docs/internals/peer-protocol.md describes them.
 //!
 //! After the [handshake](veil_wire::frame::handshake), the peer that called sends a [`Request`], and gets an
 //! [`SourceAnswer`]. Unless that is a refusal, one frame follows for each piece that was requested, in that order: its
