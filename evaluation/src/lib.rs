@@ -12,6 +12,7 @@ mod deprecated;
 pub use evaluation_analysis::{
     assessment, heat_map, inference, limit, quantile_line, series, verdict, waits,
 };
+pub use evaluation_consistency as consistency;
 #[cfg(feature = "mutants")]
 pub use evaluation_experiment::mutants;
 pub use evaluation_experiment::{experiment, gate, history, overlay, regress};

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use super::{
-    configuration::Slots,
+    Slots,
     model::{Model, Operation, Source},
     shrink::{CounterExample, Start},
 };

@@ -1,7 +1,7 @@
 //! Histories of one grant under an open load, with stalls.
 
 use super::*;
-use crate::wgl::repair::mixed;
+use evaluation_consistency::wgl::mixed;
 
 /// What stands still.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,7 +19,7 @@
 //! leave the fewest answers impossible (see [`Model::shortfall`]), then those with the fewest operations of unknown outcome,
 //! and then those in which the fewest operations have taken effect early. A search that reaches the end has found an order. A
 //! search that fails has proved something only if it dropped nothing. Otherwise it goes back and keeps more; see
-//! [`super::trail`].
+//! `trail`.
 
 use std::{
     cmp::Reverse,
@@ -49,7 +49,7 @@ type Outlook = (u32, u64, u32);
 
 /// The budget of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Budget {
+pub struct Budget {
     /// Steps of the model, and equivalent work.
     pub steps: u64,
     /// The maximum number of configurations that are kept when an operation ends.
@@ -58,7 +58,7 @@ pub(crate) struct Budget {
 
 /// What a search found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Found {
+pub enum Found {
     /// There is an order of the operations that explains all answers.
     Linearizable,
     /// There is none: this answer is impossible, whatever happened before.
@@ -72,7 +72,7 @@ pub(crate) enum Found {
 
 /// Which part of a budget was too small.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Exhausted {
+pub enum Exhausted {
     /// The search took too many steps.
     Steps,
     /// The search would have had to keep more configurations.
@@ -81,7 +81,8 @@ pub(crate) enum Exhausted {
 
 /// The result of a search, and its cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Searched {
+pub struct Searched {
+    /// The result.
     pub found: Found,
     /// The number of steps, as a [`Budget`] counts them.
     pub steps: u64,
@@ -90,7 +91,7 @@ pub(crate) struct Searched {
 }
 
 /// Searches for an order of `operations`, which are sorted by their begin, starting from one of the states `from`.
-pub(crate) fn search<M: Model>(
+pub fn search<M: Model>(
     model: &M,
     from: &[M::State],
     operations: &[Operation<M>],

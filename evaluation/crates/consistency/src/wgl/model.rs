@@ -3,7 +3,7 @@
 use std::{fmt::Debug, hash::Hash};
 
 /// How an object behaves if operations do not overlap.
-pub(crate) trait Model {
+pub trait Model {
     /// Everything that its answers depend on.
     type State: Clone + Eq + Hash + Debug;
     /// The operations on the object.
@@ -48,10 +48,14 @@ pub(crate) trait Model {
     }
 
     /// A call in words that follow the name of the user: `sets 5 views`.
-    fn call_words(&self, call: &Self::Call) -> String;
+    fn call_words(&self, call: &Self::Call) -> String {
+        format!("{call:?}")
+    }
 
     /// An answer in words: `4 left`.
-    fn reply_words(&self, reply: &Self::Reply) -> String;
+    fn reply_words(&self, reply: &Self::Reply) -> String {
+        format!("{reply:?}")
+    }
 
     /// A state in words: `4 left`.
     fn state_words(&self, state: &Self::State) -> String;
@@ -59,7 +63,7 @@ pub(crate) trait Model {
 
 /// What an operation has to do with a counter that is set and decreased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Count {
+pub enum Count {
     /// It does not change the counter, and does not show its value.
     Unrelated,
     /// It finds this value, and leaves it.
@@ -93,7 +97,7 @@ impl Count {
 
 /// The source of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Source {
+pub enum Source {
     /// The history, with this number.
     Operation(u64),
     /// The final state of these nodes, which were read after everything else.
@@ -102,7 +106,7 @@ pub(crate) enum Source {
 
 /// An operation on the object.
 #[derive(Debug)]
-pub(crate) struct Operation<M: Model> {
+pub struct Operation<M: Model> {
     /// Its source.
     pub source: Source,
     /// The earliest time at which it can have taken effect.
@@ -115,7 +119,7 @@ pub(crate) struct Operation<M: Model> {
 
 /// How an operation ended.
 #[derive(Debug)]
-pub(crate) struct Answer<M: Model> {
+pub struct Answer<M: Model> {
     /// The latest time at which it can have taken effect.
     pub end_ns: i64,
     /// What the object answered.

@@ -10,14 +10,16 @@ type Unseeded = BuildHasherDefault<DefaultHasher>;
 
 /// Operations in flight that have taken effect, by slot.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Slots(Vec<u64>);
+pub struct Slots(Vec<u64>);
 
 impl Slots {
-    pub(crate) fn contains(&self, slot: usize) -> bool {
+    /// Whether it is there.
+    pub fn contains(&self, slot: usize) -> bool {
         self.0.get(slot / 64).is_some_and(|word| word & (1 << (slot % 64)) != 0)
     }
 
-    pub(crate) fn insert(&mut self, slot: usize) {
+    /// Adds it.
+    pub fn insert(&mut self, slot: usize) {
         if self.0.len() <= slot / 64 {
             self.0.resize(slot / 64 + 1, 0);
         }
@@ -29,7 +31,7 @@ impl Slots {
     }
 
     /// Whether it was there.
-    pub(crate) fn remove(&mut self, slot: usize) -> bool {
+    pub fn remove(&mut self, slot: usize) -> bool {
         let was_there = self.contains(slot);
         if was_there {
             self.0[slot / 64] &= !(1 << (slot % 64));

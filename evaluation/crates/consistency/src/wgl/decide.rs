@@ -1,8 +1,8 @@
 //! Chooses how a history is decided. [Trying all orders](super::search) is cheap only while few operations are in flight.
 //!
 //! If a brief search does not decide the history of a counter, these come before a long one:
-//! 1. an answer that nothing can have supplied is a violation ([`super::supply`]);
-//! 2. one order is built from the values that the answers show ([`super::witness`]);
+//! 1. an answer that nothing can have supplied is a violation (`supply`);
+//! 2. one order is built from the values that the answers show (`witness`);
 //! 3. if that gets stuck, all orders are tried around that place, from an unknown state.
 
 use super::{
@@ -21,7 +21,7 @@ const LONG_EACH: u64 = 20;
 const WITNESS_EACH: u64 = 500;
 
 /// Decides whether `operations`, which are sorted by their begin, have an order that starts from one of the states `from`.
-pub(super) fn decide<M: Model>(
+pub fn decide<M: Model>(
     model: &M,
     from: &[M::State],
     operations: &[Operation<M>],
@@ -49,7 +49,7 @@ pub(super) fn decide<M: Model>(
 }
 
 /// The steps taken, and what the values of the counter decide.
-pub(super) fn by_counter<M: Model>(
+pub fn by_counter<M: Model>(
     model: &M,
     from: &[M::State],
     operations: &[Operation<M>],

@@ -25,7 +25,7 @@ const LOOKS: u64 = 30_000_000;
 
 /// A violation, made as small as possible.
 #[derive(Debug)]
-pub(crate) struct CounterExample<M: Model> {
+pub struct CounterExample<M: Model> {
     /// The possible states at the beginning.
     pub start: Start<M::State>,
     /// Operations whose answers contradict one another, in order of their begin.
@@ -40,7 +40,7 @@ pub(crate) struct CounterExample<M: Model> {
 
 /// The possible states at the beginning.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Start<S> {
+pub enum Start<S> {
     /// The initial states of the object.
     Beginning(Vec<S>),
     /// Anything, at this time.
@@ -75,7 +75,7 @@ impl<S: Clone> Start<S> {
 }
 
 /// Shrinks the violation that a search of `operations` from the states `from` found at operation `at`.
-pub(crate) fn shrink<M: Model>(
+pub fn shrink<M: Model>(
     model: &M,
     from: &[M::State],
     operations: &[Operation<M>],

@@ -1,0 +1,319 @@
+//! Linearizability of registers and of strings. Each key is searched on its own.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use crate::{
+    CheckError, Options, Type,
+    analysis::Findings,
+    history::Op,
+    object::Object,
+    value::{Atom, Atoms, Interner, brief},
+    wgl::{
+        model::{Answer, Model, Operation, Source},
+        search::{Budget, Found, search},
+        shrink::{Start, shrink},
+    },
+};
+
+/// The steps of a first search of each key. Expensive keys are only searched further if no other shows a violation.
+const BRIEF_STEPS: u64 = 20_000;
+/// The steps of a second search.
+const LONG_STEPS: u64 = 50_000_000;
+/// The steps of all second searches together.
+const ALL_STEPS: u64 = 500_000_000;
+/// The steps that each search gets for each operation, on top of those.
+const STEPS_EACH: u64 = 200;
+const CONFIGURATIONS: usize = 65_536;
+/// Maximum number of operations in a counter-example that may or may not have taken effect.
+const MAX_OPTIONAL: usize = 4;
+
+/// A model that is built from the operations on an object.
+pub(crate) trait Load: Model + Sized {
+    fn load(object: &Object, options: &Options) -> Result<Problem<Self>, CheckError>;
+}
+
+/// The input of a search.
+pub(crate) struct Problem<M: Model> {
+    model: M,
+    initial: M::State,
+    operations: Vec<Operation<M>>,
+    /// Whether any answer depends on the state.
+    is_observed: bool,
+}
+
+pub(crate) fn check<M: Load>(
+    objects: &[Object],
+    options: &Options,
+    findings: &mut Findings,
+) -> Result<(), CheckError> {
+    let (mut open, mut is_violated, mut steps_left) = (objects.iter().collect::<Vec<_>>(), false, ALL_STEPS);
+    for steps in [BRIEF_STEPS, LONG_STEPS] {
+        for object in std::mem::take(&mut open) {
+            let problem = M::load(object, options)?;
+            let Problem { model, initial, operations, is_observed } = &problem;
+            if !is_observed {
+                continue;
+            }
+            if is_violated && steps == LONG_STEPS {
+                open.push(object);
+                continue;
+            }
+            let steps = steps.min(steps_left) + STEPS_EACH * operations.len() as u64;
+            let budget = Budget { steps, configurations: CONFIGURATIONS };
+            let searched = search(model, std::slice::from_ref(initial), operations, budget);
+            let examined = match searched.found {
+                Found::Linearizable => operations.len(),
+                Found::Violation { at } => {
+                    is_violated = true;
+                    findings.add("not linearizable", || problem.counter_example(object, at));
+                    at + 1
+                }
+                Found::Undecided(_) => {
+                    steps_left = steps_left.saturating_sub(searched.steps);
+                    open.push(object);
+                    0
+                }
+            };
+            findings.checked += examined as u64;
+        }
+    }
+    if let Some(first) = open.first() {
+        if is_violated {
+            findings.remark = Some(format!("keys left undecided: {}", open.len()));
+        }
+        let others = if open.len() > 1 { format!(" and of {} more", open.len() - 1) } else { String::new() };
+        findings.undecided = Some(format!(
+            "the search{}{others} gave up: too many operations overlap or have an unknown outcome",
+            first.of_key()
+        ));
+    }
+    Ok(())
+}
+
+impl<M: Model> Problem<M> {
+    fn counter_example(&self, object: &Object, at: usize) -> (String, Vec<crate::Operation>) {
+        let example = shrink(&self.model, std::slice::from_ref(&self.initial), &self.operations, at);
+        let mut optional: Vec<_> = example.unknown.iter().chain(&example.indifferent).collect();
+        optional.sort_by_key(|operation| operation.begin_ns);
+        let hidden = optional.len().saturating_sub(MAX_OPTIONAL);
+        let start = match example.start {
+            Start::Beginning(_) => format!("starting from {}", self.model.state_words(&self.initial)),
+            Start::Anything { .. } => "whatever the value was before".to_owned(),
+        };
+        let others = match hidden {
+            0 => String::new(),
+            _ => format!(", with or without {hidden} earlier writes that are not shown"),
+        };
+        let shown = example.answered.iter().chain(optional.drain(hidden..)).map(|operation| {
+            let at = object.ops.partition_point(|op| i64::from(op.begin) < operation.begin_ns);
+            object.show(object.ops[at])
+        });
+        let why = format!(
+            "No order of these operations{} explains their results, {start}{others}.",
+            object.of_key()
+        );
+        (why, shown.collect())
+    }
+}
+
+/// An operation for the search, whose clock is the position of an event. One that failed is of no concern.
+fn operation<M: Model<Reply = ()>>(op: &Op, call: M::Call) -> Option<Operation<M>> {
+    (op.outcome != Type::Fail).then(|| Operation {
+        source: Source::Operation(op.begin.into()),
+        begin_ns: op.begin.into(),
+        call,
+        answer: op.is_ok().then_some(Answer { end_ns: op.end.into(), reply: () }),
+    })
+}
+
+/// A register. Its state is `None` if it may hold anything.
+#[derive(Debug)]
+pub(crate) struct Register(Atoms);
+
+/// An operation on a register, with its result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Access {
+    finds: Option<Atom>,
+    leaves: Atom,
+}
+
+impl Load for Register {
+    fn load(object: &Object, options: &Options) -> Result<Problem<Self>, CheckError> {
+        let (mut atoms, mut operations) = (Atoms::default(), Vec::<Operation<Self>>::new());
+        let initial = atoms.of(&options.initial);
+        let mut reads = Vec::new();
+        for &op in &object.ops {
+            let access = match (object.f(op), object.argument(op)) {
+                ("write", value) => Access { finds: None, leaves: atoms.written(&value) },
+                ("cas", Value::Array(pair)) if pair.len() == 2 => {
+                    Access { finds: Some(atoms.of(&pair[0])), leaves: atoms.written(&pair[1]) }
+                }
+                ("cas", _) => return Err(object.error(op, "`cas` needs a pair [old new]")),
+                _ if op.is_ok() => {
+                    let value = atoms.of(&object.result(op)?);
+                    reads.push((op, value));
+                    Access { finds: Some(value), leaves: value }
+                }
+                _ => continue,
+            };
+            operations.extend(operation(op, access));
+        }
+        for (op, atom) in reads {
+            let value = atoms.value(atom);
+            if atom != initial && !value.is_null() {
+                atoms.expect_written_type(&value).map_err(|problem| object.error(op, problem))?;
+            }
+        }
+        // A write of unknown outcome explains nothing if nobody finds its value.
+        let found: HashSet<Atom> = operations.iter().filter_map(|one| one.call.finds).collect();
+        operations.retain(|one| one.answer.is_some() || found.contains(&one.call.leaves));
+        let is_observed = operations.iter().any(|one| one.answer.is_some() && one.call.finds.is_some());
+        Ok(Problem { model: Self(atoms), initial: Some(initial), operations, is_observed })
+    }
+}
+
+impl Model for Register {
+    type State = Option<Atom>;
+    type Call = Access;
+    type Reply = ();
+
+    fn step(&self, state: &Option<Atom>, call: &Access, _: Option<&()>) -> Option<Option<Atom>> {
+        (state.is_none() || call.finds.is_none() || call.finds == *state).then_some(Some(call.leaves))
+    }
+
+    fn is_question(&self, call: &Access, (): &()) -> bool {
+        call.finds == Some(call.leaves)
+    }
+
+    fn anything(&self) -> Option<Atom> {
+        None
+    }
+
+    fn state_words(&self, state: &Option<Atom>) -> String {
+        state.map_or_else(|| "anything".to_owned(), |atom| self.0.show(atom))
+    }
+}
+
+/// A string that is replaced and appended to.
+///
+/// Concurrent appends give a different string in each order. But only the strings that were read matter, so a state is
+/// either a prefix of some of those, or [`Content::Unread`].
+#[derive(Debug)]
+pub(crate) struct Text {
+    /// The values of all operations.
+    strings: Vec<String>,
+    /// Those that were read, as sorted indices into `strings`.
+    reads: Vec<u32>,
+    /// The state in which the key holds each of the `strings`.
+    contents: Vec<Content>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Content {
+    /// The first `length` bytes of the reads `from..to`, and of no others.
+    Prefix {
+        from: u32,
+        to: u32,
+        length: u32,
+    },
+    /// No read begins with it.
+    Unread,
+    Anything,
+}
+
+/// An operation on a string, with the index of its argument or result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Edit {
+    Get(u32),
+    Put(u32),
+    Append(u32),
+}
+
+impl Text {
+    fn empty(&self) -> Content {
+        Content::Prefix { from: 0, to: self.reads.len() as u32, length: 0 }
+    }
+
+    fn append(&self, content: Content, string: u32) -> Content {
+        let Content::Prefix { from, to, length } = content else { return content };
+        let suffix = self.strings[string as usize].as_bytes();
+        let rest = |read: &u32| &self.strings[*read as usize].as_bytes()[length as usize..];
+        let reads = &self.reads[from as usize..to as usize];
+        let before = reads.partition_point(|read| rest(read) < suffix);
+        match reads[before..].partition_point(|read| rest(read).starts_with(suffix)) as u32 {
+            0 => Content::Unread,
+            count => {
+                let from = from + before as u32;
+                Content::Prefix { from, to: from + count, length: length + suffix.len() as u32 }
+            }
+        }
+    }
+}
+
+impl Load for Text {
+    fn load(object: &Object, _: &Options) -> Result<Problem<Self>, CheckError> {
+        let (mut strings, mut reads, mut operations) =
+            (Interner::<String>::default(), Vec::new(), Vec::new());
+        for &op in &object.ops {
+            let edit = match (object.f(op), object.argument(op)) {
+                ("get", _) if !op.is_ok() => continue,
+                ("get", _) => {
+                    let result = object.result(op)?;
+                    let text = if result.is_null() { Some("") } else { result.as_str() };
+                    let read =
+                        strings.number(text.ok_or_else(|| object.error(op, "`get` must return a string"))?);
+                    reads.push(read);
+                    Edit::Get(read)
+                }
+                ("put", Value::String(text)) => Edit::Put(strings.number(text.as_str())),
+                (_, Value::String(text)) => Edit::Append(strings.number(text.as_str())),
+                (f, _) => return Err(object.error(op, format!("`{f}` needs a string"))),
+            };
+            operations.extend(operation(op, edit));
+        }
+        let strings = strings.all;
+        reads.sort_unstable_by_key(|read| &strings[*read as usize]);
+        reads.dedup();
+        let mut model = Self { strings, reads, contents: Vec::new() };
+        model.contents =
+            (0..model.strings.len() as u32).map(|string| model.append(model.empty(), string)).collect();
+        Ok(Problem { initial: model.empty(), is_observed: !model.reads.is_empty(), model, operations })
+    }
+}
+
+impl Model for Text {
+    type State = Content;
+    type Call = Edit;
+    type Reply = ();
+
+    fn step(&self, state: &Content, call: &Edit, reply: Option<&()>) -> Option<Content> {
+        let next = match *call {
+            Edit::Get(string) => Some(self.contents[string as usize])
+                .filter(|read| read == state || *state == Content::Anything)?,
+            Edit::Put(string) => self.contents[string as usize],
+            Edit::Append(string) => self.append(*state, string),
+        };
+        // A write of unknown outcome explains nothing if nobody reads what it leaves.
+        (reply.is_some() || next != Content::Unread).then_some(next)
+    }
+
+    fn is_question(&self, call: &Edit, (): &()) -> bool {
+        matches!(call, Edit::Get(_))
+    }
+
+    fn anything(&self) -> Content {
+        Content::Anything
+    }
+
+    fn state_words(&self, state: &Content) -> String {
+        match *state {
+            Content::Prefix { from, length, .. } => {
+                let read = self.reads.get(from as usize).map_or("", |read| &self.strings[*read as usize]);
+                brief(&format!("{:?}", &read[..length as usize]))
+            }
+            Content::Unread | Content::Anything => "anything".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Splits a history into the operations on each object, which is what a checker sees.
+
+use serde_json::Value;
+
+use crate::{
+    History, Model, Operation,
+    history::{NONE, Op},
+    value::{Interner, brief, show},
+};
+
+/// An operation does not belong to the model, or has a value of the wrong shape.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}{problem}: {operation}", line.map(|line| format!("line {line}: ")).unwrap_or_default())]
+pub struct CheckError {
+    /// What is wrong.
+    pub problem: String,
+    /// The operation.
+    pub operation: Box<Operation>,
+    /// Its last line, if the history is from a file.
+    pub line: Option<u32>,
+}
+
+/// The operations with one key.
+pub(crate) struct Object<'h> {
+    pub history: &'h History,
+    /// In the order of their invocations.
+    pub ops: Vec<&'h Op>,
+    key: Option<Value>,
+    /// Whether values are the pairs `[key value]` of `jepsen.independent`.
+    has_tuples: bool,
+}
+
+impl<'h> Object<'h> {
+    pub fn all(history: &'h History, model: Model) -> Result<Vec<Self>, CheckError> {
+        let whole = Self { history, ops: Vec::new(), key: None, has_tuples: false };
+        if let Some(op) = history.ops.iter().find(|op| !model.functions().contains(&history.f(op))) {
+            let fits =
+                |other: &Model| history.ops.iter().all(|op| other.functions().contains(&history.f(op)));
+            let fitting: Vec<_> = Model::ALL.into_iter().filter(fits).map(Model::name).collect();
+            let hint =
+                if fitting.is_empty() { String::new() } else { format!(" (try {})", fitting.join(" or ")) };
+            let (f, known) = (brief(history.f(op)), model.functions().join(", "));
+            return Err(whole.error(op, format!("the model {model} has {known}, but no `{f}`{hint}")));
+        }
+        if model == Model::ListAppend {
+            return Ok(vec![Self { ops: history.ops.iter().collect(), ..whole }]);
+        }
+        if let Some(op) = history.ops.first().filter(|_| history.lacks_invocations) {
+            return Err(whole.error(op, format!("the model {model} needs invocations, and there are none")));
+        }
+        let mut tuple_keys = Interner::default();
+        let tuples: Option<Vec<u32>> =
+            history.ops.iter().map(|op| Some(tuple_keys.number(&tuple_key(history, op)?))).collect();
+        let keys = if tuples.is_some() { &tuple_keys.all } else { &history.keys.all };
+        let object = |key| Self { history, ops: Vec::new(), key, has_tuples: tuples.is_some() };
+        let mut objects: Vec<_> = keys.iter().cloned().map(Some).chain([None]).map(object).collect();
+        for (at, op) in history.ops.iter().enumerate() {
+            let key = tuples.as_ref().map_or(op.key, |keys| keys[at]);
+            objects[keys.len().min(key as usize)].ops.push(op);
+        }
+        objects.retain(|object| !object.ops.is_empty());
+        Ok(objects)
+    }
+
+    pub fn f(&self, op: &Op) -> &'h str {
+        self.history.f(op)
+    }
+
+    pub fn argument(&self, op: &Op) -> Value {
+        let mut value = self.history.argument(op);
+        if self.has_tuples { value[1].take() } else { value }
+    }
+
+    /// What a successful operation returned.
+    pub fn result(&self, op: &Op) -> Result<Value, CheckError> {
+        match self.history.result(op) {
+            value if !self.has_tuples => Ok(value),
+            Value::Array(mut pair) if pair.len() == 2 && pair.first() == self.key.as_ref() => {
+                Ok(pair[1].take())
+            }
+            _ => {
+                Err(self.error(op, "the invocation has a pair [key value], so the result must have one, too"))
+            }
+        }
+    }
+
+    /// ` of key 3`, if it has a key.
+    pub fn of_key(&self) -> String {
+        self.key.as_ref().map(|key| format!(" of key {}", show(key))).unwrap_or_default()
+    }
+
+    /// An operation as users see it.
+    pub fn show(&self, op: &Op) -> Operation {
+        let history = self.history;
+        let f = history.f(op);
+        let is_read = matches!(f, "read" | "get");
+        let mut value = if is_read || f == "txn" { history.result(op) } else { history.argument(op) };
+        if let Some([key, inner]) = value.as_array_mut().map(Vec::as_mut_slice)
+            && self.has_tuples
+            && Some(&*key) == self.key.as_ref()
+        {
+            value = inner.take();
+        }
+        let key = self.key.as_ref().or(history.keys.all.get(op.key as usize));
+        let key = key.map(|key| format!(" key {}", show(key))).unwrap_or_default();
+        let text = match (is_read, op.is_ok()) {
+            (true, true) => format!("{f}{key} → {value}"),
+            (true, false) => format!("{f}{key}"),
+            (false, _) if key.is_empty() => format!("{f} {value}"),
+            (false, _) => format!("{f}{key}: {value}"),
+        };
+        let [start, end] = op.times();
+        Operation {
+            process: history.process(op),
+            node: history.node(op).map(brief),
+            text: brief(&text),
+            outcome: op.outcome,
+            start,
+            end,
+            start_index: op.begin.into(),
+            end_index: (op.end != NONE).then_some(op.end.into()),
+        }
+    }
+
+    pub fn error(&self, op: &Op, problem: impl Into<String>) -> CheckError {
+        let event = if op.is_ok() { op.end } else { op.begin };
+        let line = self.history.lines.get(event as usize).copied();
+        CheckError { problem: problem.into(), operation: Box::new(self.show(op)), line }
+    }
+}
+
+/// The key of an invocation, if its value can be a pair `[key value]`. That of a plain read is no pair, and that of a
+/// plain `cas` has no pair within, so a history is only taken for one with pairs if it cannot be anything else.
+fn tuple_key(history: &History, op: &Op) -> Option<Value> {
+    let Value::Array(pair) = history.argument(op) else { return None };
+    let [key, value] = <[Value; 2]>::try_from(pair).ok()?;
+    (op.key == NONE && (history.f(op) != "cas" || value.is_array())).then_some(key)
+}

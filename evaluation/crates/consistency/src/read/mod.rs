@@ -1,0 +1,183 @@
+//! Reads the histories that Jepsen and related tools write. The content shows the format.
+
+mod syntax;
+
+use std::io::{self, Read};
+
+use serde_json::{Map, Value};
+
+use self::syntax::Parser;
+use crate::{
+    Event, History, HistoryError, Type,
+    value::{integer, show},
+};
+
+/// Maximum size of a file.
+pub const MAX_FILE_BYTES: u64 = 2 << 30;
+/// Maximum size of one event in a file.
+pub const MAX_ENTRY_BYTES: usize = 32 << 20;
+
+/// A file is not a history.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// It cannot be read.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// It is too large.
+    #[error("the file is larger than {MAX_FILE_BYTES} bytes")]
+    TooLarge,
+    /// It has none of the formats.
+    #[error("this is not EDN, JSON or a Jepsen log with lines like `0 :invoke :read nil`")]
+    UnknownFormat,
+    /// An entry is malformed.
+    #[error("line {line}: {problem}")]
+    Syntax {
+        /// The line, from 1.
+        line: u32,
+        /// What is wrong.
+        problem: String,
+    },
+    /// An event does not fit the ones before it.
+    #[error("line {line}: {problem}")]
+    History {
+        /// The line, from 1.
+        line: u32,
+        /// What is wrong.
+        problem: HistoryError,
+    },
+}
+
+/// Reads a Jepsen log, or maps in EDN or JSON: one after the other, or all in one list. The encoding is UTF-8 or UTF-16.
+/// Entries of the nemesis are left out.
+pub fn read(input: impl Read) -> Result<History, ReadError> {
+    let mut bytes = Vec::new();
+    if input.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
+        return Err(ReadError::TooLarge);
+    }
+    let text = decode(bytes);
+    let text = text.trim_start_matches('\u{feff}');
+    let mut history = History::default();
+    if is_log(text) { read_log(text, &mut history) } else { read_maps(text, &mut history) }?;
+    Ok(history)
+}
+
+/// Invalid bytes are replaced: the messages in a log may have any encoding.
+fn decode(bytes: Vec<u8>) -> String {
+    let unit = match bytes[..] {
+        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,
+        _ => {
+            return String::from_utf8(bytes)
+                .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into());
+        }
+    };
+    let units = bytes.as_chunks().0.iter().map(|pair| unit(*pair));
+    char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
+}
+
+fn is_log(text: &str) -> bool {
+    // A line of a log may begin with a bracket, but not with a map in one.
+    let text = text.trim_start();
+    let inner = text.strip_prefix(['[', '(']).unwrap_or(text).trim_start();
+    !(inner.is_empty() || inner.starts_with(['{', '#', ';', ',', ']', ')']))
+}
+
+fn read_maps(text: &str, history: &mut History) -> Result<(), ReadError> {
+    let mut parser = Parser::new(text, 1);
+    let mut close = None;
+    while let Some(next) = parser.next_entry()? {
+        match (next, close) {
+            (b'[', None) => close = Some(b']'),
+            (b'(', None) => close = Some(b')'),
+            _ if Some(next) == close => close = None,
+            _ => {
+                let line = parser.line;
+                let event = match parser.value(0)? {
+                    Value::Object(entry) => event(entry),
+                    other => Err(format!("an event must be a map, not {}", show(&other))),
+                };
+                if let Some(event) = event.map_err(|problem| ReadError::Syntax { line, problem })? {
+                    add(history, event, line)?;
+                }
+                continue;
+            }
+        }
+        parser.skip_bracket();
+    }
+    close.map_or(Ok(()), |close| {
+        Err(parser.error(format!("the file ends before its `{}`", char::from(close))))
+    })
+}
+
+/// The event in a map; `None` if it is not of a client.
+fn event(mut entry: Map<String, Value>) -> Result<Option<Event>, String> {
+    let mut take = |field: &str| entry.get_mut(field).map(Value::take).filter(|value| !value.is_null());
+    let name = |value: Value| match value {
+        Value::String(name) if name.starts_with(':') => name[1..].to_owned(),
+        Value::String(name) => name,
+        other => other.to_string(),
+    };
+    let natural = |value: &Value| value.as_u64().or_else(|| integer(value)?.try_into().ok());
+    let kind = name(take("type").ok_or("an event needs a `type`")?);
+    let unknown = || format!("`type` must be invoke, ok, fail or info, not {}", show(&kind.as_str().into()));
+    let kind = Type::ALL.into_iter().find(|one| one.name() == kind).ok_or_else(unknown)?;
+    let process = take("process").ok_or("an event needs a `process`")?;
+    let Some(process) = natural(&process).or_else(|| process.as_str()?.parse().ok()) else {
+        let problem = format!("`process` must be a number or nemesis, not {}", show(&process));
+        return if kind == Type::Info || name(process) == "nemesis" { Ok(None) } else { Err(problem) };
+    };
+    Ok(Some(Event {
+        process,
+        kind,
+        // Elle needs no function.
+        f: take("f").map_or_else(|| "txn".to_owned(), name),
+        key: take("key"),
+        value: take("value").unwrap_or_default(),
+        time: take("time").as_ref().and_then(natural),
+        node: take("node").map(name),
+    }))
+}
+
+fn add(history: &mut History, event: Event, line: u32) -> Result<(), ReadError> {
+    if history.is_empty() {
+        history.lacks_invocations = event.kind != Type::Invoke && event.f == "txn";
+    }
+    if history.lacks_invocations && event.kind == Type::Invoke {
+        let problem = HistoryError::NotInvoked(history.process(&history.ops[0]));
+        return Err(ReadError::History { line: history.lines[0], problem });
+    }
+    let invocation = history.lacks_invocations.then(|| Event { kind: Type::Invoke, ..event.clone() });
+    for event in invocation.into_iter().chain([event]) {
+        history.push(event).map_err(|problem| ReadError::History { line, problem })?;
+        history.lines.push(line);
+    }
+    Ok(())
+}
+
+/// Reads the lines that have `PROCESS :TYPE :F VALUE` after any prefix. A log has many others.
+fn read_log(text: &str, history: &mut History) -> Result<(), ReadError> {
+    for (text, line) in text.lines().zip(1..) {
+        let Some((process, kind, rest)) = operation_in(text) else { continue };
+        let mut parser = Parser::new(rest, line);
+        let Value::String(f) = parser.value(0)? else {
+            return Err(parser.error("a function must follow the type"));
+        };
+        // Other completions may have an error message in this place.
+        let value = if matches!(kind, Type::Invoke | Type::Ok) { parser.value(0)? } else { Value::Null };
+        add(history, Event { process, kind, f, key: None, value, time: None, node: None }, line)?;
+    }
+    if history.is_empty() { Err(ReadError::UnknownFormat) } else { Ok(()) }
+}
+
+/// The process and the type in a line of a log, and the text after them.
+fn operation_in(line: &str) -> Option<(u64, Type, &str)> {
+    let (before, kind, rest) = line.match_indices(':').find_map(|(at, _)| {
+        let (before, after) = (line[..at].strip_suffix([' ', '\t'])?, &line[at + 1..]);
+        let typed =
+            |kind: Type| Some((before, kind, after.strip_prefix(kind.name())?.strip_prefix([' ', '\t'])?));
+        Type::ALL.into_iter().find_map(typed)
+    })?;
+    let process = before.split_ascii_whitespace().next_back()?.parse().ok()?;
+    Some((process, kind, rest))
+}
