@@ -3,7 +3,8 @@
 
     .ci/public_paths.py [--except LIST] CRATE.json... > evaluation/tests/it/released/COMMIT.rs
 
-The files are rustdoc's JSON of the facades and of the crates behind them; CONTRIBUTING.md says how to make them.
+The files are rustdoc's JSON of the facades and of the crates behind them; docs/internals/extending.md
+says how to make them.
 
 LIST has a path on each line that is left out; `Type::*` stands for all members. A variant that is followed by the word
 `constant` is named as an associated constant instead.

@@ -9,6 +9,7 @@ mod dashboard;
 mod existing;
 mod generators;
 mod hosts;
+mod manual;
 mod names;
 mod regress;
 mod released;

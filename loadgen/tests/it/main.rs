@@ -4,5 +4,6 @@
 
 mod cli;
 mod docker;
+mod manual;
 mod surface;
 mod symbols;

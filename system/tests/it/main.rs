@@ -7,6 +7,7 @@ mod cluster;
 mod commands;
 mod dev;
 mod http;
+mod manual;
 mod messages;
 mod protocol;
 mod released;

@@ -5,6 +5,7 @@
 #[cfg(feature = "browser")]
 pub mod browser;
 pub mod delays;
+pub mod manual;
 pub mod ports;
 pub mod processes;
 pub mod released;

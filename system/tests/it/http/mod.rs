@@ -250,7 +250,7 @@ async fn a_quota_that_is_nearly_reached_is_in_the_metrics_and_the_status_until_i
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_metric_is_explained_and_documented() {
+async fn every_metric_is_explained_and_in_the_manual() {
     let network = Pipes::default();
     let node = Running::start(&network, 1, 1).await;
     // This value is not reported before the node knows its cluster, and therefore whose clocks count.
@@ -283,15 +283,41 @@ async fn every_metric_is_explained_and_documented() {
     }
     node.kill();
 
-    // The documentation lists all series; histograms by their base name.
-    let documentation = include_str!("../../../../docs/operating/monitoring.md");
-    let words = documentation.split(|c: char| !c.is_ascii_lowercase() && c != '_');
-    let documented: BTreeSet<_> = words.filter(|word| word.starts_with("veil_")).collect();
-    let series = metrics.lines().filter(|line| !line.starts_with('#'));
-    let names = series.filter_map(|line| line.split(['{', ' ']).next()).map(|name| {
-        ["_bucket", "_count", "_sum"].iter().find_map(|part| name.strip_suffix(part)).unwrap_or(name)
-    });
-    assert_eq!(documented, names.collect());
+    let (mut rows, mut help) = (BTreeMap::new(), "");
+    for line in metrics.lines() {
+        match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
+            ["#", "HELP", _, text] => help = text.trim_end_matches('.'),
+            ["#", "TYPE", name, kind] => {
+                let series = match kind {
+                    "counter" => format!("{name}_total"),
+                    "info" => format!("{name}_info"),
+                    _ => name.to_owned(),
+                };
+                let labels: BTreeSet<_> = metrics
+                    .lines()
+                    .filter_map(|line| {
+                        line.strip_prefix(&series)?.trim_start_matches("_count").strip_prefix('{')
+                    })
+                    .flat_map(|labels| labels.split(',').filter_map(|label| label.split_once('=')))
+                    .map(|(label, _)| format!("`{label}`"))
+                    .collect();
+                let row =
+                    format!("| `{series}` | {kind} | {} | {help} |\n", Vec::from_iter(labels).join(", "));
+                rows.insert(series, row);
+            }
+            _ => {}
+        }
+    }
+    let counted = metrics.lines().filter_map(|line| line.strip_prefix("veil_requests_total{kind=\""));
+    let kinds: BTreeSet<_> =
+        counted.map(|rest| format!("- `{}`\n", rest.split('"').next().unwrap())).collect();
+    let body = format!(
+        "[Monitoring](../operating/monitoring.md) explains alarms, outcomes and stages.\n\n\
+         | metric | type | labels | meaning |\n| --- | --- | --- | --- |\n{}\n## Request kinds\n\n{}",
+        String::from_iter(rows.into_values()),
+        String::from_iter(kinds)
+    );
+    test_support::manual::generated("metrics", "Metrics", "a node's `/metrics`", &body);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -52,7 +52,10 @@ fn everything_is_encoded_as_listed() {
     let today: BTreeSet<&str> = today.iter().flatten().map(String::as_str).collect();
     let listed: BTreeSet<&str> = listed().into_keys().collect();
     let changed: Vec<_> = listed.difference(&today).collect();
-    assert!(changed.is_empty(), "add a variant instead of changing these, see CONTRIBUTING.md: {changed:#?}");
+    assert!(
+        changed.is_empty(),
+        "add a variant instead of changing these, see docs/internals/extending.md: {changed:#?}"
+    );
     let new: Vec<_> = today.difference(&listed).collect();
     assert!(new.is_empty(), "list these at the end of layout.txt: {new:#?}");
 }

@@ -87,7 +87,10 @@ fn every_written_version_has_a_fixture_and_every_released_one_is_read() {
         let examples = releases.iter().map(|release| release.at(example)).filter(|path| path.exists());
         let released: BTreeSet<_> = examples.map(|path| version(&path)).collect();
         let StoredFormat { name, written, .. } = format;
-        assert!(released.contains(written), "{name} {written} has no fixture: see CONTRIBUTING.md");
+        assert!(
+            released.contains(written),
+            "{name} {written} has no fixture: see docs/internals/extending.md"
+        );
         released.into_iter().for_each(|found| format.check(found).expect(name));
     }
     // A test of `veil-consensus` compares the tables with this file.

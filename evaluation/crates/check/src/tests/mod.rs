@@ -311,19 +311,13 @@ fn every_check_has_an_invariant() {
     assert!(HistoryCheck::ALL.iter().all(|check| !invariants(*check).is_empty()));
 }
 
-/// What it demands, what it finds and what it counts.
+/// What it counts, and what it does not find.
 #[test]
-fn every_check_has_a_row_on_three_pages() {
-    let pages = [
-        ("scenarios.md", include_str!("../../../../../docs/reference/scenarios.md")),
-        ("evidence.md", include_str!("../../../../../docs/testing/evidence.md")),
-        ("run-directory.md", include_str!("../../../../../docs/reference/run-directory.md")),
-    ];
-    for (name, page) in pages {
-        for check in HistoryCheck::ALL.map(HistoryCheck::name) {
-            let row = format!("| `{check}`");
-            assert!(page.lines().any(|line| line.starts_with(&row)), "docs/{name} has no row for {check}");
-        }
+fn every_check_has_a_row_on_the_page_about_evidence() {
+    let page = include_str!("../../../../../docs/testing/evidence.md");
+    for check in HistoryCheck::ALL.map(HistoryCheck::name) {
+        let row = format!("| `{check}`");
+        assert!(page.lines().any(|line| line.starts_with(&row)), "no row for {check}");
     }
 }
 

@@ -148,19 +148,9 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     const PAGE: &str = include_str!("../../../../../docs/operating/monitoring.md");
-
-    #[test]
-    fn the_page_about_monitoring_lists_every_kind() {
-        let (_, list) = PAGE.split_once("The label `kind` is one of ").unwrap();
-        let (list, _) = list.split_once(".\n").unwrap();
-        let documented: BTreeSet<&str> = list.split('`').skip(1).step_by(2).collect();
-        assert_eq!(documented, kinds().collect());
-    }
 
     #[test]
     fn the_page_about_monitoring_has_a_row_for_every_outcome() {

@@ -229,14 +229,13 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     }
 }
 
-/// The page about scenarios has a row for each fault, and one for each setting, which names the faults that have it.
+/// The page about scenarios has a row for each setting, which names the faults that have it.
 #[test]
 fn every_fault_is_documented_with_its_settings() {
     let page = include_str!("../../../../../../docs/reference/scenarios.md");
     let rows: Vec<Vec<_>> = page.lines().map(|line| line.split(" | ").collect()).collect();
     for kind in FaultKind::each() {
         let name = format!("`{}`", kind.name());
-        assert!(rows.iter().any(|row| row[0] == format!("| {name}") && row.len() == 3), "{name} has no row");
         for key in kind.setting_keys() {
             let told = |row: &Vec<&str>| {
                 row[0].contains(&format!("`{key}`")) && row.get(2).is_some_and(|c| c.contains(&name))

@@ -1,0 +1,22 @@
+//! The generated pages of the manual.
+
+use loadgen::fault::table::table;
+use test_support::manual::{commands, generated};
+
+#[test]
+fn the_page_of_commands_is_up_to_date() {
+    commands(env!("CARGO_BIN_EXE_loadgen"));
+}
+
+#[test]
+fn the_page_of_faults_is_up_to_date() {
+    let mut body = "[Scenarios](scenarios.md#faults) describes their timing, targets and settings.\n\n\
+                    | `do` | effect on the node | settings | drivers |\n| --- | --- | --- | --- |\n"
+        .to_owned();
+    for row in table() {
+        let settings: Vec<_> = row.settings.iter().map(|key| format!("`{key}`")).collect();
+        let drivers = if row.unavailable.is_empty() { "all".to_owned() } else { row.drivers.join(", ") };
+        body += &format!("| `{}` | {} | {} | {drivers} |\n", row.name, row.does, settings.join(", "));
+    }
+    generated("faults", "Fault types", "the definitions in `loadgen/crates/scenario/src/fault`", &body);
+}
