@@ -1,5 +1,6 @@
 //! The `evaluation` program.
 
+mod check;
 #[cfg(target_os = "linux")]
 mod randomness;
 
@@ -116,6 +117,12 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
+    /// Judge histories that Jepsen or another tool recorded.
+    ///
+    /// Reads Jepsen logs, and events in EDN or JSON: one a line, or all in one list. Prints a verdict for each file, and a
+    /// counter-example for each anomaly.
+    #[command(after_help = check::EXIT_CODES)]
+    Check(check::CheckArgs),
     /// Compare runs of one scenario, for instance one with processes and one with containers.
     ///
     /// Creates a page, overlay.html, with goodput, latency and faults of all runs on one time axis that
@@ -257,6 +264,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
             experiment::report(&run, json, junit.as_deref())
         }
         Command::Report { run, json, junit } => report(&run, json, junit.as_deref(), None),
+        Command::Check(args) => check::main(&args),
         Command::Resume(args) => experiment::resume(*args, RESEED),
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),
         Command::Regress(args) => regress::main(*args),

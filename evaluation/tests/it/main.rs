@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
 mod browser;
+mod check;
 mod cli;
 mod containers;
 mod dashboard;

@@ -11,8 +11,9 @@ use crate::{
     object::Object,
     value::{Atom, Atoms, Interner, brief},
     wgl::{
+        decide::around,
         model::{Answer, Model, Operation, Source},
-        search::{Budget, Found, search},
+        search::{Budget, Found, refutes, search},
         shrink::{Start, shrink},
     },
 };
@@ -20,12 +21,14 @@ use crate::{
 /// The steps of a first search of each key. Expensive keys are only searched further if no other shows a violation.
 const BRIEF_STEPS: u64 = 20_000;
 /// The steps of a second search.
-const LONG_STEPS: u64 = 50_000_000;
+const LONG_STEPS: u64 = 20_000_000;
 /// The steps of all second searches together.
-const ALL_STEPS: u64 = 500_000_000;
+const ALL_STEPS: u64 = 200_000_000;
 /// The steps that each search gets for each operation, on top of those.
 const STEPS_EACH: u64 = 200;
 const CONFIGURATIONS: usize = 65_536;
+/// Maximum number of reads with one prefix that guide a search.
+const MAX_GUIDING_READS: usize = 256;
 /// Maximum number of operations in a counter-example that may or may not have taken effect.
 const MAX_OPTIONAL: usize = 4;
 
@@ -63,20 +66,25 @@ pub(crate) fn check<M: Load>(
             let steps = steps.min(steps_left) + STEPS_EACH * operations.len() as u64;
             let budget = Budget { steps, configurations: CONFIGURATIONS };
             let searched = search(model, std::slice::from_ref(initial), operations, budget);
-            let examined = match searched.found {
-                Found::Linearizable => operations.len(),
-                Found::Violation { at } => {
-                    is_violated = true;
-                    findings.add("not linearizable", || problem.counter_example(object, at));
-                    at + 1
-                }
+            let (examined, violation) = match searched.found {
+                Found::Linearizable => (operations.len(), None),
+                Found::Violation { at } => (at + 1, Some((problem, at))),
                 Found::Undecided(_) => {
-                    steps_left = steps_left.saturating_sub(searched.steps);
-                    open.push(object);
-                    0
+                    let stuck = searched.stuck.filter(|_| !is_violated);
+                    steps_left = steps_left.saturating_sub(steps);
+                    let Some((window, at)) = stuck.and_then(|stuck| problem.refute_near(stuck, budget))
+                    else {
+                        open.push(object);
+                        continue;
+                    };
+                    (at + 1, Some((window, at)))
                 }
             };
             findings.checked += examined as u64;
+            if let Some((problem, at)) = violation {
+                is_violated = true;
+                findings.add("not linearizable", || problem.counter_example(object, at));
+            }
         }
     }
     if let Some(first) = open.first() {
@@ -93,6 +101,17 @@ pub(crate) fn check<M: Load>(
 }
 
 impl<M: Model> Problem<M> {
+    /// Looks for a violation among the operations around one, from an unknown state. Returns those, and its place.
+    fn refute_near(self, stuck: usize, budget: Budget) -> Option<(Self, usize)> {
+        let (initial, budget) = (self.model.anything(), Budget { steps: budget.steps / 4, ..budget });
+        let (operations, at) = [0, 4, 16, 64, 256, 1_024].into_iter().find_map(|width| {
+            let (_, near) = around(&self.model, &self.operations, stuck, width)?;
+            let (_, at) = refutes(&self.model, std::slice::from_ref(&initial), &near, budget);
+            Some((near, at?))
+        })?;
+        Some((Self { initial, operations, ..self }, at))
+    }
+
     fn counter_example(&self, object: &Object, at: usize) -> (String, Vec<crate::Operation>) {
         let example = shrink(&self.model, std::slice::from_ref(&self.initial), &self.operations, at);
         let mut optional: Vec<_> = example.unknown.iter().chain(&example.indifferent).collect();
@@ -126,6 +145,29 @@ fn operation<M: Model<Reply = ()>>(op: &Op, call: M::Call) -> Option<Operation<M
         call,
         answer: op.is_ok().then_some(Answer { end_ns: op.end.into(), reply: () }),
     })
+}
+
+/// A set of numbers that is quick to build, and may claim to have too many. That is good enough to guide a search.
+#[derive(Default)]
+struct Sketch([u64; 32]);
+
+impl Sketch {
+    fn insert(&mut self, number: u64) {
+        self.0[number as usize / 64 % 32] |= 1 << (number % 64);
+    }
+
+    fn contains(&self, number: u64) -> bool {
+        self.0[number as usize / 64 % 32] & (1 << (number % 64)) != 0
+    }
+}
+
+/// The calls that can still take effect.
+fn remaining<'c, C>(
+    waiting: &'c [(&C, &())],
+    others: &'c [(&C, u32)],
+) -> impl Iterator<Item = &'c C> + Clone {
+    let others = others.iter().filter(|(_, times)| *times > 0).map(|(call, _)| *call);
+    waiting.iter().map(|(call, ())| *call).chain(others)
 }
 
 /// A register. Its state is `None` if it may hold anything.
@@ -178,6 +220,27 @@ impl Model for Register {
     type State = Option<Atom>;
     type Call = Access;
     type Reply = ();
+
+    const HAS_FEW_STATES: bool = true;
+
+    fn shortfall(&self, state: &Option<Atom>, waiting: &[(&Access, &())], others: &[(&Access, u32)]) -> u32 {
+        let Some(state) = *state else { return 0 };
+        let number = |atom| match atom {
+            Atom::Integer(number) => number as u64,
+            Atom::Other(number) => !u64::from(number),
+        };
+        let mut possible = Sketch::default();
+        possible.insert(number(state));
+        let calls = remaining(waiting, others);
+        for write in calls.clone().filter(|call| !self.is_question(call, &())) {
+            possible.insert(number(write.leaves));
+        }
+        // Among the others, a `cas` may be of unknown outcome, and then need not find its value.
+        let certain =
+            calls.enumerate().filter(|(at, call)| *at < waiting.len() || self.is_question(call, &()));
+        certain.filter(|(_, call)| call.finds.is_some_and(|value| !possible.contains(number(value)))).count()
+            as u32
+    }
 
     fn step(&self, state: &Option<Atom>, call: &Access, _: Option<&()>) -> Option<Option<Atom>> {
         (state.is_none() || call.finds.is_none() || call.finds == *state).then_some(Some(call.leaves))
@@ -287,6 +350,32 @@ impl Model for Text {
     type State = Content;
     type Call = Edit;
     type Reply = ();
+
+    const HAS_FEW_STATES: bool = true;
+
+    fn shortfall(&self, state: &Content, waiting: &[(&Edit, &())], others: &[(&Edit, u32)]) -> u32 {
+        let mut possible = Sketch::default();
+        let mut allow = |content: Content| {
+            if let Content::Prefix { from, to, .. } = content {
+                (from..to).take(MAX_GUIDING_READS).for_each(|read| possible.insert(read.into()));
+            }
+        };
+        allow(*state);
+        let calls = remaining(waiting, others);
+        for call in calls.clone() {
+            if let Edit::Put(string) = call {
+                allow(self.contents[*string as usize]);
+            }
+        }
+        let is_impossible = |call: &&Edit| match call {
+            Edit::Get(string) => matches!(
+                self.contents[*string as usize],
+                Content::Prefix { from, .. } if !possible.contains(from.into())
+            ),
+            _ => false,
+        };
+        calls.filter(is_impossible).count() as u32
+    }
 
     fn step(&self, state: &Content, call: &Edit, reply: Option<&()>) -> Option<Content> {
         let next = match *call {

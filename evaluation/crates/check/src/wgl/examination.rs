@@ -62,7 +62,8 @@ impl<'o, O: Principals> Examination<'o, O> {
         most: Budget,
     ) -> Found {
         let budget = Budget { steps: most.steps.min(self.steps_left), ..most };
-        let Searched { found, steps, most } = decide(model, std::slice::from_ref(from), operations, budget);
+        let Searched { found, steps, most, .. } =
+            decide(model, std::slice::from_ref(from), operations, budget);
         self.steps_left -= steps.min(self.steps_left);
         self.steps += steps;
         self.most = self.most.max(most);

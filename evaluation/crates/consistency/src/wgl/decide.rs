@@ -78,7 +78,7 @@ pub fn by_counter<M: Model>(
 
 /// The operations around one, and the answered one with whose end they stop. The others are left out or lose their answers,
 /// so a violation among these is one of the whole history.
-fn around<M: Model>(
+pub(crate) fn around<M: Model>(
     model: &M,
     operations: &[Operation<M>],
     place: usize,

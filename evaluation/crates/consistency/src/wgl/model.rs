@@ -11,6 +11,10 @@ pub trait Model {
     /// The answers to these operations.
     type Reply: Clone + Eq + Hash + Debug;
 
+    /// Whether repeating calls leads to few states only. Then a violation can be [shown](super::search::refutes) without
+    /// counting the operations of unknown outcome.
+    const HAS_FEW_STATES: bool = false;
+
     /// The state after a call with this answer; `None` if the answer is impossible in this state.
     ///
     /// Without an answer, the state after the call if it takes effect.

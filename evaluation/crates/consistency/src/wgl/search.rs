@@ -88,6 +88,8 @@ pub struct Searched {
     pub steps: u64,
     /// The maximum number of configurations that were kept at the same time.
     pub most: usize,
+    /// The last operation at whose end no configuration was left, or else the one at which the steps ran out.
+    pub stuck: Option<usize>,
 }
 
 /// Searches for an order of `operations`, which are sorted by their begin, starting from one of the states `from`.
@@ -97,10 +99,29 @@ pub fn search<M: Model>(
     operations: &[Operation<M>],
     budget: Budget,
 ) -> Searched {
+    search_from(Position::new(model, from, operations), budget)
+}
+
+/// The steps taken, and an operation whose answer no order explains even if each operation of unknown outcome may take
+/// effect any number of times. Such a search need not count them, which is what makes the other one expensive.
+pub fn refutes<M: Model>(
+    model: &M,
+    from: &[M::State],
+    operations: &[Operation<M>],
+    budget: Budget,
+) -> (u64, Option<usize>) {
+    if !M::HAS_FEW_STATES {
+        return (0, None);
+    }
+    let searched =
+        search_from(Position { repeats_unknown: true, ..Position::new(model, from, operations) }, budget);
+    (searched.steps, if let Found::Violation { at } = searched.found { Some(at) } else { None })
+}
+
+fn search_from<M: Model>(mut at: Position<M>, budget: Budget) -> Searched {
     let mut work = Work { steps: 0, budget: budget.steps };
     let mut trail = Trail::new(budget.configurations);
-    let mut most = from.len();
-    let mut at = Position::new(model, from, operations);
+    let (mut most, mut stuck) = (at.configurations.len(), None);
     let found = 'search: loop {
         // Most operations of a long history do not overlap with others.
         while trail.is_whole()
@@ -113,6 +134,7 @@ pub fn search<M: Model>(
         }
         let Some((slot, end)) = at.next_end() else { break Found::Linearizable };
         let Some((next, whole)) = at.after(slot, end, trail.width(), &mut work) else {
+            stuck = stuck.or(Some((at.ended, end)));
             break Found::Undecided(Exhausted::Steps);
         };
         most = most.max(next.len());
@@ -122,13 +144,14 @@ pub fn search<M: Model>(
         } else if trail.is_whole() {
             break Found::Violation { at: end };
         } else {
+            stuck = stuck.max(Some((at.ended, end)));
             match trail.retreat(at.ended) {
                 Some(position) => at = position,
                 None => break Found::Undecided(Exhausted::Configurations),
             }
         }
     };
-    Searched { found, steps: work.steps, most }
+    Searched { found, steps: work.steps, most, stuck: stuck.map(|(_, operation)| operation) }
 }
 
 /// Counts the steps of a search, within its budget.
@@ -170,6 +193,8 @@ pub(crate) struct Position<'a, M: Model> {
     classes: HashMap<&'a M::Call, usize>,
     /// For each class, one of its operations, and how many have begun.
     unknown: Vec<(usize, u32)>,
+    /// Whether they are never used up.
+    repeats_unknown: bool,
     configurations: Vec<Configuration<M::State>>,
 }
 
@@ -186,6 +211,7 @@ impl<M: Model> Clone for Position<'_, M> {
             free: self.free.clone(),
             classes: self.classes.clone(),
             unknown: self.unknown.clone(),
+            repeats_unknown: self.repeats_unknown,
             configurations: self.configurations.clone(),
         }
     }
@@ -209,6 +235,7 @@ impl<'a, M: Model> Position<'a, M> {
             free: Vec::new(),
             classes: HashMap::new(),
             unknown: Vec::new(),
+            repeats_unknown: false,
             configurations: from.iter().map(begin).collect(),
         }
     }
@@ -437,7 +464,9 @@ impl<M: Model> Round<'_, '_, M> {
             // An operation of unknown outcome that changes nothing can be ignored.
             if let Some(state) = state.filter(|state| *state != from.state) {
                 let mut spent = from.spent.clone();
-                spent.add(class);
+                if !self.position.repeats_unknown {
+                    spent.add(class);
+                }
                 let next = Configuration { state, done: from.done.clone(), spent };
                 self.arrive(next, work)?;
             }

@@ -14,7 +14,7 @@ use std::collections::HashSet;
 
 use super::{
     model::{Model, Operation, Source},
-    search::{Budget, Found, search},
+    search::{Budget, Found, refutes, search},
     supply::first_unsupplied,
 };
 
@@ -146,6 +146,11 @@ impl<M: Model> Looks<'_, M> {
         }
         self.steps += operations.len() as u64;
         if first_unsupplied(self.model, from, operations).is_some() {
+            return true;
+        }
+        let (steps, refuted) = refutes(self.model, from, operations, LOOK);
+        self.steps += steps;
+        if refuted.is_some() {
             return true;
         }
         let searched = search(self.model, from, operations, LOOK);

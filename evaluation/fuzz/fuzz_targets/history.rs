@@ -1,0 +1,17 @@
+//! Any bytes as a history of another tool: they are refused, or judged against every model and drawn.
+#![no_main]
+
+use evaluation_consistency::{Isolation, Model, Options, check, read};
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|data: &[u8]| {
+    let Ok(history) = read(data) else { return };
+    let options =
+        Options { isolation: Isolation::ALL[data.len() % Isolation::ALL.len()], ..Options::default() };
+    for analysis in Model::ALL.into_iter().filter_map(|model| check(&history, model, &options).ok()) {
+        for anomaly in &analysis.anomalies {
+            let shown = format!("{}{anomaly}{}", analysis.summary, anomaly.svg());
+            assert!(!shown.contains(|c: char| c.is_control() && c != '\n'));
+        }
+    }
+});

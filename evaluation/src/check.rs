@@ -1,0 +1,147 @@
+//! `evaluation check`: judges histories that other tools recorded.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::{Context as _, ensure};
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
+use evaluation_consistency::{Analysis, Isolation, Model, Options, Validity};
+use evaluation_run::escape;
+use loadgen_console as console;
+use serde_json::{Value, json};
+
+pub(crate) const EXIT_CODES: &str = "\
+Exit codes:
+  0  every history is valid
+  1  one is invalid
+  2  none is, but one cannot be read or does not belong to the model; or bad usage
+  3  none of these, but one is undecided";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct CheckArgs {
+    /// Jepsen logs, EDN or JSON, each with one history. `-` is the standard input.
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    /// The workload of the histories.
+    #[arg(short, long, value_name = "NAME")]
+    #[arg(value_parser = PossibleValuesParser::new(Model::ALL.map(Model::name)).try_map(|name| name.parse::<Model>()))]
+    model: Model,
+    /// list-append: the level that the system promises. The default is strict-serializable.
+    #[arg(long, value_name = "LEVEL")]
+    #[arg(value_parser = PossibleValuesParser::new(Isolation::ALL.map(Isolation::name)).try_map(|name| name.parse::<Isolation>()))]
+    isolation: Option<Isolation>,
+    /// bank: the sum of all balances. The default is that of the first read.
+    #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]
+    total: Option<i64>,
+    /// bank: allow negative balances.
+    #[arg(long)]
+    negative_balances: bool,
+    /// cas-register: what a register holds at first, as JSON. The default is null.
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true, value_parser = |text: &str| text.parse::<Value>())]
+    initial: Option<Value>,
+    /// Print one line of JSON for each file instead of text.
+    #[arg(long)]
+    json: bool,
+    /// Draw the counter-examples into this folder, as SVG files.
+    #[arg(long, value_name = "DIR")]
+    svg: Option<PathBuf>,
+}
+
+impl CheckArgs {
+    fn options(&self) -> anyhow::Result<Options> {
+        for (flag, is_given, model) in [
+            ("--isolation", self.isolation.is_some(), Model::ListAppend),
+            ("--total", self.total.is_some(), Model::Bank),
+            ("--negative-balances", self.negative_balances, Model::Bank),
+            ("--initial", self.initial.is_some(), Model::CasRegister),
+        ] {
+            ensure!(
+                !is_given || model == self.model,
+                "{flag} is for the model {model}, not for {}",
+                self.model
+            );
+        }
+        Ok(Options {
+            isolation: self.isolation.unwrap_or_default(),
+            total: self.total,
+            negative_balances: self.negative_balances,
+            initial: self.initial.clone().unwrap_or_default(),
+        })
+    }
+}
+
+pub(crate) fn main(args: &CheckArgs) -> anyhow::Result<ExitCode> {
+    let options = args.options()?;
+    let (mut verdicts, mut drawn) = (Vec::new(), 0);
+    for file in &args.files {
+        let name = file.display().to_string();
+        let analysis = judge(file, args.model, &options);
+        verdicts.push(analysis.as_ref().ok().map(|analysis| analysis.validity));
+        let (mut object, text) = match analysis {
+            Ok(analysis) => {
+                let drawings = args.svg.as_ref().map(|folder| draw(&analysis, folder, &mut drawn));
+                let drawings = drawings.transpose()?.unwrap_or_default();
+                let mut object = serde_json::to_value(&analysis)?;
+                object["drawings"] = json!(drawings);
+                (object, describe(&escape::line(&name), &analysis, &drawings))
+            }
+            Err(error) => {
+                let why = format!("{error:#}");
+                console::error(escape::line(&format!("{name}: {why}")));
+                (json!({ "validity": "unreadable", "error": why }), String::new())
+            }
+        };
+        (object["file"], object["model"]) = (name.into(), args.model.name().into());
+        console::print(&if args.json { escape::json(&format!("{object}\n")) } else { text })?;
+    }
+    Ok(if verdicts.contains(&Some(Validity::Invalid)) {
+        Verdict::Fail.into()
+    } else if verdicts.contains(&None) {
+        EXIT_UNUSABLE.into()
+    } else if verdicts.contains(&Some(Validity::Unknown)) {
+        Verdict::Inconclusive.into()
+    } else {
+        ExitCode::SUCCESS
+    })
+}
+
+fn judge(file: &Path, model: Model, options: &Options) -> anyhow::Result<Analysis> {
+    let history = if file == "-" {
+        evaluation_consistency::read(io::stdin().lock())
+    } else {
+        evaluation_consistency::read(File::open(file)?)
+    };
+    Ok(evaluation_consistency::check(&history?, model, options)?)
+}
+
+/// Writes a file for each anomaly, and returns their paths. `drawn` numbers them across all histories.
+fn draw(analysis: &Analysis, folder: &Path, drawn: &mut u64) -> anyhow::Result<Vec<String>> {
+    let mut paths = Vec::new();
+    for anomaly in &analysis.anomalies {
+        *drawn += 1;
+        let path = folder.join(format!("{drawn}-{}.svg", anomaly.name.replace(' ', "-")));
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(&path, anomaly.svg()));
+        written.with_context(|| format!("cannot write {}", path.display()))?;
+        paths.push(path.display().to_string());
+    }
+    Ok(paths)
+}
+
+fn describe(name: &str, analysis: &Analysis, drawings: &[String]) -> String {
+    let verdict = match analysis.validity {
+        Validity::Valid => "valid",
+        Validity::Invalid => "invalid",
+        Validity::Unknown => "undecided",
+    };
+    let mut text = format!("{name}: {verdict}: {}\n", analysis.summary);
+    for (at, anomaly) in analysis.anomalies.iter().enumerate() {
+        let drawing = drawings.get(at).map(|path| format!("\n  drawn in {}", escape::line(path)));
+        text += &format!("  {}\n", format!("{anomaly}{}", drawing.unwrap_or_default()).replace('\n', "\n  "));
+    }
+    text
+}
