@@ -83,7 +83,7 @@ enum Command {
     /// every node, and creates the report. Neither Docker nor root is needed. Ctrl-C ends the load early
     /// and judges what was recorded; a second Ctrl-C ends everything at once.
     ///
-    /// A scenario with `matrix` or `repeat` is an experiment: all its runs are played in random order, and compared in
+    /// A scenario with `matrix` or `repeat` is an experiment: all its runs are made in random order, and compared in
     /// one report.
     #[command(after_help = EXIT_CODES)]
     Run {
@@ -98,7 +98,7 @@ enum Command {
     },
     /// Continue an experiment that was interrupted.
     ///
-    /// Plays the runs that are missing, and creates the report. This must be the same program, on the same machine, as
+    /// Makes the runs that are missing, and creates the report. This must be the same program, on the same machine, as
     /// for the other runs.
     #[command(after_help = EXIT_CODES)]
     Resume(Box<ResumeArgs>),
@@ -144,7 +144,7 @@ enum Command {
     },
     /// Judge whether recorded runs are worse than others.
     ///
-    /// Each side is a run directory, or a folder of them. Runs are paired in the order in which they were played. They
+    /// Each side is a run directory, or a folder of them. Runs are paired in the order in which they were recorded. They
     /// must be of one scenario and one machine.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Compare {
@@ -155,18 +155,18 @@ enum Command {
         #[command(flatten)]
         judging: JudgingArgs,
     },
-    /// Judge whether a version is worse than another one: build both, and play runs of them in turns.
+    /// Judge whether a version is worse than another one: build both, and run them alternately.
     ///
     /// Ends as soon as the result is clear. docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
-    /// Play a scenario in many simulated worlds, and stop at the first in which an invariant is broken.
+    /// Simulate a scenario with many seeds, and stop at the first in which an invariant is broken.
     ///
-    /// Every seed is another world, with other users, delays and, with [chaos], other faults. The run directory of the first
+    /// Every seed is another run, with other users, delays and, with [chaos], other faults. The run directory of the first
     /// seed that breaks an invariant is kept, with the fewest faults that still do.
     #[command(after_help = SIMULATE_EXIT_CODES)]
     Simulate(Box<SimulateArgs>),
-    /// Play one seed of `simulate`, and print the result.
+    /// Run one seed of `simulate`, and print the result.
     #[command(hide = true)]
     Seed(SeedArgs),
     /// Append the numbers of all runs in a folder to CSV files in the same folder.

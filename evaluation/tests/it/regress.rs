@@ -51,7 +51,7 @@ fn equal_versions_are_equal_in_simulated_worlds_and_each_pair_has_another_seed()
     let json: serde_json::Value = serde_json::from_slice(&played.stdout)
         .unwrap_or_else(|e| panic!("{e}: {}", String::from_utf8_lossy(&played.stderr)));
     let said = String::from_utf8(played.stderr).unwrap();
-    assert!(!said.contains("is played"), "it was to be quiet: {said}");
+    assert!(!said.contains("is done"), "it was to be quiet: {said}");
     let metrics = json["scenarios"][0]["metrics"].as_array().unwrap();
     for name in ["goodput", "answered", "p99", "entries", "messages", "syncs", "bytes"] {
         let metric = metrics.iter().find(|metric| metric["name"] == name);
@@ -113,5 +113,5 @@ fn two_pairs_are_played_and_are_too_few_to_decide() {
     let refused =
         evaluation(&["regress", "--base", "version", "--head", base.to_str().unwrap(), "tiny.toml"]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(String::from_utf8(refused.stderr).unwrap().contains("they cannot be played in turns"));
+    assert!(String::from_utf8(refused.stderr).unwrap().contains("they cannot be run alternately"));
 }

@@ -117,7 +117,9 @@ fn endless(folder: &Path) -> Child {
     let inside =
         |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten().map(|e| e.path());
     // Its run directory is on the third level.
-    wait_until("a world runs", || inside(tmp.clone()).flat_map(inside).flat_map(inside).next().is_some());
+    wait_until("a simulation runs", || {
+        inside(tmp.clone()).flat_map(inside).flat_map(inside).next().is_some()
+    });
     child
 }
 
@@ -127,7 +129,7 @@ fn worlds(folder: &Path) -> Vec<i32> {
 }
 
 fn leaves_nothing(folder: &Path) {
-    wait_until("all worlds end", || worlds(folder).is_empty());
+    wait_until("all simulations end", || worlds(folder).is_empty());
     assert_eq!(std::fs::read_dir(folder.join("tmp")).unwrap().count(), 0, "temporary files are left");
 }
 
@@ -153,7 +155,7 @@ fn a_world_that_is_killed_from_outside_breaks_no_invariant() {
     let output = child.wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!((output.status.code(), &json(&output)["broken"]), (Some(2), &0.into()), "{said}");
-    assert!(said.contains("cannot be played: its process was ended from outside"), "{said}");
+    assert!(said.contains("cannot be run: its process was ended from outside"), "{said}");
     leaves_nothing(folder.path());
 }
 
@@ -163,5 +165,5 @@ fn no_world_outlives_the_command() {
     let mut child = endless(folder.path());
     child.kill().unwrap();
     child.wait().unwrap();
-    wait_until("all worlds end", || worlds(folder.path()).is_empty());
+    wait_until("all simulations end", || worlds(folder.path()).is_empty());
 }

@@ -20,7 +20,7 @@ pub enum Driver {
     Docker,
     /// Each node is a container on one of several machines.
     Hosts,
-    /// All nodes share a simulated world, which a seed repeats.
+    /// All nodes share one simulation, which a seed repeats.
     Simulated,
 }
 

@@ -48,7 +48,7 @@ pub enum ScenarioError {
     },
     /// The scenario stands for several runs, but this command carries out a single one.
     #[error(
-        "the scenario has `matrix` or `repeat` and stands for {runs} runs, which `evaluation run` plays; --once leaves \
+        "the scenario has `matrix` or `repeat` and stands for {runs} runs, which `evaluation run` makes; --once leaves \
          them out"
     )]
     Several {

@@ -102,7 +102,7 @@ fn suites(name: &str, measured: &[Measured], missing: usize) -> Vec<Suite> {
                 run.settings.iter().map(|(key, value)| format!("{key}={value}, ")).collect();
             Suite { name: format!("{name} [{settings}run {number}]"), ..run.suite.clone() }
         });
-    let verdict = Outcome::Undecided(format!("{missing} runs are not played yet"));
+    let verdict = Outcome::Undecided(format!("{missing} runs are still missing"));
     suites.chain((missing > 0).then(|| Suite { name: name.to_owned(), verdict, cases: Vec::new() })).collect()
 }
 

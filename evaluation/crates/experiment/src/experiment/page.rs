@@ -23,7 +23,7 @@ pub(super) fn html(made: &Made, figures: &[Figure], folder: &Path) -> String {
     let body = html! {
         h1 { (title) }
         p.quiet {
-            "Every combination was played once, in random order, before any was played again. Intervals hold the true value "
+            "Every combination ran once, in random order, before any ran again. Intervals hold the true value "
             "with a probability of 95 %, as far as runs are independent. A single run has none."
         }
         @if !warnings.is_empty() {

@@ -69,7 +69,7 @@ impl Made {
 
     /// Notes that readers need before they read the figures.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let missing = (self.missing > 0).then(|| format!("{} runs are not played yet", self.missing));
+        let missing = (self.missing > 0).then(|| format!("{} runs are still missing", self.missing));
         let incomplete = self.measured.iter().filter_map(|run| {
             Some(format!("{} is not complete, and does not count: {}", run.name, run.interrupted.as_ref()?))
         });

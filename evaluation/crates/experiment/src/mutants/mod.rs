@@ -22,7 +22,7 @@ pub struct MutantsArgs {
     /// The bugs to plant; all of them by default.
     #[arg(value_name = "NAME", value_parser = named)]
     names: Vec<Mutant>,
-    /// Play each bug in N simulated worlds, and count those that break. Without names, these are the bugs that show when nodes
+    /// Plant each bug in N simulated runs, and count those that break. Without names, these are the bugs that show when nodes
     /// crash.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     worlds: Option<u64>,
@@ -35,7 +35,7 @@ pub struct MutantsArgs {
         default_value = "reports/mutants"
     )]
     out: PathBuf,
-    /// List the bugs, and play none.
+    /// List the bugs, and run none.
     #[arg(long, conflicts_with = "worlds")]
     list: bool,
     /// Print the table as JSON.

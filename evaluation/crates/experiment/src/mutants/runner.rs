@@ -99,13 +99,13 @@ impl Seeds {
     fn fate(self) -> Fate {
         if self.interrupted {
             return Fate::Inconclusive {
-                reason: format!("the worlds were interrupted after {}", self.seeds),
+                reason: format!("the simulated runs were interrupted after {}", self.seeds),
             };
         }
         let Some(SeedResult { seed, findings, .. }) = self.first else { return Fate::Survived };
         let count = Finding {
             witness: Witness::Simulated,
-            by: format!("{} of {} worlds", self.broken, self.seeds),
+            by: format!("{} of {} runs", self.broken, self.seeds),
             violations: self.by_checks,
             example: format!("seed {seed}"),
         };
@@ -215,7 +215,7 @@ mod tests {
         let Fate::Found { findings } = seeds(2, "quota") else { panic!("not found") };
         let found: Vec<_> =
             findings.iter().map(|f| (f.by.as_str(), f.violations, f.example.as_str())).collect();
-        assert_eq!(found, [("quota", 2, "one"), ("3 of 40 worlds", 2, "seed 7")]);
+        assert_eq!(found, [("quota", 2, "one"), ("3 of 40 runs", 2, "seed 7")]);
         assert!(matches!(seeds(0, "run"), Fate::Noticed { .. }));
         let none = serde_json::from_str::<Seeds>(r#"{ "seeds": 40, "broken": 0, "by_checks": 0 }"#).unwrap();
         assert_eq!(none.fate(), Fate::Survived);

@@ -92,11 +92,11 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `worlds.md`: for each bug, the number of simulations that found it, in the format of `docs/testing/evidence.md`.
+/// `worlds.md`: for each bug, the number of simulations that found it.
 pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =
-        ["planted bug", "breaks invariant", "first found by", "broken worlds", "found by a check", "took"];
+        ["planted bug", "breaks invariant", "first found by", "broken runs", "found by a check", "took"];
     table(&mut out, &head, 3);
     for line in rows {
         let findings = match &line.fate {
@@ -114,7 +114,7 @@ pub(super) fn seeds(rows: &[Row], count: u64) -> String {
                 format!("`{}`: {}", line.mutant, plain(line.broken)),
                 invariant(line.invariant),
                 seeds.map_or_else(|| "–".to_owned(), |seeds| format!("{first}, {}", plain(&seeds.example))),
-                seeds.map_or_else(|| format!("0 of {count} worlds"), |seeds| seeds.by.clone()),
+                seeds.map_or_else(|| format!("0 of {count} runs"), |seeds| seeds.by.clone()),
                 seeds.map_or(0, |seeds| seeds.violations).to_string(),
                 format!("{} s", line.seconds),
             ],
@@ -176,7 +176,7 @@ mod tests {
         };
         let findings = vec![
             finding(Witness::Check, "quota", 2, "one"),
-            finding(Witness::Simulated, "3 of 40 worlds", 2, "seed 7"),
+            finding(Witness::Simulated, "3 of 40 runs", 2, "seed 7"),
         ];
         let row = |mutant, fate| Row::new(mutant, Some(Scene::PowerCuts), fate, 21);
         let rows = [
@@ -189,8 +189,8 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "| `UnsyncedLog`: the log is written and never synced | 1 | `quota`, seed 7 | 3 of 40 worlds | 2 | 21 s |",
-                "| `UnsyncedVote`: votes are written and not synced | 4 | – | 0 of 40 worlds | 0 | 21 s |",
+                "| `UnsyncedLog`: the log is written and never synced | 1 | `quota`, seed 7 | 3 of 40 runs | 2 | 21 s |",
+                "| `UnsyncedVote`: votes are written and not synced | 4 | – | 0 of 40 runs | 0 | 21 s |",
             ]
         );
     }

@@ -136,7 +136,7 @@ impl Calibration {
         let differences = unexpected(&known.facts, facts);
         anyhow::ensure!(differences.is_empty(), "this was not calibrated: {}", differences.join("; "));
         let calibrated = known.pairs;
-        anyhow::ensure!(calibrated <= pairs, "it is for {calibrated} pairs, and at most {pairs} are played");
+        anyhow::ensure!(calibrated <= pairs, "it is for {calibrated} pairs, and at most {pairs} are run");
         let metrics = known.metrics.iter();
         metrics.map(|(name, resolution)| Ok((name.parse()?, resolution.smallest_change))).collect()
     }
@@ -166,7 +166,7 @@ mod tests {
         let refused = found(Some(path.as_path()), "6.2").unwrap_err();
         assert!(format!("{refused:#}").contains("the kernel is 6.1 and 6.2"), "{refused:#}");
         let fewer = smallest(Some(&path), &path, "steady", &facts("6.1"), 12).unwrap_err();
-        assert!(format!("{fewer:#}").ends_with("for 24 pairs, and at most 12 are played"), "{fewer:#}");
+        assert!(format!("{fewer:#}").ends_with("for 24 pairs, and at most 12 are run"), "{fewer:#}");
         assert!(Calibration::read_or_new(&path).unwrap().scenarios.contains_key("steady"));
     }
 

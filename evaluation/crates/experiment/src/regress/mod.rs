@@ -57,7 +57,7 @@ impl RegressArgs {
 
 #[derive(Debug, Subcommand)]
 enum RegressCommand {
-    /// Play one version against itself, and write how small a change this machine can see.
+    /// Run one version against itself, and write how small a change this machine can see.
     ///
     /// `regress --calibration FILE` then refuses limits below it, and allows as much where no limit is given.
     Calibrate(CalibrateArgs),
@@ -72,7 +72,7 @@ struct GateArgs {
     /// The version to judge; the same choices.
     #[arg(long, value_name = "REF|DIR", required = true)]
     head: Option<String>,
-    /// The scenarios to play. Not needed for recorded runs.
+    /// The scenarios to run. Not needed for recorded runs.
     #[arg(value_name = "SCENARIO")]
     scenarios: Vec<PathBuf>,
     /// The tolerated differences, and where the results go.
@@ -127,11 +127,11 @@ impl JudgingArgs {
 
 #[derive(Debug, Args)]
 struct RunnerArgs {
-    /// Pairs of runs to play for each scenario. If the results are not clear after that, as many are played once more. To
-    /// calibrate, all of them are played.
+    /// Pairs of runs for each scenario. If the results are not clear after that, as many are run once more. To
+    /// calibrate, all of them are run.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..=100))]
     at_most: u16,
-    /// The seed of the order in which runs are played.
+    /// The seed of the order of the runs.
     #[arg(long, value_name = "N", default_value_t = 1)]
     order: u64,
     /// How nodes are started, instead of what the scenario says. With `simulated`, each pair of runs has another seed.
@@ -156,10 +156,10 @@ impl RunnerArgs {
 
 #[derive(Debug, Args)]
 struct CalibrateArgs {
-    /// The version to play: a git commit, or a folder with the executable `loadgen` or `evaluation`.
+    /// The version to run: a git commit, or a folder with the executable `loadgen` or `evaluation`.
     #[arg(long, value_name = "REF|DIR")]
     program: String,
-    /// The scenarios to play.
+    /// The scenarios to run.
     #[arg(value_name = "SCENARIO", required = true)]
     scenarios: Vec<PathBuf>,
     /// The file to write. What it says about other scenarios is kept.
@@ -260,11 +260,11 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
             anyhow::bail!("--base and --head are the same commit, {base}; {}", same::ADVICE)
         }
         [Source::Runs(_), _] | [_, Source::Runs(_)] => anyhow::bail!(
-            "one of --base and --head has recorded runs, and the other does not: they cannot be played in turns"
+            "one of --base and --head has recorded runs, and the other does not: they cannot be run alternately"
         ),
         _ => {}
     }
-    anyhow::ensure!(!args.scenarios.is_empty(), "name a scenario to play");
+    anyhow::ensure!(!args.scenarios.is_empty(), "name a scenario to run");
     let plans = RepeatedScenario::all(&args.scenarios, args.playing.driver)?;
     // Reject invalid input now, and not after an hour of runs.
     let limits = plans.iter().map(|plan| {

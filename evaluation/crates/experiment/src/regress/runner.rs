@@ -53,7 +53,7 @@ impl Runner {
         } else {
             [run_once(0)?, run_once(1)?]
         };
-        console::remark(format_args!("{}: pair {} is played", plan.name, number + 1));
+        console::remark(format_args!("{}: pair {} is done", plan.name, number + 1));
         Ok(pair)
     }
 }

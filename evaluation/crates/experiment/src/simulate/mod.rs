@@ -40,16 +40,16 @@ pub struct SimulateArgs {
     /// Which scenario, and how options change it. The driver is always `simulated`.
     #[command(flatten)]
     scenario: ScenarioArgs,
-    /// The first and the last seed. With --seed, only that one is played.
+    /// The first and the last seed. With --seed, only that one is run.
     #[arg(long, value_name = "A..B", default_value = "1..100", conflicts_with = "seed")]
     seeds: Seeds,
     /// Begin no further seed after this much real time, such as `3m`.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     time_limit: Option<Duration>,
-    /// Play all seeds, and count those that break an invariant. No run directory is kept.
+    /// Run all seeds, and count those that break an invariant. No run directory is kept.
     #[arg(long)]
     all: bool,
-    /// Play each seed twice. One that does not give the same history both times counts as broken.
+    /// Run each seed twice. One that does not give the same history both times counts as broken.
     #[arg(long)]
     twice: bool,
     /// The folder in which the run directory is created.

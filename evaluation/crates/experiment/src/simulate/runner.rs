@@ -64,7 +64,7 @@ impl Runner {
             if late.is_some_and(|late| Instant::now() >= late) {
                 return None;
             }
-            Some(self.run_seed(scenario, seed).await.with_context(|| format!("seed {seed} cannot be played")))
+            Some(self.run_seed(scenario, seed).await.with_context(|| format!("seed {seed} cannot be run")))
         };
         let result = stream::iter(seeds).map(in_turn).buffered(AHEAD * self.processors.available_permits());
         result.take_while(|result| ready(result.is_some())).filter_map(ready)
@@ -116,7 +116,7 @@ impl Runner {
         let mut command = this_program()?;
         command.arg("run").arg(&file).arg("--json").arg("--output").arg(out);
         let output = output_within(command, hung_after(scenario)).await.context("cannot start a process")?;
-        let output = output.context("there is no report: the world hangs")?;
+        let output = output.context("there is no report: the simulation hangs")?;
         let summary = serde_json::from_slice::<Summary>(&output.stdout);
         let said = || format!("there is no report: {}", String::from_utf8_lossy(&output.stderr).trim());
         Ok(out.join(summary.with_context(said)?.run))

@@ -20,12 +20,12 @@ use loadgen_run::{
 use loadgen_scenario::{Driver, Scenario};
 use serde::{Deserialize, Serialize};
 
-/// The command line of the hidden subcommand that plays one seed.
+/// The command line of the hidden subcommand that runs one seed.
 #[derive(Debug, Args)]
 pub struct SeedArgs {
     /// The scenario file.
     scenario: PathBuf,
-    /// The seed to play.
+    /// The seed to run.
     seed: u64,
     /// The folder for the recordings. It is removed at the end.
     out: PathBuf,
@@ -57,7 +57,7 @@ impl SeedResult {
     pub(super) fn compare(&mut self, again: &Self) {
         let outcome = |result: &Self| (result.history.clone(), result.findings.is_empty());
         if outcome(self) != outcome(again) {
-            let said = "the same seed gave another history or verdict when it was played again";
+            let said = "the same seed gave another history or verdict when it was run again";
             self.findings.push(Finding::of_run(said.to_owned()));
         }
     }
@@ -105,7 +105,7 @@ impl SeedResult {
 
 /// Used instead of the name of a check.
 const OF_RUN: &str = "run";
-const HANGS: &str = "the world hangs";
+const HANGS: &str = "the simulation hangs";
 
 /// Something that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

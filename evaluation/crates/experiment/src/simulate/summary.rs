@@ -107,7 +107,7 @@ impl Summary {
         let mut text = format!("{seeds} seeds in {seconds:.0} s, {rate:.0} a minute: {broken} broken\n");
         text += &format!("{operations} operations, {faults} faults\n");
         if self.interrupted {
-            text += "interrupted: the remaining seeds were not played\n";
+            text += "interrupted: the remaining seeds were not run\n";
         }
         if *undecided > 0 {
             let named = |one: &SeedResult| format!("{} ({})", one.seed, one.undecided.join(", "));

@@ -60,7 +60,7 @@ impl Simulation {
     /// The simulation that this thread belongs to.
     pub(super) fn current() -> Result<Self, DriverError> {
         let simulation = SIMULATION.with_borrow(Clone::clone);
-        simulation.ok_or_else(|| DriverError::new("a simulated cluster needs a simulated world around it"))
+        simulation.ok_or_else(|| DriverError::new("a simulated cluster needs a simulation around it"))
     }
 
     /// The real time at which the simulation began, plus the simulated time since then. Run directories contain such times.

@@ -50,7 +50,7 @@ pub struct ScenarioArgs {
     /// Leave out the faults of the scenario, and its limits on them.
     #[arg(long, help_heading = HEADING)]
     no_faults: bool,
-    /// Play the scenario one time, without its `repeat` and `matrix`.
+    /// Run the scenario once, without its `repeat` and `matrix`.
     #[arg(long, help_heading = HEADING)]
     once: bool,
     /// What must hold, for instance 'view.p99 < 50ms'. Otherwise, the exit code is 1. Can be given several times.
