@@ -21,7 +21,7 @@ pub(crate) fn check(object: &Object, options: &Options, findings: &mut Findings)
         if !op.is_ok() {
             continue;
         }
-        let result = object.result(op)?;
+        let result = object.result(op);
         let misshapen = || object.error(op, "a read must return a map from accounts to integer balances");
         let (mut total, mut negative, mut missing) = (0, None, None);
         for (account, balance) in result.as_object().ok_or_else(misshapen)? {

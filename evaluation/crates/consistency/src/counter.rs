@@ -50,7 +50,7 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
         Sums::new(adds.iter().filter(|(op, _)| op.is_ok()).map(|&(op, amount)| (op.end, op, amount)));
     let mut last_end = 0;
     for &read in object.ops.iter().filter(|op| op.is_ok() && object.f(op) == "read") {
-        let result = object.result(read)?;
+        let result = object.result(read);
         let value = if result.is_null() { Some(0) } else { integer(&result) };
         let value = i128::from(value.ok_or_else(|| object.error(read, "a read must return an integer"))?);
         let (certain, possible) = (acknowledged.before(read.begin), invoked.before(read.end));

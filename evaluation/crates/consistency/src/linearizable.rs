@@ -29,8 +29,6 @@ const STEPS_EACH: u64 = 200;
 const CONFIGURATIONS: usize = 65_536;
 /// Maximum number of reads with one prefix that guide a search.
 const MAX_GUIDING_READS: usize = 256;
-/// Maximum number of operations in a counter-example that may or may not have taken effect.
-const MAX_OPTIONAL: usize = 4;
 
 /// A model that is built from the operations on an object.
 pub(crate) trait Load: Model + Sized {
@@ -114,18 +112,19 @@ impl<M: Model> Problem<M> {
 
     fn counter_example(&self, object: &Object, at: usize) -> (String, Vec<crate::Operation>) {
         let example = shrink(&self.model, std::slice::from_ref(&self.initial), &self.operations, at);
-        let mut optional: Vec<_> = example.unknown.iter().chain(&example.indifferent).collect();
-        optional.sort_by_key(|operation| operation.begin_ns);
-        let hidden = optional.len().saturating_sub(MAX_OPTIONAL);
+        let last_end = example.answered.iter().filter_map(Operation::end_ns).max();
+        let optional = example.unknown.iter().chain(&example.indifferent);
+        let optional = optional.filter(|operation| Some(operation.begin_ns) < last_end).count();
         let start = match example.start {
             Start::Beginning(_) => format!("starting from {}", self.model.state_words(&self.initial)),
             Start::Anything { .. } => "whatever the value was before".to_owned(),
         };
-        let others = match hidden {
+        let others = match optional {
             0 => String::new(),
-            _ => format!(", with or without {hidden} earlier writes that are not shown"),
+            1 => ", with or without one other write that may overlap them".to_owned(),
+            _ => format!(", with or without any of {optional} other writes that may overlap them"),
         };
-        let shown = example.answered.iter().chain(optional.drain(hidden..)).map(|operation| {
+        let shown = example.answered.iter().map(|operation| {
             let at = object.ops.partition_point(|op| i64::from(op.begin) < operation.begin_ns);
             object.show(object.ops[at])
         });
@@ -194,7 +193,7 @@ impl Load for Register {
                 }
                 ("cas", _) => return Err(object.error(op, "`cas` needs a pair [old new]")),
                 _ if op.is_ok() => {
-                    let value = atoms.of(&object.result(op)?);
+                    let value = atoms.of(&object.result(op));
                     reads.push((op, value));
                     Access { finds: Some(value), leaves: value }
                 }
@@ -323,7 +322,7 @@ impl Load for Text {
             let edit = match (object.f(op), object.argument(op)) {
                 ("get", _) if !op.is_ok() => continue,
                 ("get", _) => {
-                    let result = object.result(op)?;
+                    let result = object.result(op);
                     let text = if result.is_null() { Some("") } else { result.as_str() };
                     let read =
                         strings.number(text.ok_or_else(|| object.error(op, "`get` must return a string"))?);

@@ -71,16 +71,15 @@ impl<'h> Object<'h> {
         if self.has_tuples { value[1].take() } else { value }
     }
 
-    /// What a successful operation returned.
-    pub fn result(&self, op: &Op) -> Result<Value, CheckError> {
+    /// What a successful operation returned. Some clients leave out the key that the invocation has.
+    pub fn result(&self, op: &Op) -> Value {
         match self.history.result(op) {
-            value if !self.has_tuples => Ok(value),
-            Value::Array(mut pair) if pair.len() == 2 && pair.first() == self.key.as_ref() => {
-                Ok(pair[1].take())
+            Value::Array(mut pair)
+                if self.has_tuples && pair.len() == 2 && pair.first() == self.key.as_ref() =>
+            {
+                pair[1].take()
             }
-            _ => {
-                Err(self.error(op, "the invocation has a pair [key value], so the result must have one, too"))
-            }
+            value => value,
         }
     }
 
@@ -94,13 +93,7 @@ impl<'h> Object<'h> {
         let history = self.history;
         let f = history.f(op);
         let is_read = matches!(f, "read" | "get");
-        let mut value = if is_read || f == "txn" { history.result(op) } else { history.argument(op) };
-        if let Some([key, inner]) = value.as_array_mut().map(Vec::as_mut_slice)
-            && self.has_tuples
-            && Some(&*key) == self.key.as_ref()
-        {
-            value = inner.take();
-        }
+        let value = if is_read || f == "txn" { self.result(op) } else { self.argument(op) };
         let key = self.key.as_ref().or(history.keys.all.get(op.key as usize));
         let key = key.map(|key| format!(" key {}", show(key))).unwrap_or_default();
         let text = match (is_read, op.is_ok()) {

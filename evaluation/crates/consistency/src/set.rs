@@ -41,7 +41,7 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
 
     let (mut last, mut stale) = (None, 0);
     for &read in object.ops.iter().filter(|op| op.is_ok() && object.f(op) == "read") {
-        let result = object.result(read)?;
+        let result = object.result(read);
         let values = elements(&result).ok_or_else(|| object.error(read, "a read must return a list"))?;
         let mut due = acknowledged.partition_point(|(add, _)| add.end < read.begin);
         for value in values {

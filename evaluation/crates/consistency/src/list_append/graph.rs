@@ -8,7 +8,9 @@ use std::collections::{HashMap, VecDeque};
 use crate::{Dependency, history::NONE};
 
 /// The arcs that the search for a shorter cycle may follow in a component, for each of its vertices.
-const EFFORT: usize = 200;
+const EFFORT_EACH: usize = 20;
+/// Those that it may follow on top of that.
+const EFFORT: usize = 20_000;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Arc {
@@ -78,7 +80,7 @@ impl Graph {
             for (state, arc) in starts.flat_map(|state| self.arcs_of(*state).iter().map(|arc| (*state, arc)))
             {
                 let limit = best.as_ref().map_or(usize::MAX, Vec::len);
-                if limit == 2 || search.effort > EFFORT * states.len() {
+                if limit == 2 || search.effort > EFFORT + EFFORT_EACH * states.len() {
                     break;
                 }
                 if (pattern.needs)(arc)

@@ -70,10 +70,11 @@ pub(super) struct Lists {
 }
 
 /// A micro-operation: whether it appends, its key, and its element or list.
-fn step(value: &Value) -> Option<(bool, &Value, &Value)> {
+fn step(value: &Value, is_invocation: bool) -> Option<(bool, &Value, &Value)> {
     match value.as_array()?.as_slice() {
         [f, key, element] if f == "append" => Some((true, key, element)),
         [f, key, list] if f == "r" || f == "read" => Some((false, key, list)),
+        [f, key] if f == "r" && is_invocation => Some((false, key, &Value::Null)),
         _ => None,
     }
 }
@@ -109,7 +110,8 @@ impl Lists {
             return Err(differs.to_owned());
         }
         for (asked, done) in asked.iter().zip(steps) {
-            let (asked, (appends, key, value)) = step(asked).zip(step(done)).ok_or(SHAPE)?;
+            let (asked, (appends, key, value)) =
+                step(asked, true).zip(step(done, !op.is_ok())).ok_or(SHAPE)?;
             let mut same = |one, other| self.atoms.of(one) == self.atoms.of(other);
             if asked.0 != appends || !same(asked.1, key) || (appends && !same(asked.2, value)) {
                 return Err(differs.to_owned());

@@ -35,6 +35,8 @@ pub struct Simulation {
     pub clients: u64,
     /// The number of keys in use at a time.
     pub keys: u64,
+    /// The number of operations after which a key is retired, on average.
+    pub key_life: u64,
     /// One in this many operations times out.
     pub timeouts: u64,
 }
@@ -93,12 +95,12 @@ struct Pending {
 
 impl Simulation {
     pub fn new(model: Model, behaviour: Behaviour, seed: u64) -> Self {
-        Self { model, behaviour, seed, operations: 400, clients: 5, keys: 3, timeouts: 40 }
+        Self { model, behaviour, seed, operations: 400, clients: 5, keys: 3, key_life: 25, timeouts: 40 }
     }
 
     fn invocation(&self, random: &mut Random, number: u64, is_final: bool) -> (&str, Option<Value>, Value) {
-        // Keys are retired, so that their values stay short.
-        let key = |random: &mut Random| number / (25 * self.keys) * self.keys + random.below(self.keys);
+        let key =
+            |random: &mut Random| number / (self.key_life * self.keys) * self.keys + random.below(self.keys);
         let choice = if is_final { 0 } else { random.below(5) };
         match (self.model, choice) {
             (Model::CasRegister, 0 | 1) => ("read", Some(key(random).into()), Value::Null),

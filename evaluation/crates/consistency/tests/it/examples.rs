@@ -44,7 +44,7 @@ fn each_anomaly_of_transactions_is_forbidden_from_its_level_on() {
                 "[[:r x [1 2]] [:r y [2 1]]]",
             ],
         ),
-        ("duplicate", ReadUncommitted, &["[[:append x 1]]", "[[:r x [1 1]]]"]),
+        ("duplicate", ReadUncommitted, &["[[:append x 1]]", "[[:r x]] => [[:r x [1 1]]]"]),
         ("unexpected", ReadUncommitted, &["[[:append x 1]]", "[[:r x [1 7]]]"]),
         ("G1a", ReadCommitted, &["fail [[:append x 1]]", "[[:append x 2]]", "[[:r x [1 2]]]"]),
         ("G1b", ReadCommitted, &["[[:append x 1] [:append x 2]]", "[[:r x [1]]]"]),
@@ -119,7 +119,8 @@ fn a_long_cycle_is_found_and_shown_in_part() {
 
 #[test]
 fn the_rules_of_sets_counters_banks_and_registers() {
-    let cases: [(Model, &[&str], &[&str]); 17] = [
+    let cases: [(Model, &[&str], &[&str]); 18] = [
+        (Model::Set, &["add [0 1]", "add [0 2]", "add [0 3]", "read [0 nil] => [1 2 3]"], &[]),
         (Model::Set, &["add 1", "info add 2", "info add 3", "fail add 4", "read nil => #{1 2}"], &[]),
         (Model::Set, &["add 1", "read nil => []", "read nil => [1.0]"], &[]),
         (Model::Set, &["add 1", "read nil => [1]", "read nil => []"], &["lost"]),
@@ -194,7 +195,7 @@ fn a_value_of_the_wrong_shape_is_an_error_that_shows_the_operation() {
         ),
         (Model::CasRegister, &["write 3", r#"read nil => "3""#], r#"line 4: "3" was read, but the values"#),
         (Model::CasRegister, &["cas 3"], "needs a pair"),
-        (Model::CasRegister, &["read [1 nil] => 3"], "the result must have one"),
+        (Model::CasRegister, &["write [1 3]", "read [1 nil] => [2 3]"], "[2,3] was read"),
         (Model::KeyValue, &["get nil => 3"], "must return a string: process 0 on n0: get → 3"),
         (Model::Set, &["read nil => 3"], "must return a list"),
         (Model::Set, &["add 3", r#"read nil => ["3"]"#], "another type"),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use evaluation_consistency::{Dependency, Event, Isolation, Model, Type, Validity};
+use serde_json::Value;
 
 use crate::{
     database::{Behaviour, Simulation, State, apply},
@@ -72,13 +73,30 @@ fn counter_examples_are_small() {
             Simulation { timeouts: u64::MAX, ..Simulation::new(model, Behaviour::StaleReads, 1) };
         judge(&events(simulation), model, Isolation::StrictSerializable).anomalies.remove(0)
     };
-    assert!(stale(Model::CasRegister).operations.len() <= 7);
+    assert!(stale(Model::CasRegister).operations.len() <= 3);
     let cycle = stale(Model::ListAppend);
     assert_eq!(
         cycle.edges.iter().map(|edge| edge.kind).collect::<Vec<_>>(),
         [Dependency::Realtime, Dependency::Rw]
     );
     assert!(cycle.operations[0].end < cycle.operations[1].start);
+}
+
+#[test]
+fn many_timeouts_do_not_hide_a_register_that_lost_its_value() {
+    let simulation = Simulation::new(Model::CasRegister, Behaviour::Atomic, 1);
+    let mut history = events(Simulation {
+        operations: 600,
+        clients: 10,
+        keys: 1,
+        key_life: u64::MAX,
+        timeouts: 5,
+        ..simulation
+    });
+    let last = history.last_mut().expect("it ends with a read");
+    last.value = Value::Null;
+    let analysis = judge(&history, Model::CasRegister, Isolation::default());
+    assert_eq!(analysis.anomalies[0].operations.len(), 2, "{analysis:#?}");
 }
 
 /// An invocation and its completion, each with its position.
@@ -104,8 +122,16 @@ fn agrees_with_brute_force(model: Model, isolation: Isolation, behaviours: &[Beh
     for seed in 0..1_500 {
         let behaviour = behaviours[seed as usize % behaviours.len()];
         let keys = if model == Model::ListAppend { 2 } else { 1 };
-        let history =
-            events(Simulation { model, behaviour, seed, operations: 6, clients: 3, keys, timeouts: 6 });
+        let history = events(Simulation {
+            model,
+            behaviour,
+            seed,
+            operations: 6,
+            clients: 3,
+            keys,
+            key_life: 25,
+            timeouts: 6,
+        });
         let numbered = || history.iter().enumerate();
         let pair = |(at, event): (usize, &Event)| {
             let end = numbered().skip(at + 1).find(|(_, end)| end.process == event.process)?;
