@@ -29,11 +29,11 @@ pub(crate) struct CheckArgs {
     files: Vec<PathBuf>,
     /// The workload of the histories.
     #[arg(short, long, value_name = "NAME")]
-    #[arg(value_parser = PossibleValuesParser::new(Model::ALL.map(Model::name)).try_map(|name| name.parse::<Model>()))]
+    #[arg(value_parser = PossibleValuesParser::new(Model::ALL.map(Model::name)).try_map(|name| name.to_lowercase().parse::<Model>()))]
     model: Model,
     /// list-append: the level that the system promises. The default is strict-serializable.
     #[arg(long, value_name = "LEVEL")]
-    #[arg(value_parser = PossibleValuesParser::new(Isolation::ALL.map(Isolation::name)).try_map(|name| name.parse::<Isolation>()))]
+    #[arg(value_parser = PossibleValuesParser::new(Isolation::ALL.map(Isolation::name)).try_map(|name| name.to_lowercase().parse::<Isolation>()))]
     isolation: Option<Isolation>,
     /// bank: the sum of all balances. The default is that of the first read.
     #[arg(long, value_name = "AMOUNT", allow_negative_numbers = true)]

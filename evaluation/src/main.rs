@@ -202,7 +202,7 @@ const RESEED: Option<Reseed> = None;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    veil_env::forget_empty_variables();
+    veil_env::prepare_process();
     // First of all, so that an unknown name is reported at once.
     #[cfg(feature = "mutants")]
     veil_types::mutant::planted();

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    veil_env::forget_empty_variables();
+    veil_env::prepare_process();
     match loadgen::say::parse::<loadgen::cli::Cli>() {
         Ok(cli) => {
             loadgen::say::init(cli.verbosity);

@@ -6,6 +6,6 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    veil::env::forget_empty_variables();
+    veil::env::prepare_process();
     veil::cli::main(std::env::args_os())
 }

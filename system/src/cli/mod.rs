@@ -211,7 +211,7 @@ impl ClusterArgs {
 /// answer could not be printed; 2 for bad usage; 75 if its change waits for the cluster; 141 if the reader of the
 /// output stopped reading.
 pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode {
-    let matches = help::arrange(Cli::command()).try_get_matches_from(arguments);
+    let matches = veil_env::arguments::parse(help::arrange(Cli::command()), arguments);
     match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => run(cli),
         // Print the help that was requested, or the usage error.

@@ -14,6 +14,8 @@ use veil_env::executor;
 use veil_types::NodeId;
 use veil_wire::tls::{AuthorityCertificate, Certificate, NodeTls, TlsError};
 
+use crate::error::advice;
+
 /// Time between two checks of the files.
 const LOOK: Duration = Duration::from_secs(5);
 /// A certificate that expires within this time causes a warning.
@@ -38,7 +40,7 @@ pub struct TlsFiles {
 #[expect(missing_docs, reason = "the fields speak for themselves")]
 pub enum TlsFileError {
     /// The file cannot be read.
-    #[error("{path}: {source}; `veil cluster init` makes certificates")]
+    #[error("{path}: {source}{}", advice(source, "`veil cluster init` makes certificates"))]
     Io { path: PathBuf, source: std::io::Error },
     /// The file is too long for a certificate.
     #[error("{path}: larger than the limit of {FILE_LIMIT} bytes")]
@@ -49,15 +51,6 @@ pub enum TlsFileError {
 }
 
 impl TlsFiles {
-    /// The same files, with relative paths starting at `folder`.
-    pub(crate) fn seen_from(&self, folder: &Path) -> Self {
-        Self {
-            certificate: folder.join(&self.certificate),
-            key: folder.join(&self.key),
-            authority: folder.join(&self.authority),
-        }
-    }
-
     /// Reads all three files.
     ///
     /// # Errors
@@ -193,12 +186,9 @@ mod tests {
             let folder = tempfile::tempdir().unwrap();
             let authority =
                 Entropy::from_seed(1).draw(|random| Authority::generate(random, SystemTime::now())).unwrap();
-            let files = TlsFiles {
-                certificate: "node.pem".into(),
-                key: "node.key".into(),
-                authority: "ca.pem".into(),
-            };
-            let files = files.seen_from(folder.path());
+            let at = |name| folder.path().join(name);
+            let files =
+                TlsFiles { certificate: at("node.pem"), key: at("node.key"), authority: at("ca.pem") };
             fs::write(&files.authority, authority.to_pem().certificate).unwrap();
             let scene = Self { folder, authority, files };
             scene.issue(2);

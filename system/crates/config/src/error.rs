@@ -53,7 +53,10 @@ pub enum ConfigError {
     #[error(transparent)]
     Quota(Refusal),
     /// The file with the cluster's keys cannot be read.
-    #[error("{path}: {source}; `veil cluster init` makes a cluster key, and all nodes need the same")]
+    #[error(
+        "{path}: {source}{}",
+        advice(source, "`veil cluster init` makes a cluster key, and all nodes need the same")
+    )]
     NoClusterKey { path: PathBuf, source: std::io::Error },
     /// The file does not contain the keys of a cluster.
     #[error("{path}: {source}; `veil cluster init` makes a cluster key, and all nodes need the same")]
@@ -68,5 +71,16 @@ impl ConfigError {
     /// The error for an invalid value of `field`.
     pub(crate) fn value(field: &'static str, value: impl ToString, expected: &'static str) -> Self {
         Self::Value { field, value: value.to_string(), expected }
+    }
+}
+
+/// What to do about a file that cannot be read, to follow the error. `if_missing` would be wrong for one that exists.
+pub(crate) fn advice(error: &std::io::Error, if_missing: &str) -> String {
+    match error.kind() {
+        std::io::ErrorKind::NotFound => format!("; {if_missing}"),
+        std::io::ErrorKind::PermissionDenied => {
+            "; the account that runs the node has to read it: check the owner and mode of the file and its folder".to_owned()
+        }
+        _ => String::new(),
     }
 }

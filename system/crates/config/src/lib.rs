@@ -14,7 +14,6 @@ mod timing;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::Read,
     path::{Path, PathBuf},
 };
 
@@ -29,6 +28,7 @@ pub use self::{
 };
 use veil_crypto::identity::ClusterKeys;
 use veil_directory::Quotas;
+use veil_env::files::{resolve, text};
 use veil_types::{Member, NodeId, StoredFormat};
 
 /// The versions of `node.toml`, and of the keys that it names. A file without the key `version` has version 2, or 1 if it
@@ -117,8 +117,8 @@ pub struct Route {
     pub via: String,
 }
 
-/// Maximum number of bytes that are read of a key file.
-const KEY_FILE_LIMIT: u64 = 1024;
+/// Maximum size of the configuration and of a key file, bytes.
+const FILE_LIMIT: u64 = 1 << 20;
 
 impl NodeConfig {
     /// The configuration of a member, with the default for every key that has one. The node listens at the member's
@@ -155,18 +155,19 @@ impl NodeConfig {
     /// # Errors
     /// If the file cannot be read, or its content is invalid.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
+        let io = |source| ConfigError::Io { path: path.to_owned(), source };
+        let text = text::read_toml(path, FILE_LIMIT).map_err(io)?;
         let mut config = Self::parse(&text, path)?;
         let in_file = |problem| ConfigError::In { path: path.to_owned(), problem: Box::new(problem) };
         let checked =
             config.check().and_then(|()| config.check_addresses()).and_then(|()| config.check_links());
         checked.map_err(in_file)?;
         // This way, a folder with configuration, keys and data works from any current directory.
-        if let Some(folder) = path.parent() {
-            config.data = folder.join(&config.data);
-            config.cluster_key = folder.join(&config.cluster_key);
-            config.tls = config.tls.map(|files| files.seen_from(folder));
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let tls =
+            config.tls.iter_mut().flat_map(|tls| [&mut tls.certificate, &mut tls.key, &mut tls.authority]);
+        for file in tls.chain([&mut config.data, &mut config.cluster_key]) {
+            *file = resolve(folder, file).map_err(io)?;
         }
         Ok(config)
     }
@@ -201,9 +202,7 @@ impl NodeConfig {
     /// If the file cannot be read, or contains something else.
     pub fn cluster_keys(&self) -> Result<ClusterKeys, ConfigError> {
         let path = &self.cluster_key;
-        let mut text = String::new();
-        std::fs::File::open(path)
-            .and_then(|file| file.take(KEY_FILE_LIMIT).read_to_string(&mut text))
+        let text = text::read_ascii(path, FILE_LIMIT)
             .map_err(|source| ConfigError::NoClusterKey { path: path.clone(), source })?;
         ClusterKeys::from_text(&text)
             .map_err(|source| ConfigError::BadClusterKey { path: path.clone(), source })

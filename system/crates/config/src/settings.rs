@@ -230,7 +230,8 @@ pub(crate) mod duration {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
         let text = String::deserialize(deserializer)?;
-        humantime::parse_duration(&text)
-            .map_err(|e| D::Error::custom(format!("{text:?} is not a duration such as \"30ms\": {e}")))
+        veil_types::text::quantity::duration(&text)
+            .filter(|duration| *duration < Duration::MAX)
+            .ok_or_else(|| D::Error::custom(format!("{text:?} is not a duration such as \"30ms\"")))
     }
 }

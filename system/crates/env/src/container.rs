@@ -1,4 +1,4 @@
-//! Measures how much of its processor time a container uses.
+//! Measures how much of its processor time and memory a container uses.
 
 use std::{fs, path::Path};
 
@@ -32,6 +32,27 @@ impl Container {
         let now = now?;
         Some(last.map_or(0.0, |(at, last)| now.percent_since(last, at.elapsed().as_secs_f64())))
     }
+}
+
+/// The memory that the container uses without the page cache, which the kernel frees when needed, and its limit, in bytes.
+pub fn memory() -> Option<(u64, u64)> {
+    memory_of(Path::new(GROUP))
+}
+
+/// Reads the files of a control group, in version 2 or 1.
+fn memory_of(group: &Path) -> Option<(u64, u64)> {
+    let read = |group: &Path, [used, limit, prefix]: [&str; 3]| {
+        let text = |file: &str| fs::read_to_string(group.join(file)).ok();
+        let number = |file: &str| text(file)?.trim().parse::<u64>().ok();
+        let stat = text("memory.stat")?;
+        let cached = stat.lines().filter_map(|line| match line.strip_prefix(prefix)?.split_once(' ')? {
+            ("active_file" | "inactive_file", bytes) => bytes.parse::<u64>().ok(),
+            _ => None,
+        });
+        Some((number(used)?.saturating_sub(cached.sum()), number(limit)?))
+    };
+    read(group, ["memory.current", "memory.max", ""])
+        .or_else(|| read(&group.join("memory"), ["memory.usage_in_bytes", "memory.limit_in_bytes", "total_"]))
 }
 
 impl ProcessorTime {
@@ -70,15 +91,33 @@ impl ProcessorTime {
 mod tests {
     use super::*;
 
-    /// What is read from a control group with these files.
-    fn read(files: &[(&str, &str)]) -> Option<ProcessorTime> {
+    /// A control group with these files.
+    fn group(files: &[(&str, &str)]) -> tempfile::TempDir {
         let group = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = group.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        ProcessorTime::read(group.path())
+        group
+    }
+
+    fn read(files: &[(&str, &str)]) -> Option<ProcessorTime> {
+        ProcessorTime::read(group(files).path())
+    }
+
+    #[test]
+    fn the_page_cache_does_not_count_as_used_memory() {
+        let stat = ("memory.stat", "anon 90\nfile 810\nshmem 10\ninactive_file 500\nactive_file 300\n");
+        let second =
+            |limit| memory_of(group(&[("memory.current", "900\n"), ("memory.max", limit), stat]).path());
+        assert_eq!([second("1000\n"), second("max\n")], [Some((100, 1000)), None]);
+        let first = group(&[
+            ("memory/memory.usage_in_bytes", "900\n"),
+            ("memory/memory.limit_in_bytes", "1000\n"),
+            ("memory/memory.stat", "active_file 1\ntotal_inactive_file 500\ntotal_active_file 300\n"),
+        ]);
+        assert_eq!(memory_of(first.path()), Some((100, 1000)));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+#[doc(hidden)]
+pub mod arguments;
 mod clock;
 mod container;
 mod deprecated;
@@ -26,5 +28,5 @@ pub use self::{
     clock::{Off, UnixClock, moment, replace_system_clock, system_clock},
     entropy::Entropy,
     files::FileError,
-    process::{end_with_parent, forget_empty_variables, stdout_was_closed},
+    process::{end_with_parent, forget_empty_variables, prepare_process, stdout_was_closed},
 };

@@ -5,9 +5,13 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sysinfo::{MemoryRefreshKind, Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
-use crate::{container::Container, executor};
+use crate::{
+    container::{self, Container},
+    executor,
+};
 
 /// Measures this process.
 pub struct Process(Option<(System, Pid, Container)>);
@@ -22,7 +26,7 @@ pub struct Usage {
     /// Processor time of all processes since the last measurement, in percent of all processors of the machine, or of the limit
     /// of the container.
     pub machine_cpu_percent: f32,
-    /// Memory that is in use, in percent of the machine's memory, or of the limit of the container.
+    /// Memory in use without the page cache, in percent of the machine's memory, or of the limit of the container.
     pub machine_memory_percent: f32,
 }
 
@@ -60,10 +64,8 @@ impl Process {
 
 fn used_memory(system: &System) -> f32 {
     let of_machine = (system.used_memory(), system.total_memory());
-    let limits = system.cgroup_limits().filter(|limits| (1..of_machine.1).contains(&limits.total_memory));
-    let (used, total) = limits.map_or(of_machine, |limits| {
-        (limits.total_memory.saturating_sub(limits.free_memory), limits.total_memory)
-    });
+    let of_container = container::memory().filter(|(_, limit)| (1..of_machine.1).contains(limit));
+    let (used, total) = of_container.unwrap_or(of_machine);
     (used as f64 * 100.0 / total.max(1) as f64) as f32
 }
 
@@ -106,20 +108,72 @@ pub fn end_with_parent() -> std::io::Result<()> {
     Ok(())
 }
 
+/// The number of open files that every program asks for. The usual soft limit of 1,024 is too low for a peer or a load
+/// generator, and the hard one makes some child processes slow.
+const OPEN_FILES: usize = 1 << 16;
+
+/// What every program does first, while there is only one thread: cleans its variables, raises its limit of open files, and
+/// keeps a static executable from loading code of the machine.
+pub fn prepare_process() {
+    forget_empty_variables();
+    allow_open_files(OPEN_FILES);
+    #[cfg(all(target_os = "linux", target_env = "gnu", target_feature = "crt-static"))]
+    use_built_in_name_services();
+}
+
+/// Raises the limit of open files to `wanted`, as far as the system allows, and returns the limit. A simulation has none.
+pub fn allow_open_files(wanted: usize) -> usize {
+    if executor::is_simulated() {
+        return usize::MAX;
+    }
+    // Otherwise, one thread could lower what another has just raised.
+    static RAISING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let _alone = RAISING.lock();
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let (current, raised) = (current.unwrap_or(u64::MAX), maximum.unwrap_or(u64::MAX).min(wanted as u64));
+    let is_raised =
+        raised > current && setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }).is_ok();
+    usize::try_from(if is_raised { raised } else { current }).unwrap_or(usize::MAX)
+}
+
+/// A static glibc would load the modules that the machine's `nsswitch.conf` names, and crash if they belong to another
+/// version. `files` and `dns` are part of it since 2.34.
+#[cfg(all(target_os = "linux", target_env = "gnu", target_feature = "crt-static"))]
+#[expect(unsafe_code, reason = "a function of glibc that no crate wraps")]
+fn use_built_in_name_services() {
+    use std::ffi::{c_char, c_int};
+
+    unsafe extern "C" {
+        fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
+    }
+    // Accounts are looked up for the home folder, if `HOME` is not set.
+    for (database, services) in [(c"hosts", c"files dns"), (c"passwd", c"files"), (c"group", c"files")] {
+        // SAFETY: as declared in <nss.h>. Both strings are static, and no other thread is looking up a name.
+        unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
+    }
+}
+
 /// The beginning of all variables that set options.
 const PREFIX: &[u8] = b"VEIL_";
 
-/// Treats empty variables as unset, so that `export VEIL_NODES=` selects the default. Must be called while
-/// there is only one thread.
+/// Treats empty variables as unset, so that `export VEIL_NODES=` selects the default, and removes the carriage return that
+/// a file from Windows leaves at the end of a value. Must be called while there is only one thread.
 #[expect(unsafe_code, reason = "nothing else reads or writes the environment while there is one thread")]
 pub fn forget_empty_variables() {
     use std::os::unix::ffi::OsStrExt;
-    let empty = std::env::vars_os()
-        .filter(|(name, value)| value.is_empty() && name.as_bytes().starts_with(PREFIX))
-        .map(|(name, _)| name);
-    for name in empty.collect::<Vec<_>>() {
-        // SAFETY: no other thread has been started yet.
-        unsafe { std::env::remove_var(name) };
+    let own = std::env::vars_os().filter(|(name, _)| name.as_bytes().starts_with(PREFIX));
+    for (name, value) in own.collect::<Vec<_>>() {
+        // Secrets have to be tried as they are, too.
+        let is_secret = name.as_bytes().starts_with(b"VEIL_PASS");
+        match value.as_bytes() {
+            // SAFETY: no other thread has been started yet.
+            [] | [b'\r'] => unsafe { std::env::remove_var(name) },
+            // SAFETY: as above.
+            [value @ .., b'\r'] if !is_secret => unsafe {
+                std::env::set_var(name, std::ffi::OsStr::from_bytes(value));
+            },
+            _ => {}
+        }
     }
 }
 

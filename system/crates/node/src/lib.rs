@@ -197,7 +197,7 @@ impl Node {
         let mut tasks = Vec::new();
         let pool = Pool::start(config.sealing.threads, config.sealing.queue).map_err(NodeError::Threads)?;
         let pool = Arc::new(pool);
-        let of_clients = Connections::within(config.limits.of_clients());
+        let of_clients = Connections::within(limits::of_clients(&config.limits));
         let health = Arc::new(Health::new(config.sealing.policy, pool.clone(), of_clients.clone()));
         let assigned = Arc::new(Tasks::new(config.id, consensus.clone(), health.clone(), entropy.clone()));
         let elections = match config.coordinator.strategy {
@@ -212,7 +212,7 @@ impl Node {
                 Some(elections)
             }
         };
-        let connections = Connections::within(Limits::of_nodes());
+        let connections = Connections::within(Limits::of_nodes().within_open_files(limits::FILES_OF_NODES));
         // Connections are accepted and checked on this runtime, so that only nodes can reach the runtime of Raft.
         let (runtime, answering) = (raft_runtime.clone(), Arc::new(log.clone()));
         tasks.push(match elections.clone() {

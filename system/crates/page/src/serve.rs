@@ -65,7 +65,7 @@ pub async fn serve(
 async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
     let limits =
         Limits { connections: CONNECTIONS, connections_per_address: CONNECTIONS, ..Limits::default() };
-    accept(listener, Connections::within(limits), |opening, _, entering| {
+    accept(listener, Connections::within(limits.within_open_files(10)), |opening, _, entering| {
         serve_connection(opening, entering, routes.clone())
     })
     .await;

@@ -12,6 +12,8 @@ mod media;
 pub mod mutant;
 mod name;
 mod stored;
+#[doc(hidden)]
+pub mod text;
 mod version;
 
 pub use self::{

@@ -92,6 +92,14 @@ macro_rules! name {
             pub fn as_str(&self) -> &str {
                 &self.0
             }
+
+            /// Reads a name that somebody has typed or pasted. Names have no capitals, so `Anna` can only mean `anna`.
+            ///
+            /// # Errors
+            /// If it is not a name in lower case either.
+            pub fn typed(text: &str) -> Result<Self, InvalidName> {
+                crate::text::normal(text).to_ascii_lowercase().parse().or_else(|_| text.parse())
+            }
         }
 
         impl Serialize for $name {
@@ -184,6 +192,12 @@ mod tests {
         assert!(!Arc::ptr_eq(&alone[0].0, &alone[2].0));
         let refused = interner.share(|| serde_json::from_str::<UserName>(r#""Anna""#));
         assert!(refused.unwrap_err().to_string().starts_with("user name \"Anna\" refused"));
+    }
+
+    #[test]
+    fn a_typed_name_may_have_capitals_but_no_other_letters() {
+        assert_eq!(UserName::typed(" Anna\u{200b}").unwrap().as_str(), "anna");
+        assert!(UserName::typed("\u{410}nna").is_err());
     }
 
     #[test]

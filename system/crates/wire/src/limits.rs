@@ -35,4 +35,44 @@ impl Limits {
     pub fn of_nodes() -> Self {
         Self { memory: usize::MAX, memory_per_address: usize::MAX, ..Self::default() }
     }
+
+    /// Lowers the numbers of connections until they take at most this percentage of the files that the process may open.
+    /// It first raises that limit as far as necessary and allowed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within_open_files(self, percent: usize) -> Self {
+        let wanted = self.connections.saturating_add(self.half_open).saturating_mul(100).div_ceil(percent);
+        self.within(veil_env::process::allow_open_files(wanted).saturating_mul(percent) / 100)
+    }
+
+    fn within(self, files: usize) -> Self {
+        if self.connections.saturating_add(self.half_open) <= files {
+            return self;
+        }
+        let half_open = self.half_open.min(files.saturating_sub(self.connections).max(files / 4)).max(1);
+        let connections = self.connections.min(files.saturating_sub(half_open)).max(1);
+        Self {
+            connections,
+            connections_per_address: self.connections_per_address.min(connections),
+            half_open,
+            half_open_per_address: self.half_open_per_address.min(half_open),
+            ..self
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_fit_into_the_open_files() {
+        let within = |limits: Limits, files| {
+            let Limits { connections, connections_per_address, half_open, .. } = limits.within(files);
+            (connections, connections_per_address, half_open)
+        };
+        assert_eq!(within(Limits::default(), 5120), (4096, 1024, 1024));
+        assert_eq!(within(Limits::default(), 600), (450, 450, 150));
+        assert_eq!(within(Limits { connections: 64, ..Limits::default() }, 100), (64, 64, 36));
+    }
 }

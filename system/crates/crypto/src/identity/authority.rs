@@ -17,6 +17,7 @@ use rustls::{
     pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject},
     server::ParsedCertificate,
 };
+use veil_types::text::decode_pem;
 
 use super::KeyPair;
 
@@ -116,12 +117,13 @@ impl Authority {
     /// # Errors
     /// If certificate or key are invalid, or do not belong together. The key is never repeated.
     pub fn from_pem(pem: &AuthorityPem) -> Result<Self, AuthorityError> {
-        let key = PrivatePkcs8KeyDer::from_pem_slice(pem.key.as_bytes()).map_err(|_| AuthorityError::Key)?;
+        let [key, certificate] = [&pem.key, &pem.certificate].map(|pem| decode_pem(pem.as_bytes()));
+        let key = PrivatePkcs8KeyDer::from_pem_slice(key.as_bytes()).map_err(|_| AuthorityError::Key)?;
         let seed = key.secret_pkcs8_der().strip_prefix(&PKCS8_HEAD).and_then(|seed| seed.try_into().ok());
         let signer = Signer::new(KeyPair::from_seed(seed.ok_or(AuthorityError::Key)?));
         let malformed = |error: &dyn fmt::Display| AuthorityError::Certificate(error.to_string());
         let certificate =
-            CertificateDer::from_pem_slice(pem.certificate.as_bytes()).map_err(|e| malformed(&e))?;
+            CertificateDer::from_pem_slice(certificate.as_bytes()).map_err(|e| malformed(&e))?;
         let parsed = ParsedCertificate::try_from(&certificate).map_err(|e| malformed(&e))?;
         if parsed.subject_public_key_info().as_ref() != signer.subject_public_key_info() {
             return Err(AuthorityError::Mismatch);

@@ -53,11 +53,12 @@ impl ClusterKeys {
     /// # Errors
     /// If a line is not a key.
     pub fn from_text(text: &str) -> Result<Self, InvalidKey> {
-        let mut lines = text.trim().lines();
+        let text = veil_types::text::normal(text);
+        let mut lines = text.lines();
         let secret = parse_hex(lines.next().unwrap_or_default().trim())?;
         let mut ring = BTreeMap::new();
         for line in lines.map(str::trim).filter(|line| !line.is_empty()) {
-            let (number, key) = line.split_once(' ').unwrap_or((line, ""));
+            let (number, key) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
             let number = number.parse().map_err(|_| InvalidKey::found("a line without a number"))?;
             if ring.insert(number, parse_hex(key.trim())?).is_some() {
                 return Err(InvalidKey::found(format!("key-encryption key {number} twice")));

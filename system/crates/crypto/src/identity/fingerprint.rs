@@ -48,7 +48,10 @@ impl FromStr for Fingerprint {
     type Err = InvalidFingerprint;
 
     fn from_str(text: &str) -> Result<Self, InvalidFingerprint> {
-        parse_hex(&text.replace(':', "")).map(Self).map_err(InvalidFingerprint)
+        // As `openssl x509 -fingerprint` and browsers show it.
+        let text = veil_types::text::folded(text);
+        let digits = text.strip_prefix("sha256 fingerprint=").unwrap_or(&text);
+        parse_hex(&digits.replace([':', ' '], "")).map(Self).map_err(InvalidFingerprint)
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use serde::{Deserialize, Serialize};
+use veil_types::text;
 
 /// The cost of argon2id (RFC 9106): memory in KiB, passes, lanes. A hash takes about 25 ms. All stored hashes
 /// have this cost; another one would require a new version of [`PasswordHash`].
@@ -17,7 +18,7 @@ pub struct InvalidPassword {
     found: usize,
 }
 
-/// A password. It is never printed, and compared byte by byte without normalization.
+/// A password. It is never printed, and has the same hash as all that look the same.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Password(String);
@@ -62,13 +63,16 @@ pub struct PasswordHash {
 impl PasswordHash {
     /// Hashes a password with a random salt. This takes about 25 ms and 19 MiB.
     pub fn new(password: &Password, salt: [u8; 16]) -> Self {
-        Self { salt, hash: stretch(password, &salt) }
+        Self { salt, hash: stretch(&text::secret(&password.0), &salt) }
     }
 
-    /// Whether this is the hash of `password`. This takes as long as creating it.
+    /// Whether this is the hash of `password`. This takes as long as creating it, or up to three times as long
+    /// if the password has several forms.
     pub fn verifies(&self, password: &Password) -> bool {
         // BLAKE3 hashes are compared in constant time.
-        blake3::Hash::from(stretch(password, &self.salt)) == blake3::Hash::from(self.hash)
+        let is_it =
+            |form: &String| blake3::Hash::from(stretch(form, &self.salt)) == blake3::Hash::from(self.hash);
+        text::secret_forms(&password.0).iter().any(is_it)
     }
 
     /// A hash that no password matches. It is checked for unknown users, so that the time of a refusal does
@@ -78,13 +82,13 @@ impl PasswordHash {
     }
 }
 
-fn stretch(password: &Password, salt: &[u8; 16]) -> [u8; 32] {
+fn stretch(password: &str, salt: &[u8; 16]) -> [u8; 32] {
     let (memory_kib, passes, lanes) = COST;
     let params =
         Params::new(memory_kib, passes, lanes, Some(32)).expect("the cost is within argon2's limits");
     let mut hash = [0; 32];
     Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
-        .hash_password_into(password.0.as_bytes(), salt, &mut hash)
+        .hash_password_into(password.as_bytes(), salt, &mut hash)
         .expect("salt and output have lengths that argon2 takes");
     hash
 }
@@ -104,6 +108,17 @@ mod tests {
         assert!(!hash.verifies(&password("correct Horse")));
         assert!(!PasswordHash::of_nobody().verifies(&password("correct horse")));
         assert_ne!(hash, PasswordHash::new(&password("correct horse"), [8; 16]));
+    }
+
+    #[test]
+    fn passwords_that_look_the_same_are_the_same_and_earlier_hashes_verify() {
+        let [composed, separate, marked] =
+            ["un caf\u{e9} noir", "un cafe\u{301} noir", "\u{feff}un caf\u{e9} noir"];
+        assert!(PasswordHash::new(&password(marked), [7; 16]).verifies(&password(separate)));
+        let earlier = |text| PasswordHash { salt: [7; 16], hash: stretch(text, &[7; 16]) };
+        assert!(earlier(marked).verifies(&password(marked)));
+        assert!(earlier(separate).verifies(&password(composed)));
+        assert!(!earlier(composed).verifies(&password("un cafe noir")));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use stego::{
     carrier::{self, EmbeddingPlan, Hidden, Payload},
     layout::{FIRST_VERSION, Kind},
 };
-use veil_types::codec;
+use veil_types::{codec, text};
 
 use super::{MAX_ORIGINAL_BYTES, Nonce, SealError};
 use crate::ContentKey;
@@ -139,6 +139,16 @@ pub fn hide(
     salt: [u8; SALT_LEN],
     cover: &Cover,
 ) -> Result<(Vec<u8>, EmbeddingPlan), SealError> {
+    hide_under(bytes, &text::secret(passphrase), salt, cover)
+}
+
+/// Like [`hide`], under exactly these bytes.
+fn hide_under(
+    bytes: &[u8],
+    passphrase: &str,
+    salt: [u8; SALT_LEN],
+    cover: &Cover,
+) -> Result<(Vec<u8>, EmbeddingPlan), SealError> {
     let len = bytes.len() as u64;
     if len > MAX_HIDDEN_BYTES {
         let (field, limit, unit) = ("what is to be hidden", MAX_HIDDEN_BYTES, "bytes");
@@ -174,11 +184,13 @@ pub fn check_hidden(file: &[u8]) -> Result<(), SealError> {
 pub fn reveal(file: &[u8], passphrase: &str) -> Result<Vec<u8>, SealError> {
     let hidden = carrier::read(file)?;
     let Lock { salt, cost, nonce, len, key_commitment } = Lock::of(&hidden)?;
-    let key = key(passphrase, &salt, cost)?;
-    if blake3::Hash::from_bytes(key.commitment()) != blake3::Hash::from_bytes(key_commitment) {
-        return Err(SealError::WrongPassphrase);
+    for form in text::secret_forms(passphrase) {
+        let key = key(&form, &salt, cost)?;
+        if blake3::Hash::from_bytes(key.commitment()) == blake3::Hash::from_bytes(key_commitment) {
+            return key.decrypt(nonce, &hidden.body[Nonce::LEN..], &Bound::bytes(salt, cost, len)?);
+        }
     }
-    key.decrypt(nonce, &hidden.body[Nonce::LEN..], &Bound::bytes(salt, cost, len)?)
+    Err(SealError::WrongPassphrase)
 }
 
 #[cfg(test)]
@@ -207,6 +219,14 @@ mod tests {
             hash.to_hex().as_str(),
             "a1640d50f000f39baaee70e621c1b05bc414994a7efbe304a16ee43aa2902a59"
         );
+    }
+
+    #[test]
+    fn passphrases_that_look_the_same_are_the_same_and_earlier_files_open() {
+        let (new, _) = hide(b"noon", "l\u{2019}e\u{301}te\u{301}", [0; SALT_LEN], &cover()).unwrap();
+        assert_eq!(reveal(&new, "l'\u{e9}t\u{e9}").unwrap(), b"noon");
+        let (earlier, _) = hide_under(b"noon", "\u{feff}open ", [0; SALT_LEN], &cover()).unwrap();
+        assert_eq!(reveal(&earlier, "\u{feff}open ").unwrap(), b"noon");
     }
 
     #[test]

@@ -1,13 +1,16 @@
-//! Writes users' files. They are either complete or do not exist, however the program ends.
+//! Reads and writes users' files. Written ones are either complete or do not exist, however the program ends.
 
 pub mod interrupt;
+mod path;
 pub mod secret;
 mod temporary;
+pub mod text;
 mod version;
 
 use std::{io, path::Path};
 
 pub use self::{
+    path::{is_clutter, resolve},
     temporary::{Existing, Readers, TemporaryFile, folder_of},
     version::check_folder_version,
 };

@@ -1,15 +1,16 @@
 //! Files that contain secrets, or belong to them.
 
 use std::{
-    fs::File,
-    io::{ErrorKind, Read, Write},
+    fs::{self, File},
+    io::{self, ErrorKind, Write},
+    os::unix::fs::{MetadataExt as _, fchown},
     path::Path,
 };
 
-use super::{Existing, FileError, Readers, TemporaryFile};
+use super::{Existing, FileError, Readers, TemporaryFile, text};
 
-/// Maximum number of bytes that are read: a key of 64 digits, and some line breaks.
-const LIMIT: u64 = 1024;
+/// Maximum size of a file, bytes.
+const LIMIT: u64 = 64 << 10;
 
 /// The mode of a file that only its owner can read.
 pub const PRIVATE: u32 = 0o600;
@@ -38,6 +39,46 @@ pub fn replace(path: &Path, text: &str, mode: u32) -> Result<(), FileError> {
     make().map_err(FileError::at(path))
 }
 
+/// Like [`replace`], for a file that its user may have arranged: it keeps its owner, group and permissions, and a symbolic
+/// link to it stays one. `mode` is that of a new file.
+pub fn update(path: &Path, text: &str, mode: u32) -> Result<(), FileError> {
+    let target = match fs::canonicalize(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return replace(path, text, mode),
+        target => target,
+    };
+    let make = |target: std::path::PathBuf| {
+        let mut new = beside(&target, text, PRIVATE)?;
+        copy_access(&target, &mut new)?;
+        new.persist(Existing::Replaced).map(drop)
+    };
+    target.and_then(make).map_err(FileError::at(path))
+}
+
+/// Lets those read a new file who can read the old one.
+fn copy_access(path: &Path, new: &mut TemporaryFile) -> io::Result<()> {
+    let old = fs::metadata(path)?;
+    let (owner, group) = (old.uid(), old.gid());
+    let group_matters = old.mode() & 0o070 != (old.mode() & 0o007) << 3;
+    let kept = fchown(&*new.file(), Some(owner), Some(group));
+    if let Err(error) = kept
+        && (group_matters || new.file().metadata()?.uid() != owner)
+    {
+        let reason =
+            format!("it belongs to user {owner} and group {group}: run this as that user, or as root");
+        return Err(io::Error::new(error.kind(), reason));
+    }
+    new.set_mode(old.mode() & 0o777)?;
+    #[cfg(target_os = "linux")]
+    {
+        const ACL: &str = "system.posix_acl_access";
+        let mut acl = [0_u8; 4096];
+        if let Ok(len) = rustix::fs::getxattr(path, ACL, &mut acl) {
+            rustix::fs::fsetxattr(&*new.file(), ACL, &acl[..len], rustix::fs::XattrFlags::empty())?;
+        }
+    }
+    Ok(())
+}
+
 /// Reads a file, if it exists.
 pub fn read_if_there(path: &Path) -> Result<Option<String>, FileError> {
     match File::open(path) {
@@ -49,7 +90,7 @@ pub fn read_if_there(path: &Path) -> Result<Option<String>, FileError> {
 
 /// Creates the temporary file. It has the right mode from the beginning, and an interruption never leaves an
 /// incomplete key.
-fn beside(path: &Path, text: &str, mode: u32) -> std::io::Result<TemporaryFile> {
+fn beside(path: &Path, text: &str, mode: u32) -> io::Result<TemporaryFile> {
     let mut beside = TemporaryFile::new(path, Readers::Owner)?;
     writeln!(beside.file(), "{text}")?;
     if mode != PRIVATE {
@@ -60,9 +101,7 @@ fn beside(path: &Path, text: &str, mode: u32) -> std::io::Result<TemporaryFile> 
 
 /// Reads a file that [`create`] has written.
 pub fn read(file: &File, path: &Path) -> Result<String, FileError> {
-    let mut text = String::new();
-    file.take(LIMIT).read_to_string(&mut text).map_err(FileError::at(path))?;
-    Ok(text)
+    Ok(veil_types::text::decode_lossy(&text::take(file, LIMIT).map_err(FileError::at(path))?))
 }
 
 #[cfg(test)]
@@ -76,9 +115,26 @@ mod tests {
         assert!(create(&path, "first").unwrap().is_some());
         assert_eq!(test_support::mode(&path), 0o600);
         assert!(create(&path, "second").unwrap().is_none());
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "first\n");
+        assert_eq!(fs::read_to_string(&path).unwrap(), "first\n");
         // No temporary file remains after the refusal.
-        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn an_updated_file_keeps_its_link_its_mode_and_its_owner() {
+        let folder = tempfile::tempdir().unwrap();
+        let [link, file] = ["link", "file"].map(|name| folder.path().join(name));
+        update(&file, "first", 0o640).unwrap();
+        std::os::unix::fs::symlink("file", &link).unwrap();
+        // Only root can give a file away.
+        let _ = std::os::unix::fs::chown(&file, Some(65534), Some(65533));
+        let access =
+            || fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode() & 0o777)).unwrap();
+        let before = access();
+        update(&link, "second", PRIVATE).unwrap();
+        assert!(link.is_symlink());
+        assert_eq!(fs::read_to_string(&file).unwrap(), "second\n");
+        assert_eq!((access(), before.2), (before, 0o640));
     }
 
     #[test]

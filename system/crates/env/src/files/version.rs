@@ -1,14 +1,13 @@
 //! The version of a folder whose files are too simple to have one each.
 
 use std::{
-    fs::File,
-    io::{self, ErrorKind, Read as _},
+    io::{self, ErrorKind},
     path::Path,
 };
 
 use veil_types::StoredFormat;
 
-use super::FileError;
+use super::{FileError, text};
 
 /// The file with the version, as a decimal number. A folder without it has version 1.
 const NAME: &str = "format-version";
@@ -21,12 +20,13 @@ const LIMIT: u64 = 64;
 /// If it has another version, or the version cannot be read.
 pub fn check_folder_version(folder: &Path, format: StoredFormat) -> Result<(), FileError> {
     let path = folder.join(NAME);
-    let mut text = String::new();
-    let found = match File::open(&path).and_then(|file| file.take(LIMIT).read_to_string(&mut text)) {
+    let found = match text::read_ascii(&path, LIMIT) {
         // What is wrong with the folder itself shows when it is used.
         Err(_) if !path.exists() => Ok(1),
         Err(error) => Err(error),
-        Ok(_) => text.trim().parse().map_err(|_| io::Error::new(ErrorKind::InvalidData, "expected a number")),
+        Ok(text) => {
+            text.trim().parse().map_err(|_| io::Error::new(ErrorKind::InvalidData, "expected a number"))
+        }
     };
     found.and_then(|found| Ok(format.check(found)?)).map_err(FileError::at(&path))
 }

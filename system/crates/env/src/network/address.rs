@@ -134,8 +134,17 @@ pub fn check_listening(text: &str) -> Result<(), NoAddress> {
 /// # Errors
 /// If it is malformed, or only valid for listening.
 pub fn parse(text: &str) -> Result<String, NoAddress> {
-    let text = text.trim();
-    check_reachable(text).map(|()| text.to_owned())
+    let text = veil_types::text::normal(text);
+    check_reachable(&text).map(|()| text)
+}
+
+/// The entries of a list of hosts or addresses, as it is typed or read from a file with `$(cat FILE)`.
+#[doc(hidden)]
+pub fn entries(list: &str) -> Vec<String> {
+    let list = veil_types::text::normal(list);
+    let lines = list.split(['\n', '\r']).filter(|line| !line.trim_start().starts_with('#'));
+    let parts = lines.flat_map(|line| line.split([',', ';', ' ', '\t']));
+    parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
 /// A non-empty list of distinct addresses.
@@ -157,13 +166,13 @@ impl AddressList {
 impl std::str::FromStr for AddressList {
     type Err = NoAddress;
 
-    /// Parses addresses separated by commas. Ignores spaces around them, a trailing comma, and duplicates.
+    /// Parses addresses separated by commas, semicolons, spaces or line breaks. Ignores duplicates.
     fn from_str(text: &str) -> Result<Self, NoAddress> {
         let mut seen = BTreeSet::new();
-        let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
+        let parts = entries(text);
         let mut addresses = Vec::new();
         for part in parts {
-            let address = parse(part)?;
+            let address = parse(&part)?;
             if seen.insert(address.clone()) {
                 addresses.push(address);
             }
@@ -233,6 +242,8 @@ mod tests {
     fn a_list_may_have_blanks_and_a_comma_at_its_end_and_names_everybody_once() {
         let list = |text: &str| text.parse::<AddressList>().map(AddressList::into_vec);
         assert_eq!(list("a:1, b:2 ,\tc:3,").unwrap(), ["a:1", "b:2", "c:3"]);
+        let saved = "\u{feff}# Our nodes\r\na:1\r\nb\u{2011}b:2; c:3 d:4";
+        assert_eq!(list(saved).unwrap(), ["a:1", "b-b:2", "c:3", "d:4"]);
         assert_eq!(list("b:2,a:1,b:2").unwrap(), ["b:2", "a:1"]);
         for empty in ["", " ", ",", " , "] {
             assert_eq!(list(empty).unwrap_err().reason, BadAddress::Empty, "{empty:?}");

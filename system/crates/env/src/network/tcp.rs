@@ -54,13 +54,30 @@ impl Network for Tcp {
 /// If a host has several addresses, how long to wait for one before the next one is tried as well.
 const STAGGER: Duration = Duration::from_millis(50);
 
+/// Names under `localhost` are this machine (RFC 6761), unless `/etc/hosts` says otherwise. Usually a module of the C library
+/// sees to that, which a static executable cannot load.
+fn resolvable(address: &str) -> String {
+    let is_listed = |host: &str| {
+        let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
+        let entries = hosts.lines().filter_map(|line| line.split('#').next());
+        entries.flat_map(str::split_whitespace).any(|name| name.eq_ignore_ascii_case(host))
+    };
+    match address.rsplit_once(':') {
+        Some((host, port)) if host.to_ascii_lowercase().ends_with(".localhost") && !is_listed(host) => {
+            format!("localhost:{port}")
+        }
+        _ => address.to_owned(),
+    }
+}
+
 /// Resolves a host name.
 async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
     let unknown = |reason: String| {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         io::Error::new(io::ErrorKind::NotFound, format!("the host name {host} is unknown ({reason})"))
     };
-    let found = tokio::net::lookup_host(address).await.map_err(|error| unknown(error.to_string()))?;
+    let found =
+        tokio::net::lookup_host(resolvable(address)).await.map_err(|error| unknown(error.to_string()))?;
     let found: Vec<_> = found.collect();
     if found.is_empty() { Err(unknown("it has no address".to_owned())) } else { Ok(found) }
 }
@@ -102,7 +119,7 @@ pub async fn first_with_head_start<A, T, E: From<io::Error>, F: Future<Output = 
 }
 
 fn resolve(address: &str) -> io::Result<SocketAddr> {
-    address
+    resolvable(address)
         .to_socket_addrs()?
         .next()
         .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no such address"))
@@ -181,5 +198,12 @@ mod tests {
         network.check("localhost:7101").unwrap();
         assert!(network.check("0.0.0.0:7101").is_err());
         Pipes::default().check("n1:client").unwrap();
+    }
+
+    #[tokio::test]
+    async fn names_under_localhost_are_this_machine() {
+        let found = look_up("Node1.localhost:7101").await.unwrap();
+        assert!(found.iter().all(|address| address.ip().is_loopback() && address.port() == 7101));
+        assert!(resolve("node1.localhost:0").unwrap().ip().is_loopback());
     }
 }

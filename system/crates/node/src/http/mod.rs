@@ -20,6 +20,8 @@ use veil_wire::{
     server::accept,
 };
 
+use crate::limits::FILES_OF_HTTP;
+
 /// Maximum number of open connections. A further one closes the oldest.
 const CONNECTIONS: usize = 64;
 /// How long a client may take to send the headers of a request.
@@ -43,7 +45,7 @@ pub(crate) async fn serve<F: Future<Output = Page> + Send + 'static>(
     let limits =
         Limits { connections: CONNECTIONS, connections_per_address: CONNECTIONS, ..Limits::default() };
     let hosts = Arc::new(hosts);
-    accept(listener, Connections::within(limits), |opening, _, entering| {
+    accept(listener, Connections::within(limits.within_open_files(FILES_OF_HTTP)), |opening, _, entering| {
         serve_connection(opening, entering, hosts.clone(), answer.clone())
     })
     .await;

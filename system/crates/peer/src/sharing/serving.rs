@@ -51,7 +51,7 @@ pub async fn serve_all(
         let service = service.clone();
         async move { service.serve_one(opening, entering).await }
     };
-    let connections = Connections::within(LIMITS);
+    let connections = Connections::within(LIMITS.within_open_files(50));
     let accept = |listener| server::accept(listener, connections.clone(), &serve_one);
     join_all(listeners.into_iter().map(accept)).await;
 }

@@ -15,7 +15,7 @@ use rustls::{
     sign::CertifiedKey,
 };
 use veil_crypto::identity::Fingerprint;
-use veil_types::NodeId;
+use veil_types::{NodeId, text::decode_pem};
 
 use super::{
     PROVIDER,
@@ -64,8 +64,8 @@ impl AuthorityCertificate {
     /// # Errors
     /// If the text is not a certificate.
     pub fn from_pem(pem: &[u8]) -> Result<Self, TlsError> {
-        let certificate =
-            CertificateDer::from_pem_slice(pem).map_err(|e| TlsError::Certificate(e.to_string()))?;
+        let certificate = CertificateDer::from_pem_slice(decode_pem(pem).as_bytes())
+            .map_err(|e| TlsError::Certificate(e.to_string()))?;
         Self::new(certificate)
     }
 
@@ -93,13 +93,13 @@ impl Certificate {
     /// If either is invalid, or they do not belong together. The error never contains the key.
     pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, TlsError> {
         let malformed = |error: &dyn fmt::Display| TlsError::Certificate(error.to_string());
-        let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate)
+        let chain: Vec<_> = CertificateDer::pem_slice_iter(decode_pem(certificate).as_bytes())
             .collect::<Result<_, _>>()
             .map_err(|e| malformed(&e))?;
         if chain.is_empty() {
             return Err(malformed(&"there is none"));
         }
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| TlsError::Key)?;
+        let key = PrivateKeyDer::from_pem_slice(decode_pem(key).as_bytes()).map_err(|_| TlsError::Key)?;
         let pair = CertifiedKey::from_der(chain, key, &PROVIDER).map_err(|error| match error {
             rustls::Error::InconsistentKeys(_) => TlsError::Mismatch,
             error => error.into(),
