@@ -45,7 +45,7 @@ impl Process {
     /// The current usage.
     pub fn usage(&mut self) -> Usage {
         let Some((system, pid, container)) = &mut self.0 else { return Usage::default() };
-        let what = ProcessRefreshKind::nothing().with_cpu().with_memory();
+        let what = ProcessRefreshKind::nothing().with_cpu().with_memory().without_tasks();
         system.refresh_processes_specifics(ProcessesToUpdate::Some(&[*pid]), false, what);
         system.refresh_cpu_usage();
         system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
@@ -67,6 +67,14 @@ fn used_memory(system: &System) -> f32 {
     let of_container = container::memory().filter(|(_, limit)| (1..of_machine.1).contains(limit));
     let (used, total) = of_container.unwrap_or(of_machine);
     (used as f64 * 100.0 / total.max(1) as f64) as f32
+}
+
+/// Turns off transparent huge pages for this process. With them, each thread's first allocations occupy several megabytes.
+pub fn use_small_pages() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        crate::debug!(%error, "cannot turn off huge pages");
+    }
 }
 
 /// Whether standard output was closed when the program started.
