@@ -33,7 +33,16 @@ struct Shared {
     freed: Notify,
     /// Number of tasks that wait for memory.
     waiting: AtomicUsize,
-    addresses: Mutex<HashMap<Origin, Weak<AtomicUsize>>>,
+    addresses: Mutex<HashMap<Origin, Weak<Address>>>,
+}
+
+/// What the connections of an address share.
+#[derive(Debug, Default)]
+struct Address {
+    /// Bytes.
+    used: AtomicUsize,
+    /// Held by the first of the reservations that wait. Without a queue, new requests would take all memory that is freed.
+    turn: tokio::sync::Mutex<()>,
 }
 
 impl Budget {
@@ -71,7 +80,7 @@ pub(crate) struct Account(Arc<Parties>);
 #[derive(Debug)]
 struct Parties {
     all: Budget,
-    address: Arc<AtomicUsize>,
+    address: Arc<Address>,
 }
 
 impl Account {
@@ -79,13 +88,13 @@ impl Account {
     fn has(&self, size: usize) -> bool {
         let Shared { limit, share, .. } = *self.0.all.0;
         let left = |limit: usize, used: &AtomicUsize| limit.saturating_sub(used.load(Ordering::SeqCst));
-        left(limit, &self.0.all.0.used) >= size && left(share, &self.0.address) >= size
+        left(limit, &self.0.all.0.used) >= size && left(share, &self.0.address.used) >= size
     }
 
     /// Whether anything is available. An address that uses very little can always send.
     pub(crate) fn has_room(&self) -> bool {
         let Shared { share, .. } = *self.0.all.0;
-        self.has(1) || self.0.address.load(Ordering::SeqCst) < FLOOR.min(share)
+        self.has(1) || self.0.address.used.load(Ordering::SeqCst) < FLOOR.min(share)
     }
 
     /// Waits until anything is available.
@@ -93,9 +102,11 @@ impl Account {
         self.wait(|| self.has_room().then_some(())).await;
     }
 
-    /// Reserves `size` bytes, or the maximum if that is less, as soon as they are available.
+    /// Reserves `size` bytes, or the maximum if that is less, as soon as they are available. The reservations of an
+    /// address are served in order.
     pub(crate) async fn reserve(&self, size: usize) -> Charge {
         let size = size.min(self.0.all.0.share).min(self.0.all.0.limit);
+        let _turn = self.0.address.turn.lock().await;
         self.wait(|| {
             // A concurrent call may take the same memory. The limit can be exceeded by one request.
             self.has(size).then(|| self.charge(size))
@@ -129,13 +140,13 @@ impl Account {
 
     fn take(&self, size: usize) {
         self.0.all.0.used.fetch_add(size, Ordering::SeqCst);
-        self.0.address.fetch_add(size, Ordering::SeqCst);
+        self.0.address.used.fetch_add(size, Ordering::SeqCst);
     }
 
     fn give_back(&self, size: usize) {
         let Shared { used, freed, waiting, .. } = &*self.0.all.0;
         used.fetch_sub(size, Ordering::SeqCst);
-        self.0.address.fetch_sub(size, Ordering::SeqCst);
+        self.0.address.used.fetch_sub(size, Ordering::SeqCst);
         if waiting.load(Ordering::SeqCst) > 0 {
             freed.notify_waiters();
         }
@@ -148,7 +159,7 @@ impl Account {
 
     /// The memory that this address uses, bytes.
     pub(crate) fn used(&self) -> usize {
-        self.0.address.load(Ordering::Relaxed)
+        self.0.address.used.load(Ordering::Relaxed)
     }
 }
 
@@ -249,6 +260,24 @@ mod tests {
         // A reservation beyond the limit gets the maximum.
         drop(over);
         assert_eq!(account.reserve(1_000).await.size, 100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_reader_of_an_address_waits_longer_than_those_ahead_of_it_take() {
+        const ANSWER: Duration = Duration::from_millis(10);
+        let (account, mut readers) = (of(&budget(100, 100), "pipe"), tokio::task::JoinSet::new());
+        // Four times as many as there is memory for.
+        for _ in 0..40 {
+            let account = account.clone();
+            readers.spawn(async move {
+                for _ in 0..20 {
+                    let reserved = tokio::time::timeout(4 * ANSWER, account.reserve(10)).await;
+                    let _charge = reserved.expect("later requests have overtaken this one");
+                    tokio::time::sleep(ANSWER).await;
+                }
+            });
+        }
+        readers.join_all().await;
     }
 
     #[test]
