@@ -415,3 +415,20 @@ async fn newer_tables_stop_running_and_starting_nodes_and_stay_as_they_are() {
     founder.log.failed().await;
     assert!(!scene.tables.is_founded());
 }
+
+#[tokio::test(start_paused = true)]
+async fn slow_appends_in_a_row_do_not_cost_the_leader_its_lease() {
+    const APPENDS: u32 = 14;
+    let scene = &Scene::new().await;
+    let (epoch, leader) = scene.leader_after(0).await;
+    let node = &scene.nodes[&leader];
+    let slow = Duration::from_millis(600);
+    // Each proposal arrives while the previous one is appended.
+    let proposing = (0..APPENDS).map(|number| async move {
+        tokio::time::sleep((slow * number).saturating_sub(slow / 2)).await;
+        node.connection.inject(Fault::Slow(slow));
+        assert_eq!(node.register(scene.request(number), number).await, Ok(Ok(Effect::Registered)));
+    });
+    futures_util::future::join_all(proposing).await;
+    assert_eq!(scene.tables.epoch(), Some(epoch));
+}

@@ -98,16 +98,20 @@ impl Worker {
     pub(super) async fn run(mut self) {
         let mut due = Instant::now();
         loop {
-            tokio::select! {
-                () = sleep_until(due) => {}
-                () = self.log.looks.wanted() => {}
-                Some(first) = self.proposals.recv() => {
-                    self.append(first).await;
-                    continue;
+            // A renewal that is due goes before waiting proposals, which could otherwise use up the lease.
+            if Instant::now() < due {
+                tokio::select! {
+                    () = sleep_until(due) => {}
+                    () = self.log.looks.wanted() => {}
+                    Some(first) = self.proposals.recv() => {
+                        self.append(first).await;
+                        continue;
+                    }
                 }
             }
             self.look().await;
-            due = Instant::now() + if self.tenure.is_some() { RENEW } else { LOOK };
+            let soonest = Instant::now() + LOOK;
+            due = self.tenure.map_or(soonest, |tenure| soonest.max(tenure.until - (LEASE - RENEW)));
         }
     }
 

@@ -119,6 +119,8 @@ impl Tables {
 pub enum Fault {
     /// The append conflicts with another transaction.
     Conflict,
+    /// The append takes this long.
+    Slow(Duration),
     /// There is no answer. `done` says whether the append takes effect. If the connection is `cut`, nothing works after
     /// that.
     Lost { done: bool, cut: bool },
@@ -216,6 +218,10 @@ impl Store for Connection {
         let fault = self.faults.lock().pop_front();
         match fault {
             None => self.answer(|content| content.append(epoch, previous, batch)),
+            Some(Fault::Slow(time)) => Box::pin(async move {
+                tokio::time::sleep(time).await;
+                self.answer(|content| content.append(epoch, previous, batch)).await
+            }),
             Some(Fault::Conflict) => {
                 Box::pin(ready(Err(StoreError::Conflict("a deadlock was found".to_owned()))))
             }
