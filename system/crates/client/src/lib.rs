@@ -98,6 +98,7 @@ struct Inner {
     gone: Mutex<Option<Leadership>>,
     /// The last known leader, if it denies leading.
     denial: Mutex<Option<follow::Denial>>,
+    latency: Mutex<retry::Latency>,
     /// One permit for each request that may be sent to a second node while the first one is still working.
     hedges: Semaphore,
     /// Whether requests are sent to all nodes at once.
@@ -147,6 +148,7 @@ impl Client {
             leadership: watch::Sender::default(),
             gone: Mutex::default(),
             denial: Mutex::default(),
+            latency: Mutex::default(),
             hedges: Semaphore::new(retry::HEDGES),
             multicast: AtomicBool::new(false),
             waits: Semaphore::new(retry::WAITS),

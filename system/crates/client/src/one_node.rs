@@ -7,8 +7,8 @@ use veil_election::Epoch;
 use veil_types::UserName;
 use veil_wire::{
     client::{
-        Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, NodeVersions, Request, StageTimes,
-        Stale,
+        Consistency, ElectionCost, ImageSummary, Leadership, NodeStatus, NodeTiming, NodeVersions, Request,
+        StageTimes, Stale,
     },
     connection::CallError,
 };
@@ -82,6 +82,25 @@ impl OneNode<'_> {
         match self.ask(Request::Versions, timeout).await {
             Err(AskError::Call(CallError::Unsupported { .. })) => Ok(NodeVersions::UNVERSIONED),
             versions => versions,
+        }
+    }
+
+    /// The round trips that the node has measured, and its timeouts. Both are empty if the node is too old to tell.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use veil::client::{AskError, Client};
+    /// # async fn example(client: Client) -> Result<(), AskError> {
+    /// for (node, us) in client.node("n2:7101").timing(Duration::from_secs(1)).await?.round_trips_us {
+    ///     println!("node {node} is {us} µs away");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn timing(self, timeout: Duration) -> Result<NodeTiming, AskError> {
+        match self.ask(Request::Timing, timeout).await {
+            Err(AskError::Call(CallError::Unsupported { .. })) => Ok(NodeTiming::default()),
+            timing => timing,
         }
     }
 

@@ -12,6 +12,7 @@
 
 mod attempt;
 mod hedge;
+mod overdue;
 mod pause;
 mod task;
 mod timeouts;
@@ -27,6 +28,7 @@ use self::{
 };
 pub(crate) use self::{
     hedge::HEDGES,
+    overdue::Latency,
     task::{Ended, WAITS},
 };
 use veil_types::{Member, NodeId, RequestId};
@@ -45,15 +47,20 @@ impl Inner {
         let mut attempts = Attempts::new(&request.request, open, deadline);
         while !attempts.time_left().is_zero() {
             let (address, term) = (self.target(), self.leadership.borrow().term);
+            let sent = Instant::now();
             let attempted = tokio::select! {
                 attempted = self.attempt_hedged(&attempts, &address, request) => attempted,
+                never = self.report_overdue(&address, request, sent) => match never {},
                 // Repeat the request at the new leader at once. The old one may be dead or stopped.
                 () = self.leads_elsewhere(&address, None) => {
                     Attempted::again(format!("{address} is no longer the leader"), Next::Now)
                 }
             };
             match attempted {
-                Attempted::Settled(settled) => return settled,
+                Attempted::Settled(settled) => {
+                    self.note_latency(&request.request, sent);
+                    return settled;
+                }
                 Attempted::Declined(error) => return Err(attempts.declined(error)),
                 Attempted::Again { what, next } => {
                     attempts.last = what;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
 use veil_directory::{Action, Actor, Applied, Directory};
 use veil_types::{Member, NodeId, RequestId};
-use veil_wire::client::{ClockError, Leadership, MemberError, MemberRole};
+use veil_wire::client::{ClockError, Leadership, MemberError, MemberRole, NodeTiming};
 
 use crate::{
     error::{BarrierError, ChangeError, ProposeError, TransferFailure},
@@ -98,6 +98,23 @@ pub trait ReplicatedLog: Send + Sync {
     /// How long the most distant member may take to answer this node, by what was measured.
     fn round_trip(&self) -> Duration {
         Duration::ZERO
+    }
+
+    /// The measured round trips, and the timeouts in force.
+    fn timing(&self) -> NodeTiming {
+        NodeTiming::default()
+    }
+
+    /// Somebody waits for the leader, so this node checks that it answers. If that is `urgent`, the leader may be given up
+    /// before its lease has ended.
+    fn check_leader(&self, _urgent: bool) {}
+
+    /// Somebody reads at this node, so it does not [rest](Self::rests) for a while.
+    fn wake(&self) {}
+
+    /// Whether the cluster is idle, and this node asks the others less often.
+    fn rests(&self) -> bool {
+        false
     }
 
     /// Whether the process of another node has ended: no connection to it is open, and it refuses a new one.

@@ -227,6 +227,8 @@ impl Node {
         let (disk, alarms, stages) = (log.disk(), log.alarms().clone(), log.stages().clone());
         tasks.push(raft_runtime.spawn(log.take_part(config.founding_members(&member))));
 
+        let liveness = Arc::new(Liveness::new(config.id, consensus.clone(), config.raft.lease));
+        tasks.push(executor::spawn(liveness.clone().watch(alarms.clone())));
         tasks.push(executor::spawn(clock::watch(consensus.clone(), alarms.clone())));
         tasks.push(executor::spawn(quotas::watch(consensus.clone(), alarms.clone())));
         tasks.push(executor::spawn(keys::watch(consensus.clone(), alarms.clone(), keys.clone())));
@@ -268,7 +270,6 @@ impl Node {
         tasks.push(executor::spawn(serve(clients, Link::Client, service.clone(), of_clients.clone())));
         let address = http.as_ref().map(|listener| listener.local_address());
         if let Some(listener) = http {
-            let liveness = Liveness::new(config.id, consensus.clone(), config.raft.lease);
             let pages = Arc::new(Pages { service, metrics, liveness, clients: of_clients });
             let answer = move |method, path| pages.clone().answer(method, path);
             tasks.push(executor::spawn(http::serve(listener, Hosts::new(config.http_hosts()), answer)));

@@ -1,17 +1,26 @@
-//! Decides whether a node is healthy: whether it currently knows the leader.
+//! Decides whether a node is healthy: whether it has a leader that serves. Raises an alarm if it has none for long.
 //!
 //! Raft's own state is not enough, because a node that was cut off still remembers its last leader.
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::Instant;
-use veil_consensus::{BarrierError, ReplicatedLog};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+use veil_consensus::{BarrierError, Progress, ReplicatedLog};
 use veil_types::NodeId;
+use veil_wire::alarm::{Alarm, Alarms};
 
-/// How long a majority may take to confirm that this node leads.
+/// How long a majority may take to confirm that this node leads, in addition to a round trip.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// A follower is healthy for at least this long without a message from the leader.
 const LEAST_SILENCE: Duration = Duration::from_secs(1);
+/// How long a leader may have entries without committing any, in addition to a round trip.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The alarm is raised when the node has been unhealthy for this long, which is more than an election takes.
+const ALARM_AFTER: Duration = Duration::from_secs(3);
+/// The time between two checks for the alarm, while the node is healthy and while it is not.
+const LOOK: Duration = Duration::from_secs(1);
+const SECOND_LOOK: Duration = Duration::from_millis(100);
 
 /// Why a node is unhealthy.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,6 +33,8 @@ pub(crate) enum NotServing {
     PutBack,
     #[error("no majority confirms that this node still leads: {0}")]
     Unconfirmed(String),
+    #[error("this node leads, but has committed no change for {} s: the disks of a majority may hang", .0.as_secs())]
+    Stuck(Duration),
 }
 
 /// Checks the health of this node.
@@ -33,11 +44,52 @@ pub(crate) struct Liveness {
     began: Instant,
     /// How long a follower may go without a message from its leader.
     pub(crate) timeout: Duration,
+    /// The term and the applied index of this leader, and since when entries after it have been waiting.
+    waiting: Mutex<Option<((u64, u64), Instant)>>,
 }
 
 impl Liveness {
     pub(crate) fn new(id: NodeId, consensus: Arc<dyn ReplicatedLog>, lease: Duration) -> Self {
-        Self { id, consensus, began: Instant::now(), timeout: LEAST_SILENCE.max(2 * lease) }
+        Self {
+            id,
+            consensus,
+            began: Instant::now(),
+            timeout: LEAST_SILENCE.max(2 * lease),
+            waiting: Mutex::default(),
+        }
+    }
+
+    /// Keeps the alarm up to date. Never returns.
+    pub(crate) async fn watch(self: Arc<Self>, alarms: Alarms) {
+        let mut failing_since = None;
+        loop {
+            // A restored node has an alarm of its own.
+            let reason = self.check().await.err().filter(|reason| *reason != NotServing::PutBack);
+            failing_since = reason.as_ref().map(|_| failing_since.unwrap_or_else(Instant::now));
+            let lasting =
+                reason.filter(|_| failing_since.is_some_and(|since| since.elapsed() >= ALARM_AFTER));
+            let said = lasting.map(|reason| {
+                format!("this node answers only stale reads: {reason}. Check that most nodes run and reach one another")
+            });
+            alarms.set(Alarm::NotServing, said);
+            sleep(if failing_since.is_some() { SECOND_LOOK } else { LOOK }).await;
+        }
+    }
+
+    /// Checks that this leader commits. Followers confirm it even while their disks hang.
+    fn commits(&self) -> Result<(), NotServing> {
+        let Progress { last_log, applied, .. } = self.consensus.progress();
+        let (at, limit) = (
+            (self.consensus.leadership().borrow().term, applied),
+            COMMIT_TIMEOUT + self.consensus.round_trip(),
+        );
+        let mut waiting = self.waiting.lock();
+        *waiting = (last_log > applied)
+            .then(|| waiting.filter(|(before, _)| *before == at).unwrap_or((at, Instant::now())));
+        match waiting.map(|(_, since)| since.elapsed()) {
+            Some(waited) if waited > limit => Err(NotServing::Stuck(waited)),
+            _ => Ok(()),
+        }
     }
 
     /// Checks whether this node serves and knows the leader.
@@ -48,16 +100,18 @@ impl Liveness {
         let leader = self.consensus.leadership().borrow().leader.as_ref().map(|leader| leader.id);
         let leader = leader.ok_or(NotServing::NoLeader)?;
         if leader == self.id {
-            let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, self.consensus.leader_barrier()).await;
+            let limit = CONFIRM_TIMEOUT + self.consensus.round_trip();
+            let confirmed = tokio::time::timeout(limit, self.consensus.leader_barrier()).await;
             return match confirmed {
                 // If another node has just taken over, this one is a healthy follower.
                 Ok(Err(BarrierError::NotLeader)) => match &self.consensus.leadership().borrow().leader {
                     Some(leader) if leader.id != self.id => Ok(()),
-                    _ => Err(NotServing::NoLeader),
+                    Some(_) => Err(NotServing::Unconfirmed("it has resigned".to_owned())),
+                    None => Err(NotServing::NoLeader),
                 },
-                Ok(Ok(())) => Ok(()),
+                Ok(Ok(())) => self.commits(),
                 Ok(Err(BarrierError::Unconfirmed(reason))) => Err(NotServing::Unconfirmed(reason)),
-                Err(_) => Err(NotServing::Unconfirmed(format!("no answer within {CONFIRM_TIMEOUT:?}"))),
+                Err(_) => Err(NotServing::Unconfirmed(format!("no answer within {limit:.1?}"))),
             };
         }
         let silence = self.consensus.leader_silence().unwrap_or_else(|| self.began.elapsed());

@@ -32,7 +32,7 @@ use veil_election::{Coordination, balance::TaskCounts};
 use veil_types::NodeId;
 use veil_wire::{
     alarm::{ActiveAlarm, Alarm},
-    client::{Answer, Leadership, NodeStatus, NodeVersions, Request},
+    client::{Answer, Leadership, NodeStatus, NodeTiming, NodeVersions, Request},
     connections::Connections,
 };
 
@@ -126,7 +126,7 @@ impl Metrics {
     /// If they cannot be formatted.
     pub(crate) fn text(
         &self,
-        (status, versions): (&NodeStatus, NodeVersions),
+        (status, versions, timing): (&NodeStatus, NodeVersions, NodeTiming),
         (coordination, tasks): (Coordination, (usize, TaskCounts)),
         stages: &Stages,
         clients: &Connections,
@@ -144,9 +144,19 @@ impl Metrics {
         encode_registry(&mut text, &of_stages)?;
         let mut of_links = Registry::with_prefix("veil");
         let help = "How long a node took to answer this one, including the way there and back";
-        of_links.register_with_unit("link_delay", help, Unit::Seconds, NodeTimes(delays));
+        of_links.register_with_unit("link_delay", help, Unit::Seconds, Times("node", delays));
         let help = "How old the latest measurement of a node's load is";
-        of_links.register_with_unit("health_age", help, Unit::Seconds, NodeTimes(ages));
+        of_links.register_with_unit("health_age", help, Unit::Seconds, Times("node", ages));
+        let help = "The smoothed round trip to a member, from which timeouts are derived";
+        let own = timing.round_trips_us.into_iter().chain([(status.node, 0)]);
+        of_links.register_with_unit("round_trip", help, Unit::Seconds, Times::of_micros("node", own));
+        let timeouts = Times::of_micros("kind", timing.timeouts_us);
+        of_links.register_with_unit(
+            "timeout",
+            "A timeout of Raft as it is in force now",
+            Unit::Seconds,
+            timeouts,
+        );
         encode_registry(&mut text, &of_links)?;
         encode_registry(&mut text, &state(status, versions, coordination, clients))?;
         encode_registry(&mut text, &of_tasks(tasks))?;
@@ -174,14 +184,20 @@ impl EncodeMetric for StageDurations {
     }
 }
 
-/// A time for each node. Encoded as one gauge per node.
+/// The name of a label, and a time for each of its values. Encoded as one gauge per value.
 #[derive(Debug)]
-struct NodeTimes(BTreeMap<NodeId, Duration>);
+struct Times<K>(&'static str, BTreeMap<K, Duration>);
 
-impl EncodeMetric for NodeTimes {
+impl<K: Ord> Times<K> {
+    fn of_micros(label: &'static str, times: impl IntoIterator<Item = (K, u64)>) -> Self {
+        Self(label, times.into_iter().map(|(key, us)| (key, Duration::from_micros(us))).collect())
+    }
+}
+
+impl<K: ToString> EncodeMetric for Times<K> {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
-        for (node, time) in &self.0 {
-            let labels = [("node", node.to_string())];
+        for (key, time) in &self.1 {
+            let labels = [(self.0, key.to_string())];
             encoder.encode_family(&labels)?.encode_gauge(&time.as_secs_f64())?;
         }
         Ok(())

@@ -28,7 +28,7 @@ use veil_election::balance::TaskRequest;
 use veil_types::NodeId;
 use veil_wire::{
     alarm::Alarms,
-    client::{Answer, Asked, Reply, Request, ServiceError},
+    client::{Answer, Asked, Consistency, Reply, Request, ServiceError},
     server::{Caller, Service},
 };
 
@@ -86,10 +86,29 @@ impl Service for ClientService {
             }
             _ => self.in_flight.begin().map(Some),
         };
-        let answer = match in_flight {
-            Some(_in_flight) => self.dispatch(Principal::new(&caller, session.as_ref()), request).await,
+        let principal = Principal::new(&caller, session.as_ref());
+        match request {
+            // A stranger must not shorten the time that the leader has.
+            Request::Overdue => {
+                self.consensus.check_leader(caller.is_known() || principal.actor == Actor::Operator);
+            }
+            // Clients of all versions repeat a slow request at a follower.
+            Request::Read { consistency: Consistency::Linearizable, .. } | Request::Keys if !self.leads() => {
+                self.consensus.check_leader(false);
+            }
+            _ => {}
+        }
+        let mut answer = match in_flight {
+            Some(_in_flight) => self.dispatch(principal, request).await,
             None => Err(self.not_leader().await),
         };
+        match &mut answer {
+            Ok(Reply::Status(status)) => {
+                status.alarms.retain(|active| active.alarm.protocol() <= caller.protocol);
+            }
+            Err(ServiceError::NotLeader(_)) => self.consensus.check_leader(false),
+            _ => {}
+        }
         measured.end(&answer);
         answer
     }
@@ -133,6 +152,8 @@ impl ClientService {
         match request {
             Request::Status => Ok(Reply::Status(Box::new(self.status()))),
             Request::Versions => Ok(Reply::Versions(self.version.own())),
+            Request::Timing => Ok(Reply::Timing(self.consensus.timing())),
+            Request::Overdue => Ok(Reply::Done),
             Request::WriteStages => Ok(Reply::WriteStages(self.stages.times())),
             Request::WatchLeadership { seen } => Ok(Reply::Leadership(self.watch_leadership(seen).await)),
             Request::Execute { request, change } => self.execute(principal, request, change).await,

@@ -1,4 +1,4 @@
-//! Problems of a node that still serves, described for its operator.
+//! Problems of a node, described for its operator.
 //!
 //! An alarm is raised when a problem begins, and cleared when it ends; both are logged. While it is active,
 //! `veil status` and `/status` show its text, and the metric `veil_alarm` is 1.
@@ -11,6 +11,8 @@ use std::{
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use veil_env::os_error::plain;
+
+use crate::frame::PROTOCOL_VERSION;
 
 /// The kind of a problem. Each kind is active at most once per node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -34,11 +36,13 @@ pub enum Alarm {
     Keys,
     /// The database with the log does not answer, or has lost something.
     Database,
+    /// For several seconds, the node has had no leader, no majority, or no commit.
+    NotServing,
 }
 
 impl Alarm {
     /// All kinds.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Snapshot,
         Self::Clock,
         Self::Disk,
@@ -48,6 +52,7 @@ impl Alarm {
         Self::PutBack,
         Self::Keys,
         Self::Database,
+        Self::NotServing,
     ];
 
     /// The name in messages and metrics.
@@ -62,6 +67,15 @@ impl Alarm {
             Self::PutBack => "put_back",
             Self::Keys => "keys",
             Self::Database => "database",
+            Self::NotServing => "not_serving",
+        }
+    }
+
+    /// The first version of the protocol that has this kind.
+    pub fn protocol(self) -> u16 {
+        match self {
+            Self::NotServing => 14,
+            _ => PROTOCOL_VERSION,
         }
     }
 }

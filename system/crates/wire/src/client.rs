@@ -21,7 +21,7 @@ pub use self::{
     error::{AddressOf, MemberError, PresenceError, RewrapError, ServiceError, TransferError},
     reply::{Answer, MemberRole, Reply},
     seen::with_seen,
-    status::{ElectionCost, Leadership, NodeStatus, NodeVersions, StageTimes},
+    status::{ElectionCost, Leadership, NodeStatus, NodeTiming, NodeVersions, StageTimes},
 };
 use veil_crypto::identity::{KeyNumber, PublicKey, SessionId, SessionToken, WrappedKey};
 pub use veil_directory::{Change, Proof, question::ImageSummary};
@@ -214,6 +214,11 @@ pub enum Request {
     Working,
     /// Asks for the versions of the node and of the cluster. Any node answers.
     Versions,
+    /// Asks for the round trips that the node has measured, and its timeouts. Any node answers.
+    Timing,
+    /// Tells a follower that the leader's answer to a request is overdue, so that it checks the leader. Any node answers at
+    /// once, with [`Reply::Done`].
+    Overdue,
 }
 
 /// The description of an image that a node seals.
@@ -269,6 +274,7 @@ impl Request {
     pub fn protocol(&self) -> u16 {
         match self {
             Self::Versions => 13,
+            Self::Timing | Self::Overdue => 14,
             _ => PROTOCOL_VERSION,
         }
     }
@@ -323,7 +329,9 @@ impl Request {
             | Self::Coordinator
             | Self::ElectionCost
             | Self::Working
-            | Self::Versions => false,
+            | Self::Versions
+            | Self::Timing
+            | Self::Overdue => false,
         }
     }
 

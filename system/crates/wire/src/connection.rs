@@ -249,6 +249,18 @@ where
         self.outgoing.is_closed() || self.waiting.lock().is_none()
     }
 
+    /// Completes when the other side has closed the connection, or it has broken.
+    pub async fn closed(&self) {
+        // Like a request that is never sent, and so never answered.
+        let (id, (sender, answer)) = (self.next.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        match self.waiting.lock().as_mut() {
+            Some(waiting) => waiting.insert(id, sender),
+            None => return,
+        };
+        let _forget = Forget { waiting: &self.waiting, id };
+        let _ = answer.await;
+    }
+
     fn lost(&self) -> CallError {
         CallError::Lost { address: self.address.to_string() }
     }

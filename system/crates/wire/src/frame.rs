@@ -64,8 +64,8 @@ impl Link {
     /// The versions of the protocol that this program speaks on such a link.
     pub const fn protocols(self) -> VersionRange {
         let newest = match self {
-            Self::Client => 13,
-            Self::Cluster => 13,
+            Self::Client => 14,
+            Self::Cluster => 14,
             Self::Peer => 13,
         };
         VersionRange { oldest: PROTOCOL_VERSION, newest }

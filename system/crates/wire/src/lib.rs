@@ -20,5 +20,6 @@ pub mod limits;
 pub mod links;
 pub mod origin;
 mod outflow;
+pub mod round_trip;
 pub mod server;
 pub mod tls;

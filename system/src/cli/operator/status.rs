@@ -8,7 +8,10 @@ use serde_json::json;
 use tokio::time::Instant;
 use veil_client::AskError;
 use veil_env::os_error::plain;
-use veil_wire::{alarm::ActiveAlarm, client::NodeVersions};
+use veil_wire::{
+    alarm::ActiveAlarm,
+    client::{NodeTiming, NodeVersions},
+};
 
 use crate::cli::{ClusterArgs, say, say_json};
 
@@ -16,6 +19,9 @@ use crate::cli::{ClusterArgs, say, say_json};
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Show all nodes: the leader, the state of their logs, their load and versions, and active alarms.
+///
+/// RTT is the round trip to the most distant member, and TIMEOUT how long the node waits for a silent leader when a user
+/// does. With --json, all round trips and timeouts are shown.
 ///
 /// Exits with 1 if no node answers.
 #[derive(Debug, Args)]
@@ -31,18 +37,23 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
         let asked = Instant::now();
         let status = client.node(address).status(TIMEOUT).await;
         let delay = asked.elapsed();
-        let answer = async { Ok::<_, AskError>((status?, client.node(address).versions(TIMEOUT).await?)) };
+        let answer = async {
+            let (status, node) = (status?, client.node(address));
+            let (versions, timing) = tokio::try_join!(node.versions(TIMEOUT), node.timing(TIMEOUT))?;
+            Ok::<_, AskError>((status, versions, timing))
+        };
         (answer.await, delay)
     });
     let (answers, delays): (Vec<_>, Vec<_>) = join_all(asking).await.into_iter().unzip();
     if cluster.json {
         let answers = answers.iter().zip(&delays);
         let rows = client.nodes().iter().zip(answers).map(|(address, (answer, delay))| match answer {
-            Ok((status, versions)) => json!({
+            Ok((status, versions, timing)) => json!({
                 "address": address,
                 "answer_ms": delay.as_secs_f64() * 1e3,
                 "score": status.health.score(),
                 "status": status,
+                "timing": timing,
                 "versions": versions,
             }),
             Err(error) => json!({ "address": address, "error": plain(&error.to_string()) }),
@@ -50,13 +61,24 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
         say_json(&veil_types::deprecated::with_peer(rows.collect()))?;
     } else {
         say(format_args!(
-            "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}  {:>7}  CLUSTER",
-            "NODE", "ADDRESS", "TERM", "LEADER", "APPLIED", "SNAPSHOT", "USERS", "IMAGES", "SCORE", "VERSION"
+            "{:>4}  {:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6}  {:>8}  {:>8}  {:>7}  CLUSTER",
+            "NODE",
+            "ADDRESS",
+            "TERM",
+            "LEADER",
+            "APPLIED",
+            "SNAPSHOT",
+            "USERS",
+            "IMAGES",
+            "SCORE",
+            "RTT",
+            "TIMEOUT",
+            "VERSION"
         ))?;
         for (address, answer) in client.nodes().iter().zip(&answers) {
             match answer {
-                Ok((s, versions)) => say(format_args!(
-                    "{:>4}  {address:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6.1}  {:>7}  {}",
+                Ok((s, versions, NodeTiming { round_trips_us, timeouts_us, .. })) => say(format_args!(
+                    "{:>4}  {address:21}  {:>6}  {:>6}  {:>9}  {:>9}  {:>7}  {:>7}  {:>6.1}  {:>8}  {:>8}  {:>7}  {}",
                     s.node,
                     s.leadership.term,
                     s.leadership.leader.as_ref().map_or("-".to_owned(), |leader| leader.id.to_string()),
@@ -65,13 +87,15 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
                     s.users,
                     s.images,
                     s.health.score(),
+                    millis(round_trips_us.values().max()),
+                    millis(timeouts_us.get("ping")),
                     s.version,
                     cluster_version(versions),
                 ))?,
                 Err(error) => say(format_args!("   ?  {address:21}  {}", plain(&error.to_string())))?,
             }
         }
-        for (status, _) in answers.iter().flatten() {
+        for (status, ..) in answers.iter().flatten() {
             for ActiveAlarm { alarm, reason } in &status.alarms {
                 say(format_args!("alarm {} of node {}: {reason}", alarm.name(), status.node))?;
             }
@@ -79,6 +103,10 @@ pub(crate) async fn run(args: StatusArgs) -> anyhow::Result<()> {
     }
     anyhow::ensure!(answers.iter().any(Result::is_ok), "no node answers");
     Ok(())
+}
+
+fn millis(us: Option<&u64>) -> String {
+    us.map_or("-".to_owned(), |us| format!("{:.1}ms", *us as f64 / 1e3))
 }
 
 /// The cluster version, and whether this node lets it rise.

@@ -22,6 +22,7 @@ mod sealing;
 mod secured;
 mod sessions;
 mod sharing;
+mod silence;
 mod snapshots;
 mod suspicion;
 mod versions;

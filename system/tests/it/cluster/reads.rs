@@ -190,3 +190,23 @@ async fn what_a_user_reads_stale_comes_from_one_node_that_lives() {
     let deadline = Instant::now() + Duration::from_millis(300);
     assert!(anna.list(name("anna"), None).deadline(deadline).await.is_err(), "without a majority");
 }
+
+#[test_support::simulated]
+async fn a_deposed_leader_refuses_nothing_because_of_what_it_has_missed() {
+    let cluster = Cluster::start(3, RaftConfig::default()).await;
+    let client = cluster.client();
+    register(&client, "first", soon()).await.unwrap();
+    let old = leader(&client).await;
+    let node = Asking::of(&cluster, old).await;
+    cluster.wires.cut_off(old);
+    let token = client.draw_token();
+    let read =
+        Request::Read { query: question::Users { after: None }.into(), consistency: Consistency::Stale };
+    // The next leader may have opened this session.
+    let answer = node.0.call(&Asked { session: Some(token), request: read }).await.unwrap();
+    assert_eq!(answer, Err(ServiceError::Behind));
+    let in_use = cluster.keys.ring().numbers().next().unwrap();
+    let check = Asked::unauthenticated(Request::CheckKeys { in_use, keys: Vec::new() });
+    let answer = node.0.call(&check).await.unwrap();
+    assert!(matches!(answer, Err(ServiceError::NotLeader(_) | ServiceError::Unconfirmed(_))), "{answer:?}");
+}

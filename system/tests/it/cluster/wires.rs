@@ -27,6 +27,10 @@ struct State {
     hanging: HashSet<Way>,
     open: Vec<(Way, AbortHandle)>,
     round_trip: Duration,
+    /// Nodes that speak protocol 13 at most.
+    old: HashSet<u64>,
+    /// How often something was sent.
+    writes: usize,
 }
 
 /// All connections between nodes. Clones share state.
@@ -64,6 +68,29 @@ impl Wires {
         self.state.lock().round_trip = round_trip;
     }
 
+    /// Limits the later connections of a node to protocol 13.
+    pub fn make_old(&self, id: u64) {
+        self.state.lock().old.insert(id);
+    }
+
+    /// How often something was sent.
+    pub fn writes(&self) -> usize {
+        self.state.lock().writes
+    }
+
+    /// Counts what is sent after `before` bytes, and lowers the offer of a handshake if one side is old.
+    fn pass(&self, way: Way, before: usize, bytes: &mut [u8]) {
+        /// The last byte of the frame after the hello.
+        const NEWEST: usize = 17;
+        let mut state = self.state.lock();
+        state.writes += 1;
+        if let Some(newest) = NEWEST.checked_sub(before).and_then(|at| bytes.get_mut(at))
+            && (state.old.contains(&way.0) || state.old.contains(&way.1))
+        {
+            *newest = 13;
+        }
+    }
+
     pub fn heal(&self, id: u64) {
         for nodes in [&self.cut_off, &self.deaf] {
             nodes.send_modify(|nodes| {
@@ -91,8 +118,10 @@ impl Wires {
     ) {
         let (sender, mut under_way) = mpsc::channel(1_024);
         let reading = async {
-            let (sender, mut bytes) = (sender, vec![0; 64 << 10]);
+            let (sender, mut bytes, mut before) = (sender, vec![0; 64 << 10], 0);
             while let Ok(length @ 1..) = from.read(&mut bytes).await {
+                self.pass(way, before, &mut bytes[..length]);
+                before += length;
                 let due = Instant::now() + self.state.lock().round_trip / 2;
                 let _ = sender.send((due, bytes[..length].to_vec())).await;
             }

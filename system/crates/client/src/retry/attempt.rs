@@ -59,6 +59,7 @@ impl Inner {
         if let Err(CallError::Unsupported { source, .. }) = connection.require(request.request.protocol()) {
             return Attempted::Declined(source.into());
         }
+        self.latency.lock().distance = connection.round_trip();
         attempts.opens();
         let asked = Instant::now();
         let called = tokio::select! {

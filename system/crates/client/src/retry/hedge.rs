@@ -86,7 +86,7 @@ impl Inner {
 
 /// Whether a request may be sent to two nodes at the same time. Files and changes of the cluster may not: they are
 /// large or take long.
-fn is_hedged(request: &Request) -> bool {
+pub(super) fn is_hedged(request: &Request) -> bool {
     match request {
         Request::Execute { change, .. } => !matches!(change, Change::Restore(_)),
         request => request.payload() == 0 && request.timeout_ms() == 0,

@@ -93,6 +93,7 @@ impl Service for Voter {
                 Ok(Reply::Leadership(leadership.borrow().clone()))
             }
             Request::Members => Err(ServiceError::NotLeader(Leadership::default())),
+            Request::Overdue => Ok(Reply::Done),
             _ => {
                 self.asked.fetch_add(1, Ordering::SeqCst);
                 let known = leadership.borrow().clone();

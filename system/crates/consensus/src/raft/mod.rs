@@ -37,7 +37,7 @@ use self::{members::changes, requests::read_index};
 #[cfg(feature = "sql")]
 pub(crate) use self::members::identity::who_answers_nodes;
 use self::{
-    election::leadership::watch_leadership,
+    election::{attendance::Doubts, leadership::watch_leadership},
     error::Ending,
     log::{
         Closed,
@@ -49,10 +49,7 @@ use self::{
     network::{MemberNetwork, arriving::ArrivingSnapshot, ballots::Ballots, contacts::Contacts},
     opening::{check_consistent, open},
     requests::read_index::IndexQueue,
-    tracking::{
-        age::Reports, clocks::Clocks, promise::Promises, round_trip::RoundTrip, suspicion::Evidence,
-        voter_logs::VoterLogs,
-    },
+    tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence, voter_logs::VoterLogs},
     types::{Acting, Vote},
 };
 pub use self::{
@@ -67,7 +64,7 @@ pub use self::{
 pub use veil_config::Timing;
 use veil_env::{UnixClock, disk::Disk, executor, network::Network};
 use veil_types::NodeId;
-use veil_wire::{alarm::Alarms, client::Leadership, frame::Link, links::Links};
+use veil_wire::{alarm::Alarms, client::Leadership, frame::Link, links::Links, round_trip::RoundTrip};
 
 use crate::{DiskId, LocalDirectory, PROPOSAL_BYTES, PROPOSAL_LIMIT, Progress, Stages};
 
@@ -85,6 +82,7 @@ pub struct Consensus {
     /// Set when this node must stop.
     ending: Ending,
     contacts: Contacts,
+    doubts: Arc<Doubts>,
     promises: Promises,
     clocks: Clocks,
     ballots: Ballots,
@@ -203,6 +201,7 @@ impl Consensus {
             former,
             ending,
             contacts,
+            doubts: Arc::default(),
             promises,
             clocks,
             ballots,

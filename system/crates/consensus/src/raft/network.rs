@@ -358,6 +358,9 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
                 if let Some(last) = answer.last_log_id.filter(|_| answer.vote_granted) {
                     self.voter_logs.note(self.target, self.record.disk, term, last);
                 }
+                if answer.vote.leader_id.term == term {
+                    self.contacts.note_vote(term, self.target, answer.vote.leader_id.voted_for);
+                }
                 Ok(answer)
             }
             answer => Err(unexpected(&answer)),

@@ -33,7 +33,7 @@ use veil_wire::{
 use super::{TASK_TIMEOUT, cluster_port::CoordinatorLinks, health::Health, tasks::Tasks};
 use crate::metrics::Metrics;
 
-/// How long another node may take to answer.
+/// How long another node may take to answer. This and the next two timeouts grow by the round trips involved.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(400);
 /// How long a worker may take to answer an order. The leader waits meanwhile, so there is time for two of them.
 const ORDER_TIMEOUT: Duration = Duration::from_millis(150);
@@ -218,7 +218,7 @@ impl Elections {
             CoordinatorRequest::Task(_) | CoordinatorRequest::Election { .. } => ANSWER_TIMEOUT,
         };
         let member = self.log.members().into_iter().find(|member| member.id == node)?;
-        self.links.ask(&member, request, within).await
+        self.links.ask(&member, request, within + self.log.round_trip()).await
     }
 
     /// Another node has heard of this epoch.
@@ -235,7 +235,9 @@ impl Elections {
     /// If there is no coordinator in time.
     pub(crate) async fn ask_coordinator(&self, request: TaskRequest) -> Result<TaskAnswer, ServiceError> {
         let TaskRequest::Await { worker, .. } = request else {
-            let answered = timeout(QUESTION_TIMEOUT, self.ask_whoever_coordinates(request)).await;
+            let answered =
+                timeout(QUESTION_TIMEOUT + 2 * self.log.round_trip(), self.ask_whoever_coordinates(request))
+                    .await;
             return answered.map_err(|_| ServiceError::Unconfirmed("no node coordinates".to_owned()));
         };
         let waited = timeout(TASK_TIMEOUT, async {

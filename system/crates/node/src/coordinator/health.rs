@@ -120,6 +120,10 @@ pub(crate) async fn ask_others(
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
+        // Every second round keeps the samples fresh enough.
+        if consensus.rests() {
+            ticks.tick().await;
+        }
         let others = consensus.members().into_iter().filter(|member| member.id != id);
         let round_trip = consensus.round_trip();
         health.workers.lock().set_round_trip(round_trip);

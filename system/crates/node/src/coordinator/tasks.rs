@@ -21,7 +21,7 @@ use super::health::Health;
 
 /// Maximum number of tasks that are listed, without those that have ended.
 const LISTED: usize = 1_000;
-/// How long a worker may take to list its tasks. Shorter than [`PAUSED`].
+/// How long a worker may take to list its tasks, in addition to a round trip. Shorter than [`PAUSED`].
 const WORKER_TIMEOUT: Duration = Duration::from_millis(250);
 /// The interval at which the coordinator checks whether a task for which a client waits has ended.
 const LOOK: Duration = Duration::from_millis(500);
@@ -131,7 +131,7 @@ impl Tasks {
     pub(crate) async fn ask_workers(&self, epoch: u64, nodes: &Links<Asked, Answer>) {
         let request = &Asked::unauthenticated(Request::Working);
         let asking = self.log.members().into_iter().map(|worker| async move {
-            let answer = nodes.ask(&worker.client, request, WORKER_TIMEOUT).await;
+            let answer = nodes.ask(&worker.client, request, WORKER_TIMEOUT + self.log.round_trip()).await;
             if let Ok(Ok(Reply::Working(tasks))) = answer {
                 self.at(epoch, |table, now| table.adopt(&tasks, worker.id, now));
             }

@@ -24,7 +24,7 @@ const OPEN_METRICS: HeaderValue =
 pub(crate) struct Pages {
     pub(crate) service: Arc<ClientService>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) liveness: Liveness,
+    pub(crate) liveness: Arc<Liveness>,
     /// The connections of clients.
     pub(crate) clients: Connections,
 }
@@ -67,6 +67,7 @@ impl Pages {
         match serde_json::to_value(self.service.status()) {
             Ok(mut status) => {
                 status["versions"] = json!(self.service.version.own());
+                status["timing"] = json!(self.service.consensus.timing());
                 page(StatusCode::OK, JSON, with_peer(status).to_string().into_bytes())
             }
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
@@ -79,7 +80,7 @@ impl Pages {
         let coordinator = (coordinator.coordination(), coordinator.task_counts());
         let of_nodes = [service.health.delays(), service.health.ages()];
         open_metrics(metrics.text(
-            (&status, service.version.own()),
+            (&status, service.version.own(), service.consensus.timing()),
             coordinator,
             &service.stages,
             clients,

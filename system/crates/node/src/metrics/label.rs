@@ -53,6 +53,8 @@ labels! {
         ElectionCost = "election_cost",
         Working = "working",
         Versions = "versions",
+        Timing = "timing",
+        Overdue = "overdue",
     }
 }
 
@@ -112,6 +114,8 @@ pub(crate) fn kind_of(request: &Request) -> &'static str {
         Request::Coordinator => Service::Coordinator,
         Request::ElectionCost => Service::ElectionCost,
         Request::Versions => Service::Versions,
+        Request::Timing => Service::Timing,
+        Request::Overdue => Service::Overdue,
         Request::Working => Service::Working,
         Request::TransferLeadership { .. } => Service::TransferLeadership,
     };

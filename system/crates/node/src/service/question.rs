@@ -14,15 +14,16 @@ use super::ClientService;
 
 impl ClientService {
     pub(super) async fn read(&self, actor: Actor, query: Query, consistency: Consistency) -> Answer {
+        self.consensus.wake();
         // A ticket is valid for an hour, so it must not come from a node that may have missed a revocation.
         let confirmed = consistency == Consistency::Linearizable || matches!(query, Query::Ticket(_));
         if confirmed {
             self.within_timeout(self.consensus.read_barrier()).await?;
         }
+        // If the directory is up to date, sessions that it does not know do not exist. A leader may have been deposed unawares.
+        let up_to_date = confirmed || (self.leads() && !self.knows(actor) && self.confirm().await.is_ok());
         // Determined first, because entries that are applied in the meantime only make the answer younger.
         let age = self.consensus.age();
-        // If the directory is up to date, sessions that it does not know do not exist.
-        let up_to_date = confirmed || self.leads();
         let reply = match self.read_here(actor, query, up_to_date)? {
             Answered::Now(reply) => reply,
             // This needs a separate thread.
@@ -39,6 +40,10 @@ impl ClientService {
                 Reply::Stale { age_ms, reply: Box::new(reply) }
             }
         })
+    }
+
+    fn knows(&self, actor: Actor) -> bool {
+        self.identify(&self.consensus.directory(), actor, false).is_ok()
     }
 
     /// Only uses the directory of this node, which may be `up_to_date`.

@@ -17,8 +17,8 @@ use veil_election::{Epoch, balance::TaskRecord};
 use veil_types::{GroupName, ImageId, Member, UserName};
 
 use super::{
-    ElectionCost, Holder, ImageSummary, Leadership, MemberRole, NodeStatus, NodeVersions, OnlinePeer, Reply,
-    StageTimes,
+    ElectionCost, Holder, ImageSummary, Leadership, MemberRole, NodeStatus, NodeTiming, NodeVersions,
+    OnlinePeer, Reply, StageTimes,
 };
 
 /// A reply that does not belong to the request.
@@ -161,6 +161,7 @@ told! {
 
     // Results of requests about the cluster.
     NodeStatus: Reply::Status(status) => *status;
+    NodeTiming: Reply::Timing(timing) => timing;
     NodeVersions: Reply::Versions(versions) => versions;
     Vec<StageTimes>: Reply::WriteStages(times) => times;
     Vec<TaskRecord>: Reply::Tasks(tasks) => tasks;

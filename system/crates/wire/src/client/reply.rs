@@ -17,8 +17,8 @@ use veil_election::{Epoch, balance::TaskRecord};
 use veil_types::{GroupName, ImageId, Member, RequestId, UserName};
 
 use super::{
-    ElectionCost, Holder, ImageSummary, Leadership, NodeStatus, NodeVersions, OnlinePeer, ServiceError,
-    StageTimes,
+    ElectionCost, Holder, ImageSummary, Leadership, NodeStatus, NodeTiming, NodeVersions, OnlinePeer,
+    ServiceError, StageTimes,
 };
 
 /// The answer to a request: a reply or an error.
@@ -224,6 +224,8 @@ pub enum Reply {
     Working(Vec<RequestId>),
     /// Reply to [`Request::Versions`].
     Versions(NodeVersions),
+    /// Reply to [`Request::Timing`].
+    Timing(NodeTiming),
 }
 
 /// A member with its role.

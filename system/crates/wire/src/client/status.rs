@@ -1,5 +1,7 @@
 //! The status of a node.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::KeyNumber;
 use veil_election::balance::HealthSample;
@@ -77,6 +79,16 @@ pub struct NodeStatus {
     /// How far the node's clock is ahead of the median of the clocks of a majority, in milliseconds. `None` if no
     /// majority agrees.
     pub clock_off_ms: Option<i64>,
+}
+
+/// The round trips that a node has measured, and the timeouts that it derives from them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NodeTiming {
+    /// The smoothed round trip to each connected member, in microseconds.
+    pub round_trips_us: BTreeMap<NodeId, u64>,
+    /// The timeouts in force by their names, in microseconds.
+    pub timeouts_us: BTreeMap<String, u64>,
 }
 
 /// What a node knows about the [cluster version](veil_directory::CLUSTER_VERSIONS).

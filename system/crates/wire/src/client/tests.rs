@@ -59,7 +59,7 @@ fn golden_bytes_of_what_is_said_about_alarms() {
         let active = ActiveAlarm { alarm, reason: reason.clone() };
         assert_eq!(codec::encode(&active).unwrap(), [number, 1, b'r'], "{alarm:?}");
     }
-    assert_eq!(Alarm::ALL[6..], [Alarm::PutBack, Alarm::Keys, Alarm::Database]);
+    assert_eq!(Alarm::ALL[6..], [Alarm::PutBack, Alarm::Keys, Alarm::Database, Alarm::NotServing]);
 }
 
 #[test]

@@ -93,6 +93,7 @@ impl Service for SilentNode {
         match request {
             Request::WatchLeadership { seen } if seen == leads(1, 1) => pending().await,
             Request::WatchLeadership { .. } => Ok(Reply::Leadership(leads(1, 1))),
+            Request::Overdue => Ok(Reply::Done),
             Request::Execute { .. } if self.leads && *self.serves.borrow() => Ok(Reply::Registered),
             _ => {
                 self.denied.fetch_add(1, Ordering::SeqCst);

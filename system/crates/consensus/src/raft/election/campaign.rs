@@ -9,20 +9,16 @@ use openraft::{
     async_runtime::watch::WatchReceiver,
     raft::{TransferLeaderRequest, VoteRequest, VoteResponse},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 use veil_types::NodeId;
+use veil_wire::round_trip::RoundTrip;
 
 use crate::{
     Judgement,
     raft::{
         Consensus,
         network::message::ClusterAnswer,
-        tracking::{
-            round_trip::RoundTrip,
-            suspicion::{
-                Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, election_timeout, until_next_try,
-            },
-        },
+        tracking::suspicion::{Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, until_next_try},
         types::{TypeConfig, Vote},
     },
 };
@@ -32,9 +28,9 @@ struct Situation {
     vote: Vote,
     /// The current leader, if it is another node.
     leader: Option<NodeId>,
-    /// This node's position among the possible candidates, and their number.
+    /// The possible candidates, and this node's position among them.
+    candidates: Vec<NodeId>,
     rank: u32,
-    ranks: u32,
     /// To the most distant of them. The leader and the learners have no part in the election.
     round_trip: RoundTrip,
 }
@@ -51,6 +47,7 @@ impl Consensus {
         let mut vote_since: Option<(Vote, Instant)> = None;
         // When this node last stood for election, and how often it had been refused by then.
         let mut last_try: Option<(Instant, u64)> = None;
+        let mut last_leader = None;
         loop {
             let now = Instant::now();
             let Some(situation) = self.situation() else {
@@ -68,25 +65,29 @@ impl Consensus {
                     vote_since.insert((situation.vote, now)).1
                 }
             };
+            let (term, ranks) = (situation.vote.leader_id.term, situation.candidates.len() as u32);
+            last_leader = situation.leader.or(last_leader);
             let (verdict, heard) = match situation.leader {
                 Some(leader) => self.contacts.evidence(|evidence| {
-                    let term = situation.vote.leader_id.term;
-                    (evidence.verdict(leader, term, self.lease, now), evidence.last_heard(leader))
+                    (evidence.verdict(leader, term, self.lease, now), evidence.silent_since(leader, term))
                 }),
                 // An election is in progress or has failed.
                 None => (Verdict::Silent, Some(since)),
             };
             let silence = attention.look(heard.max(Some(since)), now);
-            let alone = situation.ranks == 1 && situation.leader.is_none();
+            let alone = ranks == 1 && situation.leader.is_none();
+            let split = situation.leader.is_none()
+                && self.contacts.evidence(|evidence| {
+                    evidence.is_split(term, *self.raft.node_id(), &situation.candidates, last_leader)
+                });
             let (pace, round_trip) = (self.slowest_pace(now), situation.round_trip);
             let timeout = match situation.leader {
                 Some(_) => self.lease,
-                // The votes, and then the first message of the winner.
-                None => election_timeout(self.lease, pace) + 2 * round_trip.bound(),
+                None => self.election_timeout(round_trip, now),
             };
             let lost = match verdict {
-                Verdict::Dead | Verdict::Resigned => true,
-                Verdict::Silent => silence > timeout || alone,
+                Verdict::Dead | Verdict::Resigned | Verdict::Overdue => true,
+                Verdict::Silent => silence > timeout || alone || split,
                 Verdict::Alive => false,
             };
             // A node that cannot write its own vote, or lacks entries that it has acknowledged, must not
@@ -110,8 +111,7 @@ impl Consensus {
                     };
                     (at + pause).saturating_duration_since(now)
                 });
-                let turn =
-                    until_next_try(situation.rank, situation.ranks, now - began, pace + round_trip.smoothed);
+                let turn = until_next_try(situation.rank, ranks, now - began, pace + round_trip.smoothed);
                 let wait = paused.max(turn);
                 if wait.is_zero() {
                     self.stand(&situation).await;
@@ -120,10 +120,13 @@ impl Consensus {
                 wait.clamp(REFUSED_PAUSE, Attention::STEP)
             } else {
                 given_up = None;
+                // While the leader rests, only news can change the verdict.
                 Attention::STEP
+                    .max(heard.map_or(Duration::ZERO, |heard| heard.saturating_duration_since(now)))
             };
+            let due = Instant::now() + wait;
             tokio::select! {
-                () = sleep(wait) => {}
+                () = sleep_until(due) => self.contacts.note_stall(due.elapsed()),
                 changed = metrics.changed() => if changed.is_err() { return },
                 // Cannot fail: `self` owns the sender.
                 _ = news.changed() => {}
@@ -145,13 +148,7 @@ impl Consensus {
             metrics.membership_config.voter_ids().filter(|voter| Some(*voter) != leader).collect();
         let rank = candidates.iter().position(|voter| *voter == own)?;
         let round_trip = self.contacts.evidence(|evidence| evidence.round_trip_among(&candidates));
-        Some(Situation {
-            vote: metrics.vote,
-            leader,
-            rank: rank as u32,
-            ranks: candidates.len() as u32,
-            round_trip,
-        })
+        Some(Situation { vote: metrics.vote, leader, rank: rank as u32, candidates, round_trip })
     }
 
     /// Starts a Pre-Vote. If a majority would vote for this node, openraft holds the election.
@@ -203,8 +200,12 @@ impl Consensus {
             .contacts
             .evidence(|evidence| evidence.verdict(leader, vote.leader_id.term, self.lease, now))
         {
-            Verdict::Alive => refused,
-            Verdict::Silent | Verdict::Dead | Verdict::Resigned => {
+            Verdict::Alive => {
+                // The candidate may be right, and will ask again.
+                self.check_leader(false);
+                refused
+            }
+            Verdict::Silent | Verdict::Dead | Verdict::Resigned | Verdict::Overdue => {
                 self.lift_lease(vote, leader).await;
                 None
             }

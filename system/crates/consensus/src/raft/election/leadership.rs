@@ -118,6 +118,7 @@ impl Consensus {
     pub(crate) async fn transfer_to(&self, to: NodeId) -> Result<Leadership, TransferFailure> {
         let stopped = |error: &dyn std::fmt::Display| TransferFailure::Stopped(error.to_string());
         let (id, began) = (*self.raft.node_id(), Instant::now());
+        self.contacts.rest.wake();
         let distance = ROUND_TRIPS * self.round_trip().bound();
         match timeout(CATCH_UP_TIMEOUT + distance, self.caught_up_since(to, began)).await {
             Ok(caught_up) => caught_up?,

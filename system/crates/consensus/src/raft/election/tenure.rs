@@ -15,10 +15,8 @@ use crate::{
     TransferFailure,
     raft::{
         Consensus,
-        network::{
-            contacts::HOLD,
-            message::{ClusterRequest, RaftMessage},
-        },
+        election::attendance::{RENEWAL, REST},
+        network::message::RaftMessage,
         tracking::suspicion::Attention,
         types::{Acting, Vote},
     },
@@ -62,6 +60,7 @@ impl Consensus {
                 Some(current) if current.vote == vote => current,
                 _ => {
                     self.speak();
+                    self.contacts.rest.wake();
                     self.ballots.victory();
                     Tenure {
                         vote,
@@ -80,7 +79,7 @@ impl Consensus {
             }
             let pause = if current.resigned.is_some() { SECOND_LOOK } else { Attention::STEP };
             tokio::select! {
-                () = sleep(pause) => {}
+                () = self.contacts.rest.pause(Instant::now(), pause, REST) => {}
                 changed = metrics.changed() => if changed.is_err() { return },
             }
         }
@@ -99,14 +98,14 @@ impl Consensus {
                 return;
             }
             tokio::select! {
-                () = sleep(self.heartbeat) => {}
+                () = self.contacts.rest.pause(Instant::now(), self.heartbeat, RENEWAL) => {}
                 changed = metrics.changed() => if changed.is_err() { return },
             }
         }
     }
 
     /// The vote with which this node leads, and all voters. `None` if it does not lead.
-    fn leading_vote(&self) -> Option<(Vote, Vec<NodeId>)> {
+    pub(super) fn leading_vote(&self) -> Option<(Vote, Vec<NodeId>)> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let leads = metrics.state == ServerState::Leader;
@@ -118,11 +117,10 @@ impl Consensus {
     fn listen(&self, tenure: &mut Tenure, voters: &[NodeId], now: Instant) {
         let own = *self.raft.node_id();
         let heard = self.contacts.evidence(|evidence| evidence.heard_majority(own, voters, now));
-        let silence = tenure.attention.look(heard.max(Some(tenure.since)), now);
-        // On an idle connection, answers arrive once per HOLD. Allow one more, because a resignation takes
-        // effect sooner than the lease, and nodes may merely be busy.
-        let timeout = self.lease.max(2 * HOLD) + HOLD + self.round_trip().bound();
-        if silence <= timeout {
+        // During a rest, nobody is asked.
+        let asking_since = tenure.since.max(self.contacts.rest.until());
+        let silence = tenure.attention.look(heard.max(Some(asking_since)), now);
+        if silence <= self.resign_timeout() {
             if tenure.resigned.take().is_some() {
                 veil_env::info!(
                     "a majority answers again, and no other leader was elected: this node continues to lead"
@@ -149,8 +147,7 @@ impl Consensus {
     /// Tells all members that this node has resigned, or continues.
     fn tell_everybody(&self, message: &RaftMessage) {
         for (record, contact) in self.contacts.all() {
-            let promise = self.promises.of(record.member.id, record.disk);
-            let told = ClusterRequest::Raft { to: record.disk, told: promise, message: message.clone() };
+            let told = self.contacts.addressed(&record, message.clone());
             self.ballots.request(&told);
             let timeout = self.lease;
             executor::spawn(async move {

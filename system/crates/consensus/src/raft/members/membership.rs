@@ -75,6 +75,8 @@ impl Consensus {
             self.stand_once_member(founding),
             self.look_after_leadership(),
             self.send_heartbeats(),
+            self.rest_when_idle(),
+            self.ping_on_demand(),
             self.run_housekeeping(),
             self.make_snapshots()
         );

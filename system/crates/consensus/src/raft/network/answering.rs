@@ -166,6 +166,9 @@ impl Consensus {
                 if append.vote >= self.raft.server_metrics().borrow_watched().vote {
                     self.contacts.hear(append.vote.leader_id.voted_for, connection);
                 }
+                if !append.entries.is_empty() {
+                    self.contacts.expect_entries(&append.entries);
+                }
                 // No later leader is elected by this node before it has another vote on its disk.
                 let is_probe =
                     append.entries.is_empty() && append.prev_log_id.or(append.leader_commit).is_none();
@@ -202,6 +205,7 @@ impl Consensus {
                 None => or_failed(self.raft.pre_vote(vote).await, ClusterAnswer::Vote),
             },
             RaftMessage::TransferLeader(transfer) => {
+                self.contacts.end_rest();
                 // The other nodes are only told, so that they no longer wait for the old leader.
                 if transfer.to_node_id() == self.raft.node_id() {
                     if let Judgement::Wrong { off_ms, against } = self.clock() {
@@ -229,6 +233,8 @@ impl Consensus {
                 self.contacts.lead_on(vote.leader_id.voted_for, vote.leader_id.term);
                 ClusterAnswer::Resigned
             }
+            RaftMessage::Ping(vote) => self.answer_ping(vote),
+            RaftMessage::Rest(vote) => self.answer_rest(vote, connection),
         }
     }
 

@@ -122,6 +122,7 @@ where
             return Ok(());
         }
         if brings {
+            self.link.contacts.rest.wake();
             self.link.announce(&request);
         }
         let connection = match self.asked.is_empty() {

@@ -47,7 +47,7 @@ impl Ballots {
             RaftMessage::PreVote(_) | RaftMessage::Vote(_) => Message::ELECTION,
             RaftMessage::Append(_) => Message::COORDINATOR,
             RaftMessage::TransferLeader(_) | RaftMessage::Resign(_) | RaftMessage::LeadOn(_) => RESIGN,
-            RaftMessage::Snapshot(_) => return,
+            RaftMessage::Snapshot(_) | RaftMessage::Ping(_) | RaftMessage::Rest(_) => return,
         };
         self.count(kind, request);
     }

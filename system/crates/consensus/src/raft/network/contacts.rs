@@ -4,6 +4,7 @@
 use std::{
     collections::BTreeMap,
     io::ErrorKind,
+    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -12,12 +13,12 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{EntryPayload, async_runtime::watch::WatchReceiver};
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval, sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use veil_env::{executor, network::Network};
 use veil_types::NodeId;
@@ -28,14 +29,16 @@ use veil_wire::{
 
 use super::message::{ClusterAnswer, ClusterRequest, RaftMessage};
 use crate::raft::{
-    tracking::{age::Reports, clocks::Clocks, promise::Promises, suspicion::Evidence},
-    types::{MemberRecord, ServerMetrics, Vote},
+    tracking::{age::Reports, clocks::Clocks, promise::Promises, rest::Rest, suspicion::Evidence},
+    types::{Entry, MemberRecord, ServerMetrics, Vote},
 };
 
 /// How often the other side is asked and how long it waits before it answers; and how much longer than two round trips the
 /// answer may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has died.
 pub(crate) const HOLD: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(300);
+/// How often the other side is asked while this node rests.
+const RESTING_HOLD: Duration = Duration::from_secs(1);
 /// Time limits for opening a connection, used in turn. Three round trips of the last connection are added. The short limit
 /// retries soon after a network failure, and the long one reaches a distant node that was not measured yet.
 const OPEN_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
@@ -58,6 +61,7 @@ pub(crate) struct Contacts {
     clocks: Clocks,
     /// What the other members have promised.
     pub(crate) promises: Promises,
+    pub(crate) rest: Rest,
     /// How often another node refused this node's Pre-Vote.
     refusals: Arc<AtomicU64>,
     /// Wakes [`campaign`](crate::raft::election::campaign) when there is new evidence.
@@ -77,6 +81,7 @@ impl Contacts {
             clocks,
             promises,
             network,
+            rest: Rest::default(),
             open: Arc::default(),
             evidence: Arc::default(),
             refusals: Arc::default(),
@@ -93,8 +98,13 @@ impl Contacts {
 
     /// A [probe](RaftMessage::probe) for a member.
     pub(crate) fn probe(&self, record: &MemberRecord, vote: Vote) -> ClusterRequest {
+        self.addressed(record, RaftMessage::probe(vote))
+    }
+
+    /// Addresses a message to the disk of a member, and adds what it is remembered to have promised.
+    pub(crate) fn addressed(&self, record: &MemberRecord, message: RaftMessage) -> ClusterRequest {
         let told = self.promises.of(record.member.id, record.disk);
-        ClusterRequest::Raft { to: record.disk, told, message: RaftMessage::probe(vote) }
+        ClusterRequest::Raft { to: record.disk, told, message }
     }
 
     /// All open connections.
@@ -110,7 +120,48 @@ impl Contacts {
     /// `leader` has announced that it no longer leads in this term.
     pub(crate) fn resign(&self, leader: NodeId, term: u64) {
         self.evidence.lock().resign(leader, term, Instant::now());
+        self.end_rest();
+    }
+
+    /// The leader does not continue, so its rest no longer excuses its silence.
+    pub(crate) fn end_rest(&self) {
+        self.evidence.lock().end_rest(Instant::now());
         self.news.send_replace(());
+    }
+
+    /// `leader` has not answered in time, unless it was heard after `asked`.
+    pub(crate) fn report_overdue(&self, leader: NodeId, term: u64, asked: Instant) {
+        let mut evidence = self.evidence.lock();
+        if evidence.last_heard(leader) <= Some(asked) {
+            evidence.set_overdue(Some((leader, term)));
+            self.news.send_replace(());
+        }
+    }
+
+    /// A timer or an answer has come this much too late.
+    pub(crate) fn note_stall(&self, late: Duration) {
+        self.evidence.lock().stalls.note(late, Instant::now());
+    }
+
+    /// The leader has sent entries.
+    pub(crate) fn expect_entries(&self, entries: &[Entry]) {
+        self.rest.wake();
+        let sizes = entries.iter().map(|entry| match &entry.payload {
+            EntryPayload::Normal(proposal) => proposal.size(),
+            _ => 0,
+        });
+        self.evidence.lock().stalls.expect(sizes.sum(), Instant::now());
+    }
+
+    /// This node stands in `term`, in which `voter` has voted for `candidate`.
+    pub(crate) fn note_vote(&self, term: u64, voter: NodeId, candidate: NodeId) {
+        self.evidence.lock().note_vote(term, voter, candidate);
+        self.news.send_replace(());
+    }
+
+    /// Adds evidence that nobody has to act on at once.
+    pub(crate) fn record(&self, change: impl FnOnce(&mut Evidence)) {
+        change(&mut self.evidence.lock());
     }
 
     /// `leader` has withdrawn its resignation in this term.
@@ -189,21 +240,26 @@ impl Contacts {
             let limit = HOLD + GRACE + 2 * connection.round_trip();
             (Instant::now(), before, timeout(limit, connection.call(&ClusterRequest::Hold)).await)
         };
-        let (mut asked, mut often) = (FuturesUnordered::new(), interval(HOLD));
-        often.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut asked, mut last) = (FuturesUnordered::new(), Instant::now());
+        let mut closed = pin!(connection.closed());
+        asked.push(ask());
         loop {
             let (at, before, answer) = tokio::select! {
-                _ = often.tick() => {
+                () = self.rest.pause(last, HOLD, RESTING_HOLD) => {
+                    last = Instant::now();
                     asked.push(ask());
                     continue;
                 }
+                () = &mut closed => return,
                 Some(answered) = asked.next() => answered,
             };
             let Ok(Ok(answer)) = answer else { return };
             self.answered(id);
             if let ClusterAnswer::Held { acknowledged, pace, clock_ms, disk, stand } = answer {
                 self.evidence.lock().set_pace(id, Some(pace));
-                self.evidence.lock().measure(id, Some(at.elapsed().saturating_sub(HOLD)));
+                let took = at.elapsed().saturating_sub(HOLD);
+                self.evidence.lock().measure(id, Some(took));
+                self.note_stall(took.saturating_sub(connection.round_trip()));
                 self.clocks.note(id, clock_ms);
                 if disk == record.disk {
                     self.promises.note(id, disk, &stand, &before);
@@ -230,6 +286,7 @@ impl Contacts {
                     (pause, failures) = (PAUSE_MIN, 0);
                     self.hold(id, &record, &connection).await;
                     round_trip = connection.round_trip();
+                    self.rest.wake();
                     // Reconnect without a pause: the question is whether the node still accepts connections.
                 }
                 Err(error) => {

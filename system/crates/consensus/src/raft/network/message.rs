@@ -84,6 +84,10 @@ pub enum RaftMessage {
     Resign(#[serde(with = "encoding")] Vote),
     /// The leader with this vote had resigned, and continues after all.
     LeadOn(#[serde(with = "encoding")] Vote),
+    /// To the leader with this vote: does it still run and lead? To a follower: the sender has no answer to that.
+    Ping(#[serde(with = "encoding")] Vote),
+    /// The leader with this vote is idle. If the receiver agrees, it expects no heartbeat for a second.
+    Rest(#[serde(with = "encoding")] Vote),
 }
 
 impl RaftMessage {
@@ -172,6 +176,8 @@ pub enum ClusterAnswer {
     Outlived(String),
     /// To [`ClusterRequest::Coordinate`].
     Coordinated(CoordinatorAnswer),
+    /// To [`RaftMessage::Ping`] and [`RaftMessage::Rest`]: yes.
+    Noted,
 }
 
 #[cfg(test)]

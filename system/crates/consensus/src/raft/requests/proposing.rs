@@ -133,6 +133,7 @@ impl Consensus {
             return self.propose(request, actor, action).await;
         }
         gate::check(self, &action).await?;
+        self.check_leader(false);
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT + 2 * self.round_trip().bound()).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,

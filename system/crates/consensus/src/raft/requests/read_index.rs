@@ -147,9 +147,7 @@ pub(crate) fn ask_majority(
     let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
     in_rounds(is_distant(&contacts), move || {
         let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
-        let writing = WRITES_A_ROUND * contacts.evidence(Evidence::slowest_pace);
-        let timeout =
-            lease + writing.min(LONGEST_CONFIRMATION) + 2 * contacts.evidence(Evidence::round_trip).bound();
+        let timeout = confirmation_timeout(&contacts, lease);
         async move {
             let late =
                 |_| Err(BarrierError::Unconfirmed(format!("no majority has answered within {timeout:.0?}")));
@@ -158,6 +156,12 @@ pub(crate) fn ask_majority(
                 .unwrap_or_else(late)
         }
     })
+}
+
+/// How long a majority may take to confirm the leader.
+pub(crate) fn confirmation_timeout(contacts: &Contacts, lease: Duration) -> Duration {
+    let writing = WRITES_A_ROUND * contacts.evidence(Evidence::slowest_pace);
+    lease + writing.min(LONGEST_CONFIRMATION) + 2 * contacts.evidence(Evidence::round_trip).bound()
 }
 
 /// Takes the commit index, and then has a majority confirm that this node still leads.

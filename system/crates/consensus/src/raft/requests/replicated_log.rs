@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use veil_directory::{Action, Actor, Applied};
 use veil_types::{Member, NodeId, RequestId};
-use veil_wire::client::{Leadership, MemberError, MemberRole};
+use veil_wire::client::{Leadership, MemberError, MemberRole, NodeTiming};
 
 use crate::{
     BarrierError, ChangeError, DiskId, Judgement, LocalDirectory, News, Progress, ProposeError,
@@ -83,6 +83,22 @@ impl ReplicatedLog for Consensus {
 
     fn round_trip(&self) -> Duration {
         self.round_trip().bound()
+    }
+
+    fn timing(&self) -> NodeTiming {
+        self.timing()
+    }
+
+    fn check_leader(&self, urgent: bool) {
+        self.check_leader(urgent);
+    }
+
+    fn wake(&self) {
+        self.contacts.rest.wake();
+    }
+
+    fn rests(&self) -> bool {
+        self.contacts.rest.until() > Instant::now()
     }
 
     fn is_gone(&self, node: NodeId) -> bool {

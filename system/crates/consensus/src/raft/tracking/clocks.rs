@@ -1,7 +1,7 @@
 //! Judges this node's clock by the clocks of the other nodes.
 //!
 //! Every node reports its clock in its answers to [`ClusterRequest::Hold`](crate::raft::ClusterRequest::Hold),
-//! twenty times a second. This node extrapolates the reports with its monotonic clock. So it notices at once
+//! at least once a second. This node extrapolates the reports with its monotonic clock. So it notices at once
 //! when its own clock is changed, and the clock of a node that has died still counts for a while. The delay
 //! of an answer, less than half a second, is negligible compared to the tolerance of minutes.
 

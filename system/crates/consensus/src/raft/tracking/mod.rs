@@ -3,6 +3,7 @@
 pub(crate) mod age;
 pub(super) mod clocks;
 pub(crate) mod promise;
-pub(crate) mod round_trip;
+pub(super) mod rest;
+pub(super) mod stalls;
 pub(super) mod suspicion;
 pub(super) mod voter_logs;

@@ -4,9 +4,9 @@
 //! Raft is safe no matter how early followers try to replace a leader; waiting only prevents unnecessary
 //! elections. So a follower waits for the lease if it has no information (the leader is *silent*). It does
 //! not wait if it has evidence that the leader is *dead*, because all connections between them are closed and
-//! a new one was refused, or if the leader has *resigned*. In each case it starts a Pre-Vote, in which a
-//! majority must have come to the same conclusion on its own evidence. A single broken link therefore never
-//! ends the term of a working leader.
+//! a new one was refused, if the leader has *resigned*, or if its answer to a ping is *overdue*. In each case it
+//! starts a Pre-Vote, in which a majority must have come to the same conclusion on its own evidence. A single broken link
+//! therefore never ends the term of a working leader.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,8 +15,9 @@ use std::{
 
 use tokio::time::Instant;
 use veil_types::NodeId;
+use veil_wire::round_trip::RoundTrip;
 
-use super::round_trip::RoundTrip;
+use super::stalls::Stalls;
 
 /// How long a candidate may try before the next one does: enough for several round trips between busy nodes.
 const SLOT: Duration = Duration::from_millis(20);
@@ -46,6 +47,8 @@ pub(crate) enum Verdict {
     Dead,
     /// It has announced within the last lease that it cannot lead, and has not withdrawn that.
     Resigned,
+    /// Somebody waits for it, and it has not answered a ping in time.
+    Overdue,
 }
 
 /// What this node has observed of the others.
@@ -65,6 +68,13 @@ pub(crate) struct Evidence {
     paces: BTreeMap<NodeId, Duration>,
     /// The round trip to each connected node.
     round_trips: BTreeMap<NodeId, RoundTrip>,
+    /// The leader that rests, with its term, and until when.
+    rest: Option<((NodeId, u64), Instant)>,
+    /// The leader that has not answered a ping in time, with its term.
+    overdue: Option<(NodeId, u64)>,
+    /// The last term in which this node stood, and for whom the others have voted in it.
+    votes: (u64, BTreeMap<NodeId, NodeId>),
+    pub stalls: Stalls,
 }
 
 /// A leader's announcement that it cannot lead.
@@ -82,6 +92,61 @@ impl Evidence {
     pub(crate) fn hear(&mut self, leader: NodeId, connection: u64, now: Instant) {
         self.heard.insert(leader, now);
         self.leader_connections.insert(connection, leader);
+        self.overdue.take_if(|(overdue, _)| *overdue == leader);
+    }
+
+    /// Records which leader of which term is overdue, if any.
+    pub(crate) fn set_overdue(&mut self, overdue: Option<(NodeId, u64)>) {
+        self.overdue = overdue;
+    }
+
+    /// `leader` need not send anything until then.
+    pub(crate) fn allow_rest(&mut self, leader: NodeId, term: u64, until: Instant) {
+        self.rest = Some(((leader, term), until));
+    }
+
+    /// The lease of a resting leader runs from now.
+    pub(crate) fn end_rest(&mut self, now: Instant) {
+        self.rest = self.rest.map(|(of, until)| (of, until.min(now)));
+    }
+
+    pub(crate) fn leader_rests(&self, now: Instant) -> bool {
+        self.rest.is_some_and(|(_, until)| until > now)
+    }
+
+    /// From when the silence of `leader` counts. During a rest, that is in the future.
+    pub(crate) fn silent_since(&self, leader: NodeId, term: u64) -> Option<Instant> {
+        let rest = self.rest.filter(|(of, _)| *of == (leader, term));
+        self.last_heard(leader).max(rest.map(|(_, until)| until))
+    }
+
+    /// This node stands in `term`, in which `voter` has voted for `candidate`.
+    pub(crate) fn note_vote(&mut self, term: u64, voter: NodeId, candidate: NodeId) {
+        if term > self.votes.0 {
+            self.votes = (term, BTreeMap::new());
+        }
+        if term == self.votes.0 {
+            self.votes.1.insert(voter, candidate);
+        }
+    }
+
+    /// Whether `own` stands in `term`, and no candidate can get a majority of `voters` without the vote of the leader that
+    /// was `given_up`.
+    pub(crate) fn is_split(
+        &self,
+        term: u64,
+        own: NodeId,
+        voters: &[NodeId],
+        given_up: Option<NodeId>,
+    ) -> bool {
+        let vote_of =
+            |voter: NodeId| if voter == own { Some(own) } else { self.votes.1.get(&voter).copied() };
+        let may_vote = |voter: NodeId, candidate| {
+            vote_of(voter).map_or(Some(voter) != given_up, |voted| voted == candidate)
+        };
+        let may_win =
+            |candidate| 2 * voters.iter().filter(|voter| may_vote(**voter, candidate)).count() > voters.len();
+        self.votes.0 == term && !self.votes.1.is_empty() && !voters.iter().copied().any(may_win)
     }
 
     /// `leader` has resigned in this term. Messages that it sent before may still arrive.
@@ -138,7 +203,12 @@ impl Evidence {
         self.round_trips.values().copied().max().unwrap_or_default()
     }
 
-    /// The same among some nodes.
+    /// The round trip to each connected node.
+    pub(crate) fn round_trips(&self) -> impl Iterator<Item = (NodeId, RoundTrip)> {
+        self.round_trips.iter().map(|(node, round_trip)| (*node, *round_trip))
+    }
+
+    /// The round trip to the most distant of some nodes.
     pub(crate) fn round_trip_among(&self, nodes: &[NodeId]) -> RoundTrip {
         nodes.iter().filter_map(|node| self.round_trips.get(node)).copied().max().unwrap_or_default()
     }
@@ -194,7 +264,10 @@ impl Evidence {
         }) {
             return Verdict::Resigned;
         }
-        match self.last_heard(leader) {
+        if self.overdue == Some((leader, term)) {
+            return Verdict::Overdue;
+        }
+        match self.silent_since(leader, term) {
             Some(heard) if now.saturating_duration_since(heard) <= lease => Verdict::Alive,
             _ => Verdict::Silent,
         }
@@ -253,155 +326,4 @@ impl Attention {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const LEASE: Duration = Duration::from_millis(150);
-    const TERM: u64 = 3;
-
-    fn ms(ms: u64) -> Duration {
-        Duration::from_millis(ms)
-    }
-
-    #[test]
-    fn death_takes_every_connection_and_a_refusal() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.hear(1, 10, now);
-        evidence.hear(1, 11, now);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        // It is not enough that an incoming connection has closed, that outgoing ones are refused, or both, while
-        // another connection is open.
-        assert!(evidence.end(10));
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        assert!(evidence.refuse(1));
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        assert!(evidence.end(11));
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Dead);
-        // A new connection from there or to there is a sign of life.
-        evidence.hear(1, 12, now);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        evidence.end(12);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Dead);
-        evidence.reach(1);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-    }
-
-    #[test]
-    fn closed_connections_alone_are_silence_after_the_lease_and_no_earlier() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.hear(1, 10, now);
-        assert!(evidence.end(10));
-        assert!(!evidence.end(10), "the same end twice");
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE), Verdict::Alive);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE + ms(1)), Verdict::Silent);
-    }
-
-    #[test]
-    fn the_death_of_another_says_nothing_of_the_leader() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.hear(1, 10, now);
-        evidence.refuse(2);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        assert_eq!(evidence.verdict(2, TERM, LEASE, now), Verdict::Dead);
-    }
-
-    #[test]
-    fn candidates_take_turns_and_everybody_has_one() {
-        assert_eq!(until_next_try(0, 2, ms(0), ms(1)), ms(0));
-        assert_eq!(until_next_try(0, 2, ms(19), ms(1)), ms(0));
-        assert_eq!(until_next_try(0, 2, ms(25), ms(1)), ms(15));
-        assert_eq!(until_next_try(1, 2, ms(0), ms(1)), ms(20));
-        assert_eq!(until_next_try(1, 2, ms(39), ms(1)), ms(0));
-        assert_eq!(until_next_try(1, 2, ms(40), ms(1)), ms(20));
-        for (pace, waited) in [1, 70].into_iter().flat_map(|pace| (0..400).map(move |by| (ms(pace), ms(by))))
-        {
-            let ready = (0..4).filter(|rank| until_next_try(*rank, 4, waited, pace).is_zero()).count();
-            assert_eq!(ready, 1, "after {waited:?}");
-        }
-        // With a slow disk, each turn lasts until two votes are written.
-        assert_eq!(until_next_try(0, 2, ms(399), ms(200)), ms(0));
-        assert_eq!(until_next_try(1, 2, ms(399), ms(200)), ms(1));
-        assert_eq!(election_timeout(LEASE, ms(200)), ms(950));
-    }
-
-    #[test]
-    fn a_leader_that_has_resigned_is_given_up_for_a_lease_although_it_is_heard() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.hear(1, 10, now);
-        evidence.resign(1, TERM, now);
-        evidence.hear(1, 10, now + LEASE);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE), Verdict::Resigned);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE + ms(1)), Verdict::Alive);
-        assert_eq!(evidence.verdict(2, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Silent, "another one");
-        // A repeated announcement takes effect at once, without another delay.
-        let again = now + LEASE + ms(1);
-        evidence.resign(1, TERM, again);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, again), Verdict::Resigned);
-    }
-
-    #[test]
-    fn a_resignation_may_be_taken_back_before_anybody_acts_on_it_and_after() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.hear(1, 10, now);
-        evidence.resign(1, TERM, now);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS - ms(1)), Verdict::Alive);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Resigned);
-        evidence.lead_on(1, TERM - 1);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Resigned, "an old word");
-        evidence.lead_on(1, TERM);
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Alive);
-        // After that, a new resignation counts from its own time.
-        evidence.resign(1, TERM, now + ms(50));
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + ms(50)), Verdict::Alive);
-    }
-
-    #[test]
-    fn a_resignation_counts_in_its_term_alone() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        evidence.resign(1, TERM, now);
-        evidence.hear(1, 10, now + ms(20));
-        assert_eq!(evidence.verdict(1, TERM, LEASE, now + ms(20)), Verdict::Resigned);
-        assert_eq!(evidence.verdict(1, TERM + 1, LEASE, now + ms(20)), Verdict::Alive, "elected again");
-    }
-
-    #[test]
-    fn a_majority_is_heard_as_long_as_enough_have_answered() {
-        let now = Instant::now();
-        let mut evidence = Evidence::default();
-        let heard = |evidence: &Evidence, voters: &[NodeId]| evidence.heard_majority(1, voters, now + ms(90));
-        assert_eq!(heard(&evidence, &[1]), Some(now + ms(90)), "alone");
-        assert_eq!(heard(&evidence, &[1, 2, 3]), None);
-        assert_eq!(heard(&evidence, &[]), None);
-        evidence.answer(2, now + ms(10));
-        assert_eq!(heard(&evidence, &[1, 2, 3]), Some(now + ms(10)));
-        assert_eq!(heard(&evidence, &[1, 2]), Some(now + ms(10)));
-        assert_eq!(heard(&evidence, &[1, 2, 3, 4]), None);
-        assert_eq!(heard(&evidence, &[2, 3]), None, "without a vote of its own");
-        evidence.answer(3, now + ms(20));
-        evidence.answer(4, now + ms(30));
-        assert_eq!(heard(&evidence, &[1, 2, 3]), Some(now + ms(20)));
-        assert_eq!(heard(&evidence, &[1, 2, 3, 4]), Some(now + ms(20)));
-        assert_eq!(heard(&evidence, &[1, 2, 3, 4, 5]), Some(now + ms(20)));
-        assert_eq!(heard(&evidence, &[2, 3, 4]), Some(now + ms(20)));
-    }
-
-    #[test]
-    fn who_slept_has_not_listened() {
-        let began = Instant::now();
-        let mut attention = Attention::new(began);
-        assert_eq!(attention.look(Some(began), began + ms(10)), ms(10));
-        assert_eq!(attention.look(Some(began), began + ms(20)), ms(20));
-        // One second without processor time.
-        assert_eq!(attention.look(Some(began), began + ms(1_020)), ms(40));
-        assert_eq!(attention.look(Some(began), began + ms(1_030)), ms(50));
-        // A message ends the silence.
-        assert_eq!(attention.look(Some(began + ms(1_035)), began + ms(1_040)), ms(5));
-    }
-}
+mod tests;

@@ -1,4 +1,4 @@
-//! Estimates the round trip to another node, as TCP does (RFC 6298). Pure.
+//! Estimates the round trip of a link, as TCP does (RFC 6298). Pure.
 
 use std::time::Duration;
 
@@ -7,14 +7,15 @@ const LONGEST: Duration = Duration::from_secs(2);
 
 /// The smoothed round trip, and how much it varies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct RoundTrip {
+pub struct RoundTrip {
+    /// The moving average.
     pub smoothed: Duration,
     variation: Duration,
 }
 
 impl RoundTrip {
     /// The estimate after one more measurement.
-    pub(crate) fn after(known: Option<Self>, measured: Duration) -> Self {
+    pub fn after(known: Option<Self>, measured: Duration) -> Self {
         let measured = measured.min(LONGEST);
         match known {
             None => Self { smoothed: measured, variation: measured / 2 },
@@ -26,7 +27,7 @@ impl RoundTrip {
     }
 
     /// A time that a round trip seldom exceeds.
-    pub(crate) fn bound(self) -> Duration {
+    pub fn bound(self) -> Duration {
         (self.smoothed + 4 * self.variation).min(LONGEST)
     }
 }

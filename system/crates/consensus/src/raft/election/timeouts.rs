@@ -1,0 +1,42 @@
+//! The timeouts that follow from the measured round trips and disks.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use veil_wire::{client::NodeTiming, round_trip::RoundTrip};
+
+use crate::raft::{
+    Consensus, network::contacts::HOLD, requests::read_index::confirmation_timeout,
+    tracking::suspicion::election_timeout,
+};
+
+impl Consensus {
+    /// How long an election is left undisturbed: for the votes, and then the first message of the winner.
+    pub(crate) fn election_timeout(&self, round_trip: RoundTrip, now: Instant) -> Duration {
+        election_timeout(self.lease, self.slowest_pace(now)) + 2 * round_trip.bound()
+    }
+
+    /// How long a leader goes on without an answer from a majority. On an idle connection, answers arrive once per
+    /// [`HOLD`]. One more is allowed, because a resignation takes effect sooner than the lease, and nodes may merely be busy.
+    pub(crate) fn resign_timeout(&self) -> Duration {
+        self.lease.max(2 * HOLD) + HOLD + self.round_trip().bound()
+    }
+
+    /// What is in force now, for the most distant member.
+    pub(crate) fn timing(&self) -> NodeTiming {
+        let (mut timing, round_trip) = (NodeTiming::default(), self.round_trip());
+        let micros = |time: Duration| time.as_micros() as u64;
+        timing.round_trips_us = self.contacts.evidence(|evidence| {
+            evidence.round_trips().map(|(node, round_trip)| (node, micros(round_trip.smoothed))).collect()
+        });
+        let timeouts = [
+            ("lease", self.lease),
+            ("ping", self.ping_timeout() + round_trip.bound()),
+            ("election", self.election_timeout(round_trip, Instant::now())),
+            ("resign", self.resign_timeout()),
+            ("read", confirmation_timeout(&self.contacts, self.lease)),
+        ];
+        timing.timeouts_us = timeouts.map(|(name, time)| (name.to_owned(), micros(time))).into();
+        timing
+    }
+}
