@@ -1,6 +1,7 @@
 //! The `evaluation` program.
 
 mod check;
+mod export;
 #[cfg(target_os = "linux")]
 mod randomness;
 
@@ -26,8 +27,10 @@ use indicatif::ProgressBar;
 use loadgen_console::{self as console, Verbosity};
 use loadgen_run::cli::{
     Failure, LONG_VERSION, Reseed, RunArgs, ShellCommand, end_on_signals,
+    examples::{self, InitArgs},
     node::{self as child, NodeCommand},
     run_scenario,
+    trial::{self, TryArgs},
 };
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
@@ -96,6 +99,14 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
+    /// Write an example scenario and its client, to put your own system under test.
+    Init(InitArgs),
+    /// Start the nodes of your own system, perform each operation once, and say what is wrong.
+    ///
+    /// Prints what was sent and answered. Exits with 0 if all is as expected, and with 1 if not.
+    Try(TryArgs),
+    /// Print a JSON Schema of scenarios, with which editors complete and check them.
+    Schema,
     /// Continue an experiment that was interrupted.
     ///
     /// Makes the runs that are missing, and creates the report. This must be the same program, on the same machine, as
@@ -123,6 +134,8 @@ enum Command {
     /// counter-example for each anomaly.
     #[command(after_help = check::EXIT_CODES)]
     Check(check::CheckArgs),
+    /// Write the history of a run for Knossos, Elle, Porcupine or `evaluation check`.
+    Export(export::ExportArgs),
     /// Compare runs of one scenario, for instance one with processes and one with containers.
     ///
     /// Creates a page, overlay.html, with goodput, latency and faults of all runs on one time axis that
@@ -264,6 +277,13 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
             experiment::report(&run, json, junit.as_deref())
         }
         Command::Report { run, json, junit } => report(&run, json, junit.as_deref(), None),
+        Command::Init(args) => examples::init(&args).map(|()| ExitCode::SUCCESS),
+        Command::Try(args) => trial::main(&args),
+        Command::Export(args) => export::main(&args).map(|()| ExitCode::SUCCESS),
+        Command::Schema => {
+            console::print(&format!("{:#}\n", loadgen_scenario::keys::schema()))?;
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Check(args) => check::main(&args),
         Command::Resume(args) => experiment::resume(*args, RESEED),
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),

@@ -6,6 +6,7 @@ mod browser;
 mod check;
 mod cli;
 mod containers;
+mod custom;
 mod dashboard;
 mod existing;
 mod generators;

@@ -4,6 +4,7 @@
 //! not see
 //! everything (a node that did not answer, a history that was cut off), it is inconclusive.
 
+mod consistency;
 mod converged;
 mod histories;
 mod inbox;
@@ -27,8 +28,9 @@ use std::sync::OnceLock;
 
 use evaluation_run::{History, RunDirectory, parallel};
 use loadgen_record::{Event, Manifest, NodeReadback, NodeSample, Readback};
-use loadgen_scenario::{HistoryCheck, OperationKind, System};
+use loadgen_scenario::{HistoryCheck, OperationKind, System, custom::Workload};
 
+pub use self::consistency::drawings;
 use self::histories::Histories;
 
 /// How many counter-examples are described. Further ones are only counted.
@@ -48,9 +50,9 @@ struct Checker {
 
 macro_rules! checkers {
     ($($(#[$about:meta])* $check:ident $name:ident;)*) => {
-        /// The checker of each check, in the order of [`HistoryCheck::ALL`]. It is in the module with the name of the
+        /// The checker of each check, in the order of [`HistoryCheck::KNOWN`]. It is in the module with the name of the
         /// check.
-        static CHECKERS: [Checker; HistoryCheck::ALL.len()] = [$($name::CHECKER),*];
+        static CHECKERS: [Checker; HistoryCheck::KNOWN.len()] = [$($name::CHECKER),*];
     };
 }
 loadgen_scenario::history_checks!(checkers);
@@ -148,7 +150,7 @@ fn checker(check: HistoryCheck) -> &'static Checker {
     &CHECKERS[check as usize]
 }
 
-/// Runs every checker.
+/// Runs every checker of Veil's directory; for a custom system, those that the scenario asks for.
 pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
     let evidence = Evidence {
         history: &run.history,
@@ -161,8 +163,13 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         events: &run.events,
         samples: &run.nodes,
         histories: OnceLock::new(),
+        workload: run.scenario.cluster.custom.as_ref().map(|custom| custom.workload),
     };
-    let mut reports = parallel::map(&in_order_of_beginning(), |&check| {
+    let checks = match evidence.workload {
+        Some(_) => run.scenario.pass.history.clone(),
+        None => in_order_of_beginning().to_vec(),
+    };
+    let mut reports = parallel::map(&checks, |&check| {
         let Examined { result, operations, effort } = (checker(check).examine)(&evidence);
         let required = run.scenario.pass.history.contains(&check);
         let mut report = CheckReport { check, required, result, operations, effort };
@@ -215,6 +222,8 @@ struct Evidence<'a> {
     samples: &'a [NodeSample],
     /// The history, sorted by object. Built once, when a checker first needs it.
     histories: OnceLock<Histories<'a>>,
+    /// The workload of a custom system.
+    workload: Option<Workload>,
 }
 
 impl<'a> Evidence<'a> {

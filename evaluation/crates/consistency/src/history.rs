@@ -89,7 +89,7 @@ pub enum HistoryError {
 }
 
 /// An invocation and its completion.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Op {
     /// [`Type::Info`] until it completes.
     pub outcome: Type,
@@ -118,7 +118,7 @@ impl Op {
 }
 
 /// The operations of all clients, in the order of real time.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct History {
     /// In the order of their invocations.
     pub(crate) ops: Vec<Op>,

@@ -18,9 +18,10 @@ struct Element<'h> {
     acknowledged: Option<&'h Op>,
     /// The invocation of the last read that has it.
     read_at: Option<u32>,
-    /// Whether it was reported as unexpected, and as a duplicate. Later reads would only repeat that.
+    /// Whether it was reported as unexpected, as a duplicate, and as lost. Later reads would only repeat that.
     is_unexpected: bool,
     is_duplicate: bool,
+    is_lost: bool,
 }
 
 pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Result<(), CheckError> {
@@ -39,8 +40,13 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
         all.iter().filter_map(|(atom, element)| Some((element.acknowledged?, *atom))).collect();
     acknowledged.sort_unstable_by_key(|(add, _)| add.end);
 
-    let (mut last, mut stale) = (None, 0);
-    for &read in object.ops.iter().filter(|op| op.is_ok() && object.f(op) == "read") {
+    let reads = || object.ops.iter().copied().filter(|op| op.is_ok() && object.f(op) == "read");
+    // The last read, and the last one of each node if that began after all adds.
+    let is_final = |read: &&Op| acknowledged.last().is_none_or(|(add, _)| add.end < read.begin);
+    let finals: HashMap<_, _> =
+        reads().filter(is_final).map(|read| (object.history.node(read), read.begin)).collect();
+    let (last, mut stale, mut is_complete) = (reads().next_back(), 0, true);
+    for read in reads() {
         let result = object.result(read);
         let values = elements(&result).ok_or_else(|| object.error(read, "a read must return a list"))?;
         let mut due = acknowledged.partition_point(|(add, _)| add.end < read.begin);
@@ -71,24 +77,25 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
         }
         findings.checked += 1;
         stale += u64::from(due > 0);
-        last = Some(read);
+        let node = object.history.node(read);
+        if last.is_some_and(|last| last.begin == read.begin) || finals.get(&node) == Some(&read.begin) {
+            for (add, atom) in acknowledged.iter().take_while(|(add, _)| add.end < read.begin) {
+                let element = all.entry(*atom).or_default();
+                if element.read_at != Some(read.begin) && !std::mem::replace(&mut element.is_lost, true) {
+                    is_complete = false;
+                    findings.add("lost", || {
+                        let element = atoms.show(*atom);
+                        let why =
+                            format!("Adding {element} was acknowledged, but the last read{of_key} lacks it.");
+                        (why, vec![object.show(add), object.show(read)])
+                    });
+                }
+            }
+        }
     }
 
     let due = last.map_or(0, |last| acknowledged.partition_point(|(add, _)| add.end < last.begin));
     findings.checked += due as u64;
-    let mut is_complete = true;
-    if let Some(last) = last {
-        for (add, atom) in
-            acknowledged[..due].iter().filter(|(_, atom)| all[atom].read_at != Some(last.begin))
-        {
-            is_complete = false;
-            findings.add("lost", || {
-                let element = atoms.show(*atom);
-                let why = format!("Adding {element} was acknowledged, but the last read{of_key} lacks it.");
-                (why, vec![object.show(add), object.show(last)])
-            });
-        }
-    }
     if due < acknowledged.len() {
         let unread = acknowledged.len() - due;
         findings.undecided = Some(format!("no final read{of_key}: none began after the last {unread} adds"));

@@ -16,6 +16,12 @@ pub(crate) struct Interner<T> {
     pub all: Vec<T>,
 }
 
+impl<T: PartialEq> PartialEq for Interner<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.all == other.all
+    }
+}
+
 impl<T> Default for Interner<T> {
     fn default() -> Self {
         Self { numbers: HashMap::new(), all: Vec::new() }

@@ -10,6 +10,10 @@ use crate::words;
 pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
     let m = &run.manifest;
     let machine = &m.machine;
+    let users = match &run.scenario.cluster.custom {
+        Some(custom) => format!("workload {}", custom.workload.model.name()),
+        None => format!("{} users registered before it", m.users),
+    };
     let mut facts = vec![
         ("scenario", format!("{}, seed {}", m.scenario, m.seed)),
         (
@@ -50,7 +54,7 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
         facts.push(("first request", format!("{seconds:.1} s after the program was started")));
     }
     facts.extend([
-        ("load", format!("{} s, {} users registered before it, {}", m.load_s, m.users, origin(m))),
+        ("load", format!("{} s, {users}, {}", m.load_s, origin(m))),
         (
             "machine",
             format!("{}, {} cores, {}", machine.cpu, machine.cores, words::bytes(machine.memory_bytes)),
@@ -63,7 +67,7 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
 /// The system that the nodes ran, unless it was Veil.
 fn of_system(system: System) -> String {
     match system {
-        System::Veil => String::new(),
+        System::Veil | System::Custom => String::new(),
         other => format!(" of {}", other.name()),
     }
 }

@@ -41,7 +41,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -
         ("Limits", limits(assessment)),
         ("Longest waits", waits(assessment)),
         ("Errors", list(&tables::errors(assessment, ERRORS), "Errors", crate::file::ERRORS)),
-        ("Checks", checks(assessment)),
+        ("Checks", checks(run, assessment)),
         ("Operations", operations(assessment)),
         ("Stages of a write", stages(run)),
         ("Figures", html! { @for figure in others { (inline(figure)) } }),

@@ -128,6 +128,8 @@ pub fn story(assessment: &Assessment) -> String {
             }
         });
     }
+    let judged = assessment.checks.iter().find(|c| c.check == HistoryCheck::Consistency);
+    parts.extend(judged.and_then(|judged| judged.effort.clone()).filter(|effort| effort != "nothing"));
     parts.extend(assessment.caveat.map(str::to_owned));
     parts.join("; ")
 }

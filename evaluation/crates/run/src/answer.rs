@@ -125,7 +125,9 @@ impl PackedAnswer {
                 LongAnswer::Inbox { notices, whole, dropped }
             }
             Outcome::Ok(Reply::Told { left, used }) => LongAnswer::Told { left, used },
-            Outcome::Ok(Reply::Registered | Reply::Listed { .. } | Reply::Images(_) | Reply::Done) => {
+            Outcome::Ok(
+                Reply::Registered | Reply::Listed { .. } | Reply::Images(_) | Reply::Done | Reply::Value(_),
+            ) => {
                 return Self::Done;
             }
         };

@@ -1,5 +1,6 @@
 //! Requests in packed form. There are many, and they repeat the same users and images.
 
+use loadgen_scenario::OperationKind;
 use veil_types::ImageId;
 
 use crate::words::{Glossary, Name, Part, Words};

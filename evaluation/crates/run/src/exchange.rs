@@ -63,6 +63,8 @@ pub struct Exchanges {
     long: Vec<LongAnswer>,
     /// The operations whose answers still have their members and notices.
     pub named: Sample,
+    /// The operations of a standard workload, which are not among the rows.
+    pub standard: Box<crate::standard::StandardHistory>,
 }
 
 impl Exchanges {

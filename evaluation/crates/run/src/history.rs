@@ -11,6 +11,7 @@ use crate::{
     listings::{self, Asked, Listings},
     release::Release,
     sort::sort,
+    standard::{Events, StandardHistory},
 };
 
 /// A history that contradicts itself.
@@ -67,6 +68,8 @@ pub(crate) struct Join {
     exchanges: exchange::Packer,
     listings: listings::Packer,
     errors: Errors,
+    events: Events,
+    standard: StandardHistory,
 }
 
 /// A set of operation numbers, with a bit for each: most numbers are consecutive.
@@ -90,6 +93,8 @@ enum Stored {
     Exchange(usize),
     /// Among the listings, once it is answered. Contains the index of its user.
     Listing(u32),
+    /// In the history of a standard workload.
+    Standard,
 }
 
 impl Join {
@@ -106,6 +111,10 @@ impl Join {
                 let stored = match call {
                     Call::Discover { user } | Call::DiscoverStale { user } => {
                         Stored::Listing(self.listings.user(user))
+                    }
+                    call @ Call::Standard { .. } => {
+                        self.standard.push(self.events.invoke(op, at_ns, call));
+                        Stored::Standard
                     }
                     call => {
                         let sent_ns = at_ns.saturating_sub(self.clock_error_ns);
@@ -125,6 +134,7 @@ impl Join {
                 let done_ns = at_ns.saturating_add(self.clock_error_ns);
                 match stored {
                     Stored::Exchange(exchange) => self.exchanges.answer(exchange, done_ns, outcome),
+                    Stored::Standard => self.standard.extend(self.events.complete(op, at_ns, outcome)),
                     Stored::Listing(user) => {
                         let sent_ns = sent_ns.unwrap_or(at_ns).saturating_sub(self.clock_error_ns);
                         self.list(Asked { op, user, stale, sent_ns, done_ns }, outcome);
@@ -169,12 +179,9 @@ impl Join {
             self.errors.note(&operations[*place], "still in flight when the recording ended");
         }
         sort(&mut operations, |operation| operation.due_ns);
-        History {
-            operations,
-            exchanges: self.exchanges.finish(),
-            listings: self.listings.finish(),
-            errors: self.errors.finish(),
-        }
+        let mut exchanges = self.exchanges.finish();
+        *exchanges.standard = StandardHistory { processes: self.events.processes(), ..self.standard };
+        History { operations, exchanges, listings: self.listings.finish(), errors: self.errors.finish() }
     }
 }
 

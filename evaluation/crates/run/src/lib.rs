@@ -21,6 +21,8 @@ mod reading;
 mod release;
 mod sample;
 mod sort;
+#[doc(hidden)]
+pub mod standard;
 #[cfg(any(test, feature = "synthetic"))]
 #[doc(hidden)]
 pub mod synthetic;
@@ -175,7 +177,7 @@ impl RunDirectory {
             if_present(&path.join(file::STAGES), loadgen_record::read_stage_samples)?.unwrap_or_default();
         let readback = if_present(&path.join(file::READBACK), Readback::read)?;
 
-        let (history, history_flaw) = if is_finished {
+        let (mut history, history_flaw) = if is_finished {
             let (history, counted) =
                 reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
             (history, history::flaw(&counted, &manifest))
@@ -185,6 +187,7 @@ impl RunDirectory {
                 Some("the last records were not written".to_owned()),
             )
         };
+        if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path))?;
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {

@@ -163,4 +163,4 @@ macro_rules! plain {
         })*
     };
 }
-plain!(u32, u64, bool, Option<u32>);
+plain!(u32, u64, bool, Option<u32>, loadgen_scenario::OperationKind);

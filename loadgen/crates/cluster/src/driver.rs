@@ -128,6 +128,15 @@ pub struct NodeState {
     pub applied: u64,
 }
 
+/// The resources that a node uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Usage {
+    /// Processor time since the node was started.
+    pub cpu: Duration,
+    /// Memory, bytes.
+    pub memory_bytes: u64,
+}
+
 /// Asks nodes of another system than Veil for their state.
 pub trait NodeStates: Send + Sync {
     /// The state of a node, or `None` if it does not answer. Callers set the time limit.
@@ -188,12 +197,18 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
+    /// What a node uses, if it is up, and does not report that itself.
+    fn usage(&self, _node: NodeId) -> BoxFuture<'_, Option<Usage>> {
+        Box::pin(ready(None))
+    }
+
     /// Nodes that were killed because they ran out of memory, and are still down.
     fn out_of_memory(&self) -> BoxFuture<'_, Vec<NodeId>> {
         Box::pin(ready(Vec::new()))
     }
 
-    /// The first panic of a task, if the nodes run in this process.
+    /// The first panic of a task, if the nodes run in this process; or the first node of another system that has ended
+    /// by itself.
     fn panic(&self) -> Option<String> {
         None
     }

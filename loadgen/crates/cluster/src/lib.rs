@@ -7,15 +7,19 @@ mod deprecated;
 mod driver;
 #[doc(hidden)]
 pub mod error;
+#[doc(hidden)]
+pub mod launch;
 pub mod link;
 #[doc(hidden)]
 pub mod options;
 pub mod pool;
 mod server;
+#[doc(hidden)]
+pub mod spec;
 
 pub use driver::{
     ClockControl, Cluster, Containers, Description, DiskControl, DriverFuture, LinkControl, MachineControl,
-    NodeControl, NodeState, NodeStates, ProgramControl, WrongClock,
+    NodeControl, NodeState, NodeStates, ProgramControl, Usage, WrongClock,
 };
 pub use error::DriverError;
 pub use options::{

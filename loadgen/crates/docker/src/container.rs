@@ -37,7 +37,7 @@ pub(crate) const DATA: &str = "/data";
 /// User and group of a node, as in the recipe.
 pub(crate) const USER: u32 = 65_532;
 /// The length of the periods for which the kernel limits processor time, µs.
-const PERIOD: i64 = 100_000;
+pub(crate) const PERIOD: i64 = 100_000;
 /// The memory of a node if the scenario sets no limit, bytes.
 const NODE_MEMORY: u64 = 4 << 30;
 /// Memory of a load generator, bytes.
@@ -96,10 +96,7 @@ impl Spec {
             .await
             .map_err(failed(format!("make the volume {}", self.name)))?;
         if self.limits.disk_bytes.is_some() {
-            let holder = self.holder();
-            create_container(engine, &holder, self.keeping()).await?;
-            let started = engine.docker.start_container(&holder, None).await;
-            started.map_err(failed(format!("start {holder}")))?;
+            hold(engine, &self.name, self.body()).await?;
         }
         create_container(engine, &self.name, self.node()?).await
     }
@@ -111,29 +108,11 @@ impl Spec {
         create_container(engine, &self.name, self.node()?).await
     }
 
-    /// The name of the container that keeps a volume in memory while the node is down.
-    pub(crate) fn holder(&self) -> String {
-        format!("{}-keeper", self.name)
-    }
-
-    fn keeping(&self) -> ContainerCreateBody {
-        ContainerCreateBody {
-            cmd: Some(vec!["hold".to_owned()]),
-            healthcheck: Some(no_health_check()),
-            host_config: Some(HostConfig {
-                mounts: Some(vec![volume(&self.name, DATA)]),
-                network_mode: Some("none".to_owned()),
-                ..confined(HOLDER_MEMORY)
-            }),
-            ..self.body()
-        }
-    }
-
     /// Removes the container and its data.
     pub(crate) async fn remove(&self, engine: &Engine) -> Result<(), DriverError> {
         engine.remove_container(&self.name).await?;
         if self.limits.disk_bytes.is_some() {
-            engine.remove_container(&self.holder()).await?;
+            engine.remove_container(&holder(&self.name)).await?;
         }
         engine.remove_volume(&self.name).await
     }
@@ -203,6 +182,28 @@ impl Spec {
     }
 }
 
+/// The name of the container that keeps a volume in memory while its node is down.
+pub(crate) fn holder(volume: &str) -> String {
+    format!("{volume}-keeper")
+}
+
+/// Starts that container. `body` has its labels, and the image of this executable.
+pub(crate) async fn hold(engine: &Engine, name: &str, body: ContainerCreateBody) -> Result<(), DriverError> {
+    let body = ContainerCreateBody {
+        cmd: Some(vec!["hold".to_owned()]),
+        healthcheck: Some(no_health_check()),
+        host_config: Some(HostConfig {
+            mounts: Some(vec![volume(name, DATA)]),
+            network_mode: Some("none".to_owned()),
+            ..confined(HOLDER_MEMORY)
+        }),
+        ..body
+    };
+    let holder = holder(name);
+    create_container(engine, &holder, body).await?;
+    engine.docker.start_container(&holder, None).await.map_err(failed(format!("start {holder}")))
+}
+
 /// The TLS settings in a node's configuration.
 pub(crate) fn tls_files() -> TlsFiles {
     TlsFiles { certificate: CERTIFICATE.into(), key: KEY.into(), authority: AUTHORITY.into() }
@@ -252,7 +253,7 @@ pub(crate) fn quota(cpus: Option<f64>) -> i64 {
 }
 
 /// A file system of limited size. It lives in memory, as long as a container uses it.
-fn limited_disk(bytes: u64) -> HashMap<String, String> {
+pub(crate) fn limited_disk(bytes: u64) -> HashMap<String, String> {
     let options = format!("size={bytes},uid={USER},gid={USER},mode=0755");
     let options = [("type", "tmpfs"), ("device", "tmpfs"), ("o", &options)];
     options.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()

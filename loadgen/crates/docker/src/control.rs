@@ -172,14 +172,14 @@ impl DiskControl for DockerCluster {
     fn fill(&self, id: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
             let Node { engine, spec, .. } = self.0.node(id)?;
-            disk::fill(engine, spec).await
+            disk::fill(engine, &spec.name, spec.limits.disk_bytes).await
         })
     }
 
     fn free(&self, id: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
             let Node { engine, spec, .. } = self.0.node(id)?;
-            disk::free(engine, spec).await?;
+            disk::free(engine, &spec.name).await?;
             self.restart(id).await
         })
     }

@@ -12,7 +12,7 @@ use futures_util::{StreamExt, stream};
 use loadgen_cluster::{DriverError, error::at_path};
 
 use crate::{
-    container::{DATA, Spec},
+    container::{DATA, holder},
     engine::Engine,
     error::failed,
 };
@@ -25,9 +25,9 @@ const PIECE: u64 = 1 << 20;
 const FULL: &str = "no space left on device";
 
 /// Fills up a node's volume, which must have a limited size.
-pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError> {
-    let what = || format!("fill the volume {}", spec.name);
-    let Some(size) = spec.limits.disk_bytes else {
+pub(crate) async fn fill(engine: &Engine, name: &str, size: Option<u64>) -> Result<(), DriverError> {
+    let what = || format!("fill the volume {name}");
+    let Some(size) = size else {
         let error = "its size is not limited".to_owned();
         return Err(failed(what())(Error::DockerStreamError { error }));
     };
@@ -36,7 +36,7 @@ pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError
     let archive = stream::iter(std::iter::once(Bytes::from(header(size))).chain(pieces));
     let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
     // The file must be smaller than the volume, because existing files take space too.
-    match engine.docker.upload_to_container(&spec.holder(), Some(into), body_stream(archive)).await {
+    match engine.docker.upload_to_container(&holder(name), Some(into), body_stream(archive)).await {
         Err(Error::DockerResponseServerError { message, .. }) if message.contains(FULL) => Ok(()),
         Err(error) => Err(failed(what())(error)),
         Ok(()) => Err(failed(what())(Error::DockerStreamError { error: "there is space left".to_owned() })),
@@ -44,11 +44,11 @@ pub(crate) async fn fill(engine: &Engine, spec: &Spec) -> Result<(), DriverError
 }
 
 /// Frees the space again.
-pub(crate) async fn free(engine: &Engine, spec: &Spec) -> Result<(), DriverError> {
+pub(crate) async fn free(engine: &Engine, name: &str) -> Result<(), DriverError> {
     let into = UploadToContainerOptionsBuilder::default().path(DATA).build();
     let empty = body_full(Bytes::from(header(0)));
-    let freed = engine.docker.upload_to_container(&spec.holder(), Some(into), empty).await;
-    freed.map_err(failed(format!("free the volume {}", spec.name)))
+    let freed = engine.docker.upload_to_container(&holder(name), Some(into), empty).await;
+    freed.map_err(failed(format!("free the volume {name}")))
 }
 
 /// The beginning of a tar archive that holds the ballast.
@@ -63,12 +63,12 @@ fn header(size: u64) -> Vec<u8> {
 }
 
 /// Copies a node's data into a folder of this machine.
-pub(crate) async fn copy(engine: &Engine, spec: &Spec, to: &Path) -> Result<(), DriverError> {
+pub(crate) async fn copy(engine: &Engine, name: &str, to: &Path) -> Result<(), DriverError> {
     let from = DownloadFromContainerOptionsBuilder::default().path(DATA).build();
     let mut archive = Vec::new();
-    let mut pieces = engine.docker.download_from_container(&spec.name, Some(from));
+    let mut pieces = engine.docker.download_from_container(name, Some(from));
     while let Some(piece) = pieces.next().await {
-        archive.extend_from_slice(&piece.map_err(failed(format!("copy the volume {}", spec.name)))?);
+        archive.extend_from_slice(&piece.map_err(failed(format!("copy the volume {name}")))?);
     }
     let unpacked = tar::Archive::new(&archive[..]).unpack(to);
     unpacked.map_err(at_path(to))

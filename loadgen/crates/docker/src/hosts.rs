@@ -114,7 +114,7 @@ fn member(host: &Host, id: NodeId) -> Member {
 }
 
 /// The address of this machine that a host sees, and can answer to.
-fn address_towards(host: IpAddr) -> Result<IpAddr, DriverError> {
+pub(crate) fn address_towards(host: IpAddr) -> Result<IpAddr, DriverError> {
     let any = match host {
         IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),

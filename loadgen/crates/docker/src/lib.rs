@@ -14,6 +14,8 @@ mod mount;
 mod network;
 mod nodes;
 mod owner;
+#[doc(hidden)]
+pub mod services;
 pub(crate) mod watchdog;
 
 use std::{
@@ -208,16 +210,20 @@ impl Drop for DockerCluster {
         if self.0.ended.load(Ordering::SeqCst) {
             return;
         }
-        // This may run on a thread of the runtime, which must not block.
         let nodes = self.0.clone();
-        let clearing = std::thread::spawn(move || {
-            match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-                Ok(runtime) => runtime.block_on(nodes.end()),
-                Err(error) => veil_env::warn!(%error, "containers are left"),
-            }
-        });
-        let _ = clearing.join();
+        on_own_thread(async move { nodes.end().await });
     }
+}
+
+/// Cleans up from within `drop`, which may run on a thread of the runtime.
+fn on_own_thread(clearing: impl Future<Output = ()> + Send + 'static) {
+    let clearing = std::thread::spawn(move || {
+        match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => runtime.block_on(clearing),
+            Err(error) => veil_env::warn!(%error, "containers are left"),
+        }
+    });
+    let _ = clearing.join();
 }
 
 impl Cluster for DockerCluster {

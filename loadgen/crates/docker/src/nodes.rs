@@ -234,7 +234,7 @@ impl Nodes {
             }
             let log = self.keep_log(node).await;
             let data = match self.keep_data {
-                true => disk::copy(engine, spec, &spec.folder).await,
+                true => disk::copy(engine, &spec.name, &spec.folder).await,
                 false => Ok(()),
             };
             let removed = spec.remove(engine).await;
@@ -323,7 +323,7 @@ async fn nobody_listens(address: &str) {
 }
 
 /// Waits until a process is gone, if it is in this machine's process table.
-async fn process_end(pid: Option<i64>) {
+pub(crate) async fn process_end(pid: Option<i64>) {
     let Some(process) = pid.map(|pid| PathBuf::from(format!("/proc/{pid}"))).filter(|path| path.exists())
     else {
         return std::future::pending().await;

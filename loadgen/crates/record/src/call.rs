@@ -7,7 +7,7 @@ use veil_types::ImageId;
 /// The table of calls. It is passed to the macro `$to`. Each row has
 ///
 /// - the call,
-/// - the kind of operation in scenarios and reports,
+/// - the kind of operation in scenarios and reports, or the field that has it,
 /// - its fields, the first of which is the user who requests it.
 ///
 /// The order of rows and fields is the format of `history.bin`, so new rows must be added at the end.
@@ -71,6 +71,8 @@ macro_rules! calls {
             Thumbnail as Thumbnail { viewer: String, image: ImageId }
             /// Revoke a grant: the same as `Grant` with no views.
             Revoke as Revoke { owner: String, image: ImageId, viewer: String }
+            /// An operation of a standard workload, at a node of a custom system. `value` is its argument in JSON.
+            Standard as kind { node: String, kind: OperationKind, key: Option<u32>, value: String }
         }
     };
 }
@@ -90,9 +92,11 @@ macro_rules! recorded {
 
         impl Call {
             /// The kind of the operation.
+            #[expect(unused_variables, reason = "only a row whose kind is a field uses one")]
             pub fn kind(&self) -> OperationKind {
+                use OperationKind::*;
                 match self {
-                    $(Self::$call { .. } => OperationKind::$kind,)*
+                    $(Self::$call { $($part,)* .. } => $kind.to_owned(),)*
                 }
             }
 

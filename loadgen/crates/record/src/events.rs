@@ -12,8 +12,8 @@ use crate::{
 
 /// The maximum number of faults in a scenario.
 const MAX_FAULTS: u64 = 1000;
-/// The maximum number of rows: each fault and each heal can affect all five nodes of a cluster.
-const MAX_FAULT_ROWS: usize = 2 * 5 * MAX_FAULTS as usize;
+/// The maximum number of rows: each fault and each heal can affect all nine nodes of a cluster.
+const MAX_FAULT_ROWS: usize = 2 * 9 * MAX_FAULTS as usize;
 
 /// The kind of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -26,7 +26,7 @@ const VERSION: u8 = crate::formats::HISTORY.written;
 const FIRST_VERSION: u8 = crate::formats::HISTORY.oldest;
 const _: () = assert!(HISTORY_HEAD == MAGIC.len() + 1, "magic and version");
 /// The maximum length of a record, bytes. A larger length means that the file is damaged.
-const MAX_RECORD: usize = 1 << 20;
+const MAX_RECORD: usize = 64 << 20;
 
 /// A record of the history. Times are nanoseconds since the start of the first stage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

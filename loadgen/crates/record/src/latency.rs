@@ -26,7 +26,7 @@ use crate::{
 };
 
 const INTERVAL_NS: u64 = 1_000_000_000;
-const TAGS: usize = OperationKind::ALL.len() * OutcomeKind::ALL.len();
+const TAGS: usize = OperationKind::KNOWN.len() * OutcomeKind::ALL.len();
 
 /// Writes `latency.hlog`.
 pub struct LatencyLog {
@@ -129,7 +129,7 @@ impl LatencyLog {
         let mut log = IntervalLogWriterBuilder::new()
             .begin_log_with(&mut self.out, &mut self.serializer)
             .map_err(|e| RecordError::io(&self.path, e))?;
-        for kind in OperationKind::ALL {
+        for kind in OperationKind::KNOWN {
             for outcome in OutcomeKind::ALL {
                 let Some(histogram) = &mut self.histograms[tag_index(kind, outcome)] else {
                     continue;
@@ -205,7 +205,7 @@ mod tests {
             if interval == 3 {
                 continue;
             }
-            let kind = OperationKind::ALL[(i % 5) as usize];
+            let kind = OperationKind::KNOWN[(i % 5) as usize];
             let outcome = if i % 97 == 0 { OutcomeKind::Unknown } else { OutcomeKind::Ok };
             let latency = 1000 + i * i % 3_000_000_000;
             log.record(kind, outcome, at as i64, latency).unwrap();

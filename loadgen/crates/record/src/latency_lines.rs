@@ -59,7 +59,7 @@ impl<'a> LatencyLines<'a> {
         let tag = line.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let unknown = || malformed(format!("the tag {tag:?} is not an operation and its outcome"));
         let (kind, outcome) = tag.split_once('.').ok_or_else(unknown)?;
-        let kind = OperationKind::ALL.into_iter().find(|known| known.name() == kind);
+        let kind = OperationKind::KNOWN.into_iter().find(|known| known.name() == kind);
         let outcome = OutcomeKind::ALL.into_iter().find(|known| known.name() == outcome);
         let (kind, outcome) = kind.zip(outcome).ok_or_else(unknown)?;
         let bytes = unpack(line.encoded_histogram()).map_err(malformed)?;

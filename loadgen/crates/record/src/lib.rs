@@ -59,6 +59,8 @@ pub mod file {
     pub const MACHINE: &str = "machine.csv";
     /// All requests and answers: [`super::HistoryRecord`].
     pub const HISTORY: &str = "history.bin";
+    /// What the nodes of a custom system answered after the last heal, in the format of [`HISTORY`].
+    pub const FINAL_READS: &str = "final-reads.bin";
     /// Latencies per second, operation and outcome, as an HdrHistogram log of version 2.
     pub const LATENCY: &str = "latency.hlog";
     /// Faults and changes of leader: [`super::Event`].

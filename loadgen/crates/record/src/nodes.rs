@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// A row of the file. A node that does not answer has no row for that second.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct NodeSample {
     /// The time in seconds since the start of the first stage.
     pub at_s: f64,

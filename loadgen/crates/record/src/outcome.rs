@@ -54,7 +54,7 @@ pub enum Reply {
         /// Whether the opened photo equals the sealed one; `None` if this was not checked.
         intact: Option<bool>,
     },
-    /// No view was left, and the cover is shown.
+    /// No view was left, and the cover is shown. In a standard workload: the condition of the operation did not hold.
     Refused,
     /// The grant was set.
     Granted {
@@ -105,6 +105,8 @@ pub enum Reply {
         /// Whether the owner has signed it for this image.
         intact: bool,
     },
+    /// The result of an operation of a standard workload, in JSON.
+    Value(String),
 }
 
 /// A list of images.

@@ -7,6 +7,7 @@
 pub mod cli;
 mod clocks;
 mod commit;
+mod custom;
 #[doc(hidden)]
 pub mod deprecated;
 mod error;
@@ -53,7 +54,6 @@ use loadgen_scenario::{Images, Origin, Scenario, System};
 use loadgen_workload::{
     Names,
     generator::{InProcess, Processes, Task},
-    population,
 };
 use loading::load;
 pub use machine::describe as describe_machine;
@@ -141,7 +141,10 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
     // From here to the end of the load, this task must not wait for the disk, which may stall for longer than `breath`.
     let start = Instant::now() + breath();
-    let observer = system.observe(start)?;
+    let mut observer = system.observe(start)?;
+    if let Some(cluster) = &cluster {
+        observer.sample_usage(cluster, start);
+    }
     pool.start(start.into_std()).await?;
     let started = began + (start - began_at);
     manifest.load_began = Some(humantime::format_rfc3339_millis(started).to_string());
@@ -177,6 +180,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     }
     let observed = observer.finish();
     manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
+    ended.failures.extend(system.failure());
     drop(system);
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
     for processes in cluster.into_iter().chain(database) {
@@ -257,7 +261,10 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
 
     // Others may also use an existing cluster at any time, so each run uses new names there.
     let names = if cluster.is_some() { Names::default() } else { Names::of_this_run() };
-    let _step = Step::begin(format!("registering {} users", population(&scenario.load)));
+    let _step = Step::begin(match manifest::users(scenario) {
+        0 => "starting the clients".to_owned(),
+        users => format!("registering {users} users"),
+    });
     let task = |part| Task {
         part,
         scenario: scenario.to_toml(),
@@ -299,7 +306,12 @@ fn launcher(options: &RunOptions, cluster: Option<&dyn Cluster>) -> Option<Box<d
             };
             cluster.and_then(|cluster| cluster.inside(folders))
         }
-        Origin::Outside if load.generators > 1 => {
+        // Client programs are supervised by the executable of their generator.
+        Origin::Outside
+            if load.generators > 1
+                || (options.scenario.cluster.custom.is_some()
+                    && std::env::current_exe().is_ok_and(|own| own != options.program)) =>
+        {
             Some(Box::new(Processes { program: options.program.clone() }))
         }
         Origin::Outside => None,

@@ -8,6 +8,7 @@ use std::{
 
 use loadgen_cluster::Cluster;
 use loadgen_record::{HistoryReader, MAX_REASON, Manifest, NodeManifest};
+use loadgen_scenario::Scenario;
 use loadgen_workload::population;
 use veil_client::Client;
 use veil_env::os_error::plain;
@@ -60,7 +61,7 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime)
         started: humantime::format_rfc3339_seconds(began).to_string(),
         load_began: None,
         load_s: scenario.load.length().as_secs_f64(),
-        users: population(&scenario.load),
+        users: users(scenario),
         complete: false,
         interrupted: Some(UNFINISHED.to_owned()),
         machine: machine::describe(),
@@ -76,6 +77,11 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime)
         stood_still_s: None,
         clock_error_s: None,
     }
+}
+
+/// How many users are registered before the load. The standard workloads have none.
+pub(crate) fn users(scenario: &Scenario) -> u32 {
+    if scenario.cluster.custom.is_some() { 0 } else { population(&scenario.load) }
 }
 
 /// The time from the beginning of the run to its first request, s. The load began `start` after the run.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc, time::Dur
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, DriverError, LinkNeeds, NodeStates, StartOptions, access::NodeAccess};
 use loadgen_record::{Readback, StageSample};
-use loadgen_scenario::{Distance, Stage, Target};
+use loadgen_scenario::{Distance, Scenario, Stage, Target};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
@@ -14,7 +14,9 @@ use veil_env::network::{Network, Tcp};
 use veil_types::{Member, NodeId};
 
 use crate::{
-    RunError, RunOptions, manifest,
+    RunError, RunOptions,
+    custom::CustomSystem,
+    manifest,
     observe::Observer,
     readback, stages,
     start::{LogDatabase, Started, SystemOptions, start_database, start_nodes, start_servers},
@@ -44,6 +46,11 @@ pub(crate) trait SystemUnderTest: Send + Sync {
     fn stages<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
         Box::pin(ready(Vec::new()))
     }
+
+    /// What has kept these requests from being answered, if that is the fault of the scenario.
+    fn failure(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A system that is ready for load.
@@ -61,28 +68,42 @@ pub(crate) struct Running {
 /// Starts the system of a scenario, or connects to an existing cluster.
 pub(crate) async fn start(options: &RunOptions, folder: &Path) -> Result<Running, RunError> {
     let RunOptions { scenario, program, keep_data, .. } = options;
-    let links = scenario.link_needs(|target| !matches!(target, Target::Peer | Target::Database(_)));
-    let distance = &scenario.cluster.distance;
-    let links = if distance.round_trips().next().is_some() { links.max(LinkNeeds::Shapes) } else { links };
-    let external = start_servers(SystemOptions {
-        system: scenario.cluster.system,
-        nodes: scenario.cluster.nodes,
-        links,
-        seed: scenario.seed,
-        folder: folder.join("nodes"),
-        program: program.clone(),
-        keep_data: *keep_data,
-    });
-    let Some(started) = external.await? else { return Veil::start(options, folder, links).await };
-    let cluster = started.cluster.clone();
-    move_apart(&*cluster, distance).await?;
+    let links = link_needs(scenario);
+    let (cluster, system): (_, Box<dyn SystemUnderTest>) = if let Some(custom) = &scenario.cluster.custom {
+        let system = CustomSystem::start(options, custom, folder, links).await?;
+        system.set_up(&mut |_| {}).await?;
+        (system.cluster.clone(), Box::new(system))
+    } else {
+        let external = start_servers(SystemOptions {
+            system: scenario.cluster.system,
+            nodes: scenario.cluster.nodes,
+            links,
+            seed: scenario.seed,
+            folder: folder.join("nodes"),
+            program: program.clone(),
+            keep_data: *keep_data,
+        });
+        let Some(started) = external.await? else { return Veil::start(options, folder, links).await };
+        (started.cluster.clone(), Box::new(started))
+    };
+    move_apart(&*cluster, &scenario.cluster.distance).await?;
     Ok(Running {
-        system: Box::new(started),
+        system,
         access: cluster.access(),
         transport: cluster.transport(),
         cluster: Some(cluster),
         database: None,
     })
+}
+
+/// What faults and distances will do to the links of the nodes.
+pub(crate) fn link_needs(scenario: &Scenario) -> LinkNeeds {
+    let links = scenario.link_needs(|target| !matches!(target, Target::Peer | Target::Database(_)));
+    if scenario.cluster.distance.round_trips().next().is_some() {
+        links.max(LinkNeeds::Shapes)
+    } else {
+        links
+    }
 }
 
 /// Delays each direction of each link by half of its round trip.
@@ -104,9 +125,7 @@ impl SystemUnderTest for Started {
     }
 
     fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
-        Box::pin(ready(
-            self.cluster.members().iter().map(|member| (member.client.clone(), member.id)).collect(),
-        ))
+        Box::pin(ready(member_ids(&*self.cluster)))
     }
 
     fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {
@@ -202,7 +221,11 @@ impl SystemUnderTest for Veil {
     }
 }
 
-fn client_addresses(cluster: &dyn Cluster) -> Vec<String> {
+pub(crate) fn member_ids(cluster: &dyn Cluster) -> NodeIds {
+    cluster.members().iter().map(|member| (member.client.clone(), member.id)).collect()
+}
+
+pub(crate) fn client_addresses(cluster: &dyn Cluster) -> Vec<String> {
     cluster.members().iter().map(|member| member.client.clone()).collect()
 }
 

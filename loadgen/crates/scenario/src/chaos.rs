@@ -45,7 +45,10 @@ impl Chaos {
         while faults.len() < MAX_FAULTS {
             let Some(mut kind) = kinds.choose(&mut rng).copied() else { break };
             kind.draw(&mut Dice::new(&mut rng));
-            let fault = self.fault(kind, &mut rng);
+            let mut fault = self.fault(kind, &mut rng);
+            if fault.target == Target::Leader && !cluster.names_leader() {
+                fault.target = Target::Random;
+            }
             at = standing.room_for(&fault, at);
             if at >= end {
                 break;
@@ -132,6 +135,7 @@ mod tests {
     fn cluster(nodes: u32) -> Cluster {
         Cluster {
             system: System::Veil,
+            custom: None,
             nodes,
             workers: 0,
             driver: Driver::Process,

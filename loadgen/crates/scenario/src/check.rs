@@ -30,6 +30,8 @@ macro_rules! history_checks {
             Transfers transfers;
             /// Invariants 2, 7 and 8, for complete stories of two users and an image.
             Stories stories;
+            /// The answers of a custom system obey the model of its workload.
+            Consistency consistency;
         }
     };
 }
@@ -45,7 +47,9 @@ macro_rules! kinds {
 
         impl HistoryCheck {
             /// Every check, in the order of reports.
-            pub const ALL: [Self; [$(stringify!($name)),*].len()] = [$(Self::$check),*];
+            pub const KNOWN: [Self; [$(stringify!($name)),*].len()] = [$(Self::$check),*];
+            /// Those of Veil's directory, which all built-in systems keep.
+            pub const ALL: [Self; 11] = *Self::KNOWN.first_chunk().expect("they come first");
 
             /// The name used in scenarios and reports.
             pub fn name(self) -> &'static str {

@@ -99,7 +99,8 @@ impl ScenarioText {
             Images::Photos => None,
         };
         let NodePrograms { initial, upgraded } = &mut scenario.cluster.programs;
-        for folder in certificates.chain(images).chain(initial).chain(upgraded) {
+        let custom = scenario.cluster.custom.as_mut().map(|custom| &mut custom.folder);
+        for folder in certificates.chain(images).chain(initial).chain(upgraded).chain(custom) {
             let found = std::path::absolute(self.folder.join(&*folder));
             let found = found.map_err(|source| cannot(folder, source))?;
             // The scenario contains the path as text, for the load generators.

@@ -6,6 +6,7 @@
 mod change;
 mod chaos;
 mod check;
+pub mod custom;
 mod deprecated;
 mod distance;
 mod document;
@@ -13,6 +14,8 @@ mod error;
 mod experiment;
 pub mod fault;
 mod file;
+#[doc(hidden)]
+pub mod keys;
 mod limit;
 mod limit_text;
 mod load;
@@ -73,7 +76,7 @@ pub struct Scenario {
 pub struct Cluster {
     /// The system that its nodes run.
     pub system: System,
-    /// The number of nodes with a vote: 1, 3 or 5.
+    /// The number of nodes with a vote: 1, 3 or 5; of a custom system, 1 to 9.
     pub nodes: u32,
     /// The number of further nodes without a vote. They seal images, and are numbered after the others.
     pub workers: u32,
@@ -99,6 +102,15 @@ pub struct Cluster {
     pub programs: NodePrograms,
     /// The round trips between nodes, and to the clients.
     pub distance: Distance,
+    /// Nodes, client and workload, if the system is [`System::Custom`].
+    pub custom: Option<Box<custom::Custom>>,
+}
+
+impl Cluster {
+    /// Whether a run can tell which node leads.
+    pub(crate) fn names_leader(&self) -> bool {
+        self.custom.as_ref().is_none_or(|custom| custom.client.has_status)
+    }
 }
 
 /// The checks and limits that a run has to pass.

@@ -216,7 +216,7 @@ fn metric(name: &str, faults: usize) -> Result<Metric, LimitError> {
     let (operation, quantile) = match name.split_once('.') {
         None => (None, name),
         Some((operation, quantile)) => {
-            let known = OperationKind::ALL.into_iter().find(|kind| kind.name() == operation);
+            let known = OperationKind::KNOWN.into_iter().find(|kind| kind.name() == operation);
             (Some(known.ok_or_else(unknown)?), quantile)
         }
     };

@@ -47,28 +47,59 @@ macro_rules! operations {
     };
 }
 
-/// Defines [`OperationKind`] from the table of operations.
+/// Defines [`OperationKind`] from the table of operations, and the operations of the standard workloads.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident $name:ident ($default:literal, $everything:literal);)*) => {
-        /// The kinds of operations that simulated users perform.
+        kinds! {
+            [$($(#[$doc])* $kind $name ($default, $everything);)*]
+            /// Reads a register, a set, a counter, or all accounts.
+            Read read;
+            /// Sets a register.
+            Write write;
+            /// Sets a register if it has the expected value.
+            Cas cas;
+            /// Reads a string.
+            Get get;
+            /// Sets a string.
+            Put put;
+            /// Appends to a string.
+            Append append;
+            /// Adds to a set or a counter.
+            Add add;
+            /// Moves an amount between accounts.
+            Transfer transfer;
+            /// Reads and appends to lists, in one transaction.
+            Txn txn;
+        }
+    };
+    (
+        [$($(#[$doc:meta])* $kind:ident $name:ident ($default:literal, $everything:literal);)*]
+        $($(#[$about:meta])* $standard:ident $f:ident;)*
+    ) => {
+        /// The kinds of operations: those of Veil's simulated users, and those of the standard workloads. Their order is
+        /// part of the format of histories.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
         pub enum OperationKind {
             $($(#[$doc])* $kind,)*
+            $($(#[$about])* $standard,)*
         }
 
         impl OperationKind {
-            /// Every kind, in the order of tables and legends.
+            /// Every kind of Veil's users, in the order of tables and legends.
             pub const ALL: [Self; [$(stringify!($kind)),*].len()] = [$(Self::$kind),*];
-            /// The names of all kinds, in the same order.
+            /// Their names, in the same order.
             pub const NAMES: [&'static str; Self::ALL.len()] = [$(stringify!($name)),*];
+            /// The same kinds, and then those of the standard workloads.
+            pub const KNOWN: [Self; Self::ALL.len() + [$(stringify!($f)),*].len()] =
+                [$(Self::$kind,)* $(Self::$standard),*];
 
             /// The name used in scenarios, tables and files.
             pub fn name(self) -> &'static str {
-                Self::NAMES[self as usize]
+                [$(stringify!($name),)* $(stringify!($f)),*][self as usize]
             }
 
-            /// Its default frequency relative to the others.
+            /// The default frequency of one of [`Self::ALL`], relative to the others.
             pub(crate) fn default_weight(self) -> u32 {
                 [$($default),*][self as usize]
             }
@@ -80,6 +111,7 @@ macro_rules! kinds {
         }
     };
 }
+
 operations!(kinds);
 
 /// How an operation ended.

@@ -14,9 +14,12 @@ use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfi
 use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
-    Arrival, Cluster, Database, Distance, Driver, HistoryCheck, Images, Implied, Limit, Load, Metric,
-    NodeLimits, NodePrograms, Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage, System,
-    document::{Invalid, Item, Keys, MAX_DURATION, Section, Source},
+    Arrival, Cluster, Database, Distance, Driver, FailoverFigure, HistoryCheck, Images, Implied, Limit, Load,
+    Metric, NodeLimits, NodePrograms, Origin, Pass, Scenario, ScenarioError, SlowDisk, SplitError, Stage,
+    System,
+    custom::{self, Custom, Source as NodeSource},
+    document::{Invalid, Item, MAX_DURATION, Section, Source},
+    keys::{CHAOS, CLUSTER, COORDINATOR, LOAD, PASS, ROOT, SLOW_DISK, STAGE},
 };
 
 /// The maximum number of nodes without a vote.
@@ -28,56 +31,6 @@ const MAX_RATE: f64 = 1e6;
 const MAX_STAGES: usize = 1000;
 /// The maximum number of limits. Each one examines the whole load.
 const MAX_LIMITS: usize = 1000;
-
-const ROOT: Keys<'static> = Keys {
-    known: &["version", "seed", "repeat", "matrix", "cluster", "load", "fault", "chaos", "pass"],
-    later: &[],
-};
-const CLUSTER: Keys<'static> = Keys {
-    known: &[
-        "system",
-        "etcd",
-        "mariadb",
-        "galera",
-        "nodes",
-        "workers",
-        "driver",
-        "hosts",
-        "tls",
-        "cpus",
-        "memory",
-        "disk",
-        "slow_disk",
-        "policy",
-        "simulated_work",
-        "coordinator",
-        "store",
-        "program",
-        "upgrade_to",
-        "distance",
-    ],
-    later: &[],
-};
-const COORDINATOR: Keys<'static> =
-    Keys { known: &["strategy", "detect", "heartbeat", "failure_timeout", "answer_timeout"], later: &[] };
-const SLOW_DISK: Keys<'static> = Keys { known: &["node", "sync"], later: &[] };
-const LOAD: Keys<'static> = Keys {
-    known: &[
-        "clients",
-        "generators",
-        "from",
-        "arrival",
-        "max_in_flight",
-        "timeout",
-        "stages",
-        "mix",
-        "images",
-        "multicast",
-    ],
-    later: &[],
-};
-const STAGE: Keys<'static> = Keys { known: &["for", "rate", "warmup"], later: &[] };
-const PASS: Keys<'static> = Keys { known: &["history", "limits", "implied"], later: &[] };
 
 impl Scenario {
     /// The highest seed. TOML has no larger whole numbers.
@@ -95,32 +48,43 @@ impl Scenario {
         let seed = root.get("seed").map_or(Ok(1), |item| item.integer(0..=Self::MAX_SEED))?;
         // This only checks `[matrix]` and `repeat`. [`Experiment`](crate::Experiment) applies them.
         matrix::check(&root)?;
-        let cluster = cluster(&root.section("cluster", &CLUSTER)?)?;
+        let custom = custom::read(&root, text)?;
+        let cluster = cluster(&root.section("cluster", &CLUSTER)?, custom)?;
         let section = root.section("load", &LOAD)?;
-        let load = load(&section)?;
+        let load = load(&section, cluster.custom.as_deref())?;
         system::suits_load(cluster.system, &load, &section)?;
         let faults = fault::faults(root.get("fault"), &load, &cluster)?;
         let chaos = match root.get("chaos") {
             Some(item) if faults.is_empty() => {
-                Some(chaos::chaos(&item.section(&chaos::CHAOS)?, load.length(), &cluster)?)
+                Some(chaos::chaos(&item.section(&CHAOS)?, load.length(), &cluster)?)
             }
             Some(item) => return Err(item.invalid("given with [[fault]]", "one or the other").into()),
             None => None,
         };
         let faults_known = if chaos.is_some() { None } else { Some(faults.len()) };
-        let pass = pass(&root.section("pass", &PASS)?, faults_known)?;
+        let pass = pass(&root.section("pass", &PASS)?, faults_known, &cluster)?;
+        custom::check(&root, &cluster, &load)?;
         Ok(Self { seed, cluster, load, faults, chaos, pass })
     }
 }
 
-fn cluster(section: &Section) -> Result<Cluster, Invalid> {
-    let system = system::system(section)?;
-    let nodes = (section.get("nodes"))
-        .map_or(Ok(system.most_nodes().min(3)), |item| item.integer_among(&[1, 3, 5], "1, 3 or 5"))?;
-    let driver = section.get("driver").map_or(Ok(Driver::Process), |item| {
+fn cluster(section: &Section, custom: Option<Box<Custom>>) -> Result<Cluster, Invalid> {
+    let system = system::system(section, custom.is_some())?;
+    let source = custom.as_ref().map(|custom| &custom.node.source);
+    let nodes = match (section.get("nodes"), source) {
+        (None, Some(NodeSource::Compose { services, .. })) => services.len() as u32,
+        (Some(item), Some(NodeSource::Compose { services, .. })) => {
+            item.integer_among(&[services.len() as u32], "the number of node.services")?
+        }
+        (Some(item), Some(_)) => item.integer_u32(1..=system.most_nodes())?,
+        (Some(item), None) => item.integer_among(&[1, 3, 5], "1, 3 or 5")?,
+        (None, _) => system.most_nodes().min(3),
+    };
+    let drivers = source.map_or(&[Driver::Process][..], NodeSource::drivers);
+    let driver = section.get("driver").map_or(Ok(drivers[0]), |item| {
         item.choice(&Driver::ALL.map(|driver| (driver.name(), driver)), &[])
     })?;
-    system::suits_cluster(system, nodes, driver, section)?;
+    system::suits_cluster(system, source, nodes, driver, section)?;
     let workers = section.get("workers").map_or(Ok(0), |item| item.integer_u32(0..=MAX_WORKERS))?;
     let hosts = section.get("hosts").map_or(Ok(Vec::new()), |item| hosts::hosts(&item))?;
     let limits = NodeLimits {
@@ -156,6 +120,7 @@ fn cluster(section: &Section) -> Result<Cluster, Invalid> {
         store,
         programs,
         distance: distance.unwrap_or_default(),
+        custom,
     })
 }
 
@@ -240,7 +205,7 @@ fn processors(item: &Item) -> Result<f64, Invalid> {
     }
 }
 
-fn load(section: &Section) -> Result<Load, Invalid> {
+fn load(section: &Section, custom: Option<&Custom>) -> Result<Load, Invalid> {
     let arrivals = Arrival::ALL.map(|arrival| (arrival.name(), arrival));
     let arrival =
         (section.get("arrival")).map_or(Ok(Arrival::Poisson), |item| item.choice(&arrivals, &[]))?;
@@ -258,7 +223,8 @@ fn load(section: &Section) -> Result<Load, Invalid> {
         timeout: (section.get("timeout"))
             .map_or(Ok(Duration::from_secs(2)), |item| item.duration_above_zero())?,
         stages: stages(section, arrival)?,
-        mix: mix::mix(section)?,
+        mix: custom
+            .map_or_else(|| mix::mix(section), |custom| mix::standard(section, custom.workload.model))?,
         images: section.get("images").map_or(Ok(Images::Photos), images)?,
         multicast: section.get("multicast").map_or(Ok(false), |item| item.boolean())?,
     };
@@ -349,11 +315,15 @@ fn images(item: Item) -> Result<Images, Invalid> {
 }
 
 /// `faults` is the number of faults, if it is already known.
-fn pass(section: &Section, faults: Option<usize>) -> Result<Pass, Invalid> {
-    let checks = HistoryCheck::ALL.map(|check| (check.name(), check));
+fn pass(section: &Section, faults: Option<usize>, cluster: &Cluster) -> Result<Pass, Invalid> {
+    let (usual, possible) = match &cluster.custom {
+        Some(custom) => custom.checks(),
+        None => (HistoryCheck::ALL.to_vec(), HistoryCheck::ALL.to_vec()),
+    };
+    let checks: Vec<_> = possible.into_iter().map(|check| (check.name(), check)).collect();
     let mut history = Vec::new();
     match section.get("history") {
-        None => history.extend(HistoryCheck::ALL),
+        None => history = usual,
         Some(item) => {
             for item in item.array("a list of checks such as [\"no_lost_ack\", \"quota\"]")? {
                 let check = item.choice(&checks, &[])?;
@@ -378,6 +348,15 @@ fn pass(section: &Section, faults: Option<usize>) -> Result<Pass, Invalid> {
             if let (Metric::Fault { index: Some(index), .. }, None) = (limit.metric, faults) {
                 let wrong = format!("which fault is fault[{index}] is not known before it is drawn");
                 return Err(item.invalid(wrong, "fault[*]"));
+            }
+            let needs_leader = match limit.metric {
+                Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => {
+                    figure == FailoverFigure::Elect
+                }
+                metric => metric == Metric::Elections,
+            };
+            if needs_leader && !cluster.names_leader() {
+                return Err(item.invalid("no leader is known", custom::NEEDS_STATUS));
             }
             limits.push(limit);
         }

@@ -39,7 +39,7 @@ impl Scenario {
         if self.load.from == Origin::Inside && self.load.has_peers() {
             return Err(ScenarioError::NoPeersInside);
         }
-        if !self.cluster.tls && has_network {
+        if !self.cluster.tls && has_network && self.cluster.custom.is_none() {
             return Err(ScenarioError::NotOnLoopback { driver: driver.name() });
         }
         if let Some((key, _)) = self.cluster.programs.named().next()

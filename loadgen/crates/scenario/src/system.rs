@@ -15,10 +15,12 @@ pub enum System {
     MariaDb(MariaDbSettings),
     /// Servers of MariaDB that replicate with Galera.
     Galera(GaleraSettings),
+    /// One that the scenario describes, in [`Cluster::custom`](crate::Cluster::custom).
+    Custom,
 }
 
 impl System {
-    /// Every system with its default settings, in the order in which messages list them.
+    /// Every built-in system with its default settings, in the order in which messages list them.
     pub const ALL: [Self; 4] = [
         Self::Veil,
         Self::Etcd(EtcdSettings::DEFAULT),
@@ -33,6 +35,7 @@ impl System {
             Self::Etcd(_) => "etcd",
             Self::MariaDb(_) => "mariadb",
             Self::Galera(_) => "galera",
+            Self::Custom => "custom",
         }
     }
 
@@ -43,12 +46,17 @@ impl System {
             // A single server, without replication.
             Self::MariaDb(_) => 1,
             Self::Galera(_) => 3,
+            Self::Custom => 9,
         }
     }
 
     /// Whether simulated users can use this operation with it.
     pub fn offers(self, operation: OperationKind) -> bool {
-        self == Self::Veil || Self::OPERATIONS.contains(&operation)
+        match self {
+            Self::Veil => OperationKind::ALL.contains(&operation),
+            Self::Custom => !OperationKind::ALL.contains(&operation),
+            _ => Self::OPERATIONS.contains(&operation),
+        }
     }
 
     /// The operations that every system supports. They need a register and a counter for each grant.

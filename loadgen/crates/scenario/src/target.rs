@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use crate::{Cluster, System, fault::FaultKind};
+use crate::{Cluster, System, custom::Source, fault::FaultKind};
 
 /// The nodes at which a fault is injected. They are selected when it is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,7 +117,12 @@ pub(crate) fn lacks(kind: FaultKind, cluster: &Cluster) -> Option<(&'static str,
     if kind.has_one_target() && cluster.workers > 0 {
         return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
     }
-    if cluster.system != System::Veil && !kind.suits_any_system() {
+    let has_volume =
+        cluster.custom.as_ref().is_some_and(|custom| matches!(custom.node.source, Source::Image(_)));
+    if cluster.system != System::Veil
+        && !kind.suits_any_system()
+        && !(has_volume && matches!(kind, FaultKind::DiskFull(_)))
+    {
         let suited = FaultKind::each().into_iter().filter(|kind| kind.suits_any_system());
         let suited: Vec<_> = suited.map(|kind| kind.name()).collect();
         return Some(("needs nodes of Veil", format!("one of {}", suited.join(", "))));

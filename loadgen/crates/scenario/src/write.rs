@@ -57,6 +57,9 @@ impl Scenario {
         )?;
         write_keys(out, self.cluster.distance.write().map(|distance| ("distance", distance)))?;
         writeln!(out)?;
+        if let Some(custom) = &self.cluster.custom {
+            writeln!(out, "{}", custom.to_toml())?;
+        }
         let load = &self.load;
         writeln!(out, "[load]\nclients = {}", load.clients)?;
         writeln!(out, "generators = {}", load.generators)?;
@@ -113,10 +116,10 @@ impl Scenario {
     }
 }
 
-/// Writes the system, unless it is Veil, which is the default.
+/// Writes the system, unless it is Veil, which is the default, or a custom one.
 fn write_system(out: &mut String, system: System) -> std::fmt::Result {
     let settings = match system {
-        System::Veil => return Ok(()),
+        System::Veil | System::Custom => return Ok(()),
         System::Etcd(EtcdSettings { heartbeat, election, read }) => {
             let (heartbeat, election, read) = (time(heartbeat), time(election), quoted(read.name()));
             format!("{{ heartbeat = {heartbeat}, election = {election}, read = {read} }}")

@@ -1,10 +1,11 @@
 //! Systems other than Veil, under the same load and the same faults.
 //!
-//! An adapter defines how the servers of a system are started, and implements [`Store`], which translates the
-//! operations of simulated users for that system. To add one, write its module, and add it to [`System`], to
-//! [`connect`] and to [`servers`].
+//! A scenario can describe any system, which [`custom`] then talks to. A built-in adapter is only needed to run Veil's own
+//! workload: it defines how the servers are started, and implements [`Store`].
 
 mod client;
+#[doc(hidden)]
+pub mod custom;
 mod etcd;
 #[cfg(feature = "sql")]
 mod galera;
@@ -119,7 +120,7 @@ pub fn connect(
     nodes: &[String],
 ) -> Result<Option<Arc<dyn Store>>, SystemError> {
     Ok(match system {
-        System::Veil => None,
+        System::Veil | System::Custom => None,
         System::Etcd(settings) => Some(Arc::new(etcd::Etcd::new(settings, network, nodes))),
         #[cfg(feature = "sql")]
         System::MariaDb(settings) => {
@@ -146,7 +147,7 @@ pub fn greeting(system: System) -> &'static str {
 /// If the server is not installed, or no ports are free.
 pub fn servers(system: System, nodes: usize, links: LinkNeeds) -> Result<Vec<Server>, SystemError> {
     match system {
-        System::Veil => Ok(Vec::new()),
+        System::Veil | System::Custom => Ok(Vec::new()),
         System::Etcd(settings) => etcd::servers(settings, nodes, links),
         #[cfg(feature = "sql")]
         System::MariaDb(settings) => mariadb::servers(settings),

@@ -33,9 +33,16 @@ pub fn members(count: usize) -> Result<Vec<Member>, SystemError> {
 
 /// This number of addresses with free ports of this machine.
 pub(crate) fn addresses(count: usize) -> Result<Vec<String>, SystemError> {
-    let free = (0..COUNT).map(|_| next()).filter(|port| is_free(*port)).take(count);
-    let addresses: Vec<_> = free.map(|port| format!("{}:{port}", Ipv4Addr::LOCALHOST)).collect();
-    if addresses.len() < count { Err(SystemError::NoPorts { count }) } else { Ok(addresses) }
+    Ok(free(count)?.iter().map(|port| format!("{}:{port}", Ipv4Addr::LOCALHOST)).collect())
+}
+
+/// This number of free ports of this machine.
+///
+/// # Errors
+/// If there are not as many.
+pub fn free(count: usize) -> Result<Vec<u16>, SystemError> {
+    let ports: Vec<_> = (0..COUNT).map(|_| next()).filter(|port| is_free(*port)).take(count).collect();
+    if ports.len() < count { Err(SystemError::NoPorts { count }) } else { Ok(ports) }
 }
 
 /// The same port at another host.

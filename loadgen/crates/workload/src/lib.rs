@@ -24,6 +24,8 @@ mod request;
 mod revoke;
 mod seal;
 mod session;
+#[doc(hidden)]
+pub mod standard;
 mod state;
 mod story;
 mod thumbnail;
@@ -77,6 +79,7 @@ macro_rules! any {
             fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
                 match planned.kind {
                     $(OperationKind::$kind => Self::$kind($name::$kind::choose(planned, state, rng)),)*
+                    other => unreachable!("a scenario of Veil's users has no {}", other.name()),
                 }
             }
 

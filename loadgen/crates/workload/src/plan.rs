@@ -64,6 +64,11 @@ pub struct Operations {
 }
 
 impl Operations {
+    /// The operations of a standard workload, which has no set-up, so that they are numbered from 0.
+    pub(crate) fn standard(load: &Load, seed: u64, part: Part) -> Self {
+        Self { op: 0, ..Plan::draw(load, seed, part).load }
+    }
+
     /// The operation with this number of a user in a closed loop, if it is sent `due_ns` after the first stage began.
     pub fn turn(&self, user: u32, number: u64, due_ns: u64) -> Planned {
         let mut rng = self.rng.clone();

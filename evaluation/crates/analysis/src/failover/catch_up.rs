@@ -39,6 +39,8 @@ impl Progress {
     pub(super) fn caught_up_ms(&self, fault: &Occurrence) -> Option<f64> {
         let healed_s = fault.healed_s?;
         let (_, needed) = *self.furthest.get(first_after(&self.furthest, healed_s).checked_sub(1)?)?;
+        // The nodes of other systems do not say how far they are.
+        self.furthest.last().filter(|(_, applied)| *applied > 0)?;
         let mut last_s = healed_s;
         for node in &fault.nodes {
             let applied = self.nodes.get(node)?;

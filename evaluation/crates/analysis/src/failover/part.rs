@@ -57,7 +57,7 @@ impl<'a> Part<'a> {
             })
         };
         let is_asked = |kind: &OperationKind| self.run.load().iter().any(|operation| operation.kind == *kind);
-        OperationKind::ALL.into_iter().filter(is_asked).all(|kind| {
+        OperationKind::KNOWN.into_iter().filter(is_asked).all(|kind| {
             (!self.others.0 || is_answered(kind, self.known_s.0, self.first_s))
                 && (!self.others.1 || is_answered(kind, until_s, self.known_s.1))
         })

@@ -206,7 +206,7 @@ impl Service {
         };
         service.stretches = stretches(None);
         let is_asked = |kind: &OperationKind| operations.iter().any(|operation| operation.kind == *kind);
-        let kinds = OperationKind::ALL.into_iter().filter(is_asked);
+        let kinds = OperationKind::KNOWN.into_iter().filter(is_asked);
         service.by_kind = kinds.map(|kind| (kind, stretches(Some(kind)))).collect();
         service
     }

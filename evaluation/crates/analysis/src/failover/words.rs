@@ -36,6 +36,7 @@ pub fn fault_name(fault: &Failover) -> String {
 /// *elect* in words.
 pub fn elect(fault: &Failover) -> String {
     match fault.elect {
+        Elect::NotLeader if fault.leader_before.is_none() => "no leader is known".to_owned(),
         Elect::NotLeader => "not the leader".to_owned(),
         Elect::Never => "nobody elected".to_owned(),
         Elect::After { ms, node, term } => format!("{} (n{node}, term {term})", time(ms)),

@@ -62,12 +62,12 @@ impl Share {
 
 /// The shares of all operations (`None`), and of each kind.
 fn shares<'a>(operations: impl Iterator<Item = &'a Operation>) -> BTreeMap<Option<OperationKind>, Share> {
-    let (mut all, mut each) = (Share::default(), [Share::default(); OperationKind::ALL.len()]);
+    let (mut all, mut each) = (Share::default(), [Share::default(); OperationKind::KNOWN.len()]);
     for operation in operations {
         all.add(is_ok(operation));
         each[operation.kind as usize].add(is_ok(operation));
     }
-    let each = OperationKind::ALL.map(Some).into_iter().zip(each).filter(|(_, share)| share.offered > 0);
+    let each = OperationKind::KNOWN.map(Some).into_iter().zip(each).filter(|(_, share)| share.offered > 0);
     each.chain([(None, all)]).collect()
 }
 
@@ -178,13 +178,13 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         _ => is_ok(o),
     };
     let should_serve_s = should_serve_from(run, failovers);
-    let mut ends = [End::default(); OperationKind::ALL.len()];
+    let mut ends = [End::default(); OperationKind::KNOWN.len()];
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;
     for operation in run.load().iter().rev().filter(|o| has_ended(o) && counts(o, stalls)) {
         ends[operation.kind as usize].add(operation.due_s(), is_served(operation), should_serve_s);
     }
-    let asked = OperationKind::ALL.into_iter().zip(ends).filter(|(_, end)| end.all.offered > 0);
+    let asked = OperationKind::KNOWN.into_iter().zip(ends).filter(|(_, end)| end.all.offered > 0);
     let kinds = asked.clone().count() as u64;
     let unanswered = asked.filter(|(_, end)| end.last.ratio() < HALF).filter_map(|(kind, end)| {
         let End { bad: Share { ok, offered }, bad_from_s, .. } = end;

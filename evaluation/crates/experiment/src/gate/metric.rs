@@ -60,7 +60,7 @@ impl Metric {
         let outages = FaultKind::each().map(|kind| kind.name().to_owned());
         fixed
             .into_iter()
-            .chain(OperationKind::ALL.map(Self::Median))
+            .chain(OperationKind::KNOWN.map(Self::Median))
             .chain(outages.into_iter().flat_map(|kind| [Self::Outage(kind.clone()), Self::LongOutage(kind)]))
             .collect()
     }

@@ -126,7 +126,7 @@ fn waited(operation: &Operation) -> Option<f64> {
 
 /// Operations grouped by kind, the most frequent first. Rare kinds share a group if there are many.
 fn panels<'a>(seen: &[&'a Operation]) -> Vec<(&'static str, Vec<&'a Operation>)> {
-    let kinds = OperationKind::ALL.into_iter().map(|kind| {
+    let kinds = OperationKind::KNOWN.into_iter().map(|kind| {
         let of_kind = seen.iter().copied().filter(|operation| operation.kind == kind);
         (kind.name(), of_kind.collect::<Vec<_>>())
     });

@@ -10,6 +10,7 @@ use loadgen_record::{
     NodeSample,
     quantity::{bytes, thousands},
 };
+use loadgen_scenario::System;
 
 use super::{
     Sketch,
@@ -70,19 +71,19 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
 
 /// The highest values of each node, for those who do not see the figure.
 fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
+    let has_log = run.scenario.cluster.system == System::Veil;
     let of_node = |id: u64| {
         let own = || samples.iter().filter(move |(sample, _)| sample.node == id);
         let cpu = own().map(|(sample, _)| sample.cpu_percent).fold(0.0, f32::max);
         let memory = own().map(|(sample, _)| sample.memory_bytes).max()?;
         let behind = own().map(|(_, behind)| *behind).max()?;
         let (memory, behind) = (bytes(memory), thousands(behind));
-        Some(format!("n{id} {cpu:.0} % of a core, {memory}, a lag of {behind}"))
+        let lag = if has_log { format!(", a lag of {behind}") } else { String::new() };
+        Some(format!("n{id} {cpu:.0} % of a core, {memory}{lag}"))
     };
     let nodes: Vec<String> = run.node_ids().into_iter().filter_map(of_node).collect();
-    format!(
-        "Processor time, memory and replication lag (log entries) of every node. At most: {}.",
-        nodes.join("; ")
-    )
+    let what = if has_log { ", memory and replication lag (log entries)" } else { " and memory" };
+    format!("Processor time{what} of every node. At most: {}.", nodes.join("; "))
 }
 
 fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failover]) -> Drawing {

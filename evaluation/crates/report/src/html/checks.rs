@@ -2,9 +2,10 @@
 
 use evaluation_analysis::assessment::Assessment;
 use evaluation_check::CheckResult;
+use evaluation_run::RunDirectory;
 use loadgen_record::quantity::thousands;
 use loadgen_scenario::HistoryCheck;
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 
 use crate::{page::mark, words};
 
@@ -14,7 +15,10 @@ fn invariants(check: HistoryCheck) -> String {
     format!("{} {}", if numbers.len() == 1 { "invariant" } else { "invariants" }, numbers.join(", "))
 }
 
-pub(super) fn checks(assessment: &Assessment) -> Markup {
+pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
+    if assessment.checks.is_empty() {
+        return html! { p { "The answers were not checked." } };
+    }
     html! {
         div.wide tabindex="0" role="group" aria-label="Checks" { table {
             thead { tr {
@@ -26,7 +30,8 @@ pub(super) fn checks(assessment: &Assessment) -> Markup {
                 td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, report.status())) }
                 td.n { (thousands(report.operations)) }
                 td.text {
-                    (evaluation_check::promise(report.check)) " (" (invariants(report.check)) ")"
+                    (evaluation_check::promise(report.check))
+                    @if report.check != HistoryCheck::Consistency { " (" (invariants(report.check)) ")" }
                     @if let Some(effort) = &report.effort { br; span.quiet { (effort) } }
                 }
             } } }
@@ -35,7 +40,14 @@ pub(super) fn checks(assessment: &Assessment) -> Markup {
             @if let CheckResult::Fail { violations, examples } = &report.result {
                 h3 { (report.check.name()) ": " (words::violations(*violations)) }
                 @if *violations > examples.len() as u64 { p.quiet { "The first " (examples.len()) ":" } }
-                ul.examples { @for example in examples { li { (counter_example(example)) } } }
+                @let drawings = match report.check {
+                    HistoryCheck::Consistency => evaluation_check::drawings(run),
+                    _ => Vec::new(),
+                };
+                ul.examples { @for (place, example) in examples.iter().enumerate() { li {
+                    (counter_example(example))
+                    @if let Some(svg) = drawings.get(place) { (PreEscaped(svg)) }
+                } } }
             }
         }
         @for (reason, checks) in words::inconclusive(&assessment.checks) {

@@ -95,6 +95,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
         seed: 42,
         cluster: Cluster {
             system: System::Veil,
+            custom: None,
             nodes: 3,
             workers: 0,
             driver: Driver::Process,

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep_until},
 };
+
+use super::running::Group;
 
 /// The process runs and stops once in each period. It is so short that heartbeats and election timeouts only notice a
 /// slow processor.
@@ -18,9 +20,9 @@ pub(super) struct Duty(JoinSet<()>);
 
 impl Duty {
     /// Begins with a stopped process.
-    pub(super) fn begin(pid: Pid, share: f64) -> Self {
+    pub(super) fn begin(group: Group, share: f64) -> Self {
         let mut turns = JoinSet::new();
-        turns.spawn(take_turns(pid, PERIOD.mul_f64(1.0 - share)));
+        turns.spawn(take_turns(group, PERIOD.mul_f64(1.0 - share)));
         Self(turns)
     }
 
@@ -31,17 +33,20 @@ impl Duty {
 }
 
 /// Stops the process for part of every period. A process that cannot be signalled has ended.
-async fn take_turns(pid: Pid, still: Duration) {
-    let mut begin = Instant::now();
-    loop {
+async fn take_turns(group: Group, still: Duration) {
+    let (mut begin, mut pids) = (Instant::now(), group.pids());
+    let send = |pids: &[_], signal| pids.iter().filter(|pid| kill_process(**pid, signal).is_ok()).count();
+    for period in 1_u64.. {
         sleep_until(begin + still).await;
-        if kill_process(pid, Signal::CONT).is_err() {
-            return;
+        send(&pids, Signal::CONT);
+        // Looking for new processes costs too much to do it every time.
+        if period % 10 == 0 {
+            pids = group.pids();
         }
         // Times are computed from the first one, so that rounding errors do not accumulate. Missed periods are skipped.
         begin = (begin + PERIOD).max(Instant::now());
         sleep_until(begin).await;
-        if kill_process(pid, Signal::STOP).is_err() {
+        if send(&pids, Signal::STOP) == 0 {
             return;
         }
     }

@@ -1,9 +1,9 @@
 //! The `process` driver: every node is a process on this machine, and has its own folder.
 
+mod built_in;
 mod control;
 mod database;
 mod duty;
-mod gates;
 mod peers;
 mod running;
 mod servers;
@@ -33,9 +33,10 @@ use veil_env::network::bind;
 use veil_types::{Member, NodeId};
 
 use crate::{credentials::Credentials, key::ClusterKey, routes::Routes};
+pub use built_in::ServerOptions;
 use database::RunDatabase;
 pub use peers::{PeerOptions, PeerProcesses};
-pub use servers::{ServerOptions, ServerProcesses};
+pub use servers::{CommandOptions, ServerProcesses};
 use supervised::Supervised;
 
 /// How often removing a folder is retried, and the pause in between.

@@ -2,76 +2,81 @@
 //! that need disks that the driver controls, or replace nodes.
 
 use std::{
-    fmt,
-    fs::{self, File},
-    net::{IpAddr, SocketAddr},
+    fmt, fs, io,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    os::unix::fs::{PermissionsExt as _, chown},
     path::{Path, PathBuf},
-    process::Stdio,
     sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    Cluster, Description, DriverError, DriverFuture, FirstRun, LinkControl, LinkNeeds, NodeControl,
-    NodeStates, Program, Server,
+    Cluster, Description, DriverError, DriverFuture, LinkControl, LinkNeeds, NodeControl, NodeStates, Usage,
     access::NodeAccess,
     error::{LocalError, at_path},
+    launch::Launch,
     link::{DirectedLink, Shape},
+    spec::{NodeSpec, Place, Render},
 };
-use tokio::{
-    io::AsyncWriteExt as _,
-    net::TcpStream,
-    process::Command,
-    sync::Mutex,
-    time::{Instant, sleep, timeout},
-};
+use rustix::process::{Pid, Signal};
+use tempfile::TempDir;
+use tokio::{sync::Mutex, task::spawn_blocking};
 use veil_types::{Member, NodeId};
 
 use super::{
-    DATA, LOOPBACK,
-    gates::{self, Gates},
-    remove_folder,
-    running::{START_TIMEOUT, last_words},
+    DATA, LOOPBACK, remove_folder,
+    running::{SUPERVISOR, last_words},
     supervised::Supervised,
 };
+use crate::{
+    gates::{FOR_CLIENTS, Gates},
+    procfs,
+    ready::{self, NotReady},
+};
 
-/// How often a server is checked until it listens.
-const PAUSE: Duration = Duration::from_millis(10);
-/// Maximum length of a recorded version, characters.
-const MAX_VERSION: usize = 200;
-/// How long a server may take to print its version.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The settings for starting servers.
-pub struct ServerOptions {
+/// The settings for starting nodes that are commands.
+#[derive(Debug)]
+pub struct CommandOptions {
     /// The folder in which their folders are created.
     pub folder: PathBuf,
-    /// The executable that becomes each of them; it must understand `server --config FILE` as this one does.
+    /// The executable that supervises each of them.
     pub program: PathBuf,
-    /// The servers to start.
-    pub servers: Vec<Server>,
-    /// How they are asked for their state.
-    pub states: Arc<dyn NodeStates>,
+    /// The free ports of each node, with their names.
+    pub ports: Vec<Vec<(String, u16)>>,
     /// What faults will do to links.
     pub links: LinkNeeds,
     /// Decides jitter, loss and resets of the link proxy.
     pub seed: u64,
-    /// What makes a server answer when another one has connected; empty if it speaks first.
-    pub greeting: &'static str,
+    /// The account of their processes, if the run has root's.
+    pub user: Option<String>,
     /// Keep their data folders.
     pub keep_data: bool,
 }
 
 /// Servers as processes. Dropping it kills them and, unless asked to keep it, removes their data.
 pub struct ServerProcesses {
-    members: Vec<Member>,
-    processes: Vec<(Supervised, PathBuf)>,
-    states: Arc<dyn NodeStates>,
-    version: Option<String>,
+    pub(super) members: Vec<Member>,
+    pub(super) places: Vec<Place>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) states: Option<Arc<dyn NodeStates>>,
+    pub(super) version: Option<String>,
     /// Absent if links are direct.
-    gates: Option<Gates>,
+    pub(super) gates: Option<Gates>,
+    /// What makes a node answer another one, if the system is built in.
+    greeting: Option<&'static str>,
+    user: Option<(u32, u32)>,
+    /// Holds files and data if that user cannot enter the run directory.
+    temporary: Option<TempDir>,
+    /// The first node that was found to have ended by itself.
+    crash: parking_lot::Mutex<Option<String>>,
     keep_data: bool,
+}
+
+pub(super) struct Node {
+    pub(super) process: Supervised,
+    /// `None` until it is launched.
+    spec: Option<NodeSpec>,
 }
 
 impl fmt::Debug for ServerProcesses {
@@ -81,129 +86,152 @@ impl fmt::Debug for ServerProcesses {
 }
 
 impl ServerProcesses {
-    /// Starts all servers, and waits until they listen.
+    /// Starts the nodes of a custom system, and waits until they are ready.
     ///
     /// # Errors
     /// If one does not start. All that were started are then killed.
-    pub async fn start(options: ServerOptions) -> Result<Self, DriverError> {
-        let ServerOptions { folder, program, servers, states, links, seed, greeting, keep_data } = options;
-        let version = match servers.first() {
-            Some(server) => version(&server.program).await,
-            None => None,
-        };
+    #[doc(hidden)]
+    pub async fn start_commands(options: CommandOptions, render: Render<'_>) -> Result<Self, DriverError> {
+        let started = Self::place(options, None).await?;
+        let specs = (0..started.places.len()).map(|index| render(&started.places, index));
+        let specs = specs.collect::<Result<_, _>>()?;
+        started.launch(specs).await
+    }
+
+    /// Sets how the nodes are asked for their state.
+    #[doc(hidden)]
+    pub fn set_states(&mut self, states: Option<Arc<dyn NodeStates>>) {
+        self.states = states;
+    }
+
+    /// Gives each node its addresses and folders.
+    pub(super) async fn place(
+        options: CommandOptions,
+        greeting: Option<&'static str>,
+    ) -> Result<Self, DriverError> {
+        let CommandOptions { folder, program, ports, links, seed, user, keep_data } = options;
+        let user =
+            user.filter(|_| rustix::process::geteuid().is_root()).as_deref().map(account).transpose()?;
+        fs::create_dir_all(&folder).map_err(at_path(&folder))?;
+        let is_closed =
+            |path: &Path| path.metadata().is_ok_and(|file| file.permissions().mode() & 0o001 == 0);
+        let temporary =
+            (user.is_some() && folder.ancestors().any(is_closed)).then(|| TempDir::with_prefix("veil-"));
+        let temporary = temporary.transpose().map_err(at_path(&std::env::temp_dir()))?;
+        let (mut places, mut nodes) = (Vec::new(), Vec::new());
+        for (id, ports) in (1..).zip(ports) {
+            let own = folder.join(format!("n{id}"));
+            let home =
+                temporary.as_ref().map_or_else(|| own.clone(), |all| all.path().join(format!("n{id}")));
+            let [dir, data] = ["files", DATA].map(|name| home.join(name));
+            for path in [&own, &dir, &data] {
+                fs::create_dir_all(path).map_err(at_path(path))?;
+            }
+            for path in temporary.as_ref().map(TempDir::path).into_iter().chain([&*home, &dir, &data]) {
+                hand_over(path, user)?;
+            }
+            let [dir, data] = [dir, data].map(|path| path.to_string_lossy().into_owned());
+            // On Linux, all of these are addresses of this machine.
+            let own_ip = IpAddr::from(Ipv4Addr::from(u32::from(Ipv4Addr::LOCALHOST) + id as u32));
+            let bind = if links == LinkNeeds::None { LOOPBACK } else { own_ip };
+            let outside = if links == LinkNeeds::None || greeting.is_some() { LOOPBACK } else { FOR_CLIENTS };
+            places.push(Place { id, bind, direct: bind, host: LOOPBACK, outside, ports, dir, data });
+            let (config, log, child) = (own.join("server.json"), own.join("log.txt"), Mutex::default());
+            let process =
+                Supervised { id, program: program.clone(), command: SUPERVISOR, config, log, child };
+            nodes.push(Node { process, spec: None });
+        }
         let gates = match links {
             LinkNeeds::None => None,
             LinkNeeds::Cuts | LinkNeeds::Shapes | LinkNeeds::Breaks => {
-                let members: Vec<_> = servers.iter().map(|server| server.member.clone()).collect();
-                Some(Gates::open(&members, greeting, seed).await?)
+                Some(Gates::open(&places, seed).await?)
             }
         };
-        let mut started =
-            Self { members: Vec::new(), processes: Vec::new(), states, version, gates, keep_data };
-        for Server { member, program: server, arguments, starter, first_run } in servers {
-            let folder = folder.join(format!("n{}", member.id));
-            let data = folder.join(DATA);
-            fs::create_dir_all(&data).map_err(at_path(&data))?;
-            let (config, log) = (folder.join("server.json"), folder.join("log.txt"));
-            let place = data.to_string_lossy().into_owned();
-            let host = started.host(member.id).to_string();
-            let socks = started.gates.as_ref().and_then(|gates| gates.socks(member.id));
-            let socks = socks.map(|address| address.to_string()).unwrap_or_default();
-            let process = Supervised {
-                id: member.id,
-                program: program.clone(),
-                command: "server",
-                config: config.clone(),
-                log: log.clone(),
-                child: Mutex::default(),
-            };
-            // From now on, dropping `started` removes the folder, even if the server cannot prepare its data.
-            started.processes.push((process, data));
-            let in_place = |arguments: Vec<String>| -> Vec<String> {
-                let known =
-                    arguments.iter().map(|text| text.replace("@host", &host).replace("@socks", &socks));
-                // The folder comes last, because its path may contain anything.
-                known.map(|text| text.replace("@data", &place)).collect()
-            };
-            if let Some(FirstRun { arguments, input }) = first_run {
-                let mut command = Command::new(&server);
-                command.args(in_place(arguments));
-                prepare(member.id, command, &input, &log).await?;
+        Ok(Self {
+            members: places.iter().map(Place::member).collect(),
+            places,
+            nodes,
+            states: None,
+            version: None,
+            gates,
+            greeting,
+            user,
+            temporary,
+            crash: None.into(),
+            keep_data,
+        })
+    }
+
+    /// Writes the files of each node, initialises it, and starts it.
+    pub(super) async fn launch(mut self, specs: Vec<NodeSpec>) -> Result<Self, DriverError> {
+        for ((node, place), spec) in self.nodes.iter_mut().zip(&self.places).zip(specs) {
+            for (name, text) in &spec.files {
+                let path = Path::new(&place.dir).join(name);
+                fs::write(&path, text).map_err(at_path(&path))?;
+                hand_over(&path, self.user)?;
             }
-            // The first word is the program to start.
-            let server = server.to_string_lossy().into_owned();
-            let mut arguments = in_place([starter, vec![server], arguments].concat());
-            let program = arguments.remove(0).into();
-            write(&config, &Program { parent: std::process::id(), program, arguments })?;
-            started.members.push(member);
+            let launch = Launch {
+                parent: std::process::id(),
+                commands: spec.commands.clone(),
+                folder: Some(place.dir.clone().into()),
+                env: spec.env.clone(),
+                // Their settings must be those of the scenario alone.
+                clears_env: self.greeting.is_some(),
+                user: self.user,
+                is_attached: false,
+                temporary: self.temporary.as_ref().map(|folder| folder.path().to_owned()),
+            };
+            let Supervised { program, config, log, .. } = &node.process;
+            for command in &spec.init {
+                let init = Launch { commands: vec![command.clone()], ..launch.clone() };
+                if !init.run(program, log).await.map_err(at_path(log))?.success() {
+                    return Err(LocalError::Start { node: place.id, reason: last_words(log) }.into());
+                }
+            }
+            let text = serde_json::to_vec_pretty(&launch).map_err(io::Error::other);
+            text.and_then(|text| fs::write(config, text)).map_err(at_path(config))?;
+            node.spec = Some(spec);
         }
         // They are started together, because some are only ready once the others run.
-        try_join_all(started.members.iter().map(|member| started.restart(member.id))).await?;
-        Ok(started)
+        try_join_all(self.members.iter().map(|member| self.restart(member.id))).await?;
+        Ok(self)
+    }
+
+    fn node(&self, id: NodeId) -> Result<(&Supervised, &NodeSpec, &Place), DriverError> {
+        let found = self.nodes.iter().zip(&self.places).find(|(_, place)| place.id == id);
+        let found = found.and_then(|(node, place)| Some((&node.process, node.spec.as_ref()?, place)));
+        found.ok_or_else(|| LocalError::UnknownNode { node: id }.into())
     }
 
     fn process(&self, node: NodeId) -> Result<&Supervised, DriverError> {
-        let found = self.processes.iter().find(|(process, _)| process.id == node);
-        found.map(|(process, _)| process).ok_or_else(|| LocalError::UnknownNode { node }.into())
-    }
-
-    /// The IP address at which a server listens.
-    fn host(&self, node: NodeId) -> IpAddr {
-        self.gates.as_ref().map_or(LOOPBACK, |_| gates::host(node))
-    }
-
-    /// Waits until a server that was just started listens for clients.
-    async fn listens(&self, node: NodeId) -> Result<(), DriverError> {
-        let process = self.process(node)?;
-        let failed = |reason: String| DriverError::from(LocalError::Start { node, reason });
-        let member = self.members.iter().find(|member| member.id == node);
-        let address = member.and_then(|member| member.client.parse::<SocketAddr>().ok());
-        let address = address.ok_or_else(|| failed("it has no address".to_owned()))?;
-        let address = SocketAddr::new(self.host(node), address.port());
-        let deadline = Instant::now() + START_TIMEOUT;
-        while TcpStream::connect(address).await.is_err() {
-            let mut child = process.child.lock().await;
-            let ended = child.as_mut().is_none_or(|running| !matches!(running.child.try_wait(), Ok(None)));
-            drop(child);
-            if ended {
-                return Err(failed(last_words(&process.log)));
-            }
-            if Instant::now() > deadline {
-                return Err(failed(format!("it does not listen after {START_TIMEOUT:?}")));
-            }
-            sleep(PAUSE).await;
-        }
-        Ok(())
+        Ok(self.node(node)?.0)
     }
 }
 
-/// The version of a server: the first line that it prints. `None` if it does not say so in time.
-async fn version(program: &Path) -> Option<String> {
-    let said = Command::new(program).arg("--version").stdin(Stdio::null()).kill_on_drop(true).output();
-    let said = timeout(VERSION_TIMEOUT, said).await.ok()?.ok()?;
-    let said = String::from_utf8_lossy(&said.stdout);
-    said.lines().next().map(|line| line.chars().take(MAX_VERSION).collect())
+/// The ids of a user and its group.
+fn account(name: &str) -> Result<(u32, u32), DriverError> {
+    let accounts = fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let found = accounts.lines().find_map(|line| match line.split(':').collect::<Vec<_>>()[..] {
+        [user, _, uid, gid, ..] if user == name => Some((uid.parse().ok()?, gid.parse().ok()?)),
+        _ => None,
+    });
+    found.ok_or_else(|| DriverError::new(format!("node.user: {name:?} is not in /etc/passwd")))
 }
 
-/// Runs a server until it has prepared its data.
-async fn prepare(node: NodeId, mut command: Command, input: &str, log: &Path) -> Result<(), DriverError> {
-    let failed = |reason: String| DriverError::from(LocalError::Start { node, reason });
-    let errors = File::options().create(true).append(true).open(log).map_err(at_path(log))?;
-    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(errors).kill_on_drop(true);
-    let mut child = command.spawn().map_err(|error| failed(error.to_string()))?;
-    if let Some(mut stdin) = child.stdin.take() {
-        stdin.write_all(input.as_bytes()).await.map_err(|error| failed(error.to_string()))?;
-    }
-    match child.wait().await {
-        Ok(status) if status.success() => Ok(()),
-        Ok(_) => Err(failed(last_words(log))),
-        Err(error) => Err(failed(error.to_string())),
-    }
+fn hand_over(path: &Path, user: Option<(u32, u32)>) -> Result<(), DriverError> {
+    user.map_or(Ok(()), |(uid, gid)| chown(path, Some(uid), Some(gid)).map_err(at_path(path)))
 }
 
-fn write(path: &Path, program: &Program) -> Result<(), DriverError> {
-    let text = serde_json::to_vec_pretty(program).map_err(std::io::Error::other);
-    text.and_then(|text| fs::write(path, text)).map_err(at_path(path))
+/// An address of `to` to which a descendant of this process is connected without a gate.
+fn direct_connection(from: Pid, to: &Place) -> Option<SocketAddr> {
+    let is_direct = |address: SocketAddr| {
+        address.ip() == to.direct && to.ports.iter().any(|(_, port)| *port == address.port())
+    };
+    let processes = procfs::descendants(from);
+    let mut sockets = procfs::sockets(std::process::id().into()).filter(|socket| is_direct(socket.remote));
+    sockets
+        .find(|socket| processes.iter().any(|process| process.has_socket(socket.inode)))
+        .map(|socket| socket.remote)
 }
 
 impl NodeControl for ServerProcesses {
@@ -212,13 +240,34 @@ impl NodeControl for ServerProcesses {
     }
 
     fn stop(&self, node: NodeId) -> DriverFuture<'_> {
-        Box::pin(async move { self.process(node)?.stop().await })
+        Box::pin(async move {
+            let (process, spec, _) = self.node(node)?;
+            let signal = match spec.stop_signal {
+                "INT" => Signal::INT,
+                "QUIT" => Signal::QUIT,
+                _ => Signal::TERM,
+            };
+            process.stop_with(signal).await
+        })
     }
 
     fn restart(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
-            self.process(node)?.start().await?;
-            self.listens(node).await
+            let (process, spec, _) = self.node(node)?;
+            process.start().await?;
+            if let (Some(gates), None, Some(pid)) = (&self.gates, self.greeting, process.pid().await) {
+                gates.assign(node, pid);
+            }
+            let waiting = ready::wait(spec, &process.program, || async { process.pid().await.is_some() });
+            let mut reason = match waiting.await {
+                Ok(()) => return Ok(()),
+                Err(NotReady::Ended) => last_words(&process.log),
+                Err(NotReady::Late(why)) => format!("{why}\n(its log: {})", process.log.display()),
+            };
+            if self.gates.is_some() && self.greeting.is_none() {
+                reason += "\nWith faults of links, a node has to listen at `{{ bind }}` alone.";
+            }
+            Err(LocalError::Start { node, reason }.into())
         })
     }
 
@@ -265,7 +314,13 @@ impl LinkControl for ServerProcesses {
     fn comes_through(&self, from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>> {
         Box::pin(async move {
             let gates = self.gates.as_ref().ok_or(LocalError::NotProxied { from, to })?;
-            Ok(gates.comes_through(from, to).await)
+            let ((process, _, caller), (_, _, callee)) = (self.node(from)?, self.node(to)?);
+            if let Some(greeting) = self.greeting {
+                return Ok(gates.greet(caller, callee, greeting).await);
+            }
+            let (pid, callee) = (process.pid().await, callee.clone());
+            let direct = spawn_blocking(move || direct_connection(pid?, &callee)).await.ok().flatten();
+            gates.echo(from, to, direct).await
         })
     }
 }
@@ -276,11 +331,22 @@ impl Cluster for ServerProcesses {
     }
 
     fn access(&self) -> NodeAccess {
-        NodeAccess::plain()
+        if self.greeting.is_some() { NodeAccess::plain() } else { Place::access(&self.places) }
     }
 
     fn states(&self) -> Option<Arc<dyn NodeStates>> {
-        Some(self.states.clone())
+        self.states.clone()
+    }
+
+    fn usage(&self, node: NodeId) -> BoxFuture<'_, Option<Usage>> {
+        Box::pin(async move {
+            let pid = self.process(node).ok()?.pid().await?;
+            spawn_blocking(move || procfs::usage(pid)).await.ok().flatten()
+        })
+    }
+
+    fn panic(&self) -> Option<String> {
+        self.crash.lock().clone()
     }
 
     fn describe(&self) -> Description {
@@ -293,7 +359,12 @@ impl Cluster for ServerProcesses {
 
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            for (process, _) in &self.processes {
+            for Node { process, .. } in &self.nodes {
+                // The built-in systems are read back, which shows a node that is gone.
+                if self.greeting.is_none() && process.has_crashed().await {
+                    let crash = format!("n{} has ended by itself: {}", process.id, last_words(&process.log));
+                    self.crash.lock().get_or_insert(crash);
+                }
                 process.end().await;
             }
         })
@@ -302,47 +373,16 @@ impl Cluster for ServerProcesses {
 
 impl Drop for ServerProcesses {
     fn drop(&mut self) {
-        self.processes.iter_mut().for_each(|(process, _)| process.abandon());
-        for (_, data) in self.processes.iter().filter(|_| !self.keep_data) {
-            if let Err(error) = remove_folder(data) {
-                veil_env::warn!(%error, path = %data.display(), "data folder left behind");
+        self.nodes.iter_mut().for_each(|node| node.process.abandon());
+        if let Some(folder) = self.temporary.take_if(|_| self.keep_data) {
+            veil_env::warn!(path = %folder.keep().display(), "the data is kept outside the run directory");
+        }
+        for Place { data, dir, .. } in self.places.iter().filter(|_| !self.keep_data) {
+            if let Err(error) = remove_folder(Path::new(data)) {
+                veil_env::warn!(%error, path = data, "data folder left behind");
             }
+            // Only if it is empty.
+            let _ = fs::remove_dir(dir);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use loadgen_cluster::NodeState;
-
-    use super::*;
-
-    struct Silent;
-
-    impl NodeStates for Silent {
-        fn state(&self, _: NodeId) -> BoxFuture<'_, Option<NodeState>> {
-            Box::pin(async { None })
-        }
-    }
-
-    #[tokio::test]
-    async fn a_server_that_cannot_prepare_its_data_leaves_none() {
-        let folder = tempfile::tempdir().unwrap();
-        let member = Member { id: 1, client: "127.0.0.1:1".to_owned(), cluster: String::new() };
-        let first_run = Some(FirstRun { arguments: Vec::new(), input: String::new() });
-        let (arguments, starter) = (Vec::new(), Vec::new());
-        let options = ServerOptions {
-            folder: folder.path().to_owned(),
-            program: PathBuf::new(),
-            servers: vec![Server { member, program: "false".into(), arguments, starter, first_run }],
-            states: Arc::new(Silent),
-            links: LinkNeeds::None,
-            seed: 1,
-            greeting: "",
-            keep_data: false,
-        };
-        let error = ServerProcesses::start(options).await.unwrap_err().to_string();
-        assert!(error.contains("does not start"), "{error}");
-        assert!(folder.path().join("n1").exists() && !folder.path().join("n1").join(DATA).exists());
     }
 }

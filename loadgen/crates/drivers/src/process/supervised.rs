@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
-use loadgen_cluster::{DriverError, error::LocalError};
-use rustix::process::Signal;
+use loadgen_cluster::{DriverError, error::LocalError, launch::pid_of};
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::sync::Mutex;
 use veil_types::NodeId;
 
@@ -14,6 +14,7 @@ use super::{
     duty::Duty,
     running::{self, Running, signal, stand_still},
 };
+use crate::procfs;
 
 /// How long a process may take to end when it is asked to.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -61,23 +62,38 @@ impl Supervised {
         running.release().await;
         match running.child.try_wait().map_err(|e| self.failed(e))? {
             Some(status) => Err(self.failed(format_args!("it has ended by itself: {status}"))),
-            None => running.child.kill().await.map_err(|e| self.failed(e)),
+            None => running.kill().await.map_err(|e| self.failed(e)),
         }
     }
 
     /// Asks the process to end, and waits until it has.
     pub(super) async fn stop(&self) -> Result<(), DriverError> {
+        self.stop_with(Signal::TERM).await
+    }
+
+    /// The same with any signal.
+    pub(super) async fn stop_with(&self, request: Signal) -> Result<(), DriverError> {
         let mut slot = self.child.lock().await;
         if let Some(running) = slot.as_mut().filter(|running| running.duty.is_some()) {
             running.release().await;
             signal(self.id, slot.as_ref(), Signal::CONT)?;
         }
-        signal(self.id, slot.as_ref(), Signal::TERM)?;
+        let supervisor =
+            slot.as_ref().filter(|running| running.is_supervisor).and_then(|running| pid_of(&running.child));
+        // A server ends its workers itself, so these do not get the signal.
+        signal(self.id, slot.as_ref(), if supervisor.is_some() { Signal::CONT } else { request })?;
         let running = slot.as_mut().ok_or_else(|| self.failed("it is not running"))?;
-        match tokio::time::timeout(STOP_TIMEOUT, running.child.wait()).await {
+        let ending = async {
+            tokio::select! {
+                ended = running.child.wait() => ended,
+                never = signal_children(supervisor, request) => never,
+            }
+        };
+        match tokio::time::timeout(STOP_TIMEOUT, ending).await {
             Ok(ended) => ended.map_err(|e| self.failed(e))?,
             Err(_) => {
-                return Err(self.failed(format_args!("it has not ended {STOP_TIMEOUT:?} after SIGTERM")));
+                let name = if request == Signal::TERM { "SIGTERM" } else { "its stop signal" };
+                return Err(self.failed(format_args!("it has not ended {STOP_TIMEOUT:?} after {name}")));
             }
         };
         *slot = None;
@@ -98,9 +114,9 @@ impl Supervised {
     /// gets exactly this share of one processor.
     pub(super) async fn throttle(&self, share: Option<f64>) -> Result<(), DriverError> {
         let mut slot = self.child.lock().await;
-        let pid = stand_still(self.id, slot.as_mut()).await?;
+        let group = stand_still(self.id, slot.as_mut()).await?;
         match (slot.as_mut(), share) {
-            (Some(running), Some(share)) => running.duty = Some(Duty::begin(pid, share)),
+            (Some(running), Some(share)) => running.duty = Some(Duty::begin(group, share)),
             _ => drop(signal(self.id, slot.as_ref(), Signal::CONT)?),
         }
         Ok(())
@@ -109,16 +125,41 @@ impl Supervised {
     /// Ends it if it is running, and waits until it has ended.
     pub(super) async fn end(&self) {
         let Some(mut running) = self.child.lock().await.take() else { return };
-        if let Err(error) = running.child.kill().await {
+        if let Err(error) = running.kill().await {
             veil_env::warn!(node = self.id, %error, "a process may be left");
         }
     }
 
     /// Kills the process if it is running, without waiting.
     pub(super) fn abandon(&mut self) {
-        // A process that cannot be killed has already ended.
-        if let Some(mut running) = self.child.get_mut().take() {
-            let _ = running.child.start_kill();
+        drop(self.child.get_mut().take());
+    }
+
+    /// Its id, if it is running.
+    pub(super) async fn pid(&self) -> Option<Pid> {
+        let mut slot = self.child.lock().await;
+        let child = &mut slot.as_mut()?.child;
+        matches!(child.try_wait(), Ok(None)).then(|| pid_of(child))?
+    }
+
+    /// Whether it has ended although nobody asked for that.
+    pub(super) async fn has_crashed(&self) -> bool {
+        self.pid().await.is_none() && self.child.lock().await.is_some()
+    }
+}
+
+/// Sends a signal to each child of a supervisor once, also to those that it adopts when a wrapper script ends.
+async fn signal_children<T>(supervisor: Option<Pid>, signal: Signal) -> T {
+    let Some(supervisor) = supervisor else { return std::future::pending().await };
+    let mut told = Vec::new();
+    loop {
+        for process in procfs::descendants(supervisor) {
+            if process.parent == supervisor.as_raw_nonzero().get() && !told.contains(&process.pid) {
+                told.push(process.pid);
+                // It may have ended meanwhile.
+                let _ = kill_process(process.pid, signal);
+            }
         }
+        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

@@ -1,9 +1,14 @@
 //! The `loadgen` program, and the parts that it shares with the `evaluation` program.
 
 mod end;
+#[doc(hidden)]
+pub mod examples;
 pub mod node;
 mod scenario;
 mod shell;
+mod supervisor;
+#[doc(hidden)]
+pub mod trial;
 mod trust;
 
 use std::{

@@ -1,22 +1,14 @@
 //! The hidden subcommands that make this executable a node, so that neither a run nor a container needs
 //! another program.
 
-use std::{
-    fs,
-    os::{
-        fd::AsFd as _,
-        unix::process::{CommandExt as _, parent_id},
-    },
-    path::{Path, PathBuf},
-    process::{Command, ExitCode, Stdio},
-};
+use std::{path::PathBuf, process::ExitCode};
 
-use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use loadgen_cluster::Program;
 use loadgen_console as console;
 use loadgen_peer::child as peer;
 use veil_env::end_with_parent;
+
+use super::supervisor;
 
 /// What this executable does as a node of a cluster. `loadgen` and `evaluation` both understand it.
 #[derive(Debug, Subcommand)]
@@ -33,7 +25,7 @@ pub enum NodeCommand {
     /// Peers of simulated users, in one process that ends with its parent (used by runs in which users fetch images).
     #[command(hide = true)]
     Peer(NodeArgs),
-    /// A server of another system, which ends with its parent (used by runs that drive another system than Veil).
+    /// Runs programs of another system, which end with its parent (used by runs that drive another system than Veil).
     #[command(hide = true)]
     Server(NodeArgs),
     /// Does nothing until it is stopped, and thereby keeps a volume in memory (used in containers).
@@ -68,7 +60,7 @@ pub fn main(command: &NodeCommand) -> ExitCode {
         NodeCommand::Peer(args) => {
             end_with_parent().map_err(anyhow::Error::from).and_then(|()| peer::main(&args.config))
         }
-        NodeCommand::Server(args) => become_server(&args.config),
+        NodeCommand::Server(args) => return supervisor::main(&args.config),
         NodeCommand::Hold => hold(),
         NodeCommand::Watch(args) => watch(args),
     };
@@ -88,26 +80,6 @@ fn serve(args: &NodeArgs) -> anyhow::Result<()> {
             veil_env::warn!("{unprinted}; listening: {addresses}");
         }
     })?)
-}
-
-/// Turns this process into a server of another system. Returns only if that fails.
-fn become_server(config: &Path) -> anyhow::Result<()> {
-    let text = fs::read(config).with_context(|| config.display().to_string())?;
-    let Program { parent, program, arguments } = serde_json::from_slice(&text)?;
-    // This setting survives `exec`. The parent may have ended before it was made.
-    #[cfg(target_os = "linux")]
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
-    anyhow::ensure!(parent_id() == parent, "the run has ended");
-    console::print("starting\n")?;
-    // Nobody reads its standard output any more.
-    let log = std::io::stderr().as_fd().try_clone_to_owned()?;
-    let mut command = Command::new(&program);
-    // Servers take settings from the environment, too.
-    command.args(arguments).env_clear().stdin(Stdio::null()).stdout(log);
-    if let Some(path) = std::env::var_os("PATH") {
-        command.env("PATH", path);
-    }
-    Err(command.exec()).with_context(|| program.display().to_string())
 }
 
 fn watch(args: &WatchArgs) -> anyhow::Result<()> {

@@ -300,7 +300,16 @@ fn weights(typed: &str) -> impl Iterator<Item = Option<(&str, &str)>> {
     })
 }
 
-fn parse_set(typed: &str) -> Result<(String, String), String> {
+/// The change that `--set` makes.
+pub(super) fn set(key: &str, typed: &str) -> ScenarioChange {
+    ScenarioChange {
+        option: format!("--set {key}={typed}"),
+        key: key.to_owned(),
+        edit: Edit::Set(value(typed)),
+    }
+}
+
+pub(super) fn parse_set(typed: &str) -> Result<(String, String), String> {
     let (key, value) = typed.split_once('=').ok_or("expected KEY=VALUE, for instance load.timeout=1s")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }

@@ -80,7 +80,7 @@ struct Durations(Interval);
 impl EncodeMetric for Durations {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         let answered = |kind| self.0.times_of(|e| e.kind == kind && e.outcome == OutcomeKind::Ok);
-        for (kind, times) in OperationKind::ALL.map(|kind| (kind, answered(kind))) {
+        for (kind, times) in OperationKind::KNOWN.map(|kind| (kind, answered(kind))) {
             if times.count() > 0 {
                 let labels = [("operation", kind.name())];
                 encode_times(&times, encoder.encode_family(&labels)?)?;

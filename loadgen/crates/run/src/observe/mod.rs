@@ -1,8 +1,11 @@
 //! Observes the nodes during a run over separate connections: who leads, and the state of each node.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use loadgen_cluster::NodeStates;
+use loadgen_cluster::{Cluster, NodeStates, Usage};
 use loadgen_record::{Event, EventKind, NodeSample};
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
@@ -33,7 +36,7 @@ pub struct Observations {
 pub struct Observer {
     seen: Arc<Mutex<Observations>>,
     leadership: watch::Sender<Leadership>,
-    _tasks: JoinSet<()>,
+    tasks: JoinSet<()>,
 }
 
 impl Observer {
@@ -52,10 +55,10 @@ impl Observer {
             tasks.spawn(watch_leader(client.clone(), address.clone(), news));
             tasks.spawn(sample(client.clone(), address.clone(), seen.clone(), start));
         }
-        Ok(Self { seen, leadership, _tasks: tasks })
+        Ok(Self { seen, leadership, tasks })
     }
 
-    /// Begins to observe nodes of another system, by repeatedly asking them for the leader. They have no samples.
+    /// Begins to observe nodes of another system, by repeatedly asking them for the leader.
     pub fn of_states(states: &Arc<dyn NodeStates>, members: &[Member], start: Instant) -> Self {
         let seen = Arc::new(Mutex::new(Observations::default()));
         let leadership = watch::Sender::new(Leadership::default());
@@ -64,7 +67,19 @@ impl Observer {
             let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
             tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news));
         }
-        Self { seen, leadership, _tasks: tasks }
+        Self { seen, leadership, tasks }
+    }
+
+    /// Observes nodes that cannot be asked for their leader.
+    pub(crate) fn without_leader() -> Self {
+        Self { seen: Arc::default(), leadership: watch::Sender::default(), tasks: JoinSet::new() }
+    }
+
+    /// Also samples what the nodes use, as far as their driver measures it.
+    pub(crate) fn sample_usage(&mut self, cluster: &Arc<dyn Cluster>, start: Instant) {
+        for member in cluster.members().iter().filter(|_| !veil_env::executor::is_simulated()) {
+            self.tasks.spawn(sample_usage(Arc::downgrade(cluster), member.id, self.seen.clone(), start));
+        }
     }
 
     /// The latest samples of the nodes, for the live view.
@@ -181,6 +196,35 @@ async fn sample(client: Client, address: String, seen: Arc<Mutex<Observations>>,
             let cost = client.node(&address).election_cost(SAMPLE_TIMEOUT).await.ok();
             seen.lock().samples.push(row(&status, cost, at, took));
         }
+    }
+}
+
+async fn sample_usage(
+    cluster: Weak<dyn Cluster>,
+    node: NodeId,
+    seen: Arc<Mutex<Observations>>,
+    start: Instant,
+) {
+    let mut ticks = tokio::time::interval_at(start, SAMPLE_PERIOD);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+    let mut last: Option<(Usage, Duration)> = None;
+    loop {
+        ticks.tick().await;
+        let Some(cluster) = cluster.upgrade() else { return };
+        let now = cluster.usage(node).await.map(|usage| (usage, start.elapsed()));
+        if let (Some((usage, at)), Some((before, then))) = (now, last) {
+            let cpu_percent =
+                100.0 * usage.cpu.saturating_sub(before.cpu).div_duration_f32(at - then).min(1e3);
+            let (at_s, memory_bytes) = (at.as_secs_f64(), usage.memory_bytes);
+            seen.lock().samples.push(NodeSample {
+                at_s,
+                node,
+                cpu_percent,
+                memory_bytes,
+                ..NodeSample::default()
+            });
+        }
+        last = now;
     }
 }
 

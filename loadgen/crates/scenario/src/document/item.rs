@@ -83,6 +83,16 @@ impl<'a> Item<'a> {
         items.try_into().map_err(|_| self.invalid(format_args!("is an array of {count}"), expected))
     }
 
+    /// The last part of its key, given the key of its table.
+    pub(crate) fn name_in(&self, table: &Self) -> &str {
+        &self.key[table.key.len() + 1..]
+    }
+
+    /// Its whole key.
+    pub(crate) fn key(&self) -> &str {
+        &self.key
+    }
+
     /// Whether this is an array.
     pub fn is_array(&self) -> bool {
         self.value.get_ref().is_array()

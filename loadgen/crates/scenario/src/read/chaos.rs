@@ -8,12 +8,9 @@ use super::{
 };
 use crate::{
     Chaos, Cluster,
-    document::{Invalid, Item, Keys, Section},
+    document::{Invalid, Item, Section},
     fault::FaultKind,
 };
-
-pub(crate) const CHAOS: Keys<'static> =
-    Keys { known: &["between", "every", "faults", "heal", "recovery"], later: &[] };
 
 const EVERY: Duration = Duration::from_secs(12);
 const HEAL: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(8)];

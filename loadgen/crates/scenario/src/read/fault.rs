@@ -5,8 +5,9 @@ use std::time::Duration;
 use super::kind;
 use crate::{
     Cluster, Fault, Load, When,
-    document::{Invalid, Item, Keys, Section},
+    document::{Invalid, Item, Section},
     fault::FaultKind,
+    keys::FAULT,
     target::MAX_FAULTS,
 };
 
@@ -15,19 +16,15 @@ pub(crate) const HEAL_GRACE: Duration = Duration::from_secs(60);
 
 pub(crate) const BETWEEN: &str = "two times such as [\"30s\", \"50s\"]";
 
-/// The keys of every `[[fault]]`. Some faults have additional settings.
-const FAULT: [&str; 8] = ["at", "every", "between", "spread", "when", "do", "target", "heal"];
-
 /// The fault schedule for this load, in order of time. Repeated faults are listed individually.
 pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Result<Vec<Fault>, Invalid> {
     let end = load.length();
     let Some(list) = list else {
         return Ok(Vec::new());
     };
-    let known = [&FAULT[..], &FaultKind::all_setting_keys()].concat();
     let mut faults = Vec::new();
     for item in list.array("[[fault]], in double brackets")? {
-        let section = item.section(&Keys { known: &known, later: &[] })?;
+        let section = item.section(&FAULT)?;
         let kind = kind::kind(&section, cluster)?;
         let template = Fault {
             at: Duration::ZERO,

@@ -4,10 +4,10 @@ use std::{net::IpAddr, path::PathBuf};
 
 use crate::{
     Host,
-    document::{Invalid, Item, Keys},
+    document::{Invalid, Item},
+    keys::HOST,
 };
 
-const HOST: Keys<'static> = Keys { known: &["engine", "certificates", "address", "socket"], later: &[] };
 /// The maximum number of hosts. Each one has a watchdog, and is listed in the description of the run.
 const MAX_HOSTS: usize = 16;
 

@@ -2,6 +2,7 @@
 
 use crate::{
     Cluster, Database, Load, System, Target,
+    custom::NEEDS_STATUS,
     document::{Invalid, Item, Section},
     fault::FaultKind,
     target::lacks,
@@ -53,9 +54,21 @@ pub(crate) fn target(
     cluster: &Cluster,
     load: &Load,
 ) -> Result<Target, Invalid> {
-    let Some(item) = section.get("target") else {
-        return Ok(Target::Leader);
+    let leader = || match cluster.nodes {
+        _ if cluster.names_leader() => Ok(Target::Leader),
+        1 => Ok(Target::Node(1)),
+        _ => Err(section.invalid(
+            "target",
+            "is the leader, and none is known",
+            format!("\"random\", a node, or {NEEDS_STATUS}"),
+        )),
     };
+    if !cluster.names_leader()
+        && section.get("when").is_some_and(|item| item.string("").is_ok_and(|when| when != "due"))
+    {
+        return Err(section.invalid("when", "waits for a leader, and none is known", NEEDS_STATUS));
+    }
+    let Some(item) = section.get("target") else { return leader() };
     if item.is_string() && item.string("")? == "peer" {
         return peer(&item, kind, load);
     }
@@ -67,7 +80,7 @@ pub(crate) fn target(
     };
     let several: &[Target] = match (kind.has_one_target(), nodes) {
         (true, _) => &[],
-        (false, 1) => &[Target::Majority, Target::All],
+        (false, 1 | 2) => &[Target::Majority, Target::All],
         (false, _) => &[Target::Minority, Target::Majority, Target::All],
     };
     let one: &[Target] = match cluster.system {
@@ -88,13 +101,14 @@ pub(crate) fn target(
     // Only the canonical number is accepted: `n02` and `n+2` are not names of nodes.
     let node = (1..=nodes).find(node).map(|node| Target::Node(node.into()));
     if let Some(target) = known.into_iter().find(|target| target.to_string() == text).or(node) {
-        return Ok(target);
+        return if target == Target::Leader { leader() } else { Ok(target) };
     }
     let wrong = match text {
         "all" | "minority" | "majority" if kind.has_one_target() => {
             format!("\"{text}\" cannot be combined with {}, which affects one node", kind.name())
         }
         "coordinator" => "\"coordinator\" needs nodes of Veil".to_owned(),
+        "minority" if nodes == 2 => "\"minority\" of two nodes is empty".to_owned(),
         "minority" => "\"minority\" of one node is empty".to_owned(),
         "worker" => "\"worker\" is not supported yet".to_owned(),
         _ => format!("\"{text}\" is unknown"),

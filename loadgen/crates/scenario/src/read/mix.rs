@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     OperationKind,
+    custom::Model,
     document::{Invalid, Item, Keys, Section, one_of},
 };
 
@@ -19,8 +20,15 @@ pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
     match load.get("mix") {
         None => Ok(OperationKind::ALL.map(|kind| (kind, kind.default_weight())).into()),
         Some(item) if item.is_string() => named(&item),
-        Some(item) => table(&item),
+        Some(item) => table(&item, &OperationKind::ALL),
     }
+}
+
+/// The mix of a standard workload.
+pub(crate) fn standard(load: &Section, model: Model) -> Result<Mix, Invalid> {
+    let usual: Mix = model.mix().iter().copied().collect();
+    let kinds: Vec<_> = usual.keys().copied().collect();
+    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds))
 }
 
 fn named(item: &Item) -> Result<Mix, Invalid> {
@@ -31,13 +39,14 @@ fn named(item: &Item) -> Result<Mix, Invalid> {
     }
 }
 
-fn table(item: &Item) -> Result<Mix, Invalid> {
-    let section = item.section(&MIX)?;
+fn table(item: &Item, kinds: &[OperationKind]) -> Result<Mix, Invalid> {
+    let names: Vec<_> = kinds.iter().map(|kind| kind.name()).collect();
+    let section = item.section(&Keys { known: &names, later: &[] })?;
     let weight = |kind: OperationKind| {
         let weight = section.get(kind.name()).map_or(Ok(0), |item| item.integer_u32(0..=1_000_000))?;
         Ok((kind, weight))
     };
-    let mix = OperationKind::ALL.into_iter().map(weight).collect::<Result<Mix, Invalid>>()?;
+    let mix = kinds.iter().copied().map(weight).collect::<Result<Mix, Invalid>>()?;
     if mix.values().all(|weight| *weight == 0) {
         return Err(item.invalid("is all zero", "at least one operation above 0"));
     }

@@ -6,12 +6,11 @@ use std::time::Duration;
 use crate::{
     Driver, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate,
     System,
-    document::{Invalid, Item, Keys, Section},
+    custom::Source,
+    document::{Invalid, Item, Section, one_of},
+    keys::{ETCD, GALERA, MARIADB},
 };
 
-const ETCD: Keys<'static> = Keys { known: &["heartbeat", "election", "read"], later: &[] };
-const MARIADB: Keys<'static> = Keys { known: &["update", "flush"], later: &[] };
-const GALERA: Keys<'static> = Keys { known: &["suspect_timeout", "sync_wait", "flush"], later: &[] };
 /// The maximum election timeout that etcd accepts.
 const MAX_ELECTION: Duration = Duration::from_secs(50);
 /// The minimum election timeout that etcd accepts, in heartbeats.
@@ -20,9 +19,14 @@ const HEARTBEATS: u32 = 5;
 const MIN_SUSPECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Reads `system` and the settings of that system.
-pub(crate) fn system(cluster: &Section) -> Result<System, Invalid> {
+pub(crate) fn system(cluster: &Section, is_custom: bool) -> Result<System, Invalid> {
     let named = System::ALL.map(|system| (system.name(), system));
-    let system = cluster.get("system").map_or(Ok(System::Veil), |item| item.choice(&named, &[]))?;
+    let system = match (cluster.get("system"), is_custom) {
+        (None, false) => System::Veil,
+        (None, true) => System::Custom,
+        (Some(item), false) => item.choice(&named, &[])?,
+        (Some(item), true) => return Err(item.invalid("cannot be combined with [node]", "one or the other")),
+    };
     let mut others = named.iter().map(|(name, _)| *name).filter(|name| *name != system.name());
     if let Some(item) = others.find_map(|name| cluster.get(name)) {
         let wrong = format!("given with system = \"{}\"", system.name());
@@ -93,6 +97,7 @@ fn milliseconds(item: &Item) -> Result<Duration, Invalid> {
 /// Checks that a cluster of another system uses no features that only Veil has.
 pub(crate) fn suits_cluster(
     system: System,
+    source: Option<&Source>,
     nodes: u32,
     driver: Driver,
     cluster: &Section,
@@ -105,7 +110,12 @@ pub(crate) fn suits_cluster(
         let wrong = format!("{nodes} cannot be combined with system = \"{name}\"");
         return Err(cluster.invalid("nodes", wrong, system.most_nodes()));
     }
-    if driver != Driver::Process {
+    if let Some(source) = source.filter(|source| !source.drivers().contains(&driver)) {
+        let names: Vec<_> = source.drivers().iter().map(|driver| driver.name()).collect();
+        let wrong = format!("\"{}\" cannot be combined with node.{}", driver.name(), source.key());
+        return Err(cluster.invalid("driver", wrong, one_of(&names)));
+    }
+    if source.is_none() && driver != Driver::Process {
         let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
         return Err(cluster.invalid("driver", wrong, "\"process\""));
     }
@@ -122,7 +132,8 @@ pub(crate) fn suits_cluster(
         "program",
         "upgrade_to",
     ] {
-        if let Some(item) = cluster.get(key) {
+        let is_limit = matches!((source, key), (Some(Source::Image(_)), "cpus" | "memory" | "disk"));
+        if let Some(item) = cluster.get(key).filter(|_| !is_limit) {
             return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
         }
     }

@@ -160,6 +160,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
     let work = (0u64..10_000_000_000).prop_map(Duration::from_nanos);
     ((nodes, 0u32..=4), any::<bool>(), cpus, size(), size(), slow, (policy, work)).prop_map(
         |((nodes, workers), tls, cpus, memory_bytes, disk_bytes, slow, (policy, simulated_work))| Cluster {
+            custom: None,
             system: System::Veil,
             nodes,
             workers,

@@ -24,8 +24,10 @@ const CONNECTIONS: usize = 4;
 /// The size of the header before each message, bytes. It says whether the message is compressed, and how long it is.
 const HEAD: usize = 5;
 /// The codes of gRPC with which a member refuses a request before it does anything: invalid argument, permission denied,
-/// resource exhausted, failed precondition, out of range, unimplemented, unauthenticated.
-const REFUSED: [&str; 7] = ["3", "7", "8", "9", "11", "12", "16"];
+/// failed precondition, out of range, unimplemented, unauthenticated.
+const REFUSED: [&str; 6] = ["3", "7", "9", "11", "12", "16"];
+/// Resource exhausted. A transaction that gets this for lack of space may have been applied.
+const EXHAUSTED: &str = "8";
 
 type Sender = SendRequest<Full<Bytes>>;
 
@@ -100,6 +102,7 @@ fn status(headers: &HeaderMap) -> Result<(), AttemptError> {
     match code {
         "0" => Ok(()),
         code if REFUSED.contains(&code) => Err(AttemptError::NotDone(reason)),
+        EXHAUSTED if reason.contains("too many requests") => Err(AttemptError::NotDone(reason)),
         _ => Err(AttemptError::Unknown(reason)),
     }
 }
@@ -122,5 +125,25 @@ mod tests {
         let late = "etcdserver: request timed out";
         assert_eq!(said("14", late), Err(AttemptError::Unknown(late.to_owned())));
         assert!(matches!(status(&HeaderMap::new()), Err(AttemptError::Unknown(_))));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lack_of_space_leaves_the_outcome_open() {
+        let exhausted = |message: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert("grpc-status", "8".parse().unwrap());
+            headers.insert("grpc-message", message.parse().unwrap());
+            status(&headers)
+        };
+        assert!(matches!(
+            exhausted("etcdserver: mvcc: database space exceeded"),
+            Err(AttemptError::Unknown(_))
+        ));
+        assert!(matches!(exhausted("etcdserver: too many requests"), Err(AttemptError::NotDone(_))));
     }
 }

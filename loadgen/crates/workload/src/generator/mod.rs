@@ -7,6 +7,7 @@
 pub mod child;
 pub mod clock;
 mod closed;
+mod custom;
 mod fire;
 mod launch;
 mod leader;
@@ -80,6 +81,9 @@ pub enum GenerateError {
     /// The load cannot begin.
     #[error(transparent)]
     SetUp(#[from] SetUpError),
+    /// The client of a custom system has given an answer that cannot be understood.
+    #[error("{0}")]
+    Defect(String),
     /// The start is on another clock.
     #[error(transparent)]
     Clock(#[from] ClockMismatch),

@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::{access::Routed, pool::Part};
 use loadgen_photos::Photos;
-use loadgen_record::{Counted, LatencyLog, RecordError, file};
+use loadgen_record::{Call, Counted, LatencyLog, RecordError, file};
 use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -21,13 +21,14 @@ use super::{
     CONNECTIONS, GenerateError, Report, Task,
     clock::instant_of,
     closed::take_turns,
+    custom::Clients,
     fire::fire,
     recorder::{Counters, Recorder},
     setup,
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{AnyOperation, Operation as _, Operations, Plan, Planned, WorkloadState, population};
+use crate::{AnyOperation, Done, Operation as _, Operations, Plan, Planned, WorkloadState, population};
 
 /// The maximum time after the last stage in which operations can still be answered, whatever their timeout is.
 const LAST_ANSWERS: Duration = Duration::from_secs(30);
@@ -55,22 +56,16 @@ pub(super) async fn carry_out(
     signals: Signals,
 ) -> Result<Counted, GenerateError> {
     let Signals { start, stop, told } = signals;
-    let Task { part, scenario, nodes, routes, security, names, registrar, libraries, latencies } = task;
-    let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
-    let scenario = Scenario::parse(&scenario, "scenario")?;
-    let system = scenario.cluster.system;
-    let (load, plan, photos) = draw(scenario, part).await?;
-    let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
-        let network = security.over(transport.clone(), Some(operator.certificate()?))?;
-        Ok(Client::new(network, nodes.clone(), CONNECTIONS)?)
-    });
-    let registrar = registrar.transpose()?;
-    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, load.multicast).await?;
-    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
-    let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
-    let state = Arc::new(state.with_libraries(libraries, changes_keys));
-    let before = setup::set_up(&target, &state, plan.set_up, part).await?;
-
+    let (part, latencies) = (task.part, task.latencies);
+    let scenario = Scenario::parse(&task.scenario, "scenario")?;
+    let load = scenario.load.clone();
+    let (users, operations, before) = match &scenario.cluster.custom {
+        Some(custom) => {
+            let clients = Clients::connect(custom, &load, &task, &out).await?;
+            (Users::Standard(clients), Operations::standard(&load, scenario.seed, part), Vec::new())
+        }
+        None => register(task, scenario, transport).await?,
+    };
     // The run may be gone. The task that receives orders notices that.
     let tell = |report| drop(told.send(report));
     tell(Report::Ready);
@@ -84,12 +79,65 @@ pub(super) async fn carry_out(
     let before = move || setup::records(before, |at| since(start, at));
     let (recorder, writing) = Recorder::create(&out, load.clone(), latencies, before, counters)?;
     let timer = Timer::new().map_err(GenerateError::Timer)?;
-    let generator = Generator { load: Arc::new(load), part, target, state, recorder, start };
-    match generator.load.arrival {
-        Arrival::Closed => generator.take_turns(plan.load, stop).await,
-        Arrival::Poisson | Arrival::Constant => generator.begin_all(plan.load, stop, &timer).await,
+    let defect = match &users {
+        Users::Standard(clients) => clients.defect(),
+        Users::Directory(..) => watch::Sender::default().subscribe(),
+    };
+    let generator = Generator { load: Arc::new(load), part, users: Arc::new(users), recorder, start };
+    let (halt, halted) = watch::channel(false);
+    let halting = async {
+        let (mut stop, mut defect) = (stop, defect.clone());
+        tokio::select! {
+            Ok(_) = stop.wait_for(|stop| *stop) => halt.send_replace(true),
+            Ok(_) = defect.wait_for(Option::is_some) => halt.send_replace(true),
+            else => false,
+        };
+        std::future::pending::<()>().await;
+    };
+    let loading = async {
+        match generator.load.arrival {
+            Arrival::Closed => generator.take_turns(operations, halted).await,
+            Arrival::Poisson | Arrival::Constant => generator.begin_all(operations, halted, &timer).await,
+        }
+    };
+    tokio::select! {
+        () = loading => {}
+        () = halting => {}
     }
-    Ok(writing.finish().await?)
+    let counted = writing.finish().await?;
+    let defect = defect.borrow().clone();
+    defect.map_or(Ok(counted), |what| Err(GenerateError::Defect(what)))
+}
+
+/// Connects to Veil, or to a system that keeps its directory, and sets up the users of this part.
+async fn register(
+    task: Task,
+    scenario: Scenario,
+    transport: Arc<dyn Network>,
+) -> Result<(Users, Operations, Vec<setup::SetUp>), GenerateError> {
+    let Task { part, nodes, routes, security, names, registrar, libraries, .. } = task;
+    let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
+    let system = scenario.cluster.system;
+    let (load, plan, photos) = draw(scenario, part).await?;
+    let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
+        let network = security.over(transport.clone(), Some(operator.certificate()?))?;
+        Ok(Client::new(network, nodes.clone(), CONNECTIONS)?)
+    });
+    let registrar = registrar.transpose()?;
+    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, load.multicast).await?;
+    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
+    let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
+    let state = Box::new(state.with_libraries(libraries, changes_keys));
+    let before = setup::set_up(&target, &state, plan.set_up, part).await?;
+    Ok((Users::Directory(target, state), plan.load, before))
+}
+
+/// Who carries out the operations.
+enum Users {
+    /// Simulated users of Veil's directory.
+    Directory(LoadTarget, Box<WorkloadState>),
+    /// The clients of a standard workload.
+    Standard(Clients),
 }
 
 /// Computes everything random that does not depend on the run. This keeps a processor busy for a moment.
@@ -128,8 +176,7 @@ fn latency_log(out: &Path, start: Instant) -> Result<LatencyLog, RecordError> {
 struct Generator {
     load: Arc<Load>,
     part: Part,
-    target: LoadTarget,
-    state: Arc<WorkloadState>,
+    users: Arc<Users>,
     recorder: Recorder,
     start: Instant,
 }
@@ -177,16 +224,27 @@ impl Generator {
 
     /// Carries out an operation, and records it.
     async fn perform(self, planned: Planned) -> OutcomeKind {
-        let Self { load, target, state, recorder, start, .. } = &self;
-        let operation = AnyOperation::prepare(planned, state);
+        let Self { load, users, recorder, start, .. } = &self;
         let due_ns = planned.due_ns as i64;
-        let call = operation.call();
-        // The steps of a story are recorded as separate operations.
-        let kind = call.kind();
-        recorder.invoke(planned.op, due_ns, since(*start, Instant::now()), call);
-        let deadline = *start + Duration::from_nanos(planned.due_ns) + load.timeout;
-        let done =
-            target.perform(planned.op, operation, state, deadline.min(self.end() + LAST_ANSWERS)).await;
+        let invoke = |call: Call| {
+            // The steps of a story are recorded as separate operations.
+            let kind = call.kind();
+            recorder.invoke(planned.op, due_ns, since(*start, Instant::now()), call);
+            kind
+        };
+        let deadline =
+            (*start + Duration::from_nanos(planned.due_ns) + load.timeout).min(self.end() + LAST_ANSWERS);
+        let (kind, done) = match &**users {
+            Users::Directory(target, state) => {
+                let operation = AnyOperation::prepare(planned, state);
+                (invoke(operation.call()), target.perform(planned.op, operation, state, deadline).await)
+            }
+            Users::Standard(clients) => {
+                let (node, op, call) = clients.prepare(planned);
+                // Boxed, so that Veil's operations do not carry its size.
+                (invoke(call), Done::now(Box::pin(clients.perform(node, &op, deadline)).await))
+            }
+        };
         let outcome = done.outcome.kind();
         recorder.complete(planned.op, kind, due_ns, since(*start, done.at), done.outcome);
         outcome

@@ -1,0 +1,75 @@
+//! The answers of a custom system obey the model of its workload.
+
+use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
+use evaluation_run::{RunDirectory, standard::StandardHistory};
+use loadgen_scenario::custom::Workload;
+
+use crate::{CheckResult, Checker, Evidence, Examined};
+
+pub(crate) const CHECKER: Checker = Checker {
+    invariants: &[],
+    promise: "the answers of a custom system obey the model of its workload",
+    examine,
+};
+
+fn examine(evidence: &Evidence<'_>) -> Examined {
+    let Some(workload) = &evidence.workload else {
+        return Examined::nothing_to_examine("there is no [workload]");
+    };
+    let recorded = &evidence.history.exchanges.standard;
+    // A write that is missing would make a correct read look wrong.
+    if let Some(reason) = evidence.cut_off().or_else(|| recorded.flaw.clone()) {
+        return Examined::nothing_seen(reason);
+    }
+    let Analysis { validity, checked, summary, anomalies, counts } = match analyse(recorded, workload) {
+        Ok(analysis) => analysis,
+        Err(reason) => {
+            return Examined::nothing_seen(format!(
+                "an answer of the client does not fit the workload: {reason}"
+            ));
+        }
+    };
+    let result = match (validity, blind_spot(recorded, workload)) {
+        (Validity::Invalid, _) => CheckResult::Fail {
+            violations: counts.values().sum(),
+            examples: anomalies.iter().map(Anomaly::to_string).collect(),
+        },
+        (_, Some(reason)) => CheckResult::Inconclusive { reason },
+        (Validity::Unknown, None) => CheckResult::Inconclusive { reason: summary.clone() },
+        (Validity::Valid, None) => CheckResult::Pass,
+    };
+    Examined { result, operations: checked, effort: Some(format!("{}: {summary}", workload.model.name())) }
+}
+
+fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, Box<dyn std::error::Error>> {
+    let options = Options {
+        isolation: workload.isolation.parse()?,
+        total: Some(workload.total.into()),
+        ..Options::default()
+    };
+    Ok(evaluation_consistency::check(&recorded.history, workload.model.name().parse()?, &options)?)
+}
+
+/// What a valid history does not show, if anything.
+fn blind_spot(recorded: &StandardHistory, workload: &Workload) -> Option<String> {
+    let idle = recorded.functions.iter().find(|(_, [_, done])| *done == 0);
+    let idle = idle.map(|(f, [sent, _])| format!("none of {sent} operations `{f}` took effect"));
+    let unread = match &recorded.final_reads {
+        _ if !workload.model.has_final_read() => None,
+        Some(nodes) if !nodes.is_empty() => {
+            let silent: Vec<_> =
+                nodes.iter().filter(|(_, answered)| !**answered).map(|(node, _)| node.as_str()).collect();
+            (!silent.is_empty()).then(|| format!("{} did not answer the final read", silent.join(", ")))
+        }
+        _ => Some("there was no final read".to_owned()),
+    };
+    unread.or(idle)
+}
+
+/// The counter-examples of the check `consistency` as `<svg>` elements, in the order of its examples. This checks the
+/// history once more.
+pub fn drawings(run: &RunDirectory) -> Vec<String> {
+    let workload = run.scenario.cluster.custom.as_ref().map(|custom| &custom.workload);
+    let analysis = workload.and_then(|workload| analyse(&run.history.exchanges.standard, workload).ok());
+    analysis.iter().flat_map(|analysis| &analysis.anomalies).map(Anomaly::svg).collect()
+}

@@ -1,0 +1,79 @@
+//! Each shipped example finds its anomaly, and passes with the setting that it names.
+
+use std::fs;
+
+use super::{Project, containers::can_cut_containers, has};
+
+/// Leaves out the limits on speed, which depend on the machine.
+const ANY_SPEED: [&str; 2] = ["--set", "pass.implied=[]"];
+
+pub(super) fn example(name: &str) -> Project {
+    let project = Project::empty();
+    assert_eq!(project.output(&["init", name, "."]).0, 0);
+    project
+}
+
+fn options<'a>(own: &[&'a str]) -> Vec<&'a str> {
+    [&ANY_SPEED, own].concat()
+}
+
+#[test]
+fn init_replaces_nothing() {
+    let project = Project::empty();
+    fs::write(project.path().join("client.py"), "mine").unwrap();
+    let (code, said) = project.output(&["init", "postgres", "."]);
+    assert!(code == 2 && said.contains("client.py exists"), "{said}");
+    assert_eq!(fs::read_dir(project.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn the_http_service_loses_an_update_unless_it_locks() {
+    if !has(&["python3"]) {
+        return;
+    }
+    let project = example("http-service");
+    project.run(&options(&["--duration", "6s"])).shows(1, "too low");
+    let templates = r#"client={ http = { add = { request = "POST /counter", body = "{{ value }}" }, read = { request = "GET /counter" } } }"#;
+    let locked = options(&["--duration", "6s", "--set", "vars.locked=true", "--set", templates]);
+    project.run(&locked).shows(0, "every read is within its bounds");
+}
+
+#[test]
+fn redis_loses_writes_in_a_failover_and_none_on_one_server() {
+    if !has(&["python3", "redis-server"]) {
+        return;
+    }
+    let project = example("redis-sentinel");
+    project.run(&options(&["--duration", "17s"])).shows(1, "set: lost (");
+    project.run_file("single.toml", &options(&["--duration", "6s"])).shows(0, "no element is lost");
+}
+
+#[test]
+fn postgres_is_only_serializable_at_that_level() {
+    if !has(&["python3", "/usr/lib/postgresql"]) {
+        return;
+    }
+    let project = example("postgres");
+    for (level, code, text) in [
+        ("read committed", 1, "G-single ("),
+        ("repeatable read", 1, "G2 ("),
+        ("serializable", 0, "list-append: serializable"),
+    ] {
+        project
+            .run(&options(&["--duration", "8s", "--set", &format!("vars.isolation={level}")]))
+            .shows(code, text);
+    }
+}
+
+#[test]
+fn etcd_under_compose_has_stale_reads_only_if_they_are_serializable() {
+    if !has(&["etcd", "docker-compose"]) || !can_cut_containers() {
+        return;
+    }
+    let project = example("etcd-compose");
+    let short = ["--duration", "9s", "--set", "fault[0].at=2s", "--set", "fault[0].heal=5s"];
+    project.run(&options(&short)).shows(1, "not linearizable").has_removed_its_containers();
+    project
+        .run(&options(&[&short[..], &["--set", "vars.serializable=false"]].concat()))
+        .shows(0, "cas-register: linearizable");
+}

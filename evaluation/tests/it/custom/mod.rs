@@ -1,0 +1,262 @@
+//! Systems that a scenario describes.
+
+mod containers;
+mod examples;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, Output, Stdio},
+};
+
+use serde_json::Value;
+use tempfile::TempDir;
+use test_support::processes::{processes, wait_until};
+
+/// Two nodes of `store.py`, of which the second forwards to the first. How fast they are is not tested.
+const STORE: &str = r#"
+version = 1
+[vars]
+defect = ""
+[cluster]
+nodes = 2
+[node]
+command = [
+    "python3", "{{ scenario }}/store.py", "serve", "{{ bind }}", "{{ port.client }}", "{{ data }}",
+    "{% if id > 1 %}{{ nodes[0].host }}{% endif %}", "{% if id > 1 %}{{ nodes[0].port.client }}{% endif %}",
+]
+[client]
+command = ["python3", "{{ scenario }}/store.py", "ask", "{{ host }}", "{{ port.client }}", "{{ vars.defect }}"]
+processes = 1
+setup = true
+[workload]
+name = "set"
+[load]
+stages = [{ for = "3s", rate = 60 }]
+[pass]
+implied = []
+"#;
+
+/// A folder with a scenario.
+struct Project(TempDir);
+
+/// A run that has a report.
+struct Run {
+    code: i32,
+    summary: Value,
+    folder: PathBuf,
+}
+
+impl Project {
+    fn empty() -> Self {
+        Self(TempDir::with_prefix("a b;$(c)-").unwrap())
+    }
+
+    fn with(scenario: &str) -> Option<Self> {
+        let project = Self::empty();
+        fs::write(project.path().join("scenario.toml"), scenario).unwrap();
+        fs::write(project.path().join("store.py"), include_str!("store.py")).unwrap();
+        has(&["python3"]).then_some(project)
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_evaluation"));
+        command.args(arguments).current_dir(self.path());
+        command
+    }
+
+    fn output(&self, arguments: &[&str]) -> (i32, String) {
+        let Output { status, stdout, stderr } = self.command(arguments).output().unwrap();
+        (status.code().unwrap(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+    }
+
+    fn run(&self, options: &[&str]) -> Run {
+        self.run_file("scenario.toml", options)
+    }
+
+    fn run_file(&self, file: &str, options: &[&str]) -> Run {
+        let out = TempDir::new_in(self.path()).unwrap().keep();
+        let output =
+            self.command(&["run", file, "--json"]).args(options).arg("--output").arg(&out).output().unwrap();
+        let summary = serde_json::from_slice(&output.stdout)
+            .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
+        self.wait_until_nothing_is_left();
+        let folder = fs::read_dir(out).unwrap().next().unwrap().unwrap().path();
+        Run { code: output.status.code().unwrap(), summary, folder }
+    }
+
+    fn wait_until_nothing_is_left(&self) {
+        wait_until("all processes of the run have ended", || processes(self.path(), |_| true).is_empty());
+    }
+}
+
+impl Run {
+    /// Asserts the exit code, and that the summary has this text.
+    #[track_caller]
+    fn shows(&self, code: i32, text: &str) -> &Self {
+        let Self { summary, .. } = self;
+        let shown = [&summary["reasons"], &summary["checks"], &summary["errors"]].map(Value::to_string);
+        assert!(
+            self.code == code && summary.to_string().contains(text),
+            "{}, not {code} and {text}: {shown:#?}",
+            self.code
+        );
+        self
+    }
+}
+
+/// Whether these programs are installed.
+fn has(programs: &[&str]) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let is_there = |program: &&&str| {
+        std::env::split_paths(&path).chain(["/usr/sbin".into()]).any(|folder| folder.join(program).exists())
+    };
+    let missing = programs.iter().find(|program| !is_there(program));
+    missing.map(|program| test_support::skip(format_args!("there is no {program}"))).is_none()
+}
+
+#[test]
+fn a_correct_store_passes_every_workload_and_its_exported_history_is_valid() {
+    let Some(project) = Project::with(STORE) else { return };
+    for model in ["cas-register", "key-value", "bank", "list-append"] {
+        let workload = format!("workload.name={model}");
+        let (code, said) = project.output(&["try", "--set", &workload]);
+        assert!(code == 0 && said.contains("n1 → {\"id\":") && said.contains("n1 ← "), "{said}");
+        let run = project.run(&["--set", &workload, "--duration", "2s", "--rate", "100"]);
+        run.shows(0, &format!("{model}: "));
+        for file in ["edn", "jsonl"].map(|ending| format!("{model}.{ending}")) {
+            assert_eq!(project.output(&["export", run.folder.to_str().unwrap(), "-o", &file]).0, 0);
+            let (code, said) = project.output(&["check", &file, "--model", model]);
+            assert!(code == 0 && !said.contains(" 0 of "), "{said}");
+        }
+    }
+}
+
+#[test]
+fn faults_of_processes_and_links_reach_every_process_of_a_node() {
+    // The server is the child of a shell, which another shell has left behind.
+    let wrapped = STORE.replace("command = [\n", "command = [\n\"sh\", \"-c\", '(\"$@\"; true) &', \"-\",");
+    let Some(project) = Project::with(&wrapped) else { return };
+    let faults = [
+        "partition:n2@1s+1s",
+        "pause:n1@3s+1s",
+        "kill:n1@5s+300ms",
+        "stop:n2@7s+300ms",
+        "throttle:n2@9s+500ms",
+        "link:n2@10s+500ms,delay=20ms",
+    ];
+    let mut options = vec![
+        "--duration",
+        "12s",
+        "--generators",
+        "2",
+        "--set",
+        "client.status=true",
+        "--set",
+        "load.timeout=5s",
+    ];
+    options.extend(faults.into_iter().flat_map(|fault| ["--fault", fault]));
+    let run = project.run(&options);
+    run.shows(0, "no element is lost");
+    let errors = fs::read_to_string(run.folder.join("errors.csv")).unwrap();
+    assert!(errors.contains("disconnected"), "{errors}");
+    assert!(
+        run.summary["faults"][1]["unavailable"]["at_least_ms"].as_f64().unwrap() > 500.0,
+        "{:#}",
+        run.summary["faults"][1]
+    );
+    assert_eq!(run.summary["faults"][1]["struck_leader"], true);
+    assert!(fs::read_to_string(run.folder.join("nodes.csv")).unwrap().lines().count() > 4);
+}
+
+#[test]
+fn a_cut_that_the_nodes_bypass_or_never_use_is_no_pass() {
+    let direct = STORE.replace("{{ nodes[0].host }}", "127.0.0.2");
+    let unconnected = STORE.replace("id > 1", "false").replace("\"set\"", "\"load\"");
+    for (scenario, reason) in
+        [(direct, "where faults of links have no effect"), (unconnected, "no node has used the links")]
+    {
+        let Some(project) = Project::with(&scenario) else { return };
+        project.run(&["--fault", "partition:n2@1s+1s"]).shows(3, reason);
+    }
+}
+
+#[test]
+fn an_element_that_one_node_lacks_is_lost_and_drawn() {
+    let Some(project) = Project::with(&format!("{STORE}[node.n1]\nvars.defect = \"forget\"")) else { return };
+    let run = project.run(&[]);
+    run.shows(1, "but the last read lacks it").shows(1, " on n1: read");
+    assert!(fs::read_to_string(run.folder.join("report.html")).unwrap().contains("<title>lost: Adding"));
+    let (code, said) = project.output(&["try"]);
+    assert!(code == 1 && said.contains("read at n1: ok with []; expected ok with [1]"), "{said}");
+    fs::remove_dir_all(said.rsplit(" are in ").next().unwrap().trim()).unwrap();
+}
+
+#[test]
+fn a_client_that_hangs_or_dies_is_replaced_and_one_that_chats_is_quoted() {
+    let Some(project) = Project::with(STORE) else { return };
+    let run = |defect: &str| {
+        project.run(&[
+            "--set",
+            &format!("vars.defect={defect}"),
+            "--set",
+            "load.timeout=1s",
+            "--duration",
+            "8s",
+        ])
+    };
+    for (defect, error) in [("hang", "no answer in time"), ("die", "the client has ended")] {
+        let run = run(defect);
+        // The first process of each node answers nine.
+        assert!(run.shows(0, error).summary["operations"]["ok"].as_u64().unwrap() > 18);
+    }
+    run("chat").shows(3, "the client has answered `connected to the store`");
+}
+
+#[test]
+fn a_node_that_does_not_start_or_is_not_empty_is_refused() {
+    let Some(project) = Project::with(STORE) else { return };
+    let old = r#"node.init=["sh", "-c", "echo '{\"f\": \"add\", \"value\": 7}' > ../data/journal"]"#;
+    for (option, error) in [
+        ("node.command=[\"no-such-server\"]", "cannot run \"no-such-server\""),
+        (
+            r#"node.command=[["sleep", "600"], ["sh", "-c", "sleep 600 & exit 7"]]"#,
+            "sh has ended with exit code 7",
+        ),
+        ("client.command=[\"python3\", \"-c\", \"1/0\"]", "ZeroDivisionError"),
+        (old, "the system must start empty"),
+    ] {
+        let (code, said) =
+            project.output(&["run", "scenario.toml", "--set", "client.setup=false", "--set", option]);
+        assert!(code == 2 && said.contains(error), "{said}");
+        project.wait_until_nothing_is_left();
+    }
+}
+
+#[test]
+fn a_run_that_is_killed_leaves_neither_a_paused_node_nor_a_client_and_its_report_runs_nothing() {
+    let Some(project) = Project::with(STORE) else { return };
+    let options =
+        ["run", "scenario.toml", "--duration", "100s", "--fault", "pause:n1@1s", "--set", "vars.defect=hang"];
+    let mut run = project.command(&options).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    wait_until("a node is paused", || {
+        let is_stopped =
+            |pid| fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") T "));
+        processes(project.path(), |line| line.contains("serve\0")).into_iter().any(is_stopped)
+    });
+    run.kill().unwrap();
+    run.wait().unwrap();
+    project.wait_until_nothing_is_left();
+
+    fs::write(project.path().join("store.py"), "open(__file__ + '.ran', 'w')").unwrap();
+    let folder = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
+    let (code, said) = project.output(&["report", folder.to_str().unwrap()]);
+    assert!(
+        code != 0 && said.contains("report.html") && !project.path().join("store.py.ran").exists(),
+        "{said}"
+    );
+}

@@ -1,0 +1,80 @@
+//! Starts the programs of other systems under a supervisor, so that none of their processes outlives the run.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+    process::{ExitStatus, Stdio},
+};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde::{Deserialize, Serialize};
+use tokio::process::{Child, Command};
+
+/// What `server --config` starts. It ends, with all descendants, on SIGTERM, with its parent, or when a command fails.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Launch {
+    /// The process id of the parent.
+    pub parent: u32,
+    /// Programs with their arguments. They run side by side.
+    pub commands: Vec<Vec<String>>,
+    /// Their working directory.
+    pub folder: Option<PathBuf>,
+    /// Further environment variables.
+    pub env: BTreeMap<String, String>,
+    /// Whether `PATH` is the only variable that they inherit.
+    pub clears_env: bool,
+    /// The user and group as which they run.
+    pub user: Option<(u32, u32)>,
+    /// Whether they get standard input and output. Otherwise, the supervisor prints a line once they have started.
+    pub is_attached: bool,
+    /// A folder that is removed if the parent has ended.
+    pub temporary: Option<PathBuf>,
+}
+
+impl Launch {
+    /// Starts the commands with these standard streams. `program` is the executable that supervises them.
+    ///
+    /// # Errors
+    /// If the supervisor cannot be started.
+    pub fn spawn(&self, program: &Path, [stdin, stdout, stderr]: [Stdio; 3]) -> io::Result<Supervisor> {
+        let launch = Self { parent: std::process::id(), is_attached: true, ..self.clone() };
+        let mut command = Command::new(program);
+        command.args(["server", "--config"]).arg(serde_json::to_string(&launch)?);
+        // A Ctrl-C at the terminal is for the run.
+        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
+        command.spawn().map(Supervisor)
+    }
+
+    /// Runs the commands to their end, and appends their output to `log`.
+    ///
+    /// # Errors
+    /// If the log cannot be opened, or the supervisor cannot be started.
+    pub async fn run(&self, program: &Path, log: &Path) -> io::Result<ExitStatus> {
+        let log = std::fs::File::options().create(true).append(true).open(log)?;
+        self.spawn(program, [Stdio::null(), log.try_clone()?.into(), log.into()])?.0.wait().await
+    }
+}
+
+/// A running supervisor. Dropping it ends all its processes.
+#[derive(Debug)]
+pub struct Supervisor(pub Child);
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        dismiss(&self.0);
+    }
+}
+
+/// Tells a supervisor to kill its processes, and then to end.
+pub fn dismiss(supervisor: &Child) {
+    if let Some(pid) = pid_of(supervisor) {
+        // It may have ended already.
+        let _ = kill_process(pid, Signal::TERM);
+    }
+}
+
+/// The id of a child that has not been reaped.
+pub fn pid_of(child: &Child) -> Option<Pid> {
+    Pid::from_raw(i32::try_from(child.id()?).ok()?)
+}

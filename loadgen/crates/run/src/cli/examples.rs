@@ -1,0 +1,61 @@
+//! `init`: writes one of the examples in `loadgen/examples`, which this program contains.
+
+use std::{fs, path::PathBuf};
+
+use anyhow::{Context as _, ensure};
+use clap::builder::PossibleValuesParser;
+use loadgen_console as console;
+
+macro_rules! examples {
+    ($($name:literal: $($file:literal)*;)*) => {
+        [$(($name, &[$(($file, include_str!(concat!("../../../../examples/", $name, "/", $file)))),*])),*]
+    };
+}
+
+/// The name of each example, with the names and texts of its files.
+const EXAMPLES: [(&str, &[(&str, &str)]); 4] = examples! {
+    "http-service": "scenario.toml" "client.py" "service.py";
+    "redis-sentinel": "scenario.toml" "single.toml" "client.py";
+    "postgres": "scenario.toml" "client.py";
+    "etcd-compose": "scenario.toml" "compose.yaml" "build-image.sh";
+};
+
+/// The command line of `init`.
+#[derive(Debug, clap::Args)]
+pub struct InitArgs {
+    /// The example to start from.
+    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name)), ignore_case = true)]
+    name: String,
+    /// The folder to write to. The default is a new one with the name of the example.
+    #[arg(value_name = "DIR")]
+    folder: Option<PathBuf>,
+}
+
+/// Writes an example, unless that would replace a file.
+///
+/// # Errors
+/// If one of its files exists, or cannot be written.
+pub fn init(InitArgs { name, folder }: &InitArgs) -> anyhow::Result<()> {
+    let found = EXAMPLES.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
+    let (name, files) = found.context("there is no such example")?;
+    let folder = folder.clone().unwrap_or_else(|| name.into());
+    for path in files.iter().map(|(file, _)| folder.join(file)) {
+        ensure!(
+            path.symlink_metadata().is_err(),
+            "{} exists: nothing was written; name another folder",
+            path.display()
+        );
+    }
+    fs::create_dir_all(&folder).with_context(|| format!("{}: cannot be created", folder.display()))?;
+    for (file, text) in files {
+        let path = folder.join(file);
+        super::create(&path, text).with_context(|| format!("{}: cannot be created", path.display()))?;
+        console::print(&format!("{}\n", path.display()))?;
+    }
+    let scenario = folder.join("scenario.toml");
+    console::remark(format_args!(
+        "next: `evaluation try {0}`, then `evaluation run {0}`",
+        scenario.display()
+    ));
+    Ok(())
+}

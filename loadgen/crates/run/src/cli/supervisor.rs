@@ -1,0 +1,142 @@
+//! Runs the programs of another system. It adopts their orphans, so that it can end every process that they started.
+
+use std::{
+    fs, io,
+    os::{
+        fd::AsFd as _,
+        unix::process::{CommandExt as _, parent_id},
+    },
+    path::Path,
+    process::{Command, ExitCode, Stdio},
+};
+
+use anyhow::Context as _;
+use loadgen_cluster::{Program, launch::Launch};
+use loadgen_console as console;
+use loadgen_drivers::procfs::descendants;
+use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, wait};
+use tokio::signal::unix::{SignalKind, signal};
+
+/// The signals that ask a program to end. One that obeys has not failed.
+const REQUESTS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+
+/// Runs a [`Launch`], which is in this file or is the argument itself.
+pub(super) fn main(config: &Path) -> ExitCode {
+    let done = read(config).and_then(|launch| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+        let done = runtime.block_on(supervise(&launch));
+        kill_all();
+        if let Some(folder) = launch.temporary.filter(|_| parent_id() != launch.parent) {
+            // The supervisors of the other nodes do the same.
+            let _ = fs::remove_dir_all(folder);
+        }
+        done
+    });
+    done.map_or_else(
+        |error| {
+            console::aside(console::sentence(&error));
+            ExitCode::FAILURE
+        },
+        |()| ExitCode::SUCCESS,
+    )
+}
+
+fn read(config: &Path) -> anyhow::Result<Launch> {
+    let text = match config.to_str().filter(|text| text.starts_with('{')) {
+        Some(text) => text.to_owned(),
+        None => fs::read_to_string(config).with_context(|| config.display().to_string())?,
+    };
+    if let Ok(Program { parent, program, mut arguments }) = serde_json::from_str(&text) {
+        arguments.insert(0, program.to_string_lossy().into_owned());
+        return Ok(Launch { parent, commands: vec![arguments], clears_env: true, ..Launch::default() });
+    }
+    Ok(serde_json::from_str(&text)?)
+}
+
+/// Starts the commands. Returns when one fails, no process is left, or this one is told to end.
+async fn supervise(launch: &Launch) -> anyhow::Result<()> {
+    let (mut dismissed, mut ended) = (signal(SignalKind::terminate())?, signal(SignalKind::child())?);
+    #[cfg(target_os = "linux")]
+    {
+        rustix::process::set_child_subreaper(Some(getpid()))?;
+        rustix::process::set_parent_process_death_signal(Some(Signal::TERM))?;
+    }
+    // The parent may have ended before that.
+    anyhow::ensure!(parent_id() == launch.parent, "the run has ended");
+    let mut started = Vec::new();
+    for (program, arguments) in launch.commands.iter().filter_map(|command| command.split_first()) {
+        started.push((
+            spawn(launch, program, arguments).with_context(|| format!("cannot run {program:?}"))?,
+            program,
+        ));
+    }
+    if !launch.is_attached {
+        console::print("starting\n")?;
+    }
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some((pid, status))) => {
+                let program = started.iter().find(|(own, _)| *own == Some(pid)).map(|(_, program)| program);
+                if let (Some(program), Some(how)) = (program, failure(status, launch.is_attached)) {
+                    anyhow::bail!("{program} has ended with {how}");
+                }
+            }
+            Ok(None) => tokio::select! {
+                _ = dismissed.recv() => return Ok(()),
+                _ = ended.recv() => {}
+            },
+            Err(_) => return Ok(()),
+        }
+    }
+}
+
+fn spawn(launch: &Launch, program: &str, arguments: &[String]) -> io::Result<Option<Pid>> {
+    let mut command = Command::new(program);
+    if launch.clears_env {
+        command.env_clear();
+    }
+    // Debian keeps servers there, and only root has it in the path.
+    let mut path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin".into());
+    path.push(":/usr/sbin");
+    command.args(arguments).env("PATH", path).envs(&launch.env);
+    if let Some(folder) = &launch.folder {
+        command.current_dir(folder);
+    }
+    if let Some((user, group)) = launch.user {
+        command.uid(user).gid(group);
+    }
+    if !launch.is_attached {
+        command.stdin(Stdio::null()).stdout(io::stderr().as_fd().try_clone_to_owned()?);
+    }
+    // Signals to its own group must not reach the supervisor.
+    Ok(Pid::from_raw(command.process_group(0).spawn()?.id().cast_signed()))
+}
+
+/// How a program has failed, if it has. Only nodes are asked to end.
+fn failure(status: WaitStatus, is_attached: bool) -> Option<String> {
+    let was_asked = |signal: i32| !is_attached && REQUESTS.iter().any(|request| request.as_raw() == signal);
+    match (status.exit_status(), status.terminating_signal()) {
+        (Some(code), _) => (code != 0 && !was_asked(code - 128)).then(|| format!("exit code {code}")),
+        (None, signal) => {
+            signal.filter(|signal| !was_asked(*signal)).map(|signal| format!("signal {signal}"))
+        }
+    }
+}
+
+/// Kills and reaps all descendants.
+fn kill_all() {
+    loop {
+        let all = descendants(getpid());
+        // All stop first, so that none can react to the end of another, as after a power cut.
+        for signal in [Signal::STOP, Signal::KILL] {
+            // One may have ended meanwhile.
+            for process in &all {
+                let _ = kill_process(process.pid, signal);
+            }
+        }
+        if all.is_empty() || wait(WaitOptions::empty()).is_err() {
+            return;
+        }
+        while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+    }
+}

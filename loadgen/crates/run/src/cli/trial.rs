@@ -1,0 +1,181 @@
+//! `try`: starts the nodes of a custom system, performs each operation once, and says what is wrong.
+
+use std::{path::PathBuf, process::ExitCode};
+
+use anyhow::Context as _;
+use loadgen_console::{self as console, signals::Stops};
+use loadgen_scenario::{
+    Scenario, ScenarioText,
+    custom::{Answer, Custom, Model, Workload},
+};
+use loadgen_systems::custom::{Answered, Op, shown};
+use loadgen_workload::standard;
+use serde_json::{Value, json};
+
+use super::scenario::{parse_set, set};
+use crate::{RunOptions, WatchOptions, custom::CustomSystem, system::SystemUnderTest as _};
+
+/// The command line of `try`.
+#[derive(Debug, clap::Args)]
+pub struct TryArgs {
+    /// The scenario, or its folder.
+    #[arg(value_name = "SCENARIO", default_value = "scenario.toml")]
+    file: PathBuf,
+    /// Set any key of the scenario, for instance vars.port=1. Can be given several times.
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_set)]
+    set: Vec<(String, String)>,
+}
+
+/// Tries a scenario. Exits with 1 if something is wrong, and then keeps the logs.
+///
+/// # Errors
+/// If the scenario is invalid, or describes no system.
+pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
+    let file = if args.file.is_dir() { args.file.join("scenario.toml") } else { args.file.clone() };
+    let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
+    let scenario = ScenarioText::open(&file)?.scenario(&changes)?.settle()?;
+    let custom = scenario.cluster.custom.clone();
+    let custom = custom.with_context(|| {
+        format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())
+    })?;
+    let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
+    let program = std::env::current_exe().context("cannot find this executable")?;
+    let (name, out, watch) = (String::new(), folder.path().to_owned(), WatchOptions::default());
+    let options =
+        RunOptions { scenario, name, out, nodes: None, program, keep_data: false, latencies: false, watch };
+    let tried = super::runtime()?.block_on(async {
+        let mut stops = Stops::listen().context("cannot wait for signals")?;
+        anyhow::Ok(tokio::select! {
+            tried = perform(&options, &custom) => Some(tried),
+            _ = stops.next() => None,
+        })
+    })?;
+    match tried {
+        None => Ok(ExitCode::from(3)),
+        Some(Ok(())) => {
+            console::print(&format!(
+                "ok: every operation was answered as expected; next: `evaluation run {}`\n",
+                file.display()
+            ))?;
+            Ok(ExitCode::SUCCESS)
+        }
+        Some(Err(error)) => {
+            console::error(console::sentence(&error));
+            console::aside(format_args!(
+                "the files and logs of the nodes are in {}",
+                folder.keep().display()
+            ));
+            Ok(ExitCode::FAILURE)
+        }
+    }
+}
+
+async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
+    let Scenario { load, .. } = &options.scenario;
+    // As in a run, so that nodes get the same kind of addresses.
+    let system =
+        CustomSystem::start(options, custom, &options.out, crate::system::link_needs(&options.scenario))
+            .await?;
+    let performed = async {
+        for member in system.cluster.members() {
+            console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
+        }
+        system.set_up(&mut show).await?;
+        let node = system.asked().first().copied().unwrap_or_default();
+        let is_used = |op: &Op| {
+            let is_in_mix = load.mix.iter().any(|(kind, weight)| kind.name() == op.f && *weight > 0);
+            is_in_mix || custom.workload.model.reading().is_some_and(|kind| kind.name() == op.f)
+        };
+        let mut has_skipped = false;
+        for (op, answer, value) in script(&custom.workload) {
+            if !is_used(&op) {
+                has_skipped = true;
+                continue;
+            }
+            let answered = system.ask(node, &op).await;
+            show((node, &answered));
+            system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
+            // What follows an operation that the mix leaves out depends on it.
+            let is_right = has_skipped
+                || (answered.answer == answer && value.as_ref().is_none_or(|value| *value == answered.value));
+            if answered.error.is_some() && answered.answer != Answer::Ok {
+                let hint = if answer == Answer::Fail {
+                    "; a condition that does not hold is a `fail` without an error"
+                } else {
+                    ""
+                };
+                anyhow::bail!("{}{hint}", system.explain(node, &op, &answered));
+            }
+            anyhow::ensure!(
+                is_right,
+                "{} at n{}: {}; expected {}",
+                op.f,
+                node + 1,
+                result(answered.answer, Some(&answered.value)),
+                result(answer, value.as_ref())
+            );
+        }
+        Ok(())
+    };
+    let performed = performed.await;
+    let cluster = system.cluster.clone();
+    drop(system);
+    cluster.end().await;
+    performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))
+}
+
+fn result(answer: Answer, value: Option<&Value>) -> String {
+    match (answer, value) {
+        (Answer::Ok, Some(value)) => format!("ok with {}", shown(&value.to_string())),
+        (Answer::Ok, None) => "ok".to_owned(),
+        (Answer::Fail, _) => "fail".to_owned(),
+        (Answer::Info, _) => "info".to_owned(),
+    }
+}
+
+fn show((node, answered): (usize, &Answered)) {
+    for line in &answered.transcript {
+        let line: String = line.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+        // A closed output is reported with the result.
+        let _ = console::print(&format!("n{} {}\n", node + 1, line.trim_end()));
+    }
+}
+
+/// Operations, each with its answer and its result on a system that has only seen those before it.
+fn script(workload: &Workload) -> Vec<(Op, Answer, Option<Value>)> {
+    let key = standard::first_read(workload.model).map_or(Some(0), |read| read.key);
+    let change = |f, value| (Op { f, key, value }, Answer::Ok, None);
+    let refused = |f, value| (Op { f, key, value }, Answer::Fail, None);
+    let read = |f, result| (Op { f, key, value: Value::Null }, Answer::Ok, Some(result));
+    match workload.model {
+        Model::CasRegister => vec![
+            change("write", json!(1)),
+            read("read", json!(1)),
+            change("cas", json!([1, 2])),
+            refused("cas", json!([1, 3])),
+            read("read", json!(2)),
+        ],
+        Model::KeyValue => {
+            vec![change("put", json!("a;")), change("append", json!("b;")), read("get", json!("a;b;"))]
+        }
+        Model::Set => vec![change("add", json!(1)), read("read", json!([1]))],
+        Model::Counter => vec![change("add", json!(2)), change("add", json!(3)), read("read", json!(5))],
+        Model::Bank => {
+            let mut after = standard::setup(workload).value;
+            for (account, change) in [("0", -1), ("1", 1)] {
+                after[account] = json!(after[account].as_i64().unwrap_or_default() + change);
+            }
+            let transfer = |amount: u32| json!({ "from": 0, "to": 1, "amount": amount });
+            vec![
+                change("transfer", transfer(1)),
+                refused("transfer", transfer(workload.total + 1)),
+                read("read", after),
+            ]
+        }
+        Model::ListAppend => {
+            let steps = |list| json!([["append", 0, 1], ["append", 0, 2], ["r", 0, list]]);
+            vec![(Op { f: "txn", key, value: steps(Value::Null) }, Answer::Ok, Some(steps(json!([1, 2]))))]
+        }
+        _ => vec![change("write", json!(1)), change("read", Value::Null)],
+    }
+}

@@ -1,0 +1,90 @@
+use std::net::{IpAddr, Ipv4Addr};
+
+use loadgen_cluster::spec::Place;
+
+use crate::{HistoryCheck, Scenario, Target};
+
+const SCENARIO: &str = r#"version = 1
+[cluster]
+nodes = 2
+[vars]
+sync = true
+[node]
+ports = ["client", "peer"]
+command = ["./db", "{{ data }}", "{% if id > 1 %}--join={{ nodes[0].port.peer }}{% endif %}", ""]
+files = { "db.conf" = "{{ bind }} {{ vars.sync }} ${#x}{% for n in others %} {{ n.name }}={{ n.host }}{% endfor %}\n" }
+[node.n2]
+vars = { sync = false }
+[client]
+command = ["client"]
+[workload]
+name = "set"
+[load]
+stages = [{ for = "9s", rate = 9 }]
+"#;
+
+fn places() -> Vec<Place> {
+    let host = IpAddr::V4(Ipv4Addr::LOCALHOST);
+    let place = |id: u8| {
+        let bind = Ipv4Addr::new(127, 0, 0, 1 + id).into();
+        let ports = vec![("client".to_owned(), 10 + u16::from(id)), ("peer".to_owned(), 20 + u16::from(id))];
+        let (dir, data) = (String::new(), "/a b; $(c)".to_owned());
+        Place { id: id.into(), bind, direct: bind, host, outside: host, ports, dir, data }
+    };
+    vec![place(1), place(2)]
+}
+
+#[test]
+fn placeholders_become_arguments_and_files() {
+    let custom = Scenario::parse(SCENARIO, "s").unwrap().cluster.custom.unwrap();
+    let [first, second] = [0, 1].map(|index| custom.render(&places(), index).unwrap());
+    assert_eq!(first.commands, [["././db", "/a b; $(c)", ""]]);
+    assert_eq!(second.commands, [["././db", "/a b; $(c)", "--join=21", ""]]);
+    assert_eq!(first.files[0].1, "127.0.0.2 true ${#x} n2=127.0.0.1\n");
+    assert_eq!(second.files[0].1, "127.0.0.3 false ${#x} n1=127.0.0.1\n");
+}
+
+#[test]
+fn an_unknown_placeholder_is_named_with_those_that_exist() {
+    let scenario = Scenario::parse(&SCENARIO.replace("{{ data }}", "{{ port.http }}"), "s").unwrap();
+    let error = scenario.cluster.custom.unwrap().render(&places(), 0).unwrap_err().to_string();
+    assert!(error.starts_with("node.command[1]: undefined value") && error.contains("port.peer"), "{error}");
+}
+
+#[test]
+fn a_custom_scenario_is_read_back_as_it_was_written() {
+    let scenario = Scenario::parse(SCENARIO, "s").unwrap();
+    assert_eq!(scenario.pass.history, [HistoryCheck::Consistency]);
+    assert_eq!(Scenario::parse(&scenario.to_toml(), "s").unwrap(), scenario);
+}
+
+#[test]
+fn a_single_node_is_its_own_leader() {
+    let text = SCENARIO.replace("nodes = 2", "nodes = 1").replace("node.n2", "node.n1");
+    let scenario = Scenario::parse(&(text + "[[fault]]\nat = \"1s\"\ndo = \"kill\""), "s").unwrap();
+    assert_eq!(scenario.faults[0].target, Target::Node(1));
+}
+
+#[test]
+fn what_cannot_work_is_refused_before_the_run() {
+    let fault = |keys: &str| format!("[[fault]]\nat = \"1s\"\n{keys}\n[load]");
+    for (old, new, error) in [
+        ("nodes = 2", "nodes = 10".to_owned(), "s:3: cluster.nodes: 10 is out of range"),
+        ("nodes = 2", "nodes = 1".to_owned(), "there is no n2"),
+        ("nodes = 2", "driver = \"docker\"".to_owned(), "cannot be combined with node.command"),
+        ("{{ data }}", "{{ data".to_owned(), "s:8: node.command[1]: syntax error"),
+        ("[\"client\"]", "\"python3 client.py\"".to_owned(), "client.command: is a string"),
+        ("db.conf", "../db.conf".to_owned(), "is a path"),
+        ("command = [\"client\"]", "http.add.request = \"PUT /\"".to_owned(), "has no template for read"),
+        ("[workload]", "route = \"leader\"\n[workload]".to_owned(), "client.route: no leader is known"),
+        ("[load]", "total = 5\n[load]".to_owned(), "workload.total: cannot be combined with set"),
+        ("[load]", "[load]\nmix = { view = 1 }".to_owned(), "expected one of read, add"),
+        ("[load]", "[pass]\nlimits = [\"elections <= 0\"]\n[load]".to_owned(), "no leader is known"),
+        ("[load]", "[pass]\nhistory = [\"quota\"]\n[load]".to_owned(), "expected consistency"),
+        ("[load]", fault("do = \"kill\""), "is the leader, and none is known"),
+        ("[load]", fault("do = \"power_cut\"\ntarget = \"n1\""), "needs nodes of Veil"),
+    ] {
+        let refused = Scenario::parse(&SCENARIO.replace(old, &new), "s").unwrap_err().to_string();
+        assert!(refused.contains(error), "{new}: {refused}");
+    }
+}

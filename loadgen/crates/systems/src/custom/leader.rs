@@ -1,0 +1,166 @@
+//! Follows the leader of a custom system, by asking each node for its `status`.
+
+use std::{future::ready, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use loadgen_cluster::{NodeState, NodeStates};
+use loadgen_scenario::custom::{Address, Answer, Custom, Source};
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+use veil_types::NodeId;
+
+use super::{CustomClient, Op, shown};
+
+/// The pause between questions to a node, and how long it may take to answer.
+const PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What the nodes say about their leader. Dropping it ends the questions.
+pub struct Leaders {
+    claims: Arc<Mutex<Claims>>,
+    _asking: JoinSet<()>,
+}
+
+#[derive(Debug, Default)]
+struct Claims {
+    /// The highest term, and its leader.
+    latest: (u64, Option<NodeId>),
+    /// The last claim of each node, and whether the node still answers.
+    nodes: Vec<((u64, Option<NodeId>), bool)>,
+}
+
+impl Claims {
+    /// Without a term, each new claim that names another leader begins one. So a deposed leader that keeps to its claim
+    /// does not win again.
+    fn note(&mut self, node: usize, leader: Option<NodeId>, term: Option<u64>) {
+        let ((own_term, own_leader), _) = self.nodes[node];
+        let term = term.unwrap_or(match leader {
+            _ if leader == own_leader || leader.is_none() => own_term,
+            _ if leader == self.latest.1 => self.latest.0,
+            _ => self.latest.0 + 1,
+        });
+        self.nodes[node] = ((term, leader), true);
+        if leader.is_some() && (term > self.latest.0 || self.latest.1.is_none()) {
+            self.latest = (term, leader);
+        }
+    }
+}
+
+impl Leaders {
+    /// Begins to ask, with a client that does nothing else. Must be called on a tokio runtime.
+    pub fn follow(client: &Arc<CustomClient>, custom: &Custom) -> Self {
+        let nodes = vec![Default::default(); client.nodes()];
+        let (claims, mut asking) =
+            (Arc::new(Mutex::new(Claims { nodes, ..Claims::default() })), JoinSet::new());
+        let services = match &custom.node.source {
+            Source::Compose { services, .. } => services.clone(),
+            Source::Commands | Source::Image(_) => Vec::new(),
+        };
+        for node in 0..client.nodes() {
+            asking.spawn(ask(client.clone(), node, services.clone(), claims.clone()));
+        }
+        Self { claims, _asking: asking }
+    }
+
+    /// The index of the leader of the highest term.
+    pub fn leader(&self) -> Option<usize> {
+        self.claims.lock().latest.1.map(|id| id as usize - 1)
+    }
+}
+
+impl NodeStates for Leaders {
+    fn state(&self, node: NodeId) -> BoxFuture<'_, Option<NodeState>> {
+        let claims = self.claims.lock();
+        let state = claims.nodes.get(node as usize - 1).filter(|(_, answers)| *answers).map(|(own, _)| {
+            // A node that only says that it does not lead agrees with whoever does.
+            let (term, leader) = claims.latest;
+            let is_led = leader.is_some_and(|id| claims.nodes[id as usize - 1] == (claims.latest, true));
+            let (term, leader) = if own.1.is_none() && is_led { (term, leader) } else { *own };
+            NodeState { term, leader, applied: 0 }
+        });
+        Box::pin(ready(state))
+    }
+}
+
+async fn ask(client: Arc<CustomClient>, node: usize, services: Vec<String>, claims: Arc<Mutex<Claims>>) {
+    loop {
+        let answered = client.ask(node, &Op::plain("status"), Instant::now() + TIMEOUT).await;
+        let (leader, term) = match &answered.value {
+            Value::Object(fields) => (fields.get("leader"), fields.get("term").unwrap_or(&Value::Null)),
+            leader => (Some(leader), &Value::Null),
+        };
+        let leader = leader.and_then(|leader| identify(leader, node, &client.addresses, &services));
+        match (answered.answer, leader) {
+            (Answer::Ok, Some(leader)) if term.is_null() || term.is_u64() => {
+                claims.lock().note(node, leader.map(|index| index as NodeId + 1), term.as_u64());
+            }
+            (Answer::Ok, _) => {
+                client.defect.report(format!(
+                    "status has returned `{}`; expected true, false, null, a node's name or address, or one of these \
+                     in {{\"leader\": \"n2\", \"term\": 7}}",
+                    shown(&answered.value.to_string())
+                ));
+            }
+            _ => claims.lock().nodes[node].1 = false,
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// The index of the leader that the node `own` names, if it knows one; `None` if that makes no sense.
+fn identify(leader: &Value, own: usize, addresses: &[Address], services: &[String]) -> Option<Option<usize>> {
+    let text = match leader {
+        Value::Null | Value::Bool(_) => return Some((*leader == true).then_some(own)),
+        Value::String(text) if text.is_empty() => return Some(None),
+        Value::String(text) => text.rsplit("://").next()?.trim_end_matches('/').to_owned(),
+        other => format!("n{other}"),
+    };
+    let (host, port) =
+        text.rsplit_once(':').map_or((&*text, None), |(host, port)| (host, port.parse::<u16>().ok()));
+    let only = |fits: &dyn Fn(usize) -> bool| match (0..addresses.len())
+        .filter(|at| fits(*at))
+        .collect::<Vec<_>>()[..]
+    {
+        [index] => Some(Some(index)),
+        _ => None,
+    };
+    // Nodes and clients may know a node by different hosts.
+    only(&|at| addresses[at].1.iter().any(|(_, own)| Some(*own) == port)).or_else(|| {
+        only(&|at| {
+            host == format!("n{}", at + 1)
+                || host == addresses[at].0
+                || services.get(at).is_some_and(|own| own == host)
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_deposed_leader_that_keeps_to_its_claim_does_not_win_again() {
+        let mut claims = Claims { nodes: vec![Default::default(); 2], ..Claims::default() };
+        for (node, leader) in [(0, Some(1)), (1, None), (1, Some(2)), (0, Some(1)), (1, Some(2))] {
+            claims.note(node, leader, None);
+        }
+        assert_eq!(claims.latest, (2, Some(2)));
+    }
+
+    #[test]
+    fn a_leader_is_named_as_its_system_does() {
+        let node = |port| ("127.0.0.200".to_owned(), vec![("client".to_owned(), port)]);
+        let identify =
+            |leader| identify(&leader, 0, &[node(11), node(12)], &["a".to_owned(), "b".to_owned()]);
+        for second in [json!("n2"), json!(2), json!("127.0.0.1:12"), json!("http://b:2379/")] {
+            assert_eq!(identify(second), Some(Some(1)));
+        }
+        assert_eq!([json!(true), json!(false), json!("n3")].map(identify), [Some(Some(0)), Some(None), None]);
+    }
+}

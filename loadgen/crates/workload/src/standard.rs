@@ -1,0 +1,82 @@
+//! The operations of Jepsen's standard workloads. Each depends on its number and its seed alone, so that any number of
+//! generators draw the same ones.
+
+use loadgen_scenario::{
+    OperationKind,
+    custom::{Model, Workload},
+};
+use loadgen_systems::custom::Op;
+use rand::{Rng, RngExt as _};
+use serde_json::{Map, Value, json};
+
+use crate::Planned;
+
+/// Registers have so few values that a `cas` often finds the one that it expects.
+const VALUES: u32 = 5;
+/// The maximum of an addition to a counter, and of a transfer.
+const MAX_AMOUNT: u32 = 5;
+/// The maximum number of reads and appends in a transaction.
+const MAX_STEPS: u64 = 4;
+
+/// Draws the key and the argument of an operation.
+pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: &mut impl Rng) -> Op {
+    let Workload { model, keys, operations_per_key, accounts, .. } = *workload;
+    let uses = if model == Model::ListAppend { op * (MAX_STEPS + 1) / 2 } else { op };
+    let generation =
+        if model == Model::Load { 0 } else { uses / u64::from(operations_per_key) / u64::from(keys) };
+    let first = (generation * u64::from(keys)) as u32;
+    let value = match (kind, model) {
+        (OperationKind::Write, Model::Load) | (OperationKind::Add, Model::Set) => json!(op),
+        (OperationKind::Write, _) => json!(rng.random_range(0..VALUES)),
+        (OperationKind::Cas, _) => json!([rng.random_range(0..VALUES), rng.random_range(0..VALUES)]),
+        (OperationKind::Put | OperationKind::Append, _) => json!(format!("x{op};")),
+        (OperationKind::Add, _) => json!(rng.random_range(1..=MAX_AMOUNT)),
+        (OperationKind::Transfer, _) => {
+            let from = rng.random_range(0..accounts);
+            let to = (from + rng.random_range(1..accounts)) % accounts;
+            json!({ "from": from, "to": to, "amount": rng.random_range(1..=MAX_AMOUNT) })
+        }
+        (OperationKind::Txn, _) => (0..rng.random_range(1..=MAX_STEPS))
+            .map(|step| match (first + rng.random_range(0..keys), rng.random()) {
+                (key, true) => json!(["append", key, op * MAX_STEPS + step]),
+                (key, false) => json!(["r", key, null]),
+            })
+            .collect(),
+        _ => Value::Null,
+    };
+    Op { f: kind.name(), key: has_keys(model).then(|| first + rng.random_range(0..keys)), value }
+}
+
+fn has_keys(model: Model) -> bool {
+    matches!(model, Model::CasRegister | Model::KeyValue | Model::Load)
+}
+
+/// The argument of `setup`: the balances of a bank.
+pub fn setup(workload: &Workload) -> Op {
+    let Workload { model, accounts, total, .. } = *workload;
+    let balance =
+        |account: u32| (account.to_string(), json!(total / accounts + u32::from(account < total % accounts)));
+    let value = (model == Model::Bank).then(|| (0..accounts).map(balance).collect::<Map<_, _>>());
+    Op { value: json!(value), ..Op::plain("setup") }
+}
+
+/// The operation that reads the first object; `None` if the workload checks nothing.
+pub fn first_read(model: Model) -> Option<Op> {
+    let value = if model == Model::ListAppend { json!([["r", 0, null]]) } else { Value::Null };
+    Some(Op { f: model.reading()?.name(), key: has_keys(model).then_some(0), value })
+}
+
+/// Whether that is what [`first_read`] returns before the load.
+pub fn is_initial(workload: &Workload, read: &Value) -> bool {
+    let is_empty = |list: &Value| list.is_null() || *list == json!([]);
+    match workload.model {
+        Model::KeyValue => read.is_null() || read == "",
+        Model::Set => is_empty(read),
+        Model::Counter => read.is_null() || read.as_f64() == Some(0.0),
+        Model::Bank => read.as_object().is_some_and(|all| {
+            all.values().map(Value::as_f64).sum::<Option<f64>>() == Some(workload.total.into())
+        }),
+        Model::ListAppend => read[0][0] == "r" && is_empty(&read[0][2]),
+        _ => read.is_null(),
+    }
+}
