@@ -89,8 +89,12 @@ fn photo() -> bytes::Bytes {
 
 /// Head and body of a node's response.
 async fn ask(network: &Pipes, id: u64, method: &str, path: &str) -> (String, String) {
+    ask_with(network, id, method, path, "").await
+}
+
+async fn ask_with(network: &Pipes, id: u64, method: &str, path: &str, headers: &str) -> (String, String) {
     let mut stream = network.dial(&format!("n{id}:http")).await.unwrap();
-    let request = format!("{method} {path} HTTP/1.1\r\nHost: n{id}\r\n\r\n");
+    let request = format!("{method} {path} HTTP/1.1\r\nHost: n{id}\r\n{headers}\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
@@ -333,4 +337,20 @@ async fn other_paths_and_methods_are_refused_with_a_sentence() {
     let (head, body) = ask(&network, 1, "HEAD", "/status").await;
     assert!(head.starts_with("HTTP/1.1 200 ") && body.is_empty(), "{head}\n{body}");
     node.kill();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn promtool_accepts_the_metrics_that_curl_gets() {
+    let network = Pipes::default();
+    let node = Running::start(&network, 1, 1).await;
+    let (head, metrics) = ask_with(&network, 1, "GET", "/metrics", "Accept: */*\r\n").await;
+    node.kill();
+    assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, metrics).unwrap();
+    let mut promtool = std::process::Command::new("promtool");
+    let Ok(checked) = promtool.args(["check", "metrics"]).stdin(file.reopen().unwrap()).output() else {
+        return test_support::skip("there is no promtool");
+    };
+    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
 }

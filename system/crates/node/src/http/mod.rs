@@ -1,6 +1,7 @@
 //! Serves health, status and metrics over HTTP. Anybody may ask, so nothing that they send is kept, and every
 //! connection is short.
 
+mod exposition;
 mod hosts;
 mod pages;
 
@@ -51,7 +52,7 @@ pub(crate) async fn serve<F: Future<Output = Page> + Send + 'static>(
     .await;
 }
 
-/// Serves the metrics of another program than a node, at `/metrics` and in the format of OpenMetrics. Requests for other
+/// Serves the metrics of another program than a node, at `/metrics` and given as OpenMetrics. Requests for other
 /// hosts than `names`, `localhost` and IP addresses are refused. Never returns.
 pub fn serve_metrics(
     listener: Box<dyn Listener>,
@@ -78,9 +79,11 @@ async fn serve_connection<F: Future<Output = Page>>(
         let known = hosts.check(request.headers());
         // The body of the request is not read.
         let page = known.map(|()| answer(request.method().clone(), request.uri().path().to_owned()));
-        async {
+        let wants_open_metrics = exposition::prefers_open_metrics(request.headers());
+        async move {
             Ok::<_, Infallible>(match page {
-                Ok(page) => page.await,
+                Ok(page) if wants_open_metrics => page.await,
+                Ok(page) => exposition::for_prometheus(page.await).await,
                 Err(unknown) => pages::text(StatusCode::MISDIRECTED_REQUEST, &unknown.to_string()),
             })
         }
