@@ -19,6 +19,8 @@ use super::rate::{Allowance, Counts, REMEMBERED};
 const ADDRESS: Allowance = Allowance { at_once: 100, each: Duration::from_secs(2) };
 /// Failures for one user from one address where the user has not logged in before.
 const NEW_ADDRESS: Allowance = Allowance { at_once: 10, each: Duration::from_secs(30) };
+/// Failures for one user that are allowed even if others have used up [`ADDRESS`], as behind the router of an office.
+const FIRST: Allowance = Allowance { at_once: 2, each: NEW_ADDRESS.each };
 /// Failures for one user from all such addresses together.
 const NEW_ADDRESSES: Allowance = Allowance { at_once: 30, each: Duration::from_secs(30) };
 /// Failures for one user from an address where the user has logged in before.
@@ -45,6 +47,8 @@ pub(crate) enum Counted {
     Known,
     /// The allowance for addresses where the user has not logged in before.
     NewPlace,
+    /// The same, but not that of the address, which is used up.
+    First,
 }
 
 impl Attempts {
@@ -65,7 +69,7 @@ impl Attempts {
         };
         let wait = match counted {
             Counted::Known => self.by_place.wait(&place, KNOWN, now),
-            Counted::NewPlace => {
+            Counted::NewPlace | Counted::First => {
                 let here = self.by_place.wait(&place, NEW_ADDRESS, now);
                 let everywhere = self.at_new_places.wait(user, NEW_ADDRESSES, now);
                 here.max(everywhere).max(self.by_address.wait(origin, ADDRESS, now))
@@ -76,13 +80,34 @@ impl Attempts {
         }
         match counted {
             Counted::Known => self.by_place.note(&place, KNOWN, now),
-            Counted::NewPlace => {
+            Counted::NewPlace | Counted::First => {
                 self.by_place.note(&place, NEW_ADDRESS, now);
                 self.at_new_places.note(user, NEW_ADDRESSES, now);
                 self.by_address.note(origin, ADDRESS, now);
             }
         }
         Ok(counted)
+    }
+
+    /// Like [`begin`](Self::begin), for a user who has a password. Made-up names get no more attempts than their address, so
+    /// the work for one address stays bounded.
+    pub(crate) fn begin_for_account(
+        &mut self,
+        user: &UserName,
+        origin: &Origin,
+        now: Duration,
+    ) -> Result<Counted, Duration> {
+        self.begin(user, origin, now).or_else(|wait| {
+            let place = (user.clone(), origin.clone());
+            let own =
+                self.by_place.wait(&place, FIRST, now).max(self.at_new_places.wait(user, NEW_ADDRESSES, now));
+            if !own.is_zero() || self.places.contains_key(&place) {
+                return Err(wait);
+            }
+            self.by_place.note(&place, NEW_ADDRESS, now);
+            self.at_new_places.note(user, NEW_ADDRESSES, now);
+            Ok(Counted::First)
+        })
     }
 
     /// Counts the password of a new user.
@@ -108,10 +133,12 @@ impl Attempts {
         let place = (user.clone(), origin.clone());
         match counted {
             Counted::Known => self.by_place.take_back(&place, KNOWN),
-            Counted::NewPlace => {
+            Counted::NewPlace | Counted::First => {
                 self.by_place.take_back(&place, NEW_ADDRESS);
                 self.at_new_places.take_back(user, NEW_ADDRESSES);
-                self.by_address.take_back(origin, ADDRESS);
+                if counted == Counted::NewPlace {
+                    self.by_address.take_back(origin, ADDRESS);
+                }
             }
         }
     }
@@ -120,7 +147,7 @@ impl Attempts {
     pub(crate) fn succeeded(&mut self, user: &UserName, origin: &Origin, counted: Counted, now: Duration) {
         self.take_back(user, origin, counted);
         let place = (user.clone(), origin.clone());
-        if counted == Counted::NewPlace {
+        if counted != Counted::Known {
             // The user has mistyped earlier passwords at this address. Forget these failures.
             self.by_place.forget(&place);
         }
@@ -246,5 +273,21 @@ mod tests {
             let counted = attempts.begin(&anna, &origin, NOW).unwrap();
             attempts.succeeded(&anna, &origin, counted, NOW);
         }
+    }
+
+    #[test]
+    fn users_get_in_from_an_address_whose_attempts_others_have_used_up() {
+        let mut attempts = Attempts::default();
+        let (anna, ben, office) = (user("anna"), user("ben"), from("10.0.0.2:6000"));
+        for guess in 0..1_000 {
+            let _ = attempts.begin(&user(&format!("u{guess}")), &office, NOW);
+        }
+        // She mistypes once.
+        attempts.begin_for_account(&anna, &office, NOW).unwrap();
+        let counted = attempts.begin_for_account(&anna, &office, NOW).unwrap();
+        attempts.succeeded(&anna, &office, counted, NOW);
+        let tried = (0..1_000).take_while(|_| attempts.begin_for_account(&ben, &office, NOW).is_ok());
+        assert_eq!(tried.count() as u32, FIRST.at_once);
+        assert_eq!(attempts.begin(&user("nobody"), &office, NOW), Err(ADDRESS.each));
     }
 }

@@ -242,9 +242,11 @@ impl Admission {
         let now = || self.began.elapsed();
         let proven = match proof {
             Proof::Password(password) => {
-                let counted = self.attempts.lock().begin(user, &principal.origin, now()).map_err(too_many)?;
                 let hash = known.and_then(|known| known.password.clone());
                 let has_one = hash.is_some();
+                let begin = if has_one { Attempts::begin_for_account } else { Attempts::begin };
+                let counted =
+                    begin(&mut self.attempts.lock(), user, &principal.origin, now()).map_err(too_many)?;
                 let hash = hash.unwrap_or(PasswordHash::of_nobody());
                 match self.at_work(move || hash.verifies(&password)).await {
                     Ok(verifies) if verifies && has_one => {
