@@ -35,7 +35,7 @@ struct Inner {
     /// Where the peer listens.
     listening: SocketAddr,
     /// Distinguishes the peers of one user.
-    device: u32,
+    device: u64,
     clock: UnixClock,
     found: Mutex<FoundPeers>,
 }
@@ -49,7 +49,7 @@ impl Lan {
         let failed = |reason: String| PeerError::Lan { reason };
         let listening = listening.parse().map_err(|_| failed(format!("{listening} is no IP address")))?;
         let daemon = ServiceDaemon::new().map_err(|error| failed(error.to_string()))?;
-        let (device, found) = (Entropy::from_system().bits() as u32, Mutex::default());
+        let (device, found) = (Entropy::from_system().bits() as u64, Mutex::default());
         Ok(Self(Arc::new(Inner { daemon, cluster, listening, device, clock, found })))
     }
 
@@ -94,7 +94,7 @@ impl Lan {
     }
 
     fn is_own(&self, name: &str) -> bool {
-        name.ends_with(&format!("{:08x}", self.0.device))
+        name::is_of_device(name, self.0.device, (self.0.clock)())
     }
 
     /// Announces the peer under its present name, and takes back the last one.

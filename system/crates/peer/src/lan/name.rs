@@ -1,7 +1,8 @@
 //! The names under which peers are announced on the local network.
 //!
 //! Only those who know the user's public key can tell from a name to whom a peer belongs: users of the same cluster,
-//! and everybody with a sealed image of the user. Others cannot, and do not recognise a peer on another day either.
+//! and everybody with a sealed image of the user. Others cannot, and no part of a name is the same on another day.
+//! The address and port of a peer that keeps running are.
 
 use veil_crypto::identity::PublicKey;
 
@@ -21,9 +22,23 @@ fn of_user(cluster: &PublicKey, key: &PublicKey, day: u64) -> String {
     hash.finalize().to_hex()[..OF_USER].to_owned()
 }
 
-/// The name of a peer at this time, milliseconds since the Unix epoch. `device` is a random number.
-pub fn name(cluster: &PublicKey, key: &PublicKey, device: u32, now_ms: u64) -> String {
-    format!("{}{device:08x}", of_user(cluster, key, now_ms / DAY_MS))
+/// The part of a name that distinguishes the peers of one user.
+fn of_device(device: u64, day: u64) -> String {
+    let mut hash = blake3::Hasher::new_derive_key(CONTEXT);
+    hash.update(&device.to_be_bytes()).update(&day.to_be_bytes());
+    hash.finalize().to_hex()[..LEN - OF_USER].to_owned()
+}
+
+/// The name of a peer at this time, milliseconds since the Unix epoch. `device` is a random number that it keeps secret.
+pub fn name(cluster: &PublicKey, key: &PublicKey, device: u64, now_ms: u64) -> String {
+    let day = now_ms / DAY_MS;
+    of_user(cluster, key, day) + &of_device(device, day)
+}
+
+/// Whether this device has the name, or had it yesterday.
+pub fn is_of_device(name: &str, device: u64, now_ms: u64) -> bool {
+    let day = now_ms / DAY_MS;
+    [day, day.saturating_sub(1)].iter().any(|day| name.ends_with(&of_device(device, *day)))
 }
 
 /// Whether a text has the form of a name.
@@ -62,7 +77,15 @@ mod tests {
 
     #[test]
     fn names_stay_the_same_in_later_versions() {
-        assert_eq!(name(&key(1), &key(2), 7, NOON), "431010ccb4507a10dd56a40329e1f36000000007");
+        assert_eq!(name(&key(1), &key(2), 7, NOON)[..OF_USER], *"431010ccb4507a10dd56a40329e1f360");
+    }
+
+    #[test]
+    fn only_the_peer_itself_recognises_the_end_of_its_name_on_the_next_day() {
+        let [today, tomorrow] = [NOON, NOON + DAY_MS].map(|now| name(&key(1), &key(2), 7, now));
+        assert_ne!(today[OF_USER..], tomorrow[OF_USER..]);
+        assert!(is_of_device(&today, 7, NOON + DAY_MS) && is_of_device(&tomorrow, 7, NOON + DAY_MS));
+        assert!(!is_of_device(&today, 8, NOON));
     }
 
     #[test]
