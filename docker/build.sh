@@ -55,6 +55,10 @@ image() {
     printf '%s %s %s bytes\n' "$tag" "$id" "$(docker image inspect --format '{{.Size}}' "$id")"
 }
 
+# compose.yaml mounts these into containers of other users, and a strict umask has closed them at the checkout.
+find "$here" "$here/../loadgen/scenarios" -maxdepth 2 '(' -name '*.toml' -o -name '*.yml' -o -name '*.json' -o -name scenarios ')' \
+    ! -perm -o=r -exec chmod o+rX {} + || true
+
 contexts=$(mktemp -d)
 trap 'rm -rf "$contexts"' EXIT
 

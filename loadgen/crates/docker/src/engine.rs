@@ -8,7 +8,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use bollard::{
     Docker,
     errors::Error,
-    models::{ContainerState, ContainerStateStatusEnum},
+    models::{ContainerState, ContainerStateStatusEnum, SystemInfo},
     query_parameters::{
         KillContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder, RemoveContainerOptionsBuilder,
         RemoveVolumeOptionsBuilder, WaitContainerOptionsBuilder,
@@ -64,11 +64,22 @@ impl Engine {
             (Docker::connect_with_host(address), None)
         };
         let none = |error: Error| {
-            let (engine, reason) = (address.clone(), with_causes(&error));
-            EngineError::NoAnswer { engine, reason }
+            // `ssh` only learns that it may not forward when the socket is used.
+            let of_ssh = tunnel.as_ref().and_then(|tunnel| tunnel.complaint());
+            let reason = of_ssh
+                .map_or_else(|| with_causes(&error), |said| format!("{}; ssh: {said}", with_causes(&error)));
+            EngineError::NoAnswer { engine: address.clone(), reason }
         };
         let connected = connected.map(|docker| docker.with_timeout(ANSWER_TIMEOUT));
-        Ok(Self { _tunnel: tunnel, ..Self::greet(connected).await.map_err(none)? })
+        let greeted = Self::greet(connected).await.map_err(none)?;
+        greeted.ensure_reachable().await?;
+        Ok(Self { _tunnel: tunnel, ..greeted })
+    }
+
+    /// Fails if the engine keeps its containers in a network that nobody outside can reach.
+    pub(crate) async fn ensure_reachable(&self) -> Result<(), DriverError> {
+        let info = self.docker.info().await.map_err(failed("ask the engine about itself"))?;
+        isolation(&info).map_or(Ok(()), |reason| Err(EngineError::Isolated { reason }.into()))
     }
 
     async fn greet(connected: Result<Docker, Error>) -> Result<Self, Error> {
@@ -169,6 +180,16 @@ impl Engine {
     }
 }
 
+/// Why the containers of an engine cannot be reached from its host, if they cannot.
+fn isolation(info: &SystemInfo) -> Option<&'static str> {
+    if info.security_options.iter().flatten().any(|option| option == "name=rootless") {
+        return Some("is rootless");
+    }
+    let is_desktop =
+        info.operating_system.as_deref().is_some_and(|system| system.starts_with("Docker Desktop"));
+    is_desktop.then_some("runs in the virtual machine of Docker Desktop")
+}
+
 /// Why a container is down, in words.
 pub(crate) fn how_it_ended(state: &ContainerState) -> String {
     match (state.status, state.exit_code) {
@@ -195,5 +216,22 @@ fn gone(removed: Result<(), Error>) -> Result<(), Error> {
     match removed {
         Err(error) if is(&error, NOT_FOUND) || is(&error, NOT_MODIFIED) => Ok(()),
         other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_engine_whose_containers_cannot_be_reached_is_recognised() {
+        let engine = |option: &str, system: &str| SystemInfo {
+            security_options: Some(vec!["name=seccomp,profile=builtin".to_owned(), option.to_owned()]),
+            operating_system: Some(system.to_owned()),
+            ..SystemInfo::default()
+        };
+        assert_eq!(isolation(&engine("name=cgroupns", "Debian GNU/Linux 13")), None);
+        assert_eq!(isolation(&engine("name=rootless", "Debian GNU/Linux 13")), Some("is rootless"));
+        assert!(isolation(&engine("name=cgroupns", "Docker Desktop")).is_some());
     }
 }

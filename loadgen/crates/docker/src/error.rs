@@ -11,6 +11,11 @@ pub(crate) enum EngineError {
     NoEngine { reason: String },
     #[error("no Docker engine answers at {engine} ({reason})")]
     NoAnswer { engine: String, reason: String },
+    #[error(
+        "the Docker engine {reason}, so this machine cannot reach the addresses of its containers; use an engine that runs \
+         as root on Linux, or run with --driver process"
+    )]
+    Isolated { reason: &'static str },
     #[error("ssh does not reach {engine}: {reason}")]
     NoTunnel { engine: String, reason: String },
     #[error("{path} cannot be used for TLS with a Docker engine: {reason}")]

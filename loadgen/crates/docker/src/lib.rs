@@ -85,6 +85,7 @@ impl DockerCluster {
     /// Those of [`start`](Self::start).
     pub async fn start_with(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
         let engine = Engine::connect().await?;
+        engine.ensure_reachable().await?;
         let swept = owner::sweep(&engine).await?;
         if swept > 0 {
             veil_env::info!(swept, "removed what an earlier run had left");

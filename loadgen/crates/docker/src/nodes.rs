@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs,
     io::{ErrorKind, Write},
+    os::unix::fs::PermissionsExt as _,
     path::PathBuf,
     sync::{
         Arc,
@@ -307,7 +308,10 @@ fn write_config(node: &Node, config: &NodeConfig) -> Result<(), DriverError> {
     let io = at_path(&path);
     fs::create_dir_all(&node.spec.folder).map_err(&io)?;
     let text = toml::to_string(config).map_err(|e| io(std::io::Error::other(e)))?;
-    fs::write(&path, text).map_err(io)
+    fs::write(&path, text).map_err(&io)?;
+    // The node runs as another user, whatever the umask is.
+    let allow = |path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
+    allow(&node.spec.folder, 0o755).and_then(|()| allow(&path, 0o644)).map_err(io)
 }
 
 /// Waits until connections to an address are refused. Then the process there is gone.

@@ -1,9 +1,6 @@
 //! The certificates and keys that identify the nodes of a run and the run itself. They are generated for each run.
 
 use std::{
-    fs::File,
-    io::Write,
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
@@ -12,7 +9,7 @@ use std::{
 use loadgen_cluster::{
     DriverError,
     access::{NodeAccess, Security},
-    error::{LocalError, at_path},
+    error::LocalError,
     link::OUTSIDE,
 };
 use veil_config::TlsFiles;
@@ -21,7 +18,7 @@ use veil_env::{Entropy, network::Network};
 use veil_types::NodeId;
 use veil_wire::tls::{AuthorityCertificate, Certificate, NodeTls, Tls, TlsError};
 
-use crate::key::ClusterKey;
+use crate::key::{ClusterKey, write_readable};
 
 /// How long certificates are valid: long enough to use the nodes' data later.
 const VALID: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -118,12 +115,12 @@ impl TlsSide {
         let validity = Validity { from: now, length: VALID };
         let issue = |role| entropy.draw(|random| authority.issue(role, random, validity)).map_err(made);
         let pem = authority.to_pem().certificate;
-        write(&key.folder().join(AUTHORITY), &pem)?;
+        write_readable(&key.folder().join(AUTHORITY), &pem)?;
         for id in ids {
             let Issued { certificate, key: secret } = issue(CertificateRole::Node(id))?;
             let [certificate_name, key_name, _] = names(id);
-            write(&key.folder().join(certificate_name), &certificate)?;
-            write(&key.folder().join(key_name), &secret)?;
+            write_readable(&key.folder().join(certificate_name), &certificate)?;
+            write_readable(&key.folder().join(key_name), &secret)?;
         }
         let read = |issued: &Issued| {
             Certificate::from_pem(issued.certificate.as_bytes(), issued.key.as_bytes()).map_err(unusable)
@@ -141,13 +138,6 @@ fn made(source: AuthorityError) -> LocalError {
 
 fn unusable(source: TlsError) -> LocalError {
     LocalError::Certificates { reason: source.to_string() }
-}
-
-/// The folder is closed to other users. The file itself is readable, because it may be mounted into a container, like
-/// the cluster's key.
-fn write(path: &Path, text: &str) -> Result<(), DriverError> {
-    let file = File::options().write(true).create_new(true).mode(0o444).open(path);
-    file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(at_path(path))
 }
 
 #[cfg(test)]

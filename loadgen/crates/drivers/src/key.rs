@@ -1,9 +1,9 @@
 //! The secret of a cluster that a run starts.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, DirBuilder, File, Permissions},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::unix::fs::{DirBuilderExt, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -29,13 +29,10 @@ impl ClusterKey {
         let folder = nodes.join(FOLDER);
         let io = at_path(&folder);
         fs::create_dir_all(nodes).map_err(&io)?;
-        // The folder is closed to other users. The file itself is readable, because in a container the node runs as
-        // another user.
         DirBuilder::new().mode(0o700).create(&folder).map_err(&io)?;
         let key = Self { folder, keep };
         let text = Entropy::from_system().draw(ClusterKeys::generate).to_text();
-        let file = File::options().write(true).create_new(true).mode(0o444).open(key.path());
-        file.and_then(|mut file| writeln!(file, "{text}")).map_err(&io)?;
+        write_readable(&key.path(), &format!("{text}\n"))?;
         Ok(key)
     }
 
@@ -53,6 +50,16 @@ impl ClusterKey {
     pub fn from_node() -> PathBuf {
         Path::new("..").join(FOLDER).join(FILE)
     }
+}
+
+/// Writes a file into the folder of secrets, which is closed to other users. The file itself is readable whatever the umask
+/// is, because in a container the node runs as another user.
+pub(crate) fn write_readable(path: &Path, text: &str) -> Result<(), DriverError> {
+    let write = |mut file: File| {
+        file.write_all(text.as_bytes())?;
+        file.set_permissions(Permissions::from_mode(0o444))
+    };
+    File::create_new(path).and_then(write).map_err(at_path(path))
 }
 
 impl Drop for ClusterKey {

@@ -57,7 +57,8 @@ impl SecureEngine {
             roots.add(certificate).map_err(|error| unusable(&authority, &error))?;
         }
         let key = certificates.join("key.pem");
-        let secret = PrivateKeyDer::from_pem_file(&key).map_err(|error| unusable(&key, &error))?;
+        let secret =
+            PrivateKeyDer::from_pem_slice(pem(&key)?.as_bytes()).map_err(|error| unusable(&key, &error))?;
         let own = certificates.join("cert.pem");
         let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_protocol_versions(&[&TLS13])
@@ -103,8 +104,14 @@ impl SecureEngine {
 
 /// The certificates in a file.
 fn read(path: &Path) -> Result<Vec<CertificateDer<'static>>, DriverError> {
-    let certificates = CertificateDer::pem_file_iter(path).map_err(|error| unusable(path, &error))?;
-    certificates.collect::<Result<_, _>>().map_err(|error| unusable(path, &error))
+    let text = pem(path)?;
+    CertificateDer::pem_slice_iter(text.as_bytes())
+        .collect::<Result<_, _>>()
+        .map_err(|error| unusable(path, &error))
+}
+
+fn pem(path: &Path) -> Result<String, DriverError> {
+    veil_env::files::text::read_pem(path, 1 << 20).map_err(|error| unusable(path, &error))
 }
 
 fn unusable(path: &Path, reason: &dyn Display) -> DriverError {

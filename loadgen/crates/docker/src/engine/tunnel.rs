@@ -25,6 +25,9 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The name of the socket on this machine, in a folder of its own.
 const SOCKET: &str = "engine.sock";
 
+/// The file with the standard error of `ssh`, in the same folder.
+const COMPLAINTS: &str = "complaints.txt";
+
 /// A forwarded socket. Dropping it removes it.
 #[derive(Debug)]
 pub(crate) struct Tunnel {
@@ -45,12 +48,13 @@ impl Tunnel {
         let private = Permissions::from_mode(0o700);
         let folder = tempfile::Builder::new().prefix(".veil-ssh-").permissions(private).tempdir();
         let folder = folder.map_err(|error| failed(error.to_string()))?;
-        let complaints = folder.path().join("complaints.txt");
+        let complaints = folder.path().join(COMPLAINTS);
         let errors = File::create(&complaints).map_err(|error| failed(error.to_string()))?;
         let forward = format!("{}:{}", folder.path().join(SOCKET).display(), host.socket.display());
         // A shared connection would outlive this process.
         ssh.args(["-T", "-S", "none", "-o", "BatchMode=yes", "-o", "ExitOnForwardFailure=yes"])
-            .args(["-L", &forward, &host.engine, "cat"])
+            // At a quieter level, it does not say why a forwarding is refused.
+            .args(["-o", "LogLevel=INFO", "-L", &forward, &host.engine, "cat"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(errors)
@@ -70,9 +74,16 @@ impl Tunnel {
         let repeated = timeout(LOGIN_TIMEOUT, repeated).await;
         match repeated {
             Ok(true) => Ok(Self { _ssh: ssh, folder }),
-            Ok(false) => Err(failed(last_words(&complaints))),
+            Ok(false) => Err(failed(
+                last_words(&complaints).unwrap_or_else(|| "it has ended without a word".to_owned()),
+            )),
             Err(_) => Err(failed(format!("it has not logged in after {LOGIN_TIMEOUT:?}"))),
         }
+    }
+
+    /// What `ssh` has last said, such as that the host does not allow forwarding.
+    pub(crate) fn complaint(&self) -> Option<String> {
+        last_words(&self.folder.path().join(COMPLAINTS))
     }
 
     /// The address at which this machine reaches the engine.
@@ -82,11 +93,11 @@ impl Tunnel {
 }
 
 /// The last line that `ssh` wrote to standard error, which says why it ended.
-fn last_words(complaints: &Path) -> String {
+fn last_words(complaints: &Path) -> Option<String> {
     let logs_of = fs::read(complaints).unwrap_or_default();
     let logs_of = String::from_utf8_lossy(&logs_of);
     let last = logs_of.lines().map(str::trim).rfind(|line| !line.is_empty());
-    last.unwrap_or("it has ended without a word").to_owned()
+    last.map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -143,5 +154,12 @@ mod tests {
 
         let missing = Tunnel::open(Command::new("/nonexistent/ssh"), &host).await.unwrap_err().to_string();
         assert_eq!(missing, "ssh does not reach ssh://root@b:2222: it is not installed");
+    }
+
+    #[tokio::test]
+    async fn the_reason_for_a_refused_forwarding_is_kept() {
+        let refusing = fake("echo 'channel 2: open failed: administratively prohibited' >&2; exec cat");
+        let tunnel = Tunnel::open(refusing, &host(Path::new("/run/docker.sock"))).await.unwrap();
+        assert_eq!(tunnel.complaint().unwrap(), "channel 2: open failed: administratively prohibited");
     }
 }
