@@ -101,7 +101,7 @@ fn sealed_images(folder: &Path) -> anyhow::Result<Vec<ImageId>> {
     let mut images = BTreeSet::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
-        if path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("png")) {
+        if path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("png")) && path.is_file() {
             let sealed = SealedFile::read(&read_sealed(&path, LOCK_TIMEOUT)?);
             images.extend(sealed.ok().map(|file| file.block.unverified().image));
         }

@@ -144,7 +144,7 @@ enum Command {
     Member(member::MemberArgs),
     Directory(directory::DirectoryArgs),
     #[command(subcommand)]
-    Cluster(cluster::ClusterCommand),
+    Cluster(cluster::Command),
     Connection(help::ConnectionArgs),
     Completions(shell::CompletionsArgs),
     Manual(shell::ManualArgs),
@@ -299,7 +299,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Group(args) => block_on(group::run(args)),
         Command::Restore(args) => block_on(restore::run(args)),
         Command::Directory(args) => block_on(directory::run(args)),
-        Command::Cluster(command) => cluster::run(&command),
+        Command::Cluster(command) => command.run(),
         Command::Connection(_) => help::connection(),
         Command::Completions(args) => shell::completions(&args),
         Command::Manual(args) => shell::manual(&args),

@@ -61,9 +61,9 @@ pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
     for (name, mut runs) in tables {
         runs.sort();
         let path = folder.join(&name);
-        let known = if path.exists() { untrusted::read_text(&path, MAX_BYTES)? } else { String::new() };
+        let known = if path.exists() { untrusted::read(&path, MAX_BYTES)? } else { Vec::new() };
         let wrong = |reason| HistoryTableError::Table { path: path.clone(), reason };
-        let mut table = Table::read(known).map_err(wrong)?;
+        let mut table = Table::read(&known).map_err(wrong)?;
         // Computing the numbers of a run takes a while, so skip those that are there already.
         for (_, run) in runs.iter().filter(|(_, run)| !table.names.contains(&name_of(run))) {
             table.rows.push(read_run(run)?);
@@ -106,12 +106,15 @@ struct Table {
 }
 
 impl Table {
-    fn read(text: String) -> Result<Self, String> {
+    /// Reads a table, which an editor or a spreadsheet may have saved.
+    fn read(bytes: &[u8]) -> Result<Self, String> {
+        let decoded = veil_types::text::decode(bytes).map_err(|error| error.to_string())?;
+        let text: String = decoded.trim_end().lines().flat_map(|line| [line, "\n"]).collect();
         let mut reader = csv::Reader::from_reader(text.as_bytes());
         let head: Vec<String> =
             reader.headers().map_err(|e| e.to_string())?.iter().map(str::to_owned).collect();
         if !head.is_empty() && !head.iter().take(ABOUT.len()).eq(ABOUT.iter()) {
-            return Err(format!("the first columns are not {}", ABOUT.join(", ")));
+            return Err(format!("the first columns are not {}, separated by commas", ABOUT.join(", ")));
         }
         let mut names = BTreeSet::new();
         for row in reader.records() {
@@ -210,7 +213,13 @@ mod tests {
 
     #[test]
     fn a_table_of_somebody_else_is_left_alone() {
-        let refused = Table::read("a,b\n1,2\n".to_owned()).unwrap_err();
-        assert_eq!(refused, "the first columns are not time, run, commit");
+        let refused = Table::read(b"a,b\n1,2\n").unwrap_err();
+        assert_eq!(refused, "the first columns are not time, run, commit, separated by commas");
+    }
+
+    #[test]
+    fn a_table_that_a_spreadsheet_has_saved_is_continued_on_a_new_line() {
+        let table = Table::read("\u{feff}time,run,commit\r\nnow,one,abc".as_bytes()).unwrap();
+        assert_eq!(table.extended().unwrap(), "time,run,commit\nnow,one,abc\n");
     }
 }

@@ -27,7 +27,7 @@ pub enum PhotoError {
         source: io::Error,
     },
     /// The folder contains something other than a photo.
-    #[error("{}: {reason}; a folder of photos holds PNG and JPEG files and nothing else", path.display())]
+    #[error("{}: {reason}; expected a PNG or JPEG file", path.display())]
     NotAPhoto {
         /// The path of the invalid file.
         path: PathBuf,
@@ -57,20 +57,27 @@ pub enum PhotoError {
 }
 
 impl Photos {
-    /// The photos in the folder `path`, by name. Nothing is skipped: whatever is not a PNG or JPEG
-    /// file of at most 16 MiB is an error.
+    /// The photos in the folder `path` and its subfolders, by name. What file managers leave there is ignored, and other
+    /// files that are neither PNG nor JPEG are skipped with a warning.
     ///
     /// # Errors
-    /// If the folder is empty or cannot be read, or a file cannot be read, is too large, or is not a photo.
+    /// If there are no photos, something cannot be read, or a file that is named as a photo is too large or none.
     pub fn from_folder(path: &Path) -> Result<Self, PhotoError> {
-        let io = |source| PhotoError::Io { path: path.to_owned(), source };
-        let entries = fs::read_dir(path).map_err(io)?.map(|entry| Ok(entry?.path()));
-        let mut files = entries.collect::<Result<Vec<_>, _>>().map_err(io)?;
+        let mut files = files_in(path)?;
         // The order of files in a folder differs between systems.
         files.sort();
         let (mut photos, mut total) = (Vec::new(), 0);
+        let mut skipped = Vec::new();
         for file in files {
-            let bytes = read(&file)?;
+            let bytes = match read(&file) {
+                Err(_)
+                    if !matches!(ImageFormat::from_path(&file), Ok(ImageFormat::Png | ImageFormat::Jpeg)) =>
+                {
+                    skipped.push(file);
+                    continue;
+                }
+                read => read?,
+            };
             total += bytes.len() as u64;
             if total > MAX_SET {
                 return Err(PhotoError::SetTooLarge { path: path.to_owned() });
@@ -78,11 +85,33 @@ impl Photos {
             let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
             photos.push(Photo::new(name, bytes));
         }
+        if let Some(first) = skipped.first() {
+            veil_env::warn!(
+                "files that are neither PNG nor JPEG are skipped: {}, such as {}",
+                skipped.len(),
+                first.display()
+            );
+        }
         if photos.is_empty() {
             return Err(PhotoError::Empty { path: path.to_owned() });
         }
         Ok(Self { photos })
     }
+}
+
+/// Everything but folders below a folder. Links to folders are not followed, because they may form a circle.
+fn files_in(folder: &Path) -> Result<Vec<PathBuf>, PhotoError> {
+    let io = |source| PhotoError::Io { path: folder.to_owned(), source };
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).map_err(io)? {
+        let entry = entry.map_err(io)?;
+        match entry.file_type().map_err(io)?.is_dir() {
+            _ if veil_env::files::is_clutter(&entry.file_name()) => {}
+            true => files.extend(files_in(&entry.path())?),
+            false => files.push(entry.path()),
+        }
+    }
+    Ok(files)
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, PhotoError> {

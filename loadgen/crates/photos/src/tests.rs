@@ -65,7 +65,13 @@ fn every_photo_is_picked_and_none_beyond_the_last() {
 fn a_folder_of_photos_is_read_by_name() {
     let folder = tempdir().unwrap();
     let set = Photos::built_in(1);
-    fs::write(folder.path().join("b.png"), &set.all()[10].bytes).unwrap();
+    for subfolder in ["holiday", ".thumbnails", "@eaDir"] {
+        fs::create_dir(folder.path().join(subfolder)).unwrap();
+        fs::write(folder.path().join(subfolder).join("b.png"), &set.all()[10].bytes).unwrap();
+    }
+    for other in ["._a.jpg", "Thumbs.db", "a.MOV"] {
+        fs::write(folder.path().join(other), "something else").unwrap();
+    }
     fs::write(folder.path().join("a.jpg"), &set.all()[0].bytes).unwrap();
     let read = Photos::from_folder(folder.path()).unwrap();
     let names: Vec<_> = read.all().iter().map(|photo| &*photo.name).collect();
@@ -80,22 +86,19 @@ fn what_is_not_a_photo_is_named() {
     let shown = folder.path().display();
     assert_eq!(say(), format!("{shown}: no photos in it"));
 
-    let path = folder.path().join("x");
-    let rest = "a folder of photos holds PNG and JPEG files and nothing else";
-    fs::create_dir(&path).unwrap();
-    assert_eq!(say(), format!("{shown}/x: a folder; {rest}"));
-    fs::remove_dir(&path).unwrap();
+    let path = folder.path().join("x.png");
+    let rest = "expected a PNG or JPEG file";
     for (bytes, reason) in
         [(&b""[..], "not a picture"), (b"hello", "not a picture"), (b"GIF89a......", "a gif file")]
     {
         fs::write(&path, bytes).unwrap();
-        assert_eq!(say(), format!("{shown}/x: {reason}; {rest}"));
+        assert_eq!(say(), format!("{shown}/x.png: {reason}; {rest}"));
     }
     fs::write(&path, b"\x89PNG\r\n\x1a\nand no more").unwrap();
-    assert!(say().starts_with(&format!("{shown}/x: its header is damaged: ")), "{}", say());
+    assert!(say().starts_with(&format!("{shown}/x.png: its header is damaged: ")), "{}", say());
 
     fs::File::create(&path).unwrap().set_len((16 << 20) + 1).unwrap();
-    assert_eq!(say(), format!("{shown}/x: 16777217 bytes; a photo has at most 16777216"));
+    assert_eq!(say(), format!("{shown}/x.png: 16777217 bytes; a photo has at most 16777216"));
     assert!(Photos::from_folder(&path).is_err());
     assert!(Photos::from_folder(&folder.path().join("none")).is_err());
 }

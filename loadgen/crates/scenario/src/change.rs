@@ -52,7 +52,7 @@ impl Scenario {
         // It was just parsed.
         let (table, changed) = change(text, file, changes)?;
         Self::parse(&table.to_string(), file).map_err(|error| match error {
-            ScenarioError::Invalid(invalid) => blame(invalid, &changed),
+            ScenarioError::Invalid(invalid) => blame(invalid, &changed, text),
             other => other,
         })
     }
@@ -87,8 +87,8 @@ fn unreadable(file: &str, error: &toml::de::Error) -> ScenarioError {
 }
 
 /// Finds the option that makes a scenario invalid.
-fn blame(invalid: Invalid, changed: &[(&String, String)]) -> ScenarioError {
-    let Invalid { key, wrong, expected, .. } = invalid;
+fn blame(invalid: Invalid, changed: &[(&String, String)], text: &str) -> ScenarioError {
+    let Invalid { file, key, wrong, expected, .. } = invalid;
     let concerns = |changed: &str| {
         key.strip_prefix(changed).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
     };
@@ -96,8 +96,24 @@ fn blame(invalid: Invalid, changed: &[(&String, String)]) -> ScenarioError {
         changed.iter().filter(|(_, changed)| concerns(changed)).max_by_key(|(_, changed)| changed.len());
     match guilty {
         Some((option, _)) => ScenarioError::Option { option: (*option).clone(), key, wrong, expected },
-        None => ScenarioError::Options { key, wrong, expected },
+        None if wrong == "missing" || changed.iter().any(|(_, changed)| is_in(changed, &key)) => {
+            ScenarioError::Options { key, wrong, expected }
+        }
+        None => {
+            let origin =
+                if has_key(text, &key) { format!("set in {file}") } else { "the default".to_owned() };
+            ScenarioError::Options { key, wrong: format!("{wrong} ({origin})"), expected }
+        }
     }
+}
+
+/// Whether a scenario sets a key, such as `load.stages[0].rate`.
+fn has_key(text: &str, key: &str) -> bool {
+    let table = Value::Table(text.parse().unwrap_or_default());
+    let mut names = key.split(['.', '[', ']']).filter(|name| !name.is_empty());
+    let found = names
+        .try_fold(&table, |value, name| value.get(name).or_else(|| value.get(name.parse::<usize>().ok()?)));
+    found.is_some()
 }
 
 /// Changes a key. Returns the key of the changed value; for a new element, this includes its index.

@@ -6,6 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use veil_env::files;
+use veil_types::text::decode_toml;
+
 use crate::{Experiment, Images, NodePrograms, Scenario, ScenarioChange, ScenarioError, shipped};
 
 /// Maximum size of a scenario file, bytes. Normally, it is about a page of text.
@@ -101,7 +104,7 @@ impl ScenarioText {
         let NodePrograms { initial, upgraded } = &mut scenario.cluster.programs;
         let custom = scenario.cluster.custom.as_mut().map(|custom| &mut custom.folder);
         for folder in certificates.chain(images).chain(initial).chain(upgraded).chain(custom) {
-            let found = std::path::absolute(self.folder.join(&*folder));
+            let found = files::resolve(&self.folder, folder).and_then(std::path::absolute);
             let found = found.map_err(|source| cannot(folder, source))?;
             // The scenario contains the path as text, for the load generators.
             if found.to_str().is_none() {
@@ -114,13 +117,8 @@ impl ScenarioText {
 }
 
 fn read(from: impl Read, path: &Path) -> Result<String, ScenarioError> {
-    let mut text = String::new();
-    from.take(MAX_FILE + 1).read_to_string(&mut text).map_err(|source| cannot(path, source))?;
-    if text.len() as u64 > MAX_FILE {
-        let reason = format!("larger than {MAX_FILE} bytes");
-        return Err(cannot(path, io::Error::new(io::ErrorKind::FileTooLarge, reason)));
-    }
-    Ok(text)
+    let bytes = files::text::take(from, MAX_FILE).map_err(|source| cannot(path, source))?;
+    decode_toml(&bytes).map_err(|error| cannot(path, error.into()))
 }
 
 fn cannot(path: &Path, source: io::Error) -> ScenarioError {

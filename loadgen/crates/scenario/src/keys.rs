@@ -74,7 +74,7 @@ tables! {
         "etcd": table("ETCD"), "", "its settings";
         "mariadb": table("MARIADB"), "", "its settings";
         "galera": table("GALERA"), "", "its settings";
-        "nodes": number(), "3", "1, 3 or 5; of your own system, 1 to 9";
+        "nodes": number(), "3", "1, 3 or 5; with MariaDB, 1; of your own system, 1 to 9";
         "workers": number(), "0", "up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them only as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`";
         "driver": choice(Driver::ALL.map(Driver::name)), "\"process\"", "processes, [containers](../testing/docker-driver.md), [on several hosts](../testing/hosts.md), or [simulated](../testing/simulated-driver.md)";
         "hosts": list(table("HOST")), "", "the [machines](../testing/hosts.md#hosts) of the `hosts` driver";
@@ -131,7 +131,7 @@ tables! {
         "timeout": text(), "\"2s\"", "how long after its due time an operation may be answered";
         "stages": list(table("STAGE")), REQUIRED, "1 to 1000 [stages](scenarios.md#stages); at most 24 h and 50,000,000 operations";
         "mix": either(choice(["everything"]), fields(OperationKind::KNOWN.map(OperationKind::name), &number())), "", "a weight of 0 to 1,000,000 for each [operation](scenarios.md#operations), or `\"everything\"`";
-        "images": text(), "\"photos\"", "twelve generated photos, or a folder with PNG and JPEG files: 16 MiB each, 1 GiB in all";
+        "images": text(), "\"photos\"", "twelve generated photos, or the PNG and JPEG files in a folder and its subfolders: 16 MiB each, 1 GiB in all";
         "multicast": flag(), "false", "ask [all nodes at once](../internals/protocol.md#retries)";
     }
     STAGE "`load.stages[]`" {

@@ -1,5 +1,7 @@
 //! Reads a limit, `metric comparison value [@ scope, …]`, and finds limits that cannot be what their author meant.
 
+use veil_types::text::{folded, normal, quantity};
+
 use crate::{
     Comparison, FailoverFigure, Limit, Load, Metric, OperationKind, OutcomeKind, Window,
     document::{duration, one_of},
@@ -64,7 +66,7 @@ impl Limit {
     /// # Errors
     /// If the text is not a limit, or names a fault that does not exist.
     pub fn parse(text: &str, faults: usize) -> Result<Self, LimitError> {
-        let relation = text.split('@').next().unwrap_or(text);
+        let relation = relation(text);
         let Some(sign) = relation.find(['<', '=', '>', '!']) else {
             return Err(error("has no comparison", SHAPE));
         };
@@ -74,11 +76,11 @@ impl Limit {
         let comparison = find(&COMPARISONS, sign).ok_or_else(|| {
             error(format!("{sign} is not a comparison"), one_of(&COMPARISONS.map(|(sign, _)| sign)))
         })?;
-        let metric = metric(name.trim(), faults)?;
+        let metric = metric(&metric_name(name), faults)?;
         let value = value_of(metric, value.trim())?;
         let mut window = Window::Measured;
-        for scope in scopes(text).filter(|scope| *scope != UNSTALLED) {
-            window = window_of(metric, scope)?;
+        for scope in scopes(text).filter(|scope| scope != UNSTALLED) {
+            window = window_of(metric, &scope)?;
         }
         Ok(Self { text: text.to_owned(), metric, comparison, value, window })
     }
@@ -94,7 +96,7 @@ impl Limit {
     /// # Errors
     /// If it cannot. The error has the spelling that was probably intended.
     pub fn check(&self, load: &Load) -> Result<(), LimitError> {
-        let relation = self.text.split('@').next().unwrap_or_default();
+        let relation = relation(&self.text);
         let is_sign = |c| matches!(c, '<' | '=' | '>');
         let name = relation.split(is_sign).next().unwrap_or_default().trim();
         let typed = relation.rsplit(is_sign).next().unwrap_or_default().trim();
@@ -166,9 +168,25 @@ fn round(ratio: f64) -> f64 {
     (ratio * 1e9).round() / 1e9
 }
 
+/// The text of a limit before its scopes, in plain characters.
+fn relation(text: &str) -> String {
+    normal(text.split('@').next().unwrap_or(text)).replace('\u{2264}', "<=").replace('\u{2265}', ">=")
+}
+
+/// The name of a metric, which may be typed as other tools have it: `View.p(99.9)` is `view.p999`.
+fn metric_name(typed: &str) -> String {
+    let name = folded(typed).replace(['(', ')'], "").replace("ok-", "ok_").replace("lost-", "lost_");
+    let aliases = [("p99.9", "p999"), ("p99,9", "p999"), ("p100", "max"), ("median", "p50"), ("med", "p50")];
+    let alias = aliases.iter().find_map(|(alias, known)| {
+        let before = name.strip_suffix(alias).filter(|before| before.is_empty() || before.ends_with('.'))?;
+        Some(format!("{before}{known}"))
+    });
+    alias.unwrap_or(name)
+}
+
 /// The scopes in the text of a limit.
-fn scopes(text: &str) -> impl Iterator<Item = &str> {
-    text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(str::trim)
+fn scopes(text: &str) -> impl Iterator<Item = String> {
+    text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(folded)
 }
 
 /// Whether the values of a metric are times.
@@ -250,9 +268,9 @@ fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
         let length = duration(text).map_err(|wrong| error(wrong, "a time with a unit such as 50ms"))?;
         return Ok(length.as_secs_f64() * 1e3);
     }
-    if let Some(percent) = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok()) {
+    if let Some(share) = quantity::share(text).filter(|_| text.ends_with('%')) {
         return match metric {
-            Metric::OkRatio if (0.0..=100.0).contains(&percent) => Ok(round(percent / 100.0)),
+            Metric::OkRatio if (0.0..=1.0).contains(&share) => Ok(share),
             Metric::OkRatio => Err(error(format!("\"{text}\" is not a share"), "from 0% to 100%")),
             _ => Err(error(
                 format!("\"{text}\" is a share, and the metric is a count"),
@@ -261,8 +279,8 @@ fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
         };
     }
     let example = if metric == Metric::OkRatio { "0.99" } else { "0" };
-    match text.parse::<f64>() {
-        Ok(number) if number.is_finite() && number >= 0.0 => Ok(number),
+    match quantity::number(text) {
+        Some(number) if number.is_finite() && number >= 0.0 => Ok(number),
         _ => Err(error(
             format!("\"{text}\" is not a count or ratio"),
             format!("a number without a unit such as {example}"),

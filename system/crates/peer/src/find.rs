@@ -71,14 +71,15 @@ pub async fn find(me: &LoggedIn, named: &str, owner: Option<&UserName>) -> Resul
 }
 
 fn with_title(mut lines: Vec<Listing>, title: &str, owner: Option<&UserName>) -> Result<Named, FindError> {
-    lines.retain(|line| line.title == title && !title.is_empty());
+    lines.retain(|line| !line.title.is_empty());
+    lines = veil_types::text::best_matches(title, lines, |line| &line.title);
     if lines.iter().any(|line| Some(&line.owner) == owner) {
         lines.retain(|line| Some(&line.owner) == owner);
     }
     let title = title.to_owned();
     match lines.as_slice() {
         [] => Err(FindError::Unknown { title }),
-        [line] => Ok(Named { image: line.image, title }),
+        [line] => Ok(Named { image: line.image, title: line.title.clone() }),
         several => Err(FindError::Several { title, images: several.iter().map(|line| line.image).collect() }),
     }
 }

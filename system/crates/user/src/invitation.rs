@@ -143,9 +143,12 @@ impl Invitation {
 impl std::str::FromStr for Invitation {
     type Err = BadInvitation;
 
-    /// Reads an invitation. Spaces and line breaks are ignored, and so is case.
+    /// Reads an invitation. Case, spaces and line breaks are ignored, and so is the punctuation that a sentence or a reply
+    /// puts around it.
     fn from_str(text: &str) -> Result<Self, BadInvitation> {
-        let seen = text.chars().filter(|c| !c.is_whitespace());
+        let text = veil_types::text::normal(text);
+        let text = text.trim_matches(|c: char| c.is_ascii_punctuation() || c.is_whitespace());
+        let seen = text.chars().filter(|c| !c.is_whitespace() && *c != '>');
         let length = seen.clone().count();
         let text: String = seen.take(MAX_LEN).map(|c| c.to_ascii_lowercase()).collect();
         let rest = text.strip_prefix(BEGINNING).ok_or(BadInvitation::Other)?;

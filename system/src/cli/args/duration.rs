@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use veil_types::text::quantity;
+
 /// The shortest duration that is accepted.
 const MIN: Duration = Duration::from_millis(1);
 /// The longest duration that is accepted.
@@ -13,11 +15,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let time = match text.parse::<f64>() {
         Ok(seconds) if is_number => Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX),
-        // Numbers that are too large for this are certainly too long.
-        _ => match humantime::parse_duration(text) {
-            Err(humantime::DurationError::NumberOverflow) => Duration::MAX,
-            read => read.map_err(|_| expected())?,
-        },
+        _ => quantity::duration(text).ok_or_else(expected)?,
     };
     match (MIN..=MAX).contains(&time) {
         true => Ok(time),
@@ -30,7 +28,8 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 
 /// Parses how long something is valid: numbers with units, such as days. The cluster checks the limits.
 pub(crate) fn parse_long(text: &str) -> Result<Duration, String> {
-    let time = humantime::parse_duration(text).map_err(|_| "expected a time such as 12h or 3d".to_owned())?;
+    let time = quantity::duration(text).filter(|time| *time < Duration::MAX);
+    let time = time.ok_or("expected a time such as 12h or 3d")?;
     match time.subsec_nanos() {
         0 => Ok(time),
         _ => Err(format!("the time is {text}, expected whole seconds")),
@@ -47,6 +46,7 @@ mod tests {
             ("10", 10_000),
             ("1", 1_000),
             ("0.5", 500),
+            ("1,5 S", 1_500),
             ("10s", 10_000),
             ("500ms", 500),
             ("2m", 120_000),

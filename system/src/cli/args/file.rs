@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::Context;
+use veil_types::text;
 use veil_user::Reading;
 
 use crate::cli::{
@@ -18,6 +19,9 @@ use crate::cli::{
 
 /// How long to wait for a sealed file that another program is changing.
 pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum size of a file with a password or passphrase, bytes.
+const SECRET_LIMIT: u64 = 64 << 10;
 
 /// Reads a file, or standard input if the path is `-`. Fails if there are more than `limit` bytes, without
 /// reading them.
@@ -40,10 +44,22 @@ pub(crate) fn read_sealed(path: &Path, timeout: Duration) -> anyhow::Result<Vec<
 }
 
 fn read_to_end(from: impl Read, limit: u64, name: &str) -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    from.take(limit + 1).read_to_end(&mut bytes).with_context(|| name.to_owned())?;
-    anyhow::ensure!(bytes.len() as u64 <= limit, "{name}: larger than the limit of {limit} bytes");
-    Ok(bytes)
+    veil_env::files::text::take(from, limit).with_context(|| name.to_owned())
+}
+
+/// Reads the first line of a file with a password or passphrase.
+pub(crate) fn read_secret(path: &Path) -> anyhow::Result<String> {
+    let bytes = read_file(path, SECRET_LIMIT)?;
+    let decoded = text::decode(&bytes).with_context(|| shown(path));
+    // Releases before 0.1.2 derived keys from the line as it is, even with a byte order mark.
+    let raw = str::from_utf8(&bytes).ok().filter(|raw| !raw.contains('\0')).map(str::to_owned);
+    let line = raw.map_or(decoded, Ok)?.lines().next().unwrap_or_default().to_owned();
+    anyhow::ensure!(
+        !line.trim_matches(['\u{feff}', '\r']).is_empty(),
+        "{}: its first line is empty",
+        shown(path)
+    );
+    Ok(line)
 }
 
 /// Fails if both paths are the same file.

@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 
-use crate::cli::{read_file, terminal::escape::shown};
+use super::file::read_secret;
 
 /// Maximum length of a passphrase, bytes.
 const LONGEST: u64 = 4_096;
-/// Maximum length of a file with a passphrase, bytes.
-const LONGEST_FILE: u64 = 64 << 10;
 
 /// The source of the passphrase. By default, the user is asked for it on the terminal. It cannot be given on
 /// the command line, where other users could see it.
@@ -31,11 +29,7 @@ impl PassphraseArgs {
     /// Returns the passphrase. The user has to type a `new` one twice.
     pub(crate) fn read(&self, new: bool) -> anyhow::Result<String> {
         let passphrase = match (&self.passphrase_file, std::env::var_os("VEIL_PASSPHRASE")) {
-            (Some(path), _) => {
-                let text = String::from_utf8(read_file(path, LONGEST_FILE)?);
-                let text = text.with_context(|| format!("{}: not UTF-8", shown(path)))?;
-                text.lines().next().unwrap_or_default().to_owned()
-            }
+            (Some(path), _) => read_secret(path)?,
             (None, Some(given)) => {
                 given.into_string().map_err(|_| anyhow::anyhow!("VEIL_PASSPHRASE is not UTF-8"))?
             }

@@ -6,10 +6,7 @@ use anyhow::Context;
 use clap::Args;
 use veil_crypto::identity::Password;
 
-use crate::cli::{read_file, terminal::escape::shown};
-
-/// Maximum length of a file with a password, bytes.
-const LONGEST_FILE: u64 = 64 << 10;
+use super::file::read_secret;
 
 /// The source of the password. It cannot be given on the command line, where other users could see it.
 #[derive(Debug, Args)]
@@ -29,7 +26,7 @@ impl PasswordArgs {
     /// Returns the user's password.
     pub(crate) fn read(&self) -> anyhow::Result<Password> {
         let text = match (&self.password_file, std::env::var_os("VEIL_PASSWORD")) {
-            (Some(path), _) => first_line(path)?,
+            (Some(path), _) => read_secret(path)?,
             (None, Some(given)) => {
                 given.into_string().map_err(|_| anyhow::anyhow!("VEIL_PASSWORD is not UTF-8"))?
             }
@@ -41,7 +38,7 @@ impl PasswordArgs {
     /// Returns a new password. On the terminal, the user has to type it twice.
     pub(crate) fn read_new(&self) -> anyhow::Result<Password> {
         if self.is_given() {
-            return self.read();
+            return new(self.read()?.into());
         }
         new_from_terminal()
     }
@@ -50,19 +47,19 @@ impl PasswordArgs {
 /// Reads a new password from a file, or from the terminal, where the user has to type it twice.
 pub(crate) fn new_password(file: Option<&Path>) -> anyhow::Result<Password> {
     match file {
-        Some(path) => Ok(Password::try_from(first_line(path)?)?),
+        Some(path) => new(read_secret(path)?),
         None => new_from_terminal(),
     }
 }
 
-fn first_line(path: &Path) -> anyhow::Result<String> {
-    let text = String::from_utf8(read_file(path, LONGEST_FILE)?);
-    let text = text.with_context(|| format!("{}: not UTF-8", shown(path)))?;
-    Ok(text.lines().next().unwrap_or_default().to_owned())
+/// Checks a new password. It must be long enough in every form in which it may be typed later.
+fn new(typed: String) -> anyhow::Result<Password> {
+    Password::try_from(veil_types::text::secret(&typed))?;
+    Ok(Password::try_from(typed)?)
 }
 
 fn new_from_terminal() -> anyhow::Result<Password> {
-    let password = Password::try_from(prompt("New password: ")?)?;
+    let password = new(prompt("New password: ")?)?;
     let again = prompt("The same again: ")?;
     anyhow::ensure!(String::from(password.clone()) == again, "the two passwords differ");
     Ok(password)

@@ -1,6 +1,6 @@
 //! Which cluster a command talks to: the one that options or variables describe, otherwise one that was joined.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
@@ -19,7 +19,11 @@ impl ClusterArgs {
             return Ok(None);
         }
         match (self.home.home(), &self.joined) {
-            (Ok(home), name) => Ok(home.clusters().find(name.as_ref())?),
+            (Ok(home), name) => {
+                let joined = home.clusters().find(name.as_ref())?;
+                unreachable::IS_JOINED.store(joined.is_some(), Ordering::Relaxed);
+                Ok(joined)
+            }
             // Without a home, nothing was joined.
             (Err(_), None) => Ok(None),
             (Err(error), Some(_)) => Err(error),

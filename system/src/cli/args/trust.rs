@@ -1,6 +1,9 @@
 //! How a program verifies nodes, and identifies itself.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use anyhow::Context;
 use clap::Args;
@@ -51,6 +54,15 @@ pub enum Access {
     },
 }
 
+/// Adds to an error about a path the variable that it came from, if any.
+fn from_variable(error: anyhow::Error, path: &Path) -> anyhow::Error {
+    let is_source = |name: &&str| std::env::var_os(name).is_some_and(|value| path.starts_with(value));
+    match ["VEIL_CA", "VEIL_OPERATOR"].into_iter().find(is_source) {
+        Some(variable) => error.context(variable),
+        None => error,
+    }
+}
+
 impl TrustArgs {
     /// Whether these options identify a cluster. An operator's certificate alone does not.
     pub(crate) fn describes_a_cluster(&self) -> bool {
@@ -94,20 +106,24 @@ impl TrustArgs {
             return match elsewhere {
                 None => Ok(Access::Plain),
                 Some(address) => {
-                    anyhow::bail!("--plain is only for loopback addresses, and {address} is not one")
+                    anyhow::bail!(
+                        "--plain (VEIL_PLAIN) is only for loopback addresses, and {address} is not one"
+                    )
                 }
             };
         }
         let trust = match self.authority_file() {
             Some(path) => {
-                let read = AuthorityCertificate::from_pem(&read_file(&path, LIMIT)?);
-                Some(Trust::Authority(read.with_context(|| shown(&path))?))
+                let read = |pem: Vec<u8>| AuthorityCertificate::from_pem(&pem).with_context(|| shown(&path));
+                let read = read_file(&path, LIMIT).and_then(read);
+                Some(Trust::Authority(read.map_err(|error| from_variable(error, &path))?))
             }
             None => self.fingerprint.map(Trust::Fingerprint),
         };
         let operator = self.operator.as_ref().map(|folder| {
             let [certificate, key] = ["operator.pem", "operator.key"].map(|file| folder.join(file));
-            let pair = Certificate::from_pem(&read_file(&certificate, LIMIT)?, &read_file(&key, LIMIT)?);
+            let read = |path| read_file(path, LIMIT).map_err(|error| from_variable(error, folder));
+            let pair = Certificate::from_pem(&read(&certificate)?, &read(&key)?);
             pair.with_context(|| format!("{} and {}", shown(&certificate), shown(&key)))
         });
         Ok(Access::Tls { trust, operator: operator.transpose()? })

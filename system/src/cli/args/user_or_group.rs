@@ -16,8 +16,8 @@ impl FromStr for UserOrGroup {
 
     fn from_str(text: &str) -> Result<Self, InvalidName> {
         match text.strip_prefix('@') {
-            Some(group) => group.parse().map(Self::Group),
-            None => text.parse().map(Self::User),
+            Some(group) => GroupName::typed(group).map(Self::Group),
+            None => UserName::typed(text).map(Self::User),
         }
     }
 }

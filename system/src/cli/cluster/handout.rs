@@ -8,19 +8,20 @@ use std::{
 };
 
 use anyhow::Context;
-use veil_crypto::identity::{AuthorityPem, Issued};
+use veil_crypto::identity::{AuthorityPem, ClusterKeys, Issued};
 use veil_env::files::secret;
-use veil_types::{Member, NodeId};
+use veil_types::{Member, NodeId, text};
+use veil_wire::tls::Certificate;
 
 use crate::cli::{read_file, terminal::escape::shown};
 
-const AUTHORITY: &str = "ca.pem";
-const AUTHORITY_KEY: &str = "ca.key";
-const OPERATOR: &str = "operator";
-const CONFIG: &str = "node.toml";
+pub(super) const AUTHORITY: &str = "ca.pem";
+pub(super) const AUTHORITY_KEY: &str = "ca.key";
+pub(super) const OPERATOR: &str = "operator";
+pub(super) const CONFIG: &str = "node.toml";
 const CERTIFICATE: &str = "node.pem";
 const KEY: &str = "node.key";
-const CLUSTER_KEY: &str = "cluster.key";
+pub(super) const CLUSTER_KEY: &str = "cluster.key";
 const OPERATOR_CERTIFICATE: &str = "operator.pem";
 const OPERATOR_KEY: &str = "operator.key";
 
@@ -37,7 +38,7 @@ pub(super) struct Config {
 }
 
 impl Config {
-    fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let Self { id, bootstrap, client, cluster, founders } = self;
         let mut text = format!(
             "id = {id}\ndata = \"data\"\ncluster_key = \"{CLUSTER_KEY}\"\nbootstrap = {bootstrap}\n\
@@ -60,7 +61,7 @@ impl<'a> Handout<'a> {
         Self(folder)
     }
 
-    fn node(&self, id: NodeId) -> PathBuf {
+    pub(super) fn node(&self, id: NodeId) -> PathBuf {
         self.0.join(format!("n{id}"))
     }
 
@@ -103,18 +104,18 @@ impl<'a> Handout<'a> {
 
     pub(super) fn make_node(
         &self,
-        config: &Config,
+        (id, config): (NodeId, &str),
         issued: &Issued,
         authority: &str,
         cluster_key: &str,
     ) -> anyhow::Result<PathBuf> {
-        let folder = self.node(config.id);
+        let folder = self.node(id);
         make_folder(&folder)?;
         make_secret(&folder.join(CLUSTER_KEY), cluster_key)?;
         make_secret(&folder.join(KEY), &issued.key)?;
         make(&folder.join(CERTIFICATE), &issued.certificate)?;
         make(&folder.join(AUTHORITY), authority)?;
-        make(&folder.join(CONFIG), &config.text())?;
+        make(&folder.join(CONFIG), config)?;
         Ok(folder)
     }
 
@@ -142,20 +143,73 @@ impl<'a> Handout<'a> {
         self.operator().join(OPERATOR_CERTIFICATE).exists()
     }
 
-    /// The cluster's keys, which are the same for all nodes.
-    pub(super) fn cluster_key(&self) -> anyhow::Result<String> {
-        let nodes = self.nodes()?;
-        let path = nodes.iter().map(|id| self.node(*id).join(CLUSTER_KEY)).find(|path| path.exists());
-        let path =
-            path.with_context(|| format!("{}: not the folder of a node with {CLUSTER_KEY}", shown(self.0)))?;
-        read(&path)
+    /// Fails unless every node and the operator trust this authority, because they would reject its certificates.
+    pub(super) fn ensure_trusted(&self, authority: &str) -> anyhow::Result<()> {
+        let nodes = self.nodes()?.into_iter().map(|id| (self.node(id), CERTIFICATE));
+        for (folder, certificate) in nodes.chain([(self.operator(), OPERATOR_CERTIFICATE)]) {
+            // A certificate is followed by that of its authority.
+            let Some(path) =
+                [AUTHORITY, certificate].iter().map(|file| folder.join(file)).find(|path| path.exists())
+            else {
+                continue;
+            };
+            anyhow::ensure!(
+                text::decode_pem(read(&path)?.as_bytes()).contains(authority),
+                "{} is of another authority than {}, whose certificates would be rejected: nothing was changed. Restore this \
+                 cluster's {AUTHORITY} and {AUTHORITY_KEY}",
+                shown(&path),
+                shown(&self.0.join(AUTHORITY))
+            );
+        }
+        Ok(())
+    }
+
+    /// Fails if a certificate or key is a symbolic link to something else. The account of a node could otherwise have root
+    /// overwrite any file.
+    pub(super) fn ensure_links_are_pairs(&self) -> anyhow::Result<()> {
+        let nodes =
+            self.nodes()?.into_iter().map(|id| [CERTIFICATE, KEY].map(|file| self.node(id).join(file)));
+        let operator = [OPERATOR_CERTIFICATE, OPERATOR_KEY].map(|file| self.operator().join(file));
+        for [certificate, key] in
+            nodes.chain([operator]).filter(|pair| pair.iter().any(|path| path.is_symlink()))
+        {
+            let pair = Certificate::from_pem(read(&certificate)?.as_bytes(), read(&key)?.as_bytes());
+            pair.with_context(|| {
+                format!(
+                    "{} and {}: a link is only followed to a valid pair",
+                    shown(&certificate),
+                    shown(&key)
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The cluster's keys. Fails unless all nodes have the same, so that none is lost when they are replaced.
+    pub(super) fn cluster_keys(&self) -> anyhow::Result<ClusterKeys> {
+        let paths = self.nodes()?.into_iter().map(|id| self.node(id).join(CLUSTER_KEY));
+        let mut paths = paths.filter(|path| path.exists());
+        let keys_in = |path: &Path| ClusterKeys::from_text(&read(path)?).with_context(|| shown(path));
+        let first = paths
+            .next()
+            .with_context(|| format!("{}: not the folder of a node with {CLUSTER_KEY}", shown(self.0)))?;
+        let keys = keys_in(&first)?;
+        for other in paths {
+            anyhow::ensure!(
+                keys_in(&other)?.to_text() == keys.to_text(),
+                "{} and {} differ: copy the current one to every node's folder",
+                shown(&first),
+                shown(&other)
+            );
+        }
+        Ok(keys)
     }
 
     /// Replaces the cluster's keys of every node.
     pub(super) fn replace_cluster_key(&self, text: &str) -> anyhow::Result<Vec<PathBuf>> {
         let replace = |id| {
             let path = self.node(id).join(CLUSTER_KEY);
-            secret::replace(&path, text, secret::PRIVATE)?;
+            secret::update(&path, text, secret::PRIVATE)?;
             Ok(path)
         };
         self.nodes()?.into_iter().map(replace).collect()
@@ -175,8 +229,8 @@ impl<'a> Handout<'a> {
 /// A node that reads the files in between finds that they do not match, keeps its current ones, and tries
 /// again later.
 fn replace(key: &Path, certificate: &Path, issued: &Issued) -> anyhow::Result<PathBuf> {
-    secret::replace(key, issued.key.trim_end(), secret::PRIVATE)?;
-    secret::replace(certificate, issued.certificate.trim_end(), secret::PUBLIC)?;
+    secret::update(key, issued.key.trim_end(), secret::PRIVATE)?;
+    secret::update(certificate, issued.certificate.trim_end(), secret::PUBLIC)?;
     Ok(certificate.to_owned())
 }
 
@@ -200,6 +254,5 @@ fn taken(path: &Path) -> anyhow::Error {
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
-    let bytes = read_file(path, LIMIT)?;
-    String::from_utf8(bytes).map_err(|_| anyhow::anyhow!("{}: not a text file", shown(path)))
+    Ok(text::decode_lossy(&read_file(path, LIMIT)?))
 }

@@ -3,6 +3,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 use veil_directory::{Quota, QuotaStatus};
+use veil_types::text::{self, quantity};
 
 use crate::cli::{ClusterArgs, block_on, say, say_json, terminal::print::Unprinted};
 
@@ -18,8 +19,10 @@ pub struct LimitsArgs {
 
 fn parse(text: &str) -> Result<(Quota, u64), String> {
     let (name, limit) = text.split_once('=').ok_or("expected QUOTA=LIMIT, such as images-per-user=5000")?;
-    let limit = limit.parse().map_err(|_| format!("{limit:?} is not a number"))?;
-    Ok((name.parse()?, limit))
+    let number = limit.parse().ok().or_else(|| quantity::whole(limit)).or_else(|| quantity::bytes(limit));
+    let number =
+        number.ok_or_else(|| format!("{limit:?} is not a number such as 5000, or a size such as 2GiB"))?;
+    Ok((text::keyword(name).replace('_', "-").parse()?, number))
 }
 
 pub(super) fn run(LimitsArgs { set, cluster }: &LimitsArgs) -> anyhow::Result<()> {

@@ -1,10 +1,13 @@
 //! `veil cluster`: creates and maintains the keys and certificates of a cluster.
 
+mod archive;
+mod backup;
 mod handout;
 mod joined;
 mod limits;
 mod recover;
 mod registration;
+mod restore;
 mod rotate;
 mod set_clock;
 
@@ -18,7 +21,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Fingerprint, PublicKey, Validity};
-use veil_env::Entropy;
+use veil_env::{Entropy, network::address};
 use veil_types::{Member, NodeId};
 
 use self::handout::Handout;
@@ -31,8 +34,28 @@ use super::terminal::{
 const CLIENT_PORT: u64 = 7101;
 const CLUSTER_PORT: u64 = 7201;
 
-/// Create and maintain the keys and certificates of a cluster.
+/// Create, maintain, back up and restore a cluster.
 #[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    #[command(flatten)]
+    Released(ClusterCommand),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
+}
+
+impl Command {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        match self {
+            Self::Released(command) => run(&command),
+            Self::Backup(args) => super::block_on(backup::run(args)),
+            Self::Restore(args) => super::block_on(restore::run(args)),
+        }
+    }
+}
+
+// Programs may match on this enum, so new commands go into `Command`.
+#[derive(Debug, Subcommand)]
+#[expect(missing_docs, reason = "a comment would replace the help of `veil cluster`")]
 pub enum ClusterCommand {
     /// Create a new cluster.
     ///
@@ -53,7 +76,7 @@ pub enum ClusterCommand {
     ///
     /// Creates new certificates and keys for all nodes and the operator in DIR, signed with DIR/ca.key. A
     /// node that runs from its folder there uses them within seconds, without a restart. For nodes on other
-    /// machines, copy node.pem and node.key.
+    /// machines, copy node.pem and node.key. The files keep their owner, mode and symbolic links.
     Renew(RenewArgs),
     /// Create the folder for an additional node.
     ///
@@ -114,8 +137,8 @@ pub struct InitArgs {
     #[arg(long, alias = "nodes", value_name = "N")]
     #[arg(default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=99))]
     size: u64,
-    /// The machines of the nodes instead: a name or IP address for each. They use ports 7101 and 7201.
-    #[arg(long = "host", value_name = "HOST", value_delimiter = ',', conflicts_with = "size")]
+    /// The machines of the nodes instead: a name or IP address for each, separated by commas. They use ports 7101 and 7201.
+    #[arg(long = "host", value_name = "HOST", conflicts_with = "size")]
     hosts: Vec<String>,
     #[command(flatten)]
     made: MadeArgs,
@@ -189,16 +212,7 @@ pub fn run(command: &ClusterCommand) -> anyhow::Result<()> {
 fn init(InitArgs { folder, size, hosts, made }: &InitArgs) -> anyhow::Result<()> {
     let addresses = match hosts.is_empty() {
         true => (1..=*size).map(NodeAddresses::on_loopback).collect::<Result<Vec<_>, _>>()?,
-        false => {
-            let hosts: Vec<_> =
-                hosts.iter().map(|host| host.trim()).filter(|host| !host.is_empty()).collect();
-            anyhow::ensure!(!hosts.is_empty(), "--host is empty: expected names or IP addresses");
-            let mut distinct = std::collections::BTreeSet::new();
-            let twice = hosts.iter().find(|host| !distinct.insert(**host));
-            anyhow::ensure!(twice.is_none(), "--host {} is given twice", twice.unwrap_or(&""));
-            let numbered = (1..).zip(hosts);
-            numbered.map(|(id, host)| NodeAddresses::on(id, host)).collect::<Result<Vec<_>, _>>()?
-        }
+        false => NodeAddresses::on_each(hosts)?,
     };
     let Made { fingerprint, public } = make(folder, &addresses, made.validity())?;
     let nodes: Vec<_> = addresses.iter().map(|node| folder.join(format!("n{}", node.member.id))).collect();
@@ -239,6 +253,7 @@ fn all_in_json(paths: &[PathBuf]) -> Vec<Value> {
 
 fn renew(RenewArgs { folder, made }: &RenewArgs) -> anyhow::Result<()> {
     let (authority, handout) = (read_authority(folder)?, Handout::at(folder));
+    handout.ensure_links_are_pairs()?;
     let nodes = handout.nodes()?;
     let mut renewed = Vec::new();
     for id in nodes {
@@ -261,11 +276,11 @@ fn add_node(AddNodeArgs { folder, id, host, made }: &AddNodeArgs) -> anyhow::Res
         None => NodeAddresses::on_loopback(*id),
     }?;
     let (authority, handout) = (read_authority(folder)?, Handout::at(folder));
-    let keys = handout.cluster_key()?;
+    let keys = handout.cluster_keys()?.to_text();
     let issued = issue(&authority, CertificateRole::Node(*id), made.validity())?;
     handout.ensure_free([*id], false)?;
     let authority = authority.to_pem().certificate;
-    let path = handout.make_node(&node.config(&[], *id), &issued, &authority, &keys)?;
+    let path = handout.make_node((*id, &node.config(&[], *id).text()), &issued, &authority, &keys)?;
     let Member { client, cluster, .. } = &node.member;
     let add = format!("veil member add {id} --client {client} --cluster {cluster}");
     let config = shown(&path.join("node.toml"));
@@ -300,7 +315,7 @@ fn make(folder: &Path, nodes: &[NodeAddresses], validity: Validity) -> anyhow::R
     for node in nodes {
         let issued = issue(&authority, CertificateRole::Node(node.member.id), validity)?;
         let config = node.config(&members, node.member.id);
-        handout.make_node(&config, &issued, &pem.certificate, &keys.to_text())?;
+        handout.make_node((config.id, &config.text()), &issued, &pem.certificate, &keys.to_text())?;
     }
     handout.make_operator(&issue(&authority, CertificateRole::Operator, validity)?, &pem.certificate)?;
     Ok(Made { fingerprint: Fingerprint::of(authority.certificate()), public: keys.public() })
@@ -316,8 +331,11 @@ fn issue(
 
 fn read_authority(folder: &Path) -> anyhow::Result<Authority> {
     let pem = Handout::at(folder).authority()?;
-    Authority::from_pem(&pem)
-        .with_context(|| format!("{} and {}", shown(&folder.join("ca.pem")), shown(&folder.join("ca.key"))))
+    let authority = Authority::from_pem(&pem).with_context(|| {
+        format!("{} and {}", shown(&folder.join("ca.pem")), shown(&folder.join("ca.key")))
+    })?;
+    Handout::at(folder).ensure_trusted(&authority.to_pem().certificate)?;
+    Ok(authority)
 }
 
 /// The addresses of a node.
@@ -341,10 +359,21 @@ impl NodeAddresses {
         })
     }
 
+    /// One node on each machine of `--host`.
+    fn on_each(lists: &[String]) -> anyhow::Result<Vec<Self>> {
+        let hosts: Vec<_> = lists.iter().flat_map(|list| address::entries(list)).collect();
+        anyhow::ensure!(!hosts.is_empty(), "--host is empty: expected names or IP addresses");
+        let mut distinct = std::collections::BTreeSet::new();
+        if let Some(twice) = hosts.iter().find(|host| !distinct.insert(host.to_ascii_lowercase())) {
+            anyhow::bail!("--host {twice} is given twice");
+        }
+        (1..).zip(&hosts).map(|(id, host)| Self::on(id, host)).collect()
+    }
+
     /// On a separate machine. Others use this host name; the node listens on all addresses.
     fn on(id: NodeId, host: &str) -> anyhow::Result<Self> {
         let usable = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-        let host = host.trim();
+        let host = &*veil_types::text::normal(host);
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
         anyhow::ensure!(
             !bare.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified()),

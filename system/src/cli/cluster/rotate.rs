@@ -109,7 +109,6 @@ pub(super) fn rewrap(RewrapArgs { cluster }: &RewrapArgs) -> anyhow::Result<()> 
 
 fn read(folder: &std::path::Path) -> anyhow::Result<(Handout<'_>, ClusterKeys)> {
     let handout = Handout::at(folder);
-    let text = handout.cluster_key()?;
-    let keys = ClusterKeys::from_text(&text).with_context(|| shown(folder))?;
+    let keys = handout.cluster_keys()?;
     Ok((handout, keys))
 }

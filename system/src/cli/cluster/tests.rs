@@ -143,3 +143,68 @@ fn keys_are_added_to_every_node_and_all_but_the_newest_can_be_dropped() {
     let keys = config(folder, 4).cluster_keys().unwrap();
     assert_eq!(keys.ring().numbers().collect::<Vec<_>>(), [2]);
 }
+
+#[test]
+fn renewed_files_keep_their_access_and_their_links() {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    make(folder.path(), &three(), day()).unwrap();
+    for name in ["node.key", "cluster.key"] {
+        fs::rename(at("n1").join(name), at(name)).unwrap();
+        fs::set_permissions(at(name), fs::Permissions::from_mode(0o640)).unwrap();
+        symlink(at(name), at("n1").join(name)).unwrap();
+    }
+    let renew = || renew(&RenewArgs { folder: folder.path().to_owned(), made: made_args() });
+    renew().unwrap();
+    rotate::add_key(&rotate::AddKeyArgs::of(folder.path())).unwrap();
+    for name in ["node.key", "cluster.key"] {
+        assert_eq!(
+            (at("n1").join(name).is_symlink(), test_support::mode(&at(name))),
+            (true, 0o640),
+            "{name}"
+        );
+    }
+    config(folder.path(), 1).tls.unwrap().load().unwrap();
+    assert_eq!(config(folder.path(), 1).cluster_keys().unwrap().ring().numbers().count(), 2);
+
+    fs::write(at("node.key"), "something else").unwrap();
+    assert!(renew().unwrap_err().to_string().contains("a link is only followed to a valid pair"));
+    assert_eq!(fs::read(at("node.key")).unwrap(), b"something else");
+}
+
+#[test]
+fn files_of_another_cluster_are_noticed_before_anything_is_changed() {
+    let [ours, theirs] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    for folder in [&ours, &theirs] {
+        make(folder.path(), &three(), day()).unwrap();
+    }
+    for file in ["ca.pem", "ca.key", "n3/cluster.key"] {
+        fs::copy(theirs.path().join(file), ours.path().join(file)).unwrap();
+    }
+    let read = || ["n1/node.pem", "n3/cluster.key"].map(|file| fs::read(ours.path().join(file)).unwrap());
+    let before = read();
+    let refused = renew(&RenewArgs { folder: ours.path().to_owned(), made: made_args() }).unwrap_err();
+    assert!(refused.to_string().contains("n1/ca.pem is of another authority"), "{refused}");
+    let refused = rotate::add_key(&rotate::AddKeyArgs::of(ours.path())).unwrap_err();
+    assert!(refused.to_string().contains("n3/cluster.key differ"), "{refused}");
+    assert_eq!(read(), before);
+}
+
+#[test]
+fn the_files_of_a_node_may_come_from_any_editor() {
+    let folder = tempfile::tempdir().unwrap();
+    let Made { fingerprint, public } = make(folder.path(), &three(), day()).unwrap();
+    let clean = config(folder.path(), 1);
+    for name in ["node.toml", "node.pem", "node.key", "ca.pem", "cluster.key"] {
+        let path = folder.path().join("n1").join(name);
+        let text = fs::read_to_string(&path).unwrap().replace('\n', "\r\n").replace('"', "\u{201d}");
+        let saved = format!("\u{feff}{}", text.trim_end());
+        fs::write(path, saved.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
+    }
+    assert_eq!(config(folder.path(), 1), clean);
+    assert_eq!(clean.cluster_keys().unwrap().public(), public);
+    assert_eq!(clean.tls.unwrap().load().unwrap().authority().fingerprint(), fingerprint);
+    renew(&RenewArgs { folder: folder.path().to_owned(), made: made_args() }).unwrap();
+}

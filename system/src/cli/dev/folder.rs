@@ -3,7 +3,10 @@
 use std::{
     fs::{self, DirBuilder, File, TryLockError},
     net::{Ipv4Addr, SocketAddr},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::{
+        fd::OwnedFd,
+        unix::fs::{DirBuilderExt, OpenOptionsExt},
+    },
     path::{Path, PathBuf},
 };
 
@@ -29,6 +32,24 @@ pub(super) struct DevFolder {
     thrown_away: Option<TempDir>,
     /// The lock prevents that the same nodes are started twice.
     _lock: File,
+    _ports: Vec<Reserved>,
+}
+
+/// A port that is bound but not listened on. A node can listen there, but the system gives it to nobody who asks for any
+/// free port or opens a connection.
+#[derive(Debug)]
+struct Reserved {
+    port: u16,
+    _socket: OwnedFd,
+}
+
+impl Reserved {
+    /// Reserves this port, or any free one for 0.
+    fn at(port: u16) -> std::io::Result<Self> {
+        let socket = bind(loopback(port), false)?;
+        let port = socket.local_addr()?.as_socket().map_or(port, |address| address.port());
+        Ok(Self { port, _socket: socket.into() })
+    }
 }
 
 impl DevFolder {
@@ -49,11 +70,11 @@ impl DevFolder {
         // The printed commands must work in every current directory.
         let folder = fs::canonicalize(&folder).with_context(|| shown(&folder))?;
         let lock = lock(&folder)?;
-        let members = match folder.join("ca.key").exists() {
-            true => find(&folder, port)?,
+        let (members, ports) = match folder.join("ca.key").exists() {
+            true => (find(&folder, port)?, Vec::new()),
             false => make(&folder, port)?,
         };
-        Ok(Self { folder, members, thrown_away, _lock: lock })
+        Ok(Self { folder, members, thrown_away, _lock: lock, _ports: ports })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -137,18 +158,21 @@ fn lock(folder: &Path) -> anyhow::Result<File> {
     }
 }
 
-fn make(folder: &Path, port: Option<u16>) -> anyhow::Result<Vec<Member>> {
+fn make(folder: &Path, port: Option<u16>) -> anyhow::Result<(Vec<Member>, Vec<Reserved>)> {
     let ports = match port {
         Some(base) => fixed_ports(base)?,
-        None => free_ports().context("no free port")?,
+        None => (0..2 * NODES).map(|_| Reserved::at(0)).collect::<Result<_, _>>().context("no free port")?,
     };
-    let at = |port: u16| format!("127.0.0.1:{port}");
-    let member =
-        |(id, [client, cluster]): (NodeId, [u16; 2])| Member { id, client: at(client), cluster: at(cluster) };
-    let members: Vec<_> = (1..).zip(ports).map(member).collect();
+    let at = |reserved: &Reserved| format!("127.0.0.1:{}", reserved.port);
+    let member = |(id, [client, cluster]): (NodeId, &[Reserved; 2])| Member {
+        id,
+        client: at(client),
+        cluster: at(cluster),
+    };
+    let members: Vec<_> = (1..).zip(ports.as_chunks().0).map(member).collect();
     photo::draw(&folder.join("photo.png"))?;
     cluster::make_on_this_machine(folder, &members)?;
-    Ok(members)
+    Ok((members, ports))
 }
 
 /// Reads an existing cluster. Its addresses are in the logs of the nodes and cannot be changed.
@@ -172,25 +196,9 @@ fn find(folder: &Path, port: Option<u16>) -> anyhow::Result<Vec<Member>> {
 }
 
 /// The client port and the cluster port of each node.
-fn fixed_ports(base: u16) -> anyhow::Result<Vec<[u16; 2]>> {
-    let ports: Vec<_> =
-        (base..).take(NODES as usize).map(|port| [port, port + CLUSTER_PORTS_ABOVE]).collect();
-    for port in ports.iter().flatten() {
-        bind(loopback(*port), false).with_context(|| format!("--port {base}: port {port}"))?;
-    }
-    Ok(ports)
-}
-
-/// Free ports. All sockets stay open until the last port is found, so that no port is found twice.
-fn free_ports() -> std::io::Result<Vec<[u16; 2]>> {
-    let mut held = Vec::new();
-    let mut free = || {
-        let socket = bind(loopback(0), false)?;
-        let port = socket.local_addr()?.as_socket().map_or(0, |address| address.port());
-        held.push(socket);
-        Ok::<_, std::io::Error>(port)
-    };
-    (0..NODES).map(|_| Ok([free()?, free()?])).collect()
+fn fixed_ports(base: u16) -> anyhow::Result<Vec<Reserved>> {
+    let ports = (base..).take(NODES as usize).flat_map(|port| [port, port + CLUSTER_PORTS_ABOVE]);
+    ports.map(|port| Reserved::at(port).with_context(|| format!("--port {base}: port {port}"))).collect()
 }
 
 fn loopback(port: u16) -> SocketAddr {
@@ -247,5 +255,15 @@ mod tests {
         let base = port - CLUSTER_PORTS_ABOVE;
         let error = format!("{:#}", fixed_ports(base).unwrap_err());
         assert!(error.starts_with(&format!("--port {base}: port {port}: ")), "{error}");
+    }
+
+    #[test]
+    fn the_ports_stay_reserved_for_the_nodes() {
+        let folder = DevFolder::prepare(None, None).unwrap();
+        for address in folder.members().iter().flat_map(|member| [&member.client, &member.cluster]) {
+            let address = address.parse().unwrap();
+            assert!(tokio::net::TcpSocket::new_v4().unwrap().bind(address).is_err(), "{address} is free");
+            bind(address, false).unwrap().listen(1).unwrap();
+        }
     }
 }

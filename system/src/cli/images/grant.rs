@@ -55,13 +55,13 @@ pub(crate) async fn run(args: GrantArgs) -> anyhow::Result<()> {
     let (image, owner) = (image_of(&me, &image, &me.user).await?, me.user.clone());
     let left = format!("{} of {image} left", count_of(views, "view"));
     if group {
-        let group: GroupName = viewer.parse()?;
+        let group = GroupName::typed(&viewer)?;
         let text = format!("group {group} has {left}");
         let json = json!({ "image": image.to_string(), "group": group.as_str(), "views_left": views });
         let grant = QueuedChange::GroupGrant(SetGroupGrant { owner, image, group, views });
         return submit(&me, &who.cluster, grant, text, json).await;
     }
-    let viewer: UserName = viewer.parse()?;
+    let viewer = UserName::typed(&viewer)?;
     let text = format!("{viewer} has {left}");
     let json = json!({ "image": image.to_string(), "viewer": viewer.as_str(), "views_left": views });
     let grant = QueuedChange::Grant(SetGrant { owner, image, viewer, views });

@@ -120,7 +120,7 @@ enum Answered {
 }
 
 fn parse_answer(text: &str) -> Result<Answered, String> {
-    match (text, text.parse()) {
+    match (veil_types::text::folded(text).as_str(), text.parse()) {
         ("refuse", _) => Ok(Answered::Refused),
         (_, Ok(views)) if views > 0 => Ok(Answered::Views(views)),
         _ => Err("expected a number of views from 1, or `refuse`".to_owned()),

@@ -78,8 +78,10 @@ pub(crate) fn granted<Name: FromStr<Err: Display>>(
 /// Parses a name and a number of views, which may be 0.
 pub(crate) fn given<Name: FromStr<Err: Display>>(text: &str, expected: &str) -> Result<(Name, u32), String> {
     let (name, views) = text.split_once('=').ok_or(expected)?;
-    let name = name.parse::<Name>().map_err(|e| e.to_string())?;
-    let views: u32 = views.parse().map_err(|_| format!("{views:?} is not a number of views"))?;
+    let name =
+        veil_types::text::normal(name).to_ascii_lowercase().parse::<Name>().map_err(|e| e.to_string())?;
+    let number = veil_types::text::quantity::whole(views).and_then(|views| u32::try_from(views).ok());
+    let views = number.ok_or_else(|| format!("{views:?} is not a number of views"))?;
     match views > MAX_VIEWS {
         true => Err(format!("{views} views, the limit is {MAX_VIEWS}")),
         false => Ok((name, views)),
@@ -256,9 +258,9 @@ mod tests {
 
     #[test]
     fn a_grant_is_a_name_and_a_number() {
-        assert_eq!(parse_grant("ben=3"), Ok(("ben".parse().unwrap(), 3)));
+        assert_eq!(parse_grant("Ben = 3"), Ok(("ben".parse().unwrap(), 3)));
         assert_eq!(parse_group_grant("family=10"), Ok(("family".parse().unwrap(), 10)));
-        for bad in ["ben", "=3", "ben=", "ben=-1", "ben=0", "ben=x", "Ben=3", "ben=1000001", "ben=4294967296"]
+        for bad in ["ben", "=3", "ben=", "ben=-1", "ben=0", "ben=x", "b n=3", "ben=1000001", "ben=4294967296"]
         {
             assert!(parse_grant(bad).is_err() && parse_group_grant(bad).is_err(), "{bad}");
         }

@@ -22,13 +22,14 @@ use crate::cli::{
 };
 
 /// Maximum size of a dump, bytes: 4 GiB.
-const DUMP_LIMIT: u64 = 4 << 30;
+pub(crate) const DUMP_LIMIT: u64 = 4 << 30;
 
 /// Back up the directory to a file, or restore it. For operators.
 ///
 /// The file contains all users, groups, images, grants, requests and inboxes as JSON, but no sessions: after
 /// a restore, everybody has to log in again. Content keys in it are encrypted with the cluster's
 /// key-encryption keys, so a new cluster needs the same cluster.key. Passwords are hashed.
+/// `veil cluster backup` keeps a dump together with the keys and the authority.
 #[derive(Debug, Args)]
 pub(crate) struct DirectoryArgs {
     #[command(subcommand)]
@@ -116,7 +117,13 @@ fn warn_if_torn(dumped: &Dumped) {
 
 async fn load(LoadArgs { file, resume, cluster }: LoadArgs) -> anyhow::Result<()> {
     let name = || shown(&file);
-    let backup = Backup::parse(&read_file(&file, DUMP_LIMIT)?).with_context(name)?;
+    let mut json = read_file(&file, DUMP_LIMIT)?;
+    // Only a dump that an editor or PowerShell has saved needs a second copy.
+    if !json.starts_with(b"{\"") {
+        json = veil_types::text::decode(&json).with_context(name)?.into_bytes();
+    }
+    let backup = Backup::parse(&json).with_context(name)?;
+    drop(json);
     let loaded = load_directory(&cluster.client()?, backup, resume, cluster.timeout).await;
     let Loaded { records, restored } = match loaded {
         Err(LoadError::NotEmpty { what }) => anyhow::bail!(

@@ -22,6 +22,11 @@ const ELECTION: Duration = Duration::from_secs(1);
 /// What the user can do.
 const REMEDY: &str = "is the cluster running, and are these its addresses (--nodes, VEIL_NODES)?";
 
+const NEW_AUTHORITY: &str = "if its operator has set the cluster up again, ask for a new invitation, and use \
+                             `veil join INVITATION NAME --replace`";
+
+/// Whether the cluster is one that was joined earlier, and not one that options or an invitation describe.
+pub(crate) static IS_JOINED: AtomicBool = AtomicBool::new(false);
 /// Whether the remedy was already printed.
 static IS_PRINTED: AtomicBool = AtomicBool::new(false);
 
@@ -63,6 +68,11 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
 
 /// What to add to the final error, unless it was already said.
 pub(crate) fn hint(error: &anyhow::Error) -> String {
+    if IS_JOINED.load(Ordering::Relaxed)
+        && format!("{error:#}").contains("from an authority with the fingerprint")
+    {
+        return format!("; {NEW_AUTHORITY}");
+    }
     let unreachable =
         error.chain().any(|cause| matches!(cause.downcast_ref(), Some(ClientError::Unreachable { .. })));
     match unreachable && !IS_PRINTED.load(Ordering::Relaxed) {

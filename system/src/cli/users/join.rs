@@ -42,6 +42,11 @@ pub(crate) struct JoinArgs {
     /// You have an account there already: log in, with your password.
     #[arg(long, conflicts_with = "no_password")]
     login: bool,
+    /// A cluster that you have joined was set up again, and has a new authority: trust that one from now on, and log in
+    /// with your key, or else your password. Only do this if its operator has told you so. The cluster is the one that
+    /// --as names, or else the one with an address of the invitation.
+    #[arg(long)]
+    replace: bool,
     /// Set no password: you can only log in with the key.
     #[arg(long, conflicts_with = "password_file")]
     no_password: bool,
@@ -58,13 +63,24 @@ pub(crate) struct JoinArgs {
 }
 
 pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
-    let JoinArgs { invitation, user, name, login, no_password, password, home, timeout, json } = args;
+    let JoinArgs { invitation, user, name, login, replace, no_password, password, home, timeout, json } =
+        args;
     let invitation: Invitation = match invitation.as_str() {
-        STANDARD => line()?.parse()?,
+        STANDARD => read_invitation()?,
         text => text.parse()?,
     };
     let clusters = home.home()?.clusters();
-    let joined = clusters.propose(&invitation, name)?;
+    let earlier = clusters.replaced_by(&invitation)?;
+    let joined = match replace {
+        true => {
+            let named = name.map(|name| clusters.find(Some(&name))).transpose()?.flatten();
+            let JoinedCluster { name, .. } = named.or_else(|| earlier.clone()).context(
+                "no cluster with another authority was joined at these addresses: name the one to replace with --as",
+            )?;
+            JoinedCluster { name, nodes: invitation.nodes.clone(), fingerprint: invitation.authority }
+        }
+        false => clusters.propose(&invitation, name)?,
+    };
     let user = match user {
         Some(user) => user,
         None => ask_for_name()?,
@@ -72,18 +88,27 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
     // The invitation defines the cluster, even if variables describe another one.
     let cluster = ClusterArgs { nodes: None, trust: TrustArgs::default(), home, joined: None, timeout, json };
     let device = cluster.device_of(Some(&joined))?;
-    let (done, key, session) = match login {
-        true => {
-            let credential = Credential::Password(password.read()?);
-            ("logged in", None, device.log_in(&user, &credential).await?)
-        }
-        false => {
+    let entering = async {
+        if !login && !replace {
             let password = if no_password { None } else { Some(password.read_new()?) };
             let Joined { key, session } = device.join(&user, password, invitation.token).await?;
-            ("registered and logged in", Some(key), session)
+            return anyhow::Ok(("registered and logged in", Some(key), session));
         }
+        let credential = match device.home.key(&user)? {
+            Some(key) if !login => Credential::Key(key),
+            _ => Credential::Password(password.read()?),
+        };
+        Ok(("logged in", None, device.log_in(&user, &credential).await?))
     };
-    let remembered = clusters.remember(&joined);
+    let (done, key, session) = entering.await.inspect_err(|_| {
+        if let Some(JoinedCluster { name, .. }) = earlier.filter(|_| !replace) {
+            complain(format_args!(
+                "cluster {name} was at these addresses, with another authority. If its operator has set it up again, \
+                 `veil join INVITATION {user} --replace` keeps your account"
+            ));
+        }
+    })?;
+    let remembered = if replace { clusters.replace(&joined) } else { clusters.remember(&joined) };
     remembered.with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
     let JoinedCluster { name, nodes, fingerprint } = joined;
     cluster.done(
@@ -100,12 +125,24 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
             "fingerprint": fingerprint.to_string(),
         }),
     )?;
-    if let Some(set) = VARIABLES.into_iter().find(|name| std::env::var_os(name).is_some()) {
+    if let Some(set) = VARIABLES.into_iter().find(|name| veil_env::arguments::is_on(name)) {
         complain(format_args!(
             "{set} is set, and other commands use the cluster that it describes: unset it first"
         ));
     }
     Ok(())
+}
+
+/// An invitation from standard input. A mail program may have broken it into several lines.
+fn read_invitation() -> anyhow::Result<Invitation> {
+    let (mut input, mut bytes) = (std::io::stdin().lock().take(LONGEST_LINE), Vec::new());
+    loop {
+        let count = input.read_until(b'\n', &mut bytes).context("standard input")?;
+        let read = veil_types::text::decode_lossy(&bytes).parse();
+        if read.is_ok() || count == 0 || input.get_ref().is_terminal() {
+            return Ok(read?);
+        }
+    }
 }
 
 /// A line from standard input.
@@ -123,5 +160,5 @@ fn ask_for_name() -> anyhow::Result<UserName> {
     // Standard output is reserved for the answer.
     let mut terminal = std::io::stderr();
     terminal.write_all(b"Your name in this cluster: ").and_then(|()| terminal.flush())?;
-    Ok(line()?.trim().parse()?)
+    Ok(UserName::typed(line()?.trim())?)
 }

@@ -2,6 +2,7 @@
 //! read, requests without an answer. No view, file or answer may be lost.
 
 mod away;
+mod backups;
 mod deprecated;
 mod examples;
 mod joining;
@@ -16,3 +17,4 @@ mod sharing_a_file;
 mod showing;
 mod stopping;
 mod titles;
+mod typed;

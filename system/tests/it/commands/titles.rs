@@ -29,6 +29,16 @@ fn every_command_about_an_image_takes_its_title() {
 }
 
 #[test]
+fn a_title_or_name_is_found_as_a_keyboard_types_it() {
+    let scene = Scene::new();
+    // As macOS names files.
+    std::fs::rename(scene.at("photo.png"), scene.at("Anna\u{2019}s cafe\u{301}.png")).unwrap();
+    scene.done(["seal", "Anna\u{2019}s cafe\u{301}.png", "--user", "Anna", "--for", "Ben=1"]);
+    scene.done(["grant", "anna's caf\u{e9}.png", "BEN", "5", "--user", "anna"]);
+    assert_eq!(scene.left(), 5);
+}
+
+#[test]
 fn a_request_goes_to_whom_it_names_or_nowhere() {
     let scene = Scene::new();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);

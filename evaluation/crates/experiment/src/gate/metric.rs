@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use loadgen_record::quantity::percent;
 use loadgen_scenario::{OperationKind, fault::FaultKind};
+use veil_types::text::{folded, quantity};
 
 /// The tightest limit of most metrics. A test on real machines cannot show smaller regressions.
 pub const MIN_LIMIT: f64 = 0.05;
@@ -180,8 +181,8 @@ impl Limits {
     pub fn parse(text: &str) -> Result<(Metric, f64), MetricError> {
         let no_limit = || MetricError::NoLimit(text.to_owned());
         let (name, limit) = text.split_once('=').ok_or_else(no_limit)?;
-        let metric: Metric = name.trim().parse()?;
-        let percent: f64 = limit.trim().trim_end_matches('%').trim().parse().map_err(|_| no_limit())?;
+        let metric: Metric = folded(name).replace(['(', ')'], "").parse()?;
+        let percent = quantity::number(limit.trim().trim_end_matches('%')).ok_or_else(no_limit)?;
         match (metric.least_limit()..=MAX_LIMIT).contains(&(percent / 100.0)) {
             true => Ok((metric, percent / 100.0)),
             false => Err(MetricError::Range { metric, percent }),

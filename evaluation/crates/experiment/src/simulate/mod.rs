@@ -44,7 +44,7 @@ pub struct SimulateArgs {
     #[arg(long, value_name = "A..B", default_value = "1..100", conflicts_with = "seed")]
     seeds: Seeds,
     /// Begin no further seed after this much real time, such as `3m`.
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = |text: &str| veil_types::text::quantity::duration(text).filter(|limit| *limit < Duration::MAX).ok_or("expected a time such as 30s"))]
     time_limit: Option<Duration>,
     /// Run all seeds, and count those that break an invariant. No run directory is kept.
     #[arg(long)]

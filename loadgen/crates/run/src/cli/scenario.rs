@@ -5,10 +5,11 @@ use std::{collections::BTreeSet, path::PathBuf};
 use clap::Args;
 use loadgen_console as console;
 use loadgen_scenario::{
-    Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    Stage,
+    Arrival, Driver, Edit, Experiment, Load, OperationKind, Origin, Scenario, ScenarioChange, ScenarioError,
+    ScenarioText, Stage,
 };
 use toml::{Table, Value};
+use veil_types::text::{folded, keyword, quantity};
 
 const HEADING: &str = "Change the scenario";
 /// What `veil` calls some operations, and their names in scenarios.
@@ -193,7 +194,8 @@ impl ScenarioArgs {
     /// The stages, if an option changes them, and the options that do.
     fn stages(&self, written: &Load) -> Option<(String, Edit)> {
         let was_closed = written.arrival == Arrival::Closed;
-        let is_closed = self.arrival.as_ref().map_or(was_closed, |arrival| arrival == Arrival::Closed.name());
+        let is_closed =
+            self.arrival.as_ref().map_or(was_closed, |arrival| folded(arrival) == Arrival::Closed.name());
         // Stages of a closed loop have no rate, and all others need one.
         let arrival = self.arrival.as_ref().filter(|_| is_closed != was_closed).cloned();
         let options = [
@@ -255,7 +257,7 @@ fn length(typed: &str) -> Value {
 }
 
 fn is_zero(typed: &str) -> bool {
-    typed == "0" || humantime::parse_duration(typed).is_ok_and(|length| length.is_zero())
+    typed == "0" || quantity::duration(typed).is_some_and(|length| length.is_zero())
 }
 
 /// A value as in a scenario file. If it is not valid TOML, such as 1s, it is a text.
@@ -266,7 +268,10 @@ fn value(typed: &str) -> Value {
 
 /// `100`, `100/s`, or `100..500`.
 fn range(typed: &str) -> Value {
-    let rate = |typed: &str| value(typed.strip_suffix("/s").unwrap_or(typed));
+    let rate = |typed: &str| {
+        let number = typed.strip_suffix("/s").unwrap_or(typed);
+        quantity::number(number).map_or_else(|| value(number), Value::Float)
+    };
     match typed.split_once("..") {
         Some((from, to)) => Value::Array(vec![rate(from), rate(to)]),
         None => rate(typed),
@@ -292,11 +297,13 @@ fn mix(typed: &str) -> Value {
 
 /// The operations of a mix with their weights; `None` for a part that has no weight.
 fn weights(typed: &str) -> impl Iterator<Item = Option<(&str, &str)>> {
-    typed.split(',').map(|part| {
+    typed.trim_end_matches([',', ' ']).split(',').map(|part| {
         let (typed, weight) = part.split_once('=')?;
         let typed = typed.trim();
-        let operation = ALIASES.iter().find(|(alias, _)| *alias == typed).map_or(typed, |&(_, name)| name);
-        Some((operation, weight.trim()))
+        let mut known = ALIASES.into_iter().chain(OperationKind::NAMES.map(|name| (name, name)));
+        let operation = known.find(|(alias, _)| *alias == keyword(typed)).map_or(typed, |(_, name)| name);
+        // Weights are relative, so percentages are weights.
+        Some((operation, weight.trim().trim_end_matches('%')))
     })
 }
 
@@ -317,7 +324,11 @@ pub(super) fn parse_set(typed: &str) -> Result<(String, String), String> {
 /// A fault on the command line, as typed and as a `[[fault]]`.
 fn parse_fault(typed: &str) -> Result<(String, Table), String> {
     const EXPECTED: &str = "expected what, whom and when, for instance kill:leader@10s+5s";
-    let mut parts = typed.split(',');
+    // A comma before a digit is part of a number.
+    let commas = typed.match_indices(',').map(|(at, _)| at);
+    let ends = commas.filter(|at| !typed[at + 1..].starts_with(|next: char| next.is_ascii_digit()));
+    let mut start = 0;
+    let mut parts = ends.chain([typed.len()]).map(|end| &typed[std::mem::replace(&mut start, end + 1)..end]);
     let (what, when) = parts.next().and_then(|first| first.split_once('@')).ok_or(EXPECTED)?;
     let (kind, target) = what.split_once(':').map_or((what, None), |(kind, target)| (kind, Some(target)));
     let (at, heal) = when.split_once('+').map_or((when, None), |(at, heal)| (at, Some(heal)));
@@ -335,7 +346,7 @@ fn parse_fault(typed: &str) -> Result<(String, Table), String> {
         let (key, text) = setting
             .split_once('=')
             .ok_or_else(|| format!("{setting:?} is not a setting; expected KEY=VALUE"))?;
-        if fault.insert(key.trim().to_owned(), value(text.trim())).is_some() {
+        if fault.insert(folded(key), value(text.trim())).is_some() {
             return Err(format!("{} is given twice", key.trim()));
         }
     }
@@ -347,7 +358,7 @@ mod tests {
     use std::time::Duration;
 
     use clap::Parser;
-    use loadgen_scenario::{OperationKind, Target, fault::FaultKind};
+    use loadgen_scenario::{Target, fault::FaultKind};
 
     use super::*;
 
@@ -480,6 +491,18 @@ mod tests {
         let said = scenario(&[file]).unwrap_err();
         assert!(said.contains("stands for 18 runs"), "{said}");
         assert!(scenario(&[file, "--once"]).is_ok());
+    }
+
+    #[test]
+    fn options_take_everyday_spellings_and_defaults_follow_the_system() {
+        let typed =
+            "--rate 0,5k..1,000/s --mix View=60%,seal=40%, --fault Link:All@1,5s,Loss=0,5%,rate=8Mbps";
+        let clean = "--rate 500..1000 --mix view=60,seal=40 --fault link:all@1500ms,loss=0.005,rate=1MB/s";
+        let [typed, clean] = [typed, clean].map(|line| scenario(&Vec::from_iter(line.split(' '))).unwrap());
+        assert_eq!(typed, clean);
+        assert_eq!(scenario(&["--system", "MariaDB"]).unwrap().cluster.nodes, 1);
+        let refused = scenario(&["leader-kill", "--duration", "5s"]).unwrap_err();
+        assert!(refused.contains("(set in leader-kill)"), "{refused}");
     }
 
     #[test]

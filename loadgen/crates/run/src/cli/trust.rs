@@ -37,7 +37,9 @@ impl TrustArgs {
             return match elsewhere {
                 None => Ok(NodeAccess::plain()),
                 Some(address) => {
-                    anyhow::bail!("--plain is only for loopback addresses, and {address} is not one")
+                    anyhow::bail!(
+                        "--plain (VEIL_PLAIN) is only for loopback addresses, and {address} is not one"
+                    )
                 }
             };
         }
@@ -67,5 +69,5 @@ fn authority(file: &Path) -> anyhow::Result<Security> {
 }
 
 fn read(file: &Path) -> anyhow::Result<String> {
-    std::fs::read_to_string(file).with_context(|| file.display().to_string())
+    veil_env::files::text::read_pem(file, 1 << 20).with_context(|| file.display().to_string())
 }

@@ -2,8 +2,11 @@
 
 use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 
-use bytesize::ByteSize;
 use toml::{Spanned, de::DeValue};
+use veil_types::text::{
+    keyword,
+    quantity::{self, BadRate},
+};
 
 use super::{Invalid, Keys, Section, Source, one_of};
 
@@ -116,13 +119,17 @@ impl<'a> Item<'a> {
     /// A whole number in a range.
     pub fn integer(&self, range: RangeInclusive<u64>) -> Result<u64, Invalid> {
         let expected = format!("a whole number from {} to {}", range.start(), range.end());
-        let DeValue::Integer(digits) = self.value.get_ref() else {
-            return Err(self.wrong_type(expected));
+        let (number, written) = match self.value.get_ref() {
+            DeValue::Integer(digits) => {
+                (u64::from_str_radix(digits.as_str(), digits.radix()).ok(), digits.to_string())
+            }
+            DeValue::String(text) => {
+                (Some(quantity::whole(text).ok_or_else(|| self.wrong_type(&expected))?), text.to_string())
+            }
+            _ => return Err(self.wrong_type(expected)),
         };
-        match u64::from_str_radix(digits.as_str(), digits.radix()) {
-            Ok(number) if range.contains(&number) => Ok(number),
-            _ => Err(self.invalid(format_args!("{digits} is out of range"), expected)),
-        }
+        let number = number.filter(|number| range.contains(number));
+        number.ok_or_else(|| self.invalid(format_args!("{written} is out of range"), expected))
     }
 
     /// One of some whole numbers.
@@ -147,8 +154,14 @@ impl<'a> Item<'a> {
             DeValue::Float(digits) => Ok(digits.as_str().parse().unwrap_or(f64::NAN)),
             DeValue::Integer(digits) => Ok(i128::from_str_radix(digits.as_str(), digits.radix())
                 .map_or(f64::INFINITY, |number| number as f64)),
+            DeValue::String(text) => quantity::number(text).ok_or_else(|| self.wrong_type(expected)),
             _ => Err(self.wrong_type(expected)),
         }
+    }
+
+    /// A number, or a percentage such as `"5%"`.
+    pub fn share(&self, expected: impl Display) -> Result<f64, Invalid> {
+        self.value.get_ref().as_str().and_then(quantity::share).map_or_else(|| self.number(expected), Ok)
     }
 
     /// A duration: a string with a unit. At most [`MAX_DURATION`].
@@ -174,29 +187,35 @@ impl<'a> Item<'a> {
 
     /// A size: a string with a unit. At least one byte.
     pub fn bytes(&self) -> Result<u64, Invalid> {
-        self.number_of_bytes("", SIZE)
+        self.number_of_bytes("", SIZE, |text| quantity::bytes(text).ok_or(BadRate::Other))
     }
 
-    /// A rate: a size and `/s`. At least one byte a second.
+    /// A rate in bytes or bits. At least one byte a second.
     pub fn bytes_a_second(&self) -> Result<u64, Invalid> {
-        self.number_of_bytes("/s", RATE)
+        self.number_of_bytes("/s", RATE, quantity::bytes_per_second)
     }
 
-    fn number_of_bytes(&self, ending: &str, expected: &str) -> Result<u64, Invalid> {
+    fn number_of_bytes(
+        &self,
+        ending: &str,
+        expected: &str,
+        read: fn(&str) -> Result<u64, BadRate>,
+    ) -> Result<u64, Invalid> {
         if let DeValue::Integer(_) | DeValue::Float(_) = self.value.get_ref() {
             return Err(self.invalid("has no unit", expected));
         }
         let text = self.string(expected)?;
-        let size = text.strip_suffix(ending).filter(|size| size.ends_with(['B', 'b']));
-        let bytes = size.and_then(|size| size.parse::<ByteSize>().ok()).map(|size| size.as_u64());
-        match bytes {
-            Some(0) => Err(self.invalid("is zero", format_args!("at least \"1B{ending}\""))),
-            Some(bytes) if bytes > MAX_BYTES => {
+        match read(text) {
+            Ok(0) => Err(self.invalid("is zero", format_args!("at least \"1B{ending}\""))),
+            Ok(bytes) if bytes > MAX_BYTES => {
                 Err(self
                     .invalid(format_args!("{text} is too large"), format_args!("at most \"1PiB{ending}\"")))
             }
-            Some(bytes) => Ok(bytes),
-            None => Err(self.invalid(format_args!("\"{text}\" is not possible"), expected)),
+            Ok(bytes) => Ok(bytes),
+            Err(BadRate::BitsOrBytes(clear)) => {
+                Err(self.invalid(format_args!("\"{text}\" may mean bits or bytes"), clear))
+            }
+            Err(BadRate::Other) => Err(self.invalid(format_args!("\"{text}\" is not possible"), expected)),
         }
     }
 
@@ -205,7 +224,7 @@ impl<'a> Item<'a> {
         let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
         let expected = one_of(&names);
         let text = self.string(&expected)?;
-        if let Some((_, value)) = known.iter().find(|(name, _)| *name == text) {
+        if let Some((_, value)) = known.iter().find(|(name, _)| keyword(name) == keyword(text)) {
             return Ok(*value);
         }
         let wrong = if later.contains(&text) {
@@ -222,5 +241,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     if !text.trim().is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.' || c == ' ') {
         return Err(format!("\"{text}\" has no unit"));
     }
-    humantime::parse_duration(text).map_err(|_| format!("\"{text}\" is not a duration"))
+    quantity::duration(text)
+        .filter(|length| *length < Duration::MAX)
+        .ok_or_else(|| format!("\"{text}\" is not a duration"))
 }

@@ -1,6 +1,7 @@
 //! A TOML file as a tree of values. Each value knows its key and its line, so that errors can name both.
 
 mod item;
+mod spelling;
 mod write;
 
 use std::{borrow::Cow, fmt::Display};
@@ -41,6 +42,9 @@ impl<'a> Source<'a> {
             let at = e.span().map_or(0, |span| span.start);
             // The parser's message has several lines. Join them.
             let wrong = e.message().split_whitespace().collect::<Vec<_>>().join(" ");
+            if let Some(instead) = spelling::instead(self.text, at) {
+                return self.invalid(at, "syntax", "this value is not TOML", instead);
+            }
             match wrong.split_once(", expected ") {
                 Some((wrong, expected)) => self.invalid(at, "syntax", wrong, expected),
                 None if wrong == "duplicate key" => self.invalid(at, "syntax", wrong, "each key once"),
@@ -105,7 +109,7 @@ impl<'a> Section<'a> {
         let wrong = if keys.later.contains(&name) {
             Cow::from("not supported yet")
         } else {
-            match nearest(name, keys.known) {
+            match nearest(&veil_types::text::folded(name), keys.known) {
                 Some(near) => Cow::from(format!("unknown key, perhaps {near} was meant")),
                 None => Cow::from("unknown key"),
             }

@@ -1,5 +1,7 @@
 //! Reads the type of a fault with its settings, and its target.
 
+use veil_types::text::folded;
+
 use crate::{
     Cluster, Database, Load, System, Target,
     custom::NEEDS_STATUS,
@@ -64,12 +66,12 @@ pub(crate) fn target(
         )),
     };
     if !cluster.names_leader()
-        && section.get("when").is_some_and(|item| item.string("").is_ok_and(|when| when != "due"))
+        && section.get("when").is_some_and(|item| item.string("").is_ok_and(|when| folded(when) != "due"))
     {
         return Err(section.invalid("when", "waits for a leader, and none is known", NEEDS_STATUS));
     }
     let Some(item) = section.get("target") else { return leader() };
-    if item.is_string() && item.string("")? == "peer" {
+    if item.is_string() && folded(item.string("")?) == "peer" {
         return peer(&item, kind, load);
     }
     let (nodes, servers) = (cluster.nodes, cluster.store.as_ref().map_or(0, Database::servers));
@@ -92,7 +94,7 @@ pub(crate) fn target(
     let listed: Vec<_> =
         known.iter().map(Target::to_string).chain(names('n', nodes)).chain(names('d', servers)).collect();
     let expected = format!("one of {}", listed.join(", "));
-    let text = item.string(&expected)?;
+    let text = &*folded(item.string(&expected)?);
     let mut databases = (1..=servers).map(|server| Target::Database(server.into()));
     if let Some(server) = databases.find(|server| server.to_string() == text) {
         return suits_database(&item, kind, servers).map(|()| server);

@@ -33,7 +33,7 @@ pub(crate) fn standard(load: &Section, model: Model) -> Result<Mix, Invalid> {
 
 fn named(item: &Item) -> Result<Mix, Invalid> {
     let expected = format!("\"{EVERYTHING}\", or a table with {}", one_of(MIX.known));
-    match item.string(&expected)? {
+    match &*veil_types::text::folded(item.string(&expected)?) {
         EVERYTHING => Ok(OperationKind::ALL.map(|kind| (kind, kind.weight_in_everything())).into()),
         other => Err(item.invalid(format_args!("\"{other}\" is unknown"), expected)),
     }

@@ -2,6 +2,7 @@
 
 mod bad_files;
 mod round_trip;
+mod spellings;
 
 use std::{fs, path::Path, time::Duration};
 
@@ -383,7 +384,7 @@ fn a_file_that_cannot_be_read_is_named() {
     let path = folder.path().join("long.toml");
     fs::write(&path, "#".repeat((1 << 20) + 1)).unwrap();
     let error = Scenario::load(&path).unwrap_err().to_string();
-    assert!(error.ends_with("larger than 1048576 bytes"), "{error}");
+    assert!(error.ends_with("larger than the limit of 1048576 bytes"), "{error}");
 }
 
 #[test]

@@ -178,7 +178,7 @@ pub struct OneGroup {
 }
 
 pub async fn group(State(app): State<Arc<App>>, Json(asked): Json<OneGroup>) -> Result<Json<Value>, Problem> {
-    let group = asked.group.parse::<GroupName>().map_err(Problem::bad)?;
+    let group = GroupName::typed(&asked.group).map_err(Problem::bad)?;
     app.change(move |me| change_group(me, group, asked.what)).await
 }
 
@@ -287,7 +287,7 @@ pub struct OneUser {
 }
 
 pub async fn block(State(app): State<Arc<App>>, Json(asked): Json<OneUser>) -> Result<Json<Value>, Problem> {
-    let user = asked.user.parse::<UserName>().map_err(Problem::bad)?;
+    let user = UserName::typed(&asked.user).map_err(Problem::bad)?;
     app.change(move |me| change_block(me, user, asked.what)).await
 }
 

@@ -16,8 +16,8 @@ pub enum Whom {
 impl Whom {
     pub fn parse(text: &str) -> Result<Self, Problem> {
         match text.trim().strip_prefix('@') {
-            Some(group) => group.parse().map(Self::Group).map_err(Problem::bad),
-            None => text.trim().parse().map(Self::User).map_err(Problem::bad),
+            Some(group) => GroupName::typed(group).map(Self::Group).map_err(Problem::bad),
+            None => UserName::typed(text).map(Self::User).map_err(Problem::bad),
         }
     }
 }

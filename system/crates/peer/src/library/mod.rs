@@ -239,12 +239,15 @@ impl Library {
         let id = named.parse().ok();
         // Without the folder, there are none.
         let names = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.file_name());
-        let is_meant = |image: ImageId, name: &str| id == Some(image) || file_name(image, named) == name;
-        let meant = |name: OsString| {
-            let name = name.to_str()?;
-            image_in(name).filter(|image| is_meant(*image, name))
+        let names = names.filter_map(|name| name.into_string().ok());
+        let files: Vec<_> = names.filter_map(|name| Some((image_in(&name)?, name))).collect();
+        let meant = |form: fn(&str) -> String| -> Vec<ImageId> {
+            let is_meant = |image, name| id == Some(image) || form(&file_name(image, named)) == form(name);
+            files.iter().filter(|(image, name)| is_meant(*image, name)).map(|(image, _)| *image).collect()
         };
-        names.filter_map(meant).collect()
+        Some(meant(str::to_owned))
+            .filter(|exact| !exact.is_empty())
+            .unwrap_or_else(|| meant(veil_types::text::folded))
     }
 
     /// The images that were not fetched completely, with the sizes of their files, bytes.

@@ -4,7 +4,6 @@ use std::{
     collections::HashMap,
     fs::{self, Metadata},
     io,
-    os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -49,7 +48,7 @@ pub fn list(folder: &Path) -> io::Result<Vec<Found>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.file_name().as_bytes().starts_with(b".") {
+        if veil_env::files::is_clutter(&entry.file_name()) {
             continue;
         }
         // It may be gone already.

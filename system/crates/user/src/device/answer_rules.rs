@@ -102,7 +102,7 @@ impl Home {
         let rules = checked(Ok(rules), &path)?;
         let text = toml::to_string(&rules)
             .map_err(|error| UserError::BadRules { path: path.clone(), reason: error.to_string() })?;
-        secret::replace(&path, &format!("{HEADER}{}", text.trim_end()), secret::PRIVATE)?;
+        secret::update(&path, &format!("{HEADER}{}", text.trim_end()), secret::PRIVATE)?;
         Ok(rules)
     }
 }

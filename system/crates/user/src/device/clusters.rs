@@ -199,6 +199,33 @@ impl JoinedClusters {
         })
     }
 
+    /// The joined cluster that the cluster of an invitation may have replaced: one with another authority at one of its
+    /// addresses.
+    ///
+    /// # Errors
+    /// If the file is malformed or cannot be read.
+    pub fn replaced_by(&self, invitation: &Invitation) -> Result<Option<JoinedCluster>, ClustersError> {
+        let is_named = |node: &String| invitation.nodes.iter().any(|named| named.eq_ignore_ascii_case(node));
+        let mut others =
+            self.read()?.clusters.into_iter().filter(|known| known.fingerprint != invitation.authority);
+        Ok(others.rfind(|known| known.nodes.iter().any(is_named)))
+    }
+
+    /// Gives the cluster of this name another authority and other nodes, and makes it the current one. Its users keep their
+    /// keys and libraries.
+    ///
+    /// # Errors
+    /// If there is no cluster of this name, or a file cannot be changed.
+    pub fn replace(&self, joined: &JoinedCluster) -> Result<(), ClustersError> {
+        self.change(|content| {
+            let known = content.clusters.iter_mut().find(|cluster| cluster.name == joined.name);
+            known.ok_or_else(|| ClustersError::Unknown { name: joined.name.clone() })?.clone_from(joined);
+            content.current = Some(joined.name.clone());
+            let path = self.home.of_cluster(&joined.name).folder().join(AUTHORITY);
+            Ok(secret::replace(&path, &joined.fingerprint.to_string(), secret::PRIVATE)?)
+        })
+    }
+
     fn read(&self) -> Result<Content, ClustersError> {
         self.home.check_version()?;
         let Some(content) = toml_text::read::<Content>(&self.path, CLUSTERS_FORMAT)? else {
@@ -232,7 +259,7 @@ impl JoinedClusters {
             path: self.path.clone(),
             reason: error.to_string(),
         })?;
-        Ok(secret::replace(&self.path, &format!("{HEADER}{}", text.trim_end()), secret::PRIVATE)?)
+        Ok(secret::update(&self.path, &format!("{HEADER}{}", text.trim_end()), secret::PRIVATE)?)
     }
 }
 

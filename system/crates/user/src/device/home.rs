@@ -12,9 +12,9 @@ use directories::ProjectDirs;
 use veil_crypto::identity::{KeyPair, SessionToken};
 use veil_env::{
     Entropy,
-    files::{FileError, check_folder_version, secret},
+    files::{FileError, check_folder_version, resolve, secret},
 };
-use veil_types::UserName;
+use veil_types::{UserName, text};
 
 use super::known_nodes::KnownFile;
 use crate::{HOME_FORMAT, OnProgress, UserError};
@@ -186,9 +186,18 @@ impl Home {
         self.check_version()?;
         let path = self.file(user, "library");
         let default = || self.0.join("library").join(user.as_str());
-        // The file ends with a line break. The path may contain others.
-        match fs::read_to_string(&path) {
-            Ok(text) => Ok(PathBuf::from(text.strip_suffix('\n').unwrap_or(&text))),
+        // The file ends with a line break. The path may contain others, unless an editor has added them.
+        let folder = |bytes: Vec<u8>| {
+            let decoded = text::decode(&bytes)?;
+            let written = Path::new(decoded.trim_end_matches('\n'));
+            let exact =
+                str::from_utf8(&bytes).ok().and_then(|text| text.strip_suffix('\n')).map(PathBuf::from);
+            exact
+                .filter(|exact| exact.is_absolute() && exact.is_dir())
+                .map_or_else(|| resolve(Path::new(""), written), Ok)
+        };
+        match fs::read(&path).and_then(folder) {
+            Ok(folder) => Ok(folder),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(default()),
             Err(error) => Err(FileError::at(&path)(error).into()),
         }
@@ -200,7 +209,7 @@ impl Home {
         let path = self.file(user, "library");
         let folder = std::path::absolute(folder).map_err(FileError::at(folder))?;
         let text = folder.to_str().ok_or_else(|| UserError::PathNotText { path: folder.clone() })?;
-        Ok(secret::replace(&path, text, secret::PRIVATE)?)
+        Ok(secret::update(&path, text, secret::PRIVATE)?)
     }
 
     /// The file that a user's peer locks while it runs.

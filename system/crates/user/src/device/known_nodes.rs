@@ -3,24 +3,24 @@
 
 use std::{
     collections::BTreeSet,
-    fs::{self, DirBuilder, File},
-    io::{ErrorKind, Read, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    fs::{self, DirBuilder},
+    io::ErrorKind,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
 use parking_lot::Mutex;
 use veil_crypto::identity::Fingerprint;
 use veil_env::{
-    files::{check_folder_version, folder_of},
+    files::{check_folder_version, folder_of, secret, text},
     os_error::{plain, with_causes},
 };
-use veil_types::shown;
+use veil_types::{shown, text::normal};
 use veil_wire::tls::{KnownNodes, Untrusted};
 
 use crate::{HOME_FORMAT, OnProgress, Progress};
 
-/// Maximum number of bytes that are read.
+/// Maximum size of the file, bytes.
 const LIMIT: u64 = 1 << 20;
 
 /// The file with known nodes.
@@ -50,21 +50,25 @@ impl KnownFile {
     /// If the file cannot be read.
     pub fn authority_of(&self, nodes: &[String]) -> Result<Option<Fingerprint>, Untrusted> {
         let lines = self.lines()?;
-        Ok(lines.into_iter().find(|(_, known, _)| nodes.contains(known)).map(|(_, _, authority)| authority))
+        Ok(lines
+            .into_iter()
+            .find(|(_, known, _)| nodes.iter().any(|node| node.eq_ignore_ascii_case(known)))
+            .map(|(_, _, authority)| authority))
     }
 
     fn lines(&self) -> Result<Vec<Line>, Untrusted> {
         let checked = check_folder_version(folder_of(&self.path), HOME_FORMAT);
         checked.map_err(|error| Untrusted::Changed(with_causes(&error)))?;
-        let mut text = String::new();
-        let read = File::open(&self.path).and_then(|file| file.take(LIMIT).read_to_string(&mut text));
-        match read {
+        let text = match text::read_ascii(&self.path, LIMIT) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(self.unusable(&error)),
-            _ => {}
-        }
-        let meant = text.lines().enumerate().map(|(at, line)| (at + 1, line.trim()));
+            read => read.unwrap_or_default(),
+        };
+        let meant = text
+            .lines()
+            .enumerate()
+            .map(|(at, line)| (at + 1, normal(line.split('#').next().unwrap_or_default())));
         meant
-            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+            .filter(|(_, line)| !line.is_empty())
             .map(|(number, line)| match line.split_once(char::is_whitespace) {
                 Some((address, fingerprint)) => match fingerprint.trim().parse() {
                     Ok(fingerprint) => Ok((number, address.to_owned(), fingerprint)),
@@ -86,15 +90,12 @@ impl KnownFile {
     fn append(&self, address: &str, authority: Fingerprint) -> std::io::Result<()> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let mut file = File::options().create(true).append(true).mode(0o600).open(&self.path)?;
-        // A single write, so that lines of concurrent programs do not mix.
-        file.write_all(format!("{address} {authority}\n").as_bytes())?;
-        file.sync_all()
+        text::append_line(&self.path, &format!("{address} {authority}"), secret::PRIVATE, LIMIT)
     }
 
     /// Whether the file contains this address. Fails if it has another fingerprint there.
     fn known(&self, address: &str, authority: Fingerprint) -> Result<bool, Untrusted> {
-        match self.lines()?.into_iter().find(|(_, known, _)| known == address) {
+        match self.lines()?.into_iter().find(|(_, known, _)| known.eq_ignore_ascii_case(address)) {
             None => Ok(false),
             Some((_, _, known)) if known == authority => Ok(true),
             Some((number, _, known)) => Err(Untrusted::Changed(format!(
@@ -205,5 +206,18 @@ mod tests {
         fs::write(&path, "n1:7101 abcd\n").unwrap();
         let wrong = KnownFile::at(path, silent()).check("n1:7101", ours).unwrap_err().to_string();
         assert!(wrong.contains("line 1: not a fingerprint"), "{wrong}");
+    }
+
+    #[test]
+    fn a_file_that_an_editor_has_saved_is_read_and_continued() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, authority) = (folder.path().join("known_nodes"), Fingerprint::from_bytes([1; 32]));
+        let saved = format!("\u{feff}# Home\r\nN1.example:7101\u{a0}{authority} # the first");
+        fs::write(&path, saved.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).unwrap();
+        let known = KnownFile::at(path, OnProgress::new(drop));
+        assert!(known.check("n1.example:7101", Fingerprint::from_bytes([2; 32])).is_err());
+        known.remember("n2.example:7101", authority).unwrap();
+        let addresses: Vec<_> = known.lines().unwrap().into_iter().map(|(_, address, _)| address).collect();
+        assert_eq!(addresses, ["N1.example:7101", "n2.example:7101"]);
     }
 }

@@ -1,13 +1,9 @@
 //! Reads the text files that users may edit.
 
-use std::{
-    fs::File,
-    io::{ErrorKind, Read as _},
-    path::Path,
-};
+use std::{io::ErrorKind, path::Path};
 
 use serde::{Deserialize, de::DeserializeOwned};
-use veil_env::FileError;
+use veil_env::{FileError, files::text::read_toml};
 use veil_types::StoredFormat;
 
 /// Maximum size of such a file, bytes.
@@ -23,14 +19,13 @@ pub(crate) fn read<T: DeserializeOwned>(
     struct Head {
         version: u32,
     }
-    let mut text = String::new();
-    match File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_string(&mut text)) {
+    let text = match read_toml(path, MAX_BYTES) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+            return Ok(Some(Err(format!("it has more than {MAX_BYTES} bytes"))));
+        }
         read => read.map_err(FileError::at(path))?,
     };
-    if text.len() as u64 > MAX_BYTES {
-        return Ok(Some(Err(format!("it has more than {MAX_BYTES} bytes"))));
-    }
     // The rest of a newer file may have unknown keys.
     if let Ok(Err(other)) = toml::from_str(&text).map(|Head { version }| format.check(version)) {
         return Ok(Some(Err(other.to_string())));

@@ -132,3 +132,15 @@ proptest! {
         let _ = text_of(&[&[VERSION], &bytes[..]].concat()).parse::<Invitation>();
     }
 }
+
+#[test]
+fn an_invitation_is_read_as_it_was_pasted() {
+    let nodes = vec!["n1.example:7101".to_owned()];
+    let invitation = Invitation { nodes, authority: Fingerprint::from_bytes([1; 32]), token: None };
+    let text = invitation.to_text().unwrap();
+    let (first, second) = text.split_at(40);
+    for pasted in [format!("\u{feff}\u{201c}{text}\u{201d}."), format!("> {first}\r\n> \u{200b}{second}\r\n")]
+    {
+        assert_eq!(pasted.parse().as_ref(), Ok(&invitation), "{pasted:?}");
+    }
+}

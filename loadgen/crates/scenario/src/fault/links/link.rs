@@ -147,7 +147,7 @@ struct Portion<'a>(&'a mut f64);
 impl Setting for Portion<'_> {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
         const EXPECTED: &str = "a share from 0 to 1";
-        match item.number(EXPECTED)? {
+        match item.share(EXPECTED)? {
             share if (0.0..=1.0).contains(&share) => *self.0 = share,
             share => return Err(item.invalid(format_args!("{share} is not possible"), EXPECTED)),
         }

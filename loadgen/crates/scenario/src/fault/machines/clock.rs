@@ -86,7 +86,7 @@ impl Default for Speed {
 impl Setting for Speed {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
         const EXPECTED: &str = "how fast the clock runs, from 0.1 to 10";
-        match item.number(EXPECTED)? {
+        match item.share(EXPECTED)? {
             speed if (0.1..=10.0).contains(&speed) => *self = Self(speed),
             speed => return Err(item.invalid(format_args!("{speed} is not possible"), EXPECTED)),
         }

@@ -67,7 +67,7 @@ impl Default for Share {
 impl Setting for Share {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
         let expected = format!("a share of one processor from {} to 1", Self::LEAST);
-        match item.number(&expected)? {
+        match item.share(&expected)? {
             share if (Self::LEAST..=1.0).contains(&share) => *self = Self(share),
             share => return Err(item.invalid(format_args!("{share} is not possible"), expected)),
         }

@@ -1,0 +1,128 @@
+//! `veil cluster backup`: writes everything that users depend on to one file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::Args;
+use serde_json::json;
+use veil_client::Client;
+use veil_config::NodeConfig;
+use veil_directory::Backup;
+use veil_env::{
+    files::{Readers, text::read_toml},
+    network::{Tcp, address::AddressList},
+};
+use veil_user::dump_directory;
+
+use super::{
+    archive::Archive,
+    handout::{AUTHORITY, CONFIG, Handout, OPERATOR},
+    read_authority,
+};
+use crate::cli::{
+    Form, TrustArgs,
+    args::{duration, session::HomeArgs},
+    complain,
+    terminal::{
+        escape::{in_json, shown},
+        output::{ForceArgs, Output},
+        unreachable,
+    },
+};
+
+/// How often the directory is read if it changes meanwhile.
+const ATTEMPTS: usize = 3;
+
+/// Back up a running cluster to one file.
+///
+/// The file has the directory, the cluster's keys, its authority and the nodes' settings, and is checked before it is
+/// written. Whoever has it can open every image and act as the cluster: keep it as safe as ca.key.
+#[derive(Debug, Args)]
+pub(crate) struct BackupArgs {
+    /// The folder made by `veil cluster init`.
+    #[arg(value_name = "DIR")]
+    folder: PathBuf,
+    /// Where to write the backup, a tar archive that only you can read; - for standard output.
+    #[arg(short, long, value_name = "FILE")]
+    output: PathBuf,
+    #[command(flatten)]
+    force: ForceArgs,
+    /// Addresses of nodes, separated by commas. The default is the members in the nodes' node.toml in DIR.
+    #[arg(long, value_name = "HOST:PORT")]
+    nodes: Option<AddressList>,
+    /// How long to keep trying each request: seconds, or a time such as 10s, 500ms or 2m.
+    #[arg(long, value_parser = duration::parse, default_value = "10s", value_name = "TIME")]
+    timeout: Duration,
+    /// Print JSON, for scripts.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
+    let BackupArgs { folder, output, force, nodes, timeout, json } = args;
+    let handout = Handout::at(&folder);
+    let (authority, keys) = (read_authority(&folder)?.to_pem(), handout.cluster_keys()?);
+    let (mut configs, mut founders) = (BTreeMap::new(), BTreeSet::new());
+    for id in handout.nodes()? {
+        let path = handout.node(id).join(CONFIG);
+        if path.exists() {
+            founders.extend(NodeConfig::load(&path)?.members.into_iter().map(|member| member.client));
+            configs.insert(id, read_toml(&path, u64::MAX).with_context(|| shown(&path))?);
+        }
+    }
+    let nodes = nodes.map_or_else(|| Vec::from_iter(founders), AddressList::into_vec);
+    anyhow::ensure!(!nodes.is_empty(), "no {CONFIG} in {} lists members: use --nodes", shown(&folder));
+    let mut output = Output::prepare(&output, force.existing(), Readers::Owner, 0)?;
+
+    let (ca, operator) = (Some(folder.join(AUTHORITY)), Some(folder.join(OPERATOR)));
+    let trust = TrustArgs { ca, operator, ..TrustArgs::default() };
+    let network = trust.network(Arc::new(Tcp::default()), &nodes, &HomeArgs::default())?;
+    let client = Client::new(network, nodes, 1)?;
+    unreachable::tell(&client, timeout, None);
+    let roles = client.operator().members().timeout(timeout).await?;
+    let members: Vec<_> = roles.into_iter().filter(|role| role.voter).map(|role| role.member).collect();
+    configs.retain(|id, _| members.iter().any(|member| member.id == *id));
+    let mut archive = Archive { authority, keys, members, configs, dump: Vec::new() };
+    let (users, images, consistent) = dump(&client, &mut archive, timeout).await?;
+
+    archive.write(&mut output).with_context(|| format!("{} cannot be written", output.name()))?;
+    let text = format!("{users} users, {images} images, the keys and the authority are in {}", output.name());
+    let report =
+        json!({ "file": in_json(output.path()), "users": users, "images": images, "consistent": consistent });
+    let stream = output.beside();
+    output.finish()?;
+    if !consistent {
+        complain(
+            "the directory was changed while it was read: the backup can be restored, but is not of one moment",
+        );
+    }
+    Ok(Form::json_if(json).say_done(stream, text, &report)?)
+}
+
+/// Reads the directory until its records fit together. Returns the numbers of users and images, and whether nothing has
+/// changed meanwhile.
+async fn dump(
+    client: &Client,
+    archive: &mut Archive,
+    timeout: Duration,
+) -> anyhow::Result<(usize, usize, bool)> {
+    let mut attempt = 1;
+    loop {
+        archive.dump.clear();
+        let dumped = dump_directory(client, &mut archive.dump, timeout).await?;
+        let directory = archive.directory()?;
+        let found = (directory.users.len(), directory.images.len(), dumped.consistent);
+        match Backup::rehearse(&directory.into_portions()) {
+            Ok(()) => return Ok(found),
+            Err(_) if !dumped.consistent && attempt < ATTEMPTS => attempt += 1,
+            Err(refusal) => {
+                return Err(refusal).context("the records do not fit together: try again with less traffic");
+            }
+        }
+    }
+}

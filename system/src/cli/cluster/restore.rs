@@ -1,0 +1,178 @@
+//! `veil cluster restore`: makes the folder of a cluster from a backup.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io::{self, BufReader},
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::Context;
+use clap::Args;
+use futures_util::future::join_all;
+use serde_json::json;
+use toml::Table;
+use veil_client::Client;
+use veil_config::NodeConfig;
+use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
+use veil_directory::Backup;
+use veil_env::{
+    Entropy,
+    disk::Folder,
+    files::{folder_of, interrupt::Unfinished, secret},
+    network::{Pipes, loopback::is_loopback},
+    system_clock,
+};
+use veil_node::{Environment, Node, SharedKeys};
+use veil_types::Member;
+use veil_user::load_directory;
+
+use super::{
+    MadeArgs, NodeAddresses, all_in_json,
+    archive::{Archive, DUMP},
+    handout::{CONFIG, Handout},
+    issue, say_made,
+};
+use crate::cli::terminal::{escape::shown, output::STANDARD};
+
+/// Time limit for each step of loading the directory.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The keys of `node.toml` that describe the restored folder. All others are kept.
+const RESTORED: [&str; 6] = ["id", "data", "cluster_key", "bootstrap", "tls", "member"];
+
+/// Make the folder of a cluster from a backup, with all users and images.
+///
+/// Creates DIR as `veil cluster init` does, but with the old authority, keys and addresses, and with the directory in
+/// each node's data folder. Start all nodes from there; users then log in again. Never start the old nodes again.
+#[derive(Debug, Args)]
+pub(crate) struct RestoreArgs {
+    /// The backup; - for standard input.
+    file: PathBuf,
+    /// The folder for all files. It must be new or empty.
+    #[arg(value_name = "DIR")]
+    folder: PathBuf,
+    /// Other machines for the nodes, as for `veil cluster init`. Users then join again, with a new invitation.
+    #[arg(long = "host", value_name = "HOST")]
+    hosts: Vec<String>,
+    #[command(flatten)]
+    made: MadeArgs,
+}
+
+pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) -> anyhow::Result<()> {
+    let archive = match file.as_os_str() == STANDARD {
+        true => Archive::read(io::stdin().lock()),
+        false => File::open(&file).map_err(Into::into).and_then(|file| Archive::read(BufReader::new(file))),
+    };
+    let archive = archive.with_context(|| shown(&file))?;
+    let directory = archive.directory().with_context(|| shown(&file))?;
+    let (users, images) = (directory.users.len(), directory.images.len());
+    let nodes = match hosts.is_empty() {
+        true => archive.members.iter().map(at_its_address).collect(),
+        false => NodeAddresses::on_each(&hosts)?,
+    };
+    let is_free = fs::read_dir(&folder).map_or(!folder.exists(), |mut entries| entries.next().is_none());
+    anyhow::ensure!(is_free, "{} already exists, and is not empty: name a new folder", shown(&folder));
+
+    // Nodes that were started from half a folder would be an empty cluster, in which anybody could take any name.
+    let target = fs::canonicalize(&folder).or_else(|_| std::path::absolute(&folder))?;
+    let unfinished = folder_of(&target).join(format!(".veil-restore-{}", std::process::id()));
+    let create = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let (listed, ()) = Unfinished::make(&unfinished, create).with_context(|| shown(&folder))?;
+    let restoring = async {
+        let configs = write_files(&unfinished, &archive, &nodes, hosts.is_empty(), made.validity())?;
+        let has_store = configs.iter().any(|config| config.store.is_some());
+        match has_store {
+            true => secret::replace(&unfinished.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?,
+            false => load(configs, &archive.keys, directory).await?,
+        }
+        listed.finish(|| fs::rename(&unfinished, &target)).with_context(|| shown(&folder))?;
+        File::open(folder_of(&target))?.sync_all()?;
+        anyhow::Ok(has_store)
+    };
+    let has_store = restoring.await.inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))?;
+
+    let folders: Vec<_> = nodes.iter().map(|node| Handout::at(&folder).node(node.member.id)).collect();
+    let mut text = format!("{users} users and {images} images are in {}; start all nodes:", shown(&folder));
+    for node in &folders {
+        text += &format!("\n  veil node --config {}", shown(&node.join(CONFIG)));
+    }
+    if has_store {
+        let (dump, operator) = (shown(&folder.join(DUMP)), shown(&folder.join("operator")));
+        text += &format!(
+            "\nthe database of `store` has to be empty; then:\n  veil directory load {dump} --operator {operator}"
+        );
+    }
+    let report =
+        json!({ "users": users, "images": images, "nodes": all_in_json(&folders), "loaded": !has_store });
+    say_made(&made, text, &report)
+}
+
+fn at_its_address(member: &Member) -> NodeAddresses {
+    let listen = match (is_loopback(&member.client), member.client.starts_with('[')) {
+        (true, false) => "127.0.0.1",
+        (true, true) => "[::1]",
+        (false, false) => "0.0.0.0",
+        (false, true) => "[::]",
+    };
+    NodeAddresses { member: member.clone(), listen }
+}
+
+/// Writes what `veil cluster init` writes, and returns the configurations of the nodes.
+fn write_files(
+    folder: &Path,
+    archive: &Archive,
+    nodes: &[NodeAddresses],
+    has_same_addresses: bool,
+    validity: Validity,
+) -> anyhow::Result<Vec<NodeConfig>> {
+    let (handout, authority) = (Handout::at(folder), Authority::from_pem(&archive.authority)?);
+    let certificate = &archive.authority.certificate;
+    handout.make_authority(&archive.authority)?;
+    handout.make_operator(&issue(&authority, CertificateRole::Operator, validity)?, certificate)?;
+    let members: Vec<_> = nodes.iter().map(|node| node.member.clone()).collect();
+    let write = |node: &NodeAddresses| {
+        let id = node.member.id;
+        let mut config: Table = node.config(&members, id).text().parse()?;
+        if let Some(earlier) = archive.configs.get(&id).or(archive.configs.values().next()) {
+            let keeps_addresses = has_same_addresses && archive.configs.contains_key(&id);
+            let is_kept = |key: &str| {
+                !RESTORED.contains(&key) && (keeps_addresses || !["listen", "route"].contains(&key))
+            };
+            config.extend(earlier.parse::<Table>()?.into_iter().filter(|(key, _)| is_kept(key)));
+        }
+        let issued = issue(&authority, CertificateRole::Node(id), validity)?;
+        let folder =
+            handout.make_node((id, &config.to_string()), &issued, certificate, &archive.keys.to_text())?;
+        Ok(NodeConfig::load(&folder.join(CONFIG))?)
+    };
+    nodes.iter().map(write).collect()
+}
+
+/// Runs the nodes in this process, connected by pipes instead of the network, until the directory is in their folders.
+async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: Backup) -> anyhow::Result<()> {
+    let network = Arc::new(Pipes::default());
+    let mut nodes = Vec::new();
+    for config in configs {
+        let member =
+            config.members.iter().find(|member| member.id == config.id).context("a node is no member")?;
+        let environment = Environment {
+            cluster: network.clone(),
+            clients: network.clone(),
+            http: network.clone(),
+            disk: Arc::new(Folder::create(&config.data)?.of(config.id)?),
+            clock: system_clock(),
+            entropy: Arc::new(Entropy::from_system()),
+            keys: SharedKeys::new(keys.clone()),
+            raft_runtime: tokio::runtime::Handle::current(),
+        };
+        let (bootstrap, members) = (config.bootstrap, config.members.clone());
+        let config = NodeConfig { bootstrap, members, plain: true, ..NodeConfig::of(member) };
+        nodes.push(Node::start(config, environment).await?);
+    }
+    let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
+    let loaded = load_directory(&client, directory, false, TIMEOUT).await;
+    join_all(nodes.into_iter().map(Node::stop)).await;
+    Ok(loaded.map(drop)?)
+}

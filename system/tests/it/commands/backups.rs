@@ -1,0 +1,89 @@
+//! The procedures of docs/operating/operations.md for backups, as they are written there.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use super::scene::{Ended, VEIL};
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operating/operations.md");
+
+/// The commands under a heading of the page.
+fn documented(heading: &str) -> String {
+    let page = fs::read_to_string(PAGE).unwrap();
+    let section = page.split("\n## ").find(|section| section.starts_with(&format!("{heading}\n"))).unwrap();
+    section.split("```sh\n").skip(1).map(|block| block.split("```").next().unwrap()).collect()
+}
+
+/// Runs a script beside a cluster in the folder `cluster`. Cy has joined it, has nothing but a key, and has shared a photo
+/// with dora. `stop` ends the nodes, and `init DIR` makes another cluster at their addresses.
+fn with_a_cluster(script: &str) -> Ended {
+    let port: u16 = test_support::ports::reserve().parse().unwrap();
+    let moved = (0..3).map(|n| format!("s/:710{0}/:{1}/; s/:720{0}/:{2}/;", n + 1, port + n, port + 100 + n));
+    let moved: String = moved.collect();
+    let script = format!(
+        r#"set -eu
+        stop() {{ kill $(jobs -p); wait; }}
+        trap 'test -z "$(jobs -p)" || stop' EXIT
+        init() {{ veil cluster init "$1" && sed -i '{moved}' "$1"/n?/node.toml; }}
+        start() {{ for n in 1 2 3; do veil node --config "$1/n$n/node.toml" & done; }}
+        as_operator() {{ veil "${{@:2}}" --nodes 127.0.0.1:{port} --ca "$1/ca.pem" --home operator --timeout 60s; }}
+        invitation() {{ as_operator "$1" invite --json | grep -o 'veil1[a-z0-9]*'; }}
+        cy() {{ veil "$@" --home cy --timeout 60s; }}
+        init cluster
+        printf '[sealing]\nthreads = 1\n' >> cluster/n2/node.toml
+        start cluster
+        as_operator cluster register dora --no-password
+        cy join "$(invitation cluster)" cy --no-password
+        cy seal photo.png --for dora=2
+        {script}"#
+    );
+    let folder = tempfile::tempdir().unwrap();
+    image::RgbImage::new(64, 48).save(folder.path().join("photo.png")).unwrap();
+    let path = format!("{}:{}", Path::new(VEIL).parent().unwrap().display(), std::env::var("PATH").unwrap());
+    let mut bash = Command::new("bash");
+    bash.args(["-c", &script]).env_clear().env("PATH", path).current_dir(&folder).stdin(Stdio::null());
+    let ended = Ended::of(bash.output().unwrap());
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+    ended
+}
+
+#[test]
+fn after_a_restore_users_log_in_with_their_keys_and_open_their_images() {
+    let ended = with_a_cluster(&format!(
+        "{}{}{}stop; rm -r cluster\n{}
+        cy login cy
+        as_operator cluster login dora
+        as_operator cluster view photo.sealed.png -o opened.png
+        cmp photo.png opened.png
+        grep -q 'threads = 1' cluster/n2/node.toml
+        veil cluster restore backup.tar cluster || echo refused",
+        documented("Renew certificates"),
+        "veil cluster add-key cluster\n",
+        documented("Back up a cluster"),
+        documented("Restore a cluster"),
+    ));
+    assert!(ended.out.contains("2 users and 1 images are in cluster"), "{ended:?}");
+    assert!(ended.out.ends_with("refused\n") && ended.err.contains("cluster already exists"), "{ended:?}");
+}
+
+#[test]
+fn users_follow_a_cluster_to_a_new_authority_only_if_they_say_so() {
+    let ended = with_a_cluster(
+        r#"as_operator cluster directory dump -o dump.json --operator cluster/operator
+        stop; init new
+        for n in 1 2 3; do cp cluster/n1/cluster.key new/n$n/; done
+        start new
+        as_operator new directory load dump.json --operator new/operator
+        as_operator new login dora
+        veil login cy --home cy --timeout 2s && exit 1
+        cy join "$(invitation new)" cy --no-password && exit 1
+        cy join "$(invitation new)" cy --replace
+        cy list"#,
+    );
+    assert!(ended.err.contains("`veil join INVITATION NAME --replace`"), "{ended:?}");
+    assert!(ended.err.contains("`veil join INVITATION cy --replace` keeps your account"), "{ended:?}");
+    assert!(ended.out.lines().last().unwrap().contains("photo.png"), "{ended:?}");
+}
