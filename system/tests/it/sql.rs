@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::Arc,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use tokio::{net::TcpStream, time::Instant};
@@ -15,7 +15,7 @@ use veil::{
     alarm::Alarm,
     client::Client,
     env::{Entropy, disk::Memory, network::Pipes, system_clock},
-    identity::{ClusterKeys, KeyPair},
+    identity::{Authority, CertificateRole, ClusterKeys, KeyPair, Validity},
     node::{Environment, LimitsConfig, Node, NodeConfig, RaftConfig, SealingConfig, SharedKeys},
     types::{Member, NodeId},
 };
@@ -44,6 +44,19 @@ impl MariaDb {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let folder = tempfile::tempdir().unwrap();
         let mut server = Self { program: program.to_owned(), folder, port, process: None };
+        let now = SystemTime::now();
+        let authority = Entropy::from_system().draw(|random| Authority::generate(random, now)).unwrap();
+        let validity = Validity { from: now, length: Duration::from_secs(3600) };
+        let own = Entropy::from_system()
+            .draw(|random| authority.issue(CertificateRole::Node(1), random, validity))
+            .unwrap();
+        for (name, pem) in [
+            ("ca.pem", authority.to_pem().certificate),
+            ("server.pem", own.certificate),
+            ("server.key", own.key),
+        ] {
+            std::fs::write(server.folder.path().join(name), pem).unwrap();
+        }
         // It makes its files, and ends with its input.
         assert!(server.command(&["--bootstrap"]).status().unwrap().success());
         server.start().await;
@@ -66,7 +79,14 @@ impl MariaDb {
     async fn start(&mut self) {
         let port = format!("--port={}", self.port);
         let own = ["--bind-address=127.0.0.1", "--socket=server.sock", "--skip-name-resolve", &port];
-        self.process = Some(self.command(&own).spawn().unwrap());
+        // As a strict operator sets it up.
+        let strict = [
+            "--ssl-cert=server.pem",
+            "--ssl-key=server.key",
+            "--require-secure-transport",
+            "--wait-timeout=1",
+        ];
+        self.process = Some(self.command(&own).args(strict).spawn().unwrap());
         while TcpStream::connect(("127.0.0.1", self.port)).await.is_err() {
             let ended = self.process.as_mut().unwrap().try_wait().unwrap();
             assert_eq!(ended, None, "{}", std::fs::read_to_string(self.folder.path().join("log")).unwrap());
@@ -102,7 +122,12 @@ struct Cluster {
 
 impl Cluster {
     async fn start(server: &MariaDb) -> Self {
-        let store = format!("mysql://root@127.0.0.1:{}/veil", server.port);
+        let (port, authority) = (server.port, server.folder.path().join("ca.pem"));
+        // This name needs quotes.
+        let store = format!(
+            "mysql://root@127.0.0.1:{port}/2026?ssl_ca={}&verify_identity=false",
+            authority.display()
+        );
         let keys = Entropy::from_system().draw(ClusterKeys::generate);
         let mut cluster = Self { network: Pipes::default(), nodes: BTreeMap::new(), keys, store };
         for id in 1..=3 {

@@ -93,7 +93,7 @@ impl Database {
     /// Galera: one is used, and the others are spares. Does not connect.
     ///
     /// # Errors
-    /// If the address is not like this, or a host is not on loopback.
+    /// If the address is not like this, or a host is neither on loopback nor verified by TLS.
     pub fn at(url: &str) -> Result<Self, DatabaseError> {
         Ok(Self { servers: Servers::at(url)? })
     }
@@ -104,7 +104,7 @@ impl Database {
     /// If the server refuses or does not answer.
     pub async fn remove(&self) -> Result<(), Error> {
         let attempt = self.servers.attempt();
-        let statement = format!("DROP DATABASE IF EXISTS {}", self.servers.name);
+        let statement = format!("DROP DATABASE IF EXISTS `{}`", self.servers.name);
         let removed = async { attempt.without_name().await?.query_drop(statement).await }.await;
         attempt.end(removed)
     }
@@ -189,8 +189,8 @@ impl Store for Database {
             let (attempt, name) = (self.servers.attempt(), &self.servers.name);
             let founding = async {
                 let mut connection = attempt.without_name().await?;
-                connection.query_drop(format!("CREATE DATABASE IF NOT EXISTS {name}")).await?;
-                connection.query_drop(format!("USE {name}")).await?;
+                connection.query_drop(format!("CREATE DATABASE IF NOT EXISTS `{name}`")).await?;
+                connection.query_drop(format!("USE `{name}`")).await?;
                 connection.query_drop(VERSION_TABLE).await?;
                 connection.exec_drop(SET_VERSION, (SQL_FORMAT.written,)).await?;
                 for statement in SCHEMA {

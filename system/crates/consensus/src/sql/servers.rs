@@ -2,14 +2,21 @@
 //!
 //! All connections go to the same server until it fails or does not answer. Then they go to the next one.
 
+use std::time::Duration;
+
 use mysql_async::{Conn, Error, Opts, OptsBuilder, ServerError, prelude::Queryable as _};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use veil_config::database::DatabaseError;
 
 /// Empty unless the server replicates with Galera.
 const IS_GALERA: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'";
 /// Before each statement, a server of Galera applies what the others have committed. With dirty reads, it would not.
 const SYNC_WAIT: &str = "SET wsrep_sync_wait = 7, wsrep_dirty_reads = OFF";
+
+/// A connection that was idle for longer is not used again: a proxy or firewall may have closed it, and the failure would
+/// count against the server.
+const MAX_IDLE: Duration = Duration::from_secs(30);
 
 // Error codes of the server.
 pub(super) const NO_DATABASE: u16 = 1049;
@@ -22,7 +29,7 @@ pub(super) const CONFLICTS: [u16; 3] = [1020, 1205, 1213];
 pub(super) struct Servers {
     /// At least one.
     all: Vec<Opts>,
-    /// The name of the database. It needs no quotes.
+    /// The name of the database. It has no backtick.
     pub(super) name: String,
     pool: Mutex<Pool>,
 }
@@ -31,8 +38,8 @@ pub(super) struct Servers {
 struct Pool {
     /// How often a server was given up.
     turn: usize,
-    /// Idle connections to the server whose turn it is.
-    idle: Vec<Conn>,
+    /// Idle connections to the server whose turn it is, and since when they are.
+    idle: Vec<(Conn, Instant)>,
 }
 
 /// The use of a server. If it is dropped without an answer, as after a timeout, that server is given up.
@@ -60,9 +67,10 @@ impl Attempt<'_> {
     pub(super) async fn connection(&self) -> Result<Conn, Error> {
         let idle = {
             let mut pool = self.servers.pool.lock();
+            pool.idle.retain(|(_, since)| since.elapsed() < MAX_IDLE);
             if pool.turn == self.turn { pool.idle.pop() } else { None }
         };
-        if let Some(connection) = idle {
+        if let Some((connection, _)) = idle {
             return Ok(connection);
         }
         let mut connection = self.without_name().await?;
@@ -91,7 +99,7 @@ impl Attempt<'_> {
     pub(super) fn give_back(&self, connection: Conn) {
         let mut pool = self.servers.pool.lock();
         if pool.turn == self.turn {
-            pool.idle.push(connection);
+            pool.idle.push((connection, Instant::now()));
         }
     }
 
