@@ -10,8 +10,8 @@ spec:
   completionMode: Indexed
   completions: 3
   parallelism: 3
-  # A run that failed is a result, not something to try again.
-  backoffLimit: 0
+  # A run that failed is a result, not something to try again, and no reason to end the other pods.
+  backoffLimitPerIndex: 0
   template:
     metadata:
       labels: { app: veil-load }

@@ -1,14 +1,37 @@
 # Tests a pull request, and compares it with the version that it is based on. Copy this file to .github/workflows/.
 # docs/testing/regression.md explains the comparison.
 name: regression
-on: pull_request
+on:
+  pull_request:
+  push:
+    branches: [main]
 permissions:
   contents: read
 concurrency:
   group: regression-${{ github.ref }}
   cancel-in-progress: true
 jobs:
+  # A pull request can read the caches of its base branch, but not those of other pull requests.
+  cache:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup update stable
+      - uses: actions/cache@v4
+        with:
+          path: target/regress
+          key: regress-${{ github.sha }}
+          restore-keys: regress-
+      - name: Build the base of later pull requests
+        run: |
+          # The executables of earlier commits would pile up.
+          rm -f target/regress/*/loadgen
+          cargo run --release -p evaluation -- regress build HEAD
+
   tests:
+    if: github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
@@ -41,6 +64,7 @@ jobs:
 
   # On a machine of its own: tests beside it would disturb what it measures.
   comparison:
+    if: github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
@@ -48,7 +72,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: rustup update stable
-      - uses: actions/cache@v4
+      - uses: actions/cache/restore@v4
         with:
           path: target/regress
           key: regress-${{ github.event.pull_request.base.sha }}

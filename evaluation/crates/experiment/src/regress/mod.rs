@@ -61,6 +61,17 @@ enum RegressCommand {
     ///
     /// `regress --calibration FILE` then refuses limits below it, and allows as much where no limit is given.
     Calibrate(CalibrateArgs),
+    /// Build a commit into target/regress as a comparison does, and print the executable.
+    ///
+    /// CI does this on the main branch, to fill the cache from which pull requests start.
+    Build {
+        /// The commit.
+        #[arg(value_name = "REF")]
+        commit: String,
+        /// Build what a comparison with the simulated driver takes.
+        #[arg(long)]
+        simulated: bool,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -176,6 +187,11 @@ struct CalibrateArgs {
 pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
     match args.command {
         Some(RegressCommand::Calibrate(args)) => calibrate(&args),
+        Some(RegressCommand::Build { commit, simulated }) => {
+            let program = Source::Commit(build::commit(&commit)?).program(simulated)?;
+            console::print(&format!("{}\n", program.display()))?;
+            Ok(ExitCode::SUCCESS)
+        }
         None => gate(&args.gate),
     }
 }
