@@ -22,5 +22,5 @@ mod recognise;
 pub use cover::Cover;
 pub use error::StegoError;
 pub use format::{Format, FormatError};
-pub use raster::{MAX_PIXELS, Raster};
+pub use raster::{MAX_CARRIER_PIXELS, MAX_PIXELS, Raster};
 pub use recognise::recognise;

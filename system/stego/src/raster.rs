@@ -2,11 +2,15 @@
 
 use std::{io::Cursor, ops::Range};
 
+use image::{DynamicImage, RgbImage, metadata::Orientation};
+
 use super::StegoError;
 
-/// The most pixels of a cover or sealed image: 4096 x 4096, or any other shape of that area. Its 48 MiB
-/// of channels hide 24 MiB at the highest density, more than the largest original.
+/// The most pixels of a cover: 4096 x 4096, or any other shape of that area.
 pub const MAX_PIXELS: u64 = 1 << 24;
+/// The most pixels of a cover that was enlarged to carry something: 6144 x 6144. It hides 54 MiB at the highest density,
+/// more than the largest original.
+pub const MAX_CARRIER_PIXELS: u64 = 6_144 * 6_144;
 
 /// A picture of at most [`MAX_PIXELS`] pixels as rows of R, G, B bytes, top row first, without padding.
 #[derive(Clone, PartialEq, Eq)]
@@ -20,19 +24,14 @@ pub struct Raster {
 /// of its channels.
 ///
 /// # Errors
-/// [`StegoError::BadField`] for a side of zero, [`StegoError::TooLarge`] above [`MAX_PIXELS`].
-pub(super) fn checked_channels(width: u32, height: u32) -> Result<usize, StegoError> {
+/// [`StegoError::BadField`] for a side of zero, [`StegoError::TooLarge`] above `limit`.
+pub(super) fn checked_channels(width: u32, height: u32, limit: u64) -> Result<usize, StegoError> {
     let pixels = u64::from(width) * u64::from(height);
     if pixels == 0 {
         return Err(StegoError::BadField { field: "picture area", value: 0, expected: "at least one pixel" });
     }
-    if pixels > MAX_PIXELS {
-        return Err(StegoError::TooLarge {
-            field: "picture area",
-            value: pixels,
-            limit: MAX_PIXELS,
-            unit: "pixels",
-        });
+    if pixels > limit {
+        return Err(StegoError::TooLarge { field: "picture area", value: pixels, limit, unit: "pixels" });
     }
     Ok(pixels as usize * 3)
 }
@@ -44,7 +43,12 @@ impl Raster {
     /// [`StegoError::BadField`] when a side is zero or the number of channels does not match;
     /// [`StegoError::TooLarge`] above [`MAX_PIXELS`].
     pub fn new(width: u32, height: u32, channels: Vec<u8>) -> Result<Self, StegoError> {
-        if checked_channels(width, height)? != channels.len() {
+        Self::within(width, height, channels, MAX_PIXELS)
+    }
+
+    /// Like [`Self::new`], with another limit.
+    pub(super) fn within(width: u32, height: u32, channels: Vec<u8>, limit: u64) -> Result<Self, StegoError> {
+        if checked_channels(width, height, limit)? != channels.len() {
             return Err(StegoError::BadField {
                 field: "channels",
                 value: channels.len() as u64,
@@ -90,6 +94,7 @@ impl Raster {
     /// # Errors
     /// [`StegoError::BadField`] for a side of zero, [`StegoError::TooLarge`] above [`MAX_PIXELS`].
     pub fn resized(&self, width: u32, height: u32) -> Result<Self, StegoError> {
+        checked_channels(width, height, MAX_PIXELS)?;
         let mut resizer = Resizer::new(self, width, height)?;
         let mut channels = Vec::with_capacity(width as usize * height as usize * 3);
         for row in 0..height {
@@ -126,18 +131,28 @@ impl Raster {
         mosaic
     }
 
-    /// Decodes a JPEG file. The dimensions are checked before room is made for them.
+    /// Decodes a JPEG file, upright. The dimensions are checked before room is made for them.
     ///
     /// # Errors
     /// If the file is damaged, or has more pixels than [`MAX_PIXELS`].
     pub(super) fn decode_jpeg(file: &[u8]) -> Result<Self, StegoError> {
-        use image::{DynamicImage, ImageDecoder, codecs::jpeg::JpegDecoder};
+        use image::{ImageDecoder, codecs::jpeg::JpegDecoder};
         let unreadable = |error: image::ImageError| StegoError::Unreadable(error.to_string());
-        let decoder = JpegDecoder::new(Cursor::new(file)).map_err(unreadable)?;
+        let mut decoder = JpegDecoder::new(Cursor::new(file)).map_err(unreadable)?;
         let (width, height) = decoder.dimensions();
-        checked_channels(width, height)?;
+        checked_channels(width, height, MAX_PIXELS)?;
+        let orientation = decoder.orientation().ok();
         let picture = DynamicImage::from_decoder(decoder).map_err(unreadable)?;
-        Self::new(width, height, picture.into_rgb8().into_raw())
+        Self::new(width, height, picture.into_rgb8().into_raw())?.turned(orientation)
+    }
+
+    /// The picture as it is shown with this orientation.
+    pub(super) fn turned(self, orientation: Option<Orientation>) -> Result<Self, StegoError> {
+        let Some(orientation) = orientation else { return Ok(self) };
+        let picture = RgbImage::from_raw(self.width, self.height, self.channels);
+        let mut picture = DynamicImage::from(picture.expect("a raster has three channels a pixel"));
+        picture.apply_orientation(orientation);
+        Self::new(picture.width(), picture.height(), picture.into_bytes())
     }
 }
 
@@ -156,9 +171,9 @@ impl<'a> Resizer<'a> {
     /// Resizes `from` to `width` x `height` pixels.
     ///
     /// # Errors
-    /// [`StegoError::BadField`] for a side of zero, [`StegoError::TooLarge`] above [`MAX_PIXELS`].
+    /// [`StegoError::BadField`] for a side of zero, [`StegoError::TooLarge`] above [`MAX_CARRIER_PIXELS`].
     pub(super) fn new(from: &'a Raster, width: u32, height: u32) -> Result<Self, StegoError> {
-        checked_channels(width, height)?;
+        checked_channels(width, height, MAX_CARRIER_PIXELS)?;
         let columns = (0..width).map(|x| Between::new(x, from.width, width)).collect();
         let blended = vec![0; from.width as usize * 3];
         Ok(Self { from, height, columns, blended, between: None, row: vec![0; width as usize * 3] })
@@ -222,10 +237,10 @@ mod tests {
     #[test]
     fn dimensions_are_checked_before_anything_is_allocated() {
         assert!(matches!(
-            checked_channels(u32::MAX, u32::MAX),
+            checked_channels(u32::MAX, u32::MAX, MAX_PIXELS),
             Err(StegoError::TooLarge { limit: MAX_PIXELS, .. })
         ));
-        assert!(matches!(checked_channels(0, 7), Err(StegoError::BadField { .. })));
+        assert!(matches!(checked_channels(0, 7, MAX_PIXELS), Err(StegoError::BadField { .. })));
         assert!(matches!(Raster::new(2, 2, vec![0; 11]), Err(StegoError::BadField { value: 11, .. })));
         assert!(Raster::new(1, 1, vec![1, 2, 3]).unwrap().resized(4097, 4096).is_err());
     }

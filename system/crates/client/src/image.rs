@@ -24,7 +24,7 @@ pub struct Sealed {
 }
 
 impl Client {
-    /// Seals a picture, given as a PNG or JPEG file, and grants views of it. The healthiest node does the work. If it
+    /// Seals a picture, given as a file of at most 16 MiB, and grants views of it. The healthiest node does the work. If it
     /// fails, another one takes over.
     ///
     /// ```

@@ -4,6 +4,7 @@ pub(super) mod admission;
 mod assembly;
 mod change;
 mod cluster;
+mod earlier_clients;
 pub(super) mod in_flight;
 mod keys;
 pub(super) mod loading;
@@ -110,7 +111,7 @@ impl Service for ClientService {
             _ => {}
         }
         measured.end(&answer);
-        answer
+        earlier_clients::adapt(answer?, caller.protocol)
     }
 
     async fn admit(

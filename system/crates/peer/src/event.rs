@@ -64,7 +64,7 @@ pub enum Event {
         /// Number of images in it.
         images: usize,
     },
-    /// The library is new, and does not have all images that the user has sealed. Viewers wait for them in vain.
+    /// The library does not have all images that the user has sealed. Viewers wait for them in vain.
     NotHere {
         /// How many are missing.
         images: usize,

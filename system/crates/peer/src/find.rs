@@ -55,7 +55,7 @@ fn listed(images: &[ImageId]) -> String {
 /// If there is no such image, or it is not clear which one is meant.
 pub async fn find(me: &LoggedIn, named: &str, owner: Option<&UserName>) -> Result<Named, FindError> {
     let id = named.parse::<ImageId>().ok();
-    if let [image] = *Library::of(&me.home, &me.user)?.named(named)
+    if let [image] = *Library::location(&me.home, &me.user)?.named(named)
         && me.is_cluster_away().await
     {
         return Ok(Named { image, title: if id.is_some() { String::new() } else { named.to_owned() } });

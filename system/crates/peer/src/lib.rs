@@ -8,6 +8,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod bans;
+mod batch;
 mod error;
 mod event;
 mod find;
@@ -17,6 +18,7 @@ mod library;
 mod listed;
 pub(crate) mod live_library;
 pub(crate) mod lock;
+mod notices;
 pub(crate) mod own_key;
 mod receiving;
 mod running;
@@ -26,6 +28,7 @@ pub mod transfer;
 mod watched;
 
 pub use self::{
+    batch::{Batch, BatchError, Counts, Outcome},
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
     find::{FindError, Named, file_of, find, newest_to_view},

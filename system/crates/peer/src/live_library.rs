@@ -1,5 +1,6 @@
 //! The library of a running peer: knows what is there, and notices changes.
 
+mod looking;
 mod serve;
 
 use std::{cmp::Reverse, collections::BTreeSet, path::Path, sync::Arc, time::Duration};
@@ -87,6 +88,7 @@ impl LiveLibrary {
         let inner = self.0.clone();
         off_thread(move || {
             let _looking = inner.looking.lock();
+            inner.library.check_present()?;
             // A copy, so that others need not wait while files are read. If an own image is signed meanwhile, that is lost,
             // and it is signed again when somebody wants it.
             let mut scan = inner.scan.lock().clone();

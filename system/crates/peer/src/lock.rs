@@ -10,8 +10,6 @@ use crate::{KeepError, Kept, Library, PeerError, library::lock};
 /// The library of a running peer. Other peers are kept away until this is dropped.
 pub struct PeerLock {
     pub library: Library,
-    /// Whether no peer has kept this library before.
-    pub is_new: bool,
     _kept: [Kept; 2],
 }
 
@@ -26,15 +24,17 @@ impl PeerLock {
         let Some(only) = lock(&home.peer_lock(user))? else {
             return Err(KeepError::Taken { user: user.clone(), folder: home.library(user)? }.into());
         };
-        let library = match folder {
-            Some(folder) => Library::at(absolute(folder).map_err(FileError::at(folder))?),
-            None => Library::of(home, user)?,
+        let (folder, before) =
+            (folder.map(|folder| absolute(folder).map_err(FileError::at(folder))), home.library(user));
+        let other = folder.transpose()?.filter(|folder| before.ok().as_ref() != Some(folder));
+        let kept = match other {
+            Some(folder) => {
+                let kept = Library::at(&folder).keep(user)?;
+                home.store_library(user, &folder)?;
+                kept
+            }
+            None => Library::of(home, user)?.keep(user)?,
         };
-        let is_new = !library.exists();
-        let kept = library.keep(user)?;
-        if folder.is_some() {
-            home.store_library(user, library.folder())?;
-        }
-        Ok(Self { library, is_new, _kept: [only, kept] })
+        Ok(Self { library: Library::of(home, user)?, _kept: [only, kept] })
     }
 }

@@ -35,8 +35,8 @@ use crate::{
     watched::{WatchRule, WatchedFolder},
 };
 
-/// How often the library is checked without a ring of the bell, because other programs may also add files.
-const LOOK: Duration = Duration::from_secs(2);
+/// The pause before the peer tries again to go online.
+const RETRY: Duration = Duration::from_secs(2);
 /// How often the peer determines the address at which others reach it. It changes when a laptop changes networks.
 const FIND_ADDRESS: Duration = Duration::from_secs(10);
 /// How often the session is checked. It lasts for days.
@@ -153,7 +153,6 @@ pub async fn run(
         answers.clone(),
         on_event,
     );
-    let missing = lock.is_new.then(|| tell_missing(&client, &user, &live_library, &say));
     let mut online = None;
     let ended = tokio::select! {
         () = end => Ok(()),
@@ -163,8 +162,7 @@ pub async fn run(
         never = keeping.run() => match never {},
         never = answers.run() => match never {},
         never = keep_delivering(queue, &say) => match never {},
-        Some(()) = OptionFuture::from(missing) => Ok(()),
-        error = keep_looking(&live_library) => Err(error),
+        error = live_library.keep_looking() => Err(error),
         Some(()) = OptionFuture::from(watched.map(WatchedFolder::run)) => Ok(()),
         error = stay_online(&client, &nodes, &live_library, offers, address, on_announced, &mut online) => match error {
             ClientError::Refused(Refusal::NoSession) => Err(PeerError::LoggedOut { user }),
@@ -224,46 +222,6 @@ async fn cluster_key(me: &LoggedIn, library: &Library) -> Result<PublicKey, Peer
     }
 }
 
-/// Reports how many images of the user are not in the library, because otherwise the user would not learn why viewers
-/// do not get them. Never returns.
-async fn tell_missing(client: &Client, user: &UserName, live_library: &LiveLibrary, on_event: &OnEvent) {
-    let lines = loop {
-        match client.whole_list(user.clone()).await {
-            Ok(lines) => break lines,
-            Err(_) => sleep(LOOK).await,
-        }
-    };
-    let here = live_library.images();
-    let images = lines.iter().filter(|line| line.owner == *user && !here.contains(&line.image)).count();
-    if images > 0 {
-        on_event.call(Event::NotHere { images, library: live_library.library().folder().to_owned() });
-    }
-    std::future::pending::<()>().await;
-}
-
-/// Checks the library when the bell rings, and from time to time.
-async fn keep_looking(live_library: &LiveLibrary) -> PeerError {
-    let bell = live_library.library().bell().map_err(|error| {
-        veil_env::warn!("new files are noticed after {LOOK:?}, not at once: {error}");
-    });
-    loop {
-        let rung = async {
-            match &bell {
-                Ok(bell) if bell.rung().await.is_ok() => {}
-                _ => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            () = rung => {}
-            () = sleep(LOOK) => {}
-        }
-        if let Err(error) = live_library.look().await {
-            veil_env::warn!("the library cannot be read: {}", with_causes(&error));
-            sleep(LOOK).await;
-        }
-    }
-}
-
 /// Tells the cluster where the peer is and what it has, whenever that changes. Returns if the cluster refuses.
 async fn stay_online(
     client: &Client,
@@ -288,7 +246,7 @@ async fn stay_online(
                 Err(error) => veil_env::debug!("not online yet: {error}"),
             }
         }
-        sleep(LOOK).await;
+        sleep(RETRY).await;
     };
     on_announced(told.0.clone());
     let mut looks = interval(FIND_ADDRESS);

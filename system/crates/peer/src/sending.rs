@@ -7,11 +7,12 @@ use std::{
 
 use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
+use veil_crypto::seal::SealedFile;
 use veil_directory::{ImageDetails, SetGrant};
 use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, Settled, UserError};
 
-use crate::{Accept, Delivery, KeepError, Library, OnEvent, PeerError, Settings, deliveries, file_of, run};
+use crate::{Accept, Delivery, KeepError, Library, OnEvent, PeerError, Settings, deliveries, run};
 
 /// How often the cluster is asked who has the images.
 const LOOK: Duration = Duration::from_millis(500);
@@ -59,9 +60,14 @@ pub async fn offer(me: &LoggedIn, image: ImageId, file: Option<&[u8]>) -> Result
     if details.owner != me.user {
         return Err(SendError::NotOwner { image, owner: details.owner });
     }
-    if file_of(me, image)?.is_none() {
+    let library = Library::of(&me.home, &me.user)?;
+    if library.intact(me, image, &details.title).await?.is_none() {
         let file = file.ok_or(SendError::NoFile { image })?;
-        Library::of(&me.home, &me.user)?.put(image, &details.title, file).map_err(UserError::from)?;
+        let cluster = me.client.keys().timeout(me.timeout).await?.cluster;
+        SealedFile::read(file)
+            .and_then(|file| file.block.verify(&cluster).map(drop))
+            .map_err(UserError::from)?;
+        library.put(image, &details.title, file).map_err(UserError::from)?;
     }
     Ok(details)
 }

@@ -159,7 +159,7 @@ impl Picture {
 }
 
 /// Runs work that keeps a processor busy.
-async fn on_a_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+pub(crate) async fn on_a_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     // It is cancelled only when the runtime shuts down, and then nobody waits for it.
     spawn_blocking(work).await.unwrap_or_else(|panicked| resume_unwind(panicked.into_panic()))
 }

@@ -83,6 +83,7 @@ impl LoggedIn {
             Err(CopyError::Seal(_) | CopyError::TooLarge { .. }) => return None,
             Err(error) => return Some((None, Restoration::Failed(error.into()))),
         };
+        let whole = if block.is_consistent() { whole } else { Err(SealError::Forged.into()) };
         let block = block.unverified();
         if !images.contains_key(&block.image) {
             return Some((Some(block.image), Restoration::Unknown));
@@ -127,13 +128,15 @@ pub fn sealed_images(folder: &Path, timeout: Duration) -> Result<Vec<ImageId>, U
 pub fn pictures(folder: &Path) -> Result<Vec<PathBuf>, UserError> {
     let mut paths = Vec::new();
     for entry in std::fs::read_dir(folder).map_err(FileError::at(folder))? {
-        let path = entry.map_err(FileError::at(folder))?.path();
+        let entry = entry.map_err(FileError::at(folder))?;
+        let path = entry.path();
         let png = path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("png"));
-        if png && path.is_file() {
+        // The folder tells the type, except for that of a link's target.
+        if png && (entry.file_type().is_ok_and(|kind| kind.is_file()) || path.is_file()) {
             paths.push(path);
         }
     }
-    paths.sort();
+    paths.sort_unstable_by(|a, b| a.as_os_str().cmp(b.as_os_str()));
     Ok(paths)
 }
 

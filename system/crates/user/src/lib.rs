@@ -22,11 +22,14 @@ mod lists;
 mod logged_in;
 mod noted_seal;
 pub(crate) mod own_images;
+mod photo;
+mod preview;
 mod progress;
 mod queue;
 mod register;
 mod requests;
 mod seal;
+mod sealed_before;
 #[doc(hidden)]
 pub mod sealed_copy;
 mod view;
@@ -48,6 +51,8 @@ pub use self::{
     join::Joined,
     logged_in::{Device, LoggedIn, SESSION_LIFETIME},
     noted_seal::{NotSealed, NotedSeal},
+    photo::{Photo, PhotoError, is_ignored_name},
+    preview::{PreviewError, for_browser, preview},
     progress::{OnProgress, Progress},
     queue::{Queue, QueuedChange, Settled, SettledAs, Submitted, Waiting},
     register::Rekeyed,

@@ -43,6 +43,18 @@ impl LoggedIn {
             .ok_or_else(|| Refusal::NoRequest { image, user: by.clone() }.into())
     }
 
+    /// How many views somebody has left once their request is approved: as many as they have asked for, but no fewer than
+    /// they have.
+    ///
+    /// # Errors
+    /// Those of [`Self::views_asked_for`].
+    pub async fn views_after_approval(&self, image: ImageId, by: &UserName) -> Result<u32, ClientError> {
+        let asked = self.views_asked_for(image, by).await?;
+        let details = self.client.image(self.user.clone(), image).timeout(self.timeout).await?;
+        let grant = details.grants.iter().find(|(viewer, _)| viewer == by);
+        Ok(grant.map_or(asked, |(_, grant)| grant.left.max(asked)))
+    }
+
     /// Refuses all requests for views of the user's images, or only those of `from`. Returns how many this has refused.
     /// `on_settled` is called with the results of changes that waited for the cluster.
     ///

@@ -79,6 +79,11 @@ impl SealRequest<'_> {
         Ok(Self { pending: self.pending.unless(checked)?, ..self })
     }
 
+    /// Seals nothing.
+    pub fn cancel(self) {
+        self.pending.cancel();
+    }
+
     /// Seals the picture. Until [`Answered::settle`] is called, a repeated request returns the same image.
     ///
     /// # Errors

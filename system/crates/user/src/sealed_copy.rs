@@ -210,7 +210,9 @@ impl SealedCopy {
     /// # Errors
     /// If no permission block is intact, or the file cannot be changed.
     pub fn repair(&mut self) -> Result<bool, CopyError> {
-        let Some(Ends { front, tail }) = self.0.ends()? else { return Ok(false) };
+        let Some(Ends { front, tail }) = self.0.ends()? else {
+            return readable(&self.0.bytes()?).map(|()| false);
+        };
         match Front::read(&front, &tail) {
             Err(StegoError::Interrupted) => {
                 let whole = Front::recover(&front, &tail)?;
@@ -299,7 +301,8 @@ fn is_unsupported(error: &io::Error) -> bool {
 /// block.
 fn readable(file: &[u8]) -> Result<(), CopyError> {
     match carrier::read(file)?.header.kind {
-        Kind::SealedImage => SealedFile::read(file).map(drop)?,
+        Kind::SealedImage if SealedFile::read(file)?.block.is_consistent() => {}
+        Kind::SealedImage => return Err(SealError::Forged.into()),
         Kind::Passphrase => {}
     }
     Ok(())

@@ -87,7 +87,7 @@ pub enum Request {
         request: RequestId,
         /// Owner, title and grants.
         image: NewImage,
-        /// The original file, PNG or JPEG.
+        /// The original file, of at most 16 MiB.
         original: Bytes,
         /// How long the client still waits for the result, milliseconds. A node whose queue is too long for that says
         /// that it is busy.
@@ -275,6 +275,12 @@ impl Request {
         match self {
             Self::Versions => 13,
             Self::Timing | Self::Overdue => 14,
+            Self::Execute { change: Change::RecordImage(record), .. } if !record.media.is_png_or_jpeg() => 13,
+            Self::Execute { change: Change::Restore(restore), .. }
+                if restore.records.iter().any(veil_directory::Record::has_later_media) =>
+            {
+                13
+            }
             _ => PROTOCOL_VERSION,
         }
     }

@@ -115,7 +115,7 @@ pub(crate) async fn withdraw(args: WithdrawArgs) -> anyhow::Result<()> {
         Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => true,
         withdrawn => withdrawn.is_ok(),
     };
-    if is_gone && let Err(error) = Library::of(&me.home, &me.user)?.forget_thumbnail(image) {
+    if is_gone && let Err(error) = Library::location(&me.home, &me.user)?.forget_thumbnail(image) {
         complain(format_args!("the thumbnail is still there: {}", with_causes(&error)));
     }
     withdrawn?;

@@ -145,7 +145,7 @@ pub(crate) struct ApproveArgs {
     image: OsString,
     /// The user who asked.
     viewer: UserName,
-    /// The number of views left from now on. The default is what was asked for.
+    /// The number of views left from now on. The default is what was asked for, or what the user has if that is more.
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     views: Option<u32>,
     #[command(flatten)]
@@ -164,7 +164,7 @@ pub(crate) async fn approve(args: ApproveArgs) -> anyhow::Result<()> {
 }
 
 async fn asked_for(me: &LoggedIn, image: ImageId, viewer: &UserName) -> anyhow::Result<u32> {
-    match me.views_asked_for(image, viewer).await {
+    match me.views_after_approval(image, viewer).await {
         Err(error @ ClientError::Refused(_)) => Err(error.into()),
         asked => asked.context("what was asked for is not known: say how many --views to grant"),
     }
@@ -201,6 +201,9 @@ async fn settle(
         None => format!("{user} is refused views of {image}"),
     };
     let json = json!({ "image": image.to_string(), "viewer": user.as_str(), "views_left": views });
+    if views.is_some() {
+        super::seal::tell_if_located(me, image);
+    }
     let answer = AnswerRequest { owner: me.user.clone(), image, user, views };
     submit(me, &who.cluster, QueuedChange::Answer(answer), text, json).await
 }

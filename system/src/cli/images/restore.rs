@@ -56,7 +56,9 @@ pub(crate) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
 
 /// Updates the user's library, and fetches what is missing there.
 async fn restore_library(me: &LoggedIn, report: &mut Report) -> anyhow::Result<()> {
-    let library = Library::of(&me.home, &me.user)?;
+    let library = Library::location(&me.home, &me.user)?;
+    // An empty folder replaces a library that is lost. Without one, its drive may only be missing.
+    let library = if library.folder().is_dir() { library } else { Library::of(&me.home, &me.user)? };
     if !library.exists() {
         drop(library.keep(&me.user)?);
     }

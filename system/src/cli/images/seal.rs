@@ -1,5 +1,6 @@
 //! `veil seal`: hides photos in cover pictures.
 
+mod batch;
 mod options;
 
 use std::{
@@ -10,21 +11,18 @@ use std::{
 };
 
 use anyhow::Context;
-use bytes::Bytes;
 use clap::Args;
-use serde_json::json;
-use tokio::sync::OnceCell;
+use serde_json::{Value, json};
 
-pub(crate) use self::options::SealOptions;
-use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile, without_metadata};
-use veil_directory::{MAX_VIEWS, check_title, title_of};
+pub(crate) use self::{batch::files_in, options::SealOptions};
+use veil_client::Sealed;
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
+use veil_directory::{MAX_VIEWS, check_title};
 use veil_env::{files::Readers, os_error::with_causes};
-use veil_peer::{NotStored, store_sealed};
+use veil_peer::{Batch, BatchError, Library};
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Sealer};
-use veil_wire::client::NewImage;
+use veil_user::{LoggedIn, Photo, Sealer};
 
-use super::several::each;
 use crate::cli::{
     args::session::UserArgs,
     complain, ensure_apart,
@@ -33,7 +31,7 @@ use crate::cli::{
     terminal::{
         escape::{in_json, shown},
         output::{Output, STANDARD},
-        print::Form,
+        print::{Form, Stream},
     },
 };
 
@@ -43,11 +41,14 @@ use crate::cli::{
 /// photo, unless it wants its nodes to seal. The result is a PNG that you can pass to viewers. If you have ever
 /// run `veil peer`, it is also put into your library, and your peer hands it to them. Users who are granted
 /// views are notified (`veil inbox`). If there was no answer, or the file could not be saved, repeat the
-/// command within five minutes to get the same image. If one of several photos cannot be sealed, the others are, and the
-/// command exits with 1.
+/// command within five minutes to get the same image.
+///
+/// Of several files, or a folder with its subfolders, those that are no photos are skipped. If a photo cannot be sealed, the
+/// others are, and the command exits with 1. It can be repeated at any time: a photo that was sealed before only gets the
+/// grants that it never had.
 #[derive(Debug, Args)]
 pub(crate) struct SealArgs {
-    /// The photos, PNG or JPEG; - for standard input.
+    /// Photos of up to 50 MiB (JPEG, HEIC, PNG, AVIF, WebP, GIF or TIFF), or folders; - for standard input.
     #[arg(required = true, value_name = "PHOTO")]
     photos: Vec<PathBuf>,
     #[command(flatten)]
@@ -103,43 +104,63 @@ pub(crate) fn sealed_name(photo: &Path) -> PathBuf {
     photo.with_extension("sealed.png")
 }
 
-/// The default title: the file name of the photo.
-fn file_title(photo: &Path) -> String {
-    if photo.as_os_str() == STANDARD {
-        return String::new();
+/// Tells the owner what viewers learn, and how to avoid it.
+fn tell_location(what: impl Display) {
+    complain(format_args!(
+        "{what} contains the location where it was taken, which its viewers get: `veil seal --strip-metadata` removes it"
+    ));
+}
+
+/// The same for an image that is granted after it was sealed.
+pub(crate) fn tell_if_located(me: &LoggedIn, image: ImageId) {
+    if me.has_location(image) {
+        tell_location(format_args!("image {image}"));
     }
-    photo.file_name().map(|name| title_of(&name.to_string_lossy())).unwrap_or_default()
 }
 
 pub(crate) async fn run(args: SealArgs) -> anyhow::Result<()> {
     let SealArgs { photos, options, who } = args;
     options.check(&photos)?;
     let sealing = Sealing::new(options, Form::json_if(who.cluster.json))?;
-    let me = OnceCell::new();
-    let sealed = each(photos, async |photo| {
-        // Report problems with the photo before the user has to log in.
-        let prepared = sealing.prepare(&photo)?;
-        prepared.seal(me.get_or_try_init(|| who.logged_in()).await?).await.map(drop)
-    });
-    sealed.await?.settle()
+    if is_batch(&photos) {
+        return batch::run(&sealing, &photos, &who).await;
+    }
+    // Report problems with the photo before the user has to log in.
+    let prepared = sealing.prepare(&photos[0])?;
+    let done = prepared.seal(&who.logged_in().await?).await?;
+    done.tell(&sealing, true).map(drop)
+}
+
+/// Whether several files are meant.
+pub(crate) fn is_batch(paths: &[impl AsRef<Path>]) -> bool {
+    !matches!(paths, [one] if !one.as_ref().is_dir())
 }
 
 /// Seals photos, all in the same way.
 pub(crate) struct Sealing {
     options: SealOptions,
-    grants: BTreeMap<UserName, u32>,
-    group_grants: BTreeMap<GroupName, u32>,
-    sealer: Sealer,
+    batch: Batch,
     form: Form,
 }
 
 /// A photo that can be sealed, and a place for the result.
 pub(crate) struct Prepared<'a> {
     sealing: &'a Sealing,
-    photo: &'a Path,
-    original: Bytes,
+    path: &'a Path,
+    photo: Photo,
     title: String,
     output: Output,
+}
+
+/// A photo that is sealed. The user has not been told yet.
+pub(crate) struct Done {
+    path: PathBuf,
+    image: ImageId,
+    is_new: bool,
+    has_location: bool,
+    report: (Stream, String, Value),
+    /// Why it has no thumbnail, or what else is not in the library.
+    stored: Result<Option<String>, BatchError>,
 }
 
 impl Sealing {
@@ -154,117 +175,107 @@ impl Sealing {
             (false, true) => Sealer::Device(read_cover(cover)?.into()),
             (false, false) => Sealer::DeviceOrNode(read_cover(None)?.into()),
         };
-        Ok(Self { options, grants, group_grants, sealer, form })
+        Ok(Self { batch: Batch::new(grants, group_grants, sealer, options.extras()), options, form })
     }
 
-    /// Reads a photo, and prepares the file for the result.
-    pub(crate) fn prepare<'a>(&'a self, photo: &'a Path) -> anyhow::Result<Prepared<'a>> {
-        let SealOptions { title, output, strip_metadata, cover, force, .. } = &self.options;
-        let title = match title {
-            Some(title) => title.clone(),
-            // Cameras write the time into the file name.
-            None if *strip_metadata => String::new(),
-            None => file_title(photo),
-        };
+    /// The title of a photo's image.
+    fn title(&self, path: &Path, photo: &Photo) -> anyhow::Result<String> {
+        let name = path.file_name().filter(|_| path.as_os_str() != STANDARD).unwrap_or_default();
+        let title = self.options.title.clone().unwrap_or_else(|| photo.title(&name.to_string_lossy()));
         check_title(&title)?;
-        let mut original = Bytes::from(read_file(photo, MAX_ORIGINAL_BYTES)?);
-        if *strip_metadata {
-            original = without_metadata(original).with_context(|| shown(photo))?;
-        }
-        let output = match output {
+        Ok(title)
+    }
+
+    /// Reads a single photo, and prepares the file for the result.
+    pub(crate) fn prepare<'a>(&'a self, path: &'a Path) -> anyhow::Result<Prepared<'a>> {
+        let file = read_file(path, MAX_ORIGINAL_BYTES)?;
+        let photo = Photo::chosen(file.into(), self.options.strip_metadata).with_context(|| shown(path))?;
+        let output = match &self.options.output {
             Some(output) => output.clone(),
-            None if photo.as_os_str() == STANDARD => {
+            None if path.as_os_str() == STANDARD => {
                 anyhow::bail!(
                     "-: a photo from standard input has no name: say with --output where to write the sealed image"
                 )
             }
-            None => sealed_name(photo),
+            None => sealed_name(path),
         };
-        for input in [Some(photo), cover.as_deref()].into_iter().flatten() {
-            ensure_apart(input, &output)?;
+        self.prepare_output(path, photo, &output)
+    }
+
+    fn prepare_output<'a>(
+        &'a self,
+        path: &'a Path,
+        photo: Photo,
+        output: &Path,
+    ) -> anyhow::Result<Prepared<'a>> {
+        let SealOptions { cover, force, .. } = &self.options;
+        let title = self.title(path, &photo)?;
+        for input in [Some(path), cover.as_deref()].into_iter().flatten() {
+            ensure_apart(input, output)?;
         }
         // The sealed file is longer than this.
-        let output = Output::prepare(&output, force.existing(), Readers::Usual, original.len() as u64)?;
-        Ok(Prepared { sealing: self, photo, original, title, output })
+        let output = Output::prepare(output, force.existing(), Readers::Usual, photo.bytes().len() as u64)?;
+        Ok(Prepared { sealing: self, path, photo, title, output })
     }
 }
 
 impl Prepared<'_> {
-    /// Seals the photo, and prints what was done.
-    pub(crate) async fn seal(self, me: &LoggedIn) -> anyhow::Result<ImageId> {
-        let Self { sealing, photo, original, title, output } = self;
-        let image = NewImage {
-            owner: me.user.clone(),
-            grants: sealing.grants.clone(),
-            group_grants: sealing.group_grants.clone(),
-            title: title.clone(),
-        };
-        let request = me.begin_seal(image, original.clone()).await.with_context(|| shown(photo))?;
+    /// Seals the photo, writes its file, and puts it into the library.
+    pub(crate) async fn seal(self, me: &LoggedIn) -> anyhow::Result<Done> {
+        let Self { sealing: Sealing { batch, .. }, path, photo, title, output } = self;
+        // Viewers would be notified of an image that they never get.
+        Library::of(&me.home, &me.user)?;
+        let request = me.begin_seal(batch.new_image(me, &title), photo.bytes().clone()).await;
         // This program may have waited for another one, which may have written the same file.
-        let request = request.unless(output.ensure_free())?;
-        let sealed = request.seal(sealing.sealer.clone()).await.with_context(|| shown(photo))?;
-        // Do not save a file that cannot be read.
-        let file = SealedFile::read(&sealed.answer.png).context("the sealed image")?;
-        let hidden = file.header.body_len as usize;
-        let picture = Carrying::expected(file.geometry, file.header.density, hidden);
-        let (name, path, on) = (output.name(), in_json(output.path()), output.beside());
+        let request = request.with_context(|| shown(path))?.unless(output.ensure_free())?;
+        let sealed = request.seal(batch.sealer()).await.with_context(|| shown(path))?;
+        let report = report(&sealed.answer, &title, output.path(), true, photo.has_location())?;
         output.write(&sealed.answer.png)?;
-        let mut missing = Vec::new();
-        for problem in store_sealed(me, &sealed.answer, &title, &original, sealing.options.extras()) {
-            match problem {
-                NotStored::Thumbnail(_) => complain(with_causes(&problem)),
-                // Viewers fetch the sealed file from the library, and the user may delete the photo because there is a
-                // kept original.
-                NotStored::File(_) | NotStored::Original(_) => missing.push(with_causes(&problem)),
-            }
-        }
-        let sealed = sealed.settle()?;
-        let mut report = picture.json();
-        report["image"] = json!(sealed.image.to_string());
-        report["title"] = json!(title);
-        report["file"] = json!(path);
-        report["bytes"] = json!(sealed.png.len());
-        let (image, bytes) = (sealed.image, sealed.png.len());
-        let text = format!("image {image} sealed in {name} ({bytes} bytes: {})", picture.text());
-        sealing.form.say_done(on, text, &report)?;
-        anyhow::ensure!(missing.is_empty(), "{}: {}", shown(photo), missing.join("; "));
-        Ok(image)
+        let stored = batch.store(me, &sealed.answer, &photo, &title).await;
+        let (image, has_location) = (sealed.settle()?.image, photo.has_location());
+        Ok(Done { path: path.to_owned(), image, is_new: true, has_location, report, stored })
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::os::unix::ffi::OsStrExt as _;
+/// Describes a sealed file in words and in JSON. Fails if it cannot be read.
+fn report(
+    Sealed { image, png }: &Sealed,
+    title: &str,
+    path: &Path,
+    is_new: bool,
+    has_location: bool,
+) -> anyhow::Result<(Stream, String, Value)> {
+    let file = SealedFile::read(png).context("the sealed image")?;
+    let picture = Carrying::expected(file.geometry, file.header.density, file.header.body_len as usize);
+    let mut report = picture.json();
+    report["image"] = json!(image.to_string());
+    report["title"] = json!(title);
+    report["file"] = in_json(path);
+    report["bytes"] = json!(png.len());
+    report["new"] = json!(is_new);
+    report["location"] = json!(has_location);
+    let (on, name) = match path.as_os_str() == STANDARD {
+        true => (Stream::Error, "standard output".to_owned()),
+        false => (Stream::Output, shown(path)),
+    };
+    let text = match is_new {
+        true => format!("image {image} sealed in {name} ({} bytes: {})", png.len(), picture.text()),
+        false => format!("image {image} was sealed before, and is in {name}"),
+    };
+    Ok((on, text, report))
+}
 
-    use veil_directory::MAX_TITLE_LEN;
-
-    use super::*;
-
-    #[test]
-    fn a_photo_without_a_title_has_its_files_name() {
-        assert_eq!(file_title(Path::new("/home/anna/The sea.jpg")), "The sea.jpg");
-        assert_eq!(file_title(Path::new("..")), "");
-        // `-` is standard input, which has no name. `./-` is a file with this name.
-        assert_eq!(file_title(Path::new("-")), "");
-        assert_eq!(file_title(Path::new("./-")), "-");
-        let odd = std::ffi::OsStr::from_bytes(b"a\xff\n\x1b[2J.png");
-        assert_eq!(file_title(Path::new(odd)), "a\u{fffd}[2J.png");
-        let long = format!("{}.png", "\u{1f30a}".repeat(MAX_TITLE_LEN));
-        assert_eq!(file_title(Path::new(&long)), "\u{1f30a}".repeat(MAX_TITLE_LEN));
-        for name in ["The sea.jpg", "a\u{202e}gpj.png", long.as_str()] {
-            assert_eq!(check_title(&file_title(Path::new(name))), Ok(()));
+impl Done {
+    /// Prints what was done, and the location only `with_location`. Fails if something is not in the library.
+    pub(crate) fn tell(self, sealing: &Sealing, with_location: bool) -> anyhow::Result<ImageId> {
+        let Self { path, image, has_location, report: (on, text, json), stored, .. } = self;
+        if has_location && with_location {
+            tell_location(shown(&path));
         }
-    }
-
-    #[test]
-    fn a_grant_is_a_name_and_a_number() {
-        assert_eq!(parse_grant("Ben = 3"), Ok(("ben".parse().unwrap(), 3)));
-        assert_eq!(parse_group_grant("family=10"), Ok(("family".parse().unwrap(), 10)));
-        for bad in ["ben", "=3", "ben=", "ben=-1", "ben=0", "ben=x", "b n=3", "ben=1000001", "ben=4294967296"]
-        {
-            assert!(parse_grant(bad).is_err() && parse_group_grant(bad).is_err(), "{bad}");
-        }
-        let twice = vec![("ben".parse::<UserName>().unwrap(), 1), ("ben".parse().unwrap(), 1)];
-        assert_eq!(unique(twice).unwrap_err().to_string(), "ben is granted views twice");
+        sealing.form.say_done(on, text, &json)?;
+        let no_thumbnail =
+            stored.map_err(|error| anyhow::anyhow!("{}: {}", shown(&path), with_causes(&error)))?;
+        no_thumbnail.iter().for_each(complain);
+        Ok(image)
     }
 }

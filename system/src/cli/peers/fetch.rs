@@ -50,18 +50,18 @@ pub(crate) async fn run(args: FetchArgs) -> anyhow::Result<()> {
     }
     let me = who.logged_in().await?;
     let library =
-        Some(Library::of(&me.home, &me.user)?).filter(|library| output.is_none() && library.exists());
+        output.is_none().then(|| Library::of(&me.home, &me.user)).transpose()?.filter(Library::exists);
     let downloads = Downloads::of(&me, Arc::new(Tcp::default())).await?;
     let mut number = 0;
     let fetched = each(images, async |named| {
         number += 1;
         let Named { image, title } = find(&me, &named.to_string_lossy(), None).await?;
         if let Some(library) = &library
-            && let Some(item) = library.items()?.into_iter().find(|item| item.image == image)
+            && let Some(path) = library.intact(&me, image, &title).await?
         {
-            let (file, bytes) = (in_json(&item.path), item.bytes());
+            let (file, bytes) = (in_json(&path), path.metadata()?.len());
             let report = json!({ "image": image.to_string(), "file": file, "bytes": bytes, "from": [] });
-            return who.cluster.done(format_args!("{} is here already", shown(&item.path)), report);
+            return who.cluster.done(format_args!("{} is here already", shown(&path)), report);
         }
         let path = match (&output, &library) {
             (Some(output), _) => output.clone(),

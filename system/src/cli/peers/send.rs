@@ -18,7 +18,7 @@ use veil_peer::{
     Delivery, Event, Library, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer,
 };
 use veil_types::{ImageId, UserName};
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, Photo, PhotoError};
 
 use self::stage::{Reached, SendStage};
 use crate::cli::{
@@ -40,7 +40,7 @@ use crate::cli::{
 /// with 1.
 #[derive(Debug, Args)]
 pub(crate) struct SendArgs {
-    /// Photos, sealed files, or the ids or titles of images in your library. They have to be yours.
+    /// Photos, folders of photos, sealed files, or the ids or titles of images in your library. They have to be yours.
     #[arg(required = true, value_name = "IMAGE")]
     images: Vec<OsString>,
     /// Grant a user this many views of each image. Can be given several times. Without it, an image goes to all users who
@@ -65,9 +65,11 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
     let form = Form::json_if(who.cluster.json);
     let mut names = BTreeMap::new();
     let mut viewers: BTreeMap<ImageId, BTreeSet<UserName>> = BTreeMap::new();
+    let is_batch = seal::is_batch(&images);
+    let images = if is_batch { without_others(&images)? } else { images };
     let prepared = each(images, async |named| {
         reached.set(SendStage::Begun);
-        let (image, its_viewers) = prepare(&me, &named, &grants, form, &reached).await?;
+        let (image, its_viewers) = prepare(&me, &named, &grants, (form, is_batch), &reached).await?;
         reached.count_one();
         names.insert(image, shown(named.as_ref()));
         viewers.entry(image).or_default().extend(its_viewers);
@@ -116,6 +118,28 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
     failed.settle()
 }
 
+/// Replaces folders by their photos, and leaves out files that are neither photos nor sealed images.
+fn without_others(named: &[OsString]) -> anyhow::Result<Vec<OsString>> {
+    let mut images = Vec::new();
+    for named in named.iter().map(Path::new) {
+        for path in seal::files_in(named) {
+            let path = path?;
+            match path.is_file().then(|| Photo::rule_out(&path)) {
+                // The photo beside it leads to the same image.
+                Some(Ok(Some(PhotoError::Sealed))) if path != named => {}
+                Some(Ok(Some(reason)))
+                    if !matches!(reason, PhotoError::Sealed) && reason.is_skipped(&path) =>
+                {
+                    complain(format_args!("{} is skipped: {reason}", shown(&path)));
+                }
+                _ => images.push(path.into()),
+            }
+        }
+    }
+    anyhow::ensure!(!images.is_empty(), "there is no photo to send");
+    Ok(images)
+}
+
 fn as_json(image: ImageId, viewer: &UserName, delivery: &Delivery) -> serde_json::Value {
     let (state, keeper) = match delivery {
         Delivery::Arrived => ("arrived", None),
@@ -131,7 +155,7 @@ async fn prepare(
     me: &LoggedIn,
     named: &OsStr,
     grants: &BTreeMap<UserName, u32>,
-    form: Form,
+    (form, is_batch): (Form, bool),
     reached: &Reached,
 ) -> anyhow::Result<(ImageId, BTreeSet<UserName>)> {
     let offered = match kind(named, me.timeout)? {
@@ -139,7 +163,14 @@ async fn prepare(
             anyhow::ensure!(!grants.is_empty(), "{}: name the viewers with --to USER=VIEWS", shown(photo));
             reached.set(SendStage::Sealing(seal::sealed_name(photo)));
             let sealing = Sealing::new(SealOptions::granting(grants), form)?;
-            let image = sealing.prepare(photo)?.seal(me).await?;
+            let done = match is_batch {
+                true => {
+                    let outputs = [seal::sealed_name(photo), photo.with_added_extension("sealed.png")];
+                    sealing.seal_once(me, photo, &outputs).await?
+                }
+                false => sealing.prepare(photo)?.seal(me).await?,
+            };
+            let image = done.tell(&sealing, true)?;
             return Ok((image, grants.keys().cloned().collect()));
         }
         Kind::Sealed { file, image } => offer(me, image, Some(file.as_slice())).await,
@@ -149,6 +180,7 @@ async fn prepare(
         }
     };
     let details = offered.map_err(with_advice)?;
+    seal::tell_if_located(me, details.image);
     reached.set(SendStage::Granting);
     let viewers = grant_views(me, &details, grants, complain).await.map_err(with_advice)?;
     Ok((details.image, viewers))

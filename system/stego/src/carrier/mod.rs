@@ -15,6 +15,7 @@ mod tests;
 pub use self::{
     front::{Front, Patch},
     payload::Payload,
+    picture::is_marked,
     plan::{EmbeddingPlan, expected_psnr},
     read::{Hidden, read},
     rewrite::rewrite,

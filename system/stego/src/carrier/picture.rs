@@ -37,7 +37,7 @@ impl<'a> Picture<'a> {
             return Ok(Self::Banded { file, geometry });
         }
         chunk::check_all(file)?;
-        let raster = png::decode(file)?;
+        let raster = png::decode_carrier(file)?;
         match Geometry::new(raster.width(), raster.height()) {
             Ok(geometry) => Ok(Self::Decoded { raster, geometry }),
             Err(_) => Err(nothing_hidden(file, &raster)),
@@ -116,6 +116,11 @@ pub(super) fn nothing_hidden(file: &[u8], raster: &Raster) -> StegoError {
         None if !Cover::standard_resembles(raster) => StegoError::NothingHidden,
         _ => StegoError::Recompressed,
     }
+}
+
+/// Whether Veil has written a file, or one that it was made from. The beginning of the file is enough, and nothing is decoded.
+pub fn is_marked(file: &[u8]) -> bool {
+    file.starts_with(&png::SIGNATURE) && mark(file).is_some()
 }
 
 /// The version in the chunk that marks Veil's files, if it exists.

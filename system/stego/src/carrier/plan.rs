@@ -1,7 +1,7 @@
 //! How much fits, and how it will look: decided and stated before work begins.
 
 use crate::{
-    Cover, MAX_PIXELS, StegoError,
+    Cover, MAX_CARRIER_PIXELS, MAX_PIXELS, StegoError,
     layout::{Geometry, HEADER_LEN, MAX_SIDE, MIN_WIDTH, SLOT_LEN, TAIL_LEN},
     lsb::Density,
     png::chunk,
@@ -28,7 +28,7 @@ impl EmbeddingPlan {
     /// four. Where even four do not suffice the cover grows, by no more than it must.
     ///
     /// # Errors
-    /// [`StegoError::DoesNotFit`] when the picture would exceed [`MAX_PIXELS`] or [`MAX_SIDE`].
+    /// [`StegoError::DoesNotFit`] when the picture would exceed [`MAX_CARRIER_PIXELS`] or [`MAX_SIDE`].
     pub fn new(cover: &Cover, body_len: usize) -> Result<Self, StegoError> {
         let fitting = |geometry: Geometry| {
             let fits = move |density: &Density| body_len as u64 <= geometry.capacity(*density);
@@ -85,14 +85,16 @@ fn enlarged(width: u32, height: u32, body_len: usize) -> Result<Geometry, StegoE
     // Without the bytes that rows leave unused: the picture needs at least as many pixels.
     let front = (HEADER_LEN + 2 * SLOT_LEN) as u64 * 8;
     let least = front.saturating_add(needed.saturating_mul(2)).div_ceil(3);
-    let most = Geometry::new(4_096, 4_096)?.capacity(Density::Four);
-    if pixels == 0 || least > MAX_PIXELS {
+    let most = Geometry::new(6_144, 6_144)?.capacity(Density::Four);
+    // Readers of version 3 accept bodies of about 16 MiB, in pictures of the size of a cover.
+    let limit = if body_len < 17 << 20 { MAX_PIXELS } else { MAX_CARRIER_PIXELS };
+    if pixels == 0 || least > limit {
         return Err(does_not_fit(most));
     }
     let wider = (f64::from(width) * (least as f64 / pixels as f64).sqrt()).ceil() as u64;
     let mut wider = wider.max(u64::from(width)).clamp(u64::from(MIN_WIDTH), u64::from(MAX_SIDE)) as u32;
     loop {
-        let highest = (MAX_PIXELS / u64::from(wider)).min(u64::from(MAX_SIDE)) as u32;
+        let highest = (limit / u64::from(wider)).min(u64::from(MAX_SIDE)) as u32;
         let tallest = Geometry::new(wider, highest).map_err(|_| does_not_fit(0))?;
         let available = tallest.capacity(Density::Four);
         if needed <= available {
@@ -100,7 +102,7 @@ fn enlarged(width: u32, height: u32, body_len: usize) -> Result<Geometry, StegoE
             return Geometry::new(wider, (rows as u32).max(height).min(highest));
         }
         // If the longer side of a long and thin picture reaches the limit, the shorter one is enlarged.
-        if u64::from(wider) * u64::from(MAX_SIDE) >= MAX_PIXELS {
+        if u64::from(wider) * u64::from(MAX_SIDE) >= limit {
             return Err(does_not_fit(available));
         }
         wider += wider / 8 + 1;

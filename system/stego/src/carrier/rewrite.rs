@@ -39,7 +39,7 @@ pub fn rewrite(file: &[u8], block: &[u8]) -> Result<Vec<u8>, StegoError> {
         };
     }
     let hidden = read(file)?;
-    let cover = Cover::from(png::decode(file)?);
+    let cover = Cover::from(png::decode_carrier(file)?);
     let plan = EmbeddingPlan::at(&cover, hidden.geometry, hidden.header.density, hidden.body.len());
     let mut rewritten = Vec::new();
     let Header { version, kind, .. } = hidden.header;

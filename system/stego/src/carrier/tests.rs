@@ -142,8 +142,15 @@ fn a_cover_grows_by_no_more_than_it_must_and_not_beyond_the_limit() {
             }
         }
     }
-    let most = EmbeddingPlan::new(&cover(800, 600), 26_000_000);
-    assert!(matches!(most, Err(StegoError::DoesNotFit { needed: 26_000_000, .. })), "{most:?}");
+    // Readers of version 3 accept no larger picture than a cover.
+    for (body, limit) in [((16 << 20) + 28, MAX_PIXELS), ((50 << 20) + 28, crate::MAX_CARRIER_PIXELS)] {
+        for (width, height) in [(800, 600), (10, 3_000), (3_000, 10)] {
+            let geometry = EmbeddingPlan::new(&cover(width, height), body).unwrap().geometry;
+            assert!(u64::from(geometry.width()) * u64::from(geometry.height()) <= limit);
+        }
+    }
+    let most = EmbeddingPlan::new(&cover(800, 600), 57_000_000);
+    assert!(matches!(most, Err(StegoError::DoesNotFit { needed: 57_000_000, .. })), "{most:?}");
 }
 
 #[test]
@@ -392,7 +399,7 @@ fn a_later_version_says_so_even_where_its_header_lies_elsewhere() {
     let mut later = head.to_vec();
     chunk::append(&mut later, MARK, &[VERSION + 1]);
     later.extend_from_slice(rest);
-    assert!(matches!(read(&later), Err(StegoError::NewerVersion { found: 4, newest: 3 })));
+    assert!(matches!(read(&later), Err(StegoError::NewerVersion { found: 5, newest: 4 })));
 }
 
 /// A picture in every kind of PNG there is, and what it should look like.

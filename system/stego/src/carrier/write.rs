@@ -55,7 +55,7 @@ pub fn write(
         version,
         kind,
         density,
-        // Fits: a picture holds at most MAX_PIXELS x 3 / 2 bytes.
+        // Fits: a picture holds at most MAX_CARRIER_PIXELS x 3 / 2 bytes.
         body_len: body.len() as u32,
         body_crc: crc32fast::hash(body),
         rest_adler: rest.sum,

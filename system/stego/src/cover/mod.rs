@@ -25,14 +25,14 @@ pub struct Cover {
 }
 
 impl Cover {
-    /// A cover out of a PNG file of any kind that has one picture, or a JPEG file.
+    /// A cover out of a PNG file of any kind that has one picture, or a JPEG file. It is turned upright.
     ///
     /// # Errors
     /// [`StegoError::NoCover`] for another file, and for one that was cut off; those of [`png::decode`].
     pub fn decode(file: &[u8]) -> Result<Self, StegoError> {
         // First: what decoders do not know they call damaged, and of half a JPEG they show the half.
         let raster = match recognise(file).map_err(StegoError::NoCover)? {
-            Format::Png => png::decode(file)?,
+            Format::Png => png::decode(file)?.turned(png::orientation(file))?,
             Format::Jpeg => Raster::decode_jpeg(file)?,
         };
         Ok(Self { raster, packed: None, file_len: file.len() as u64 })

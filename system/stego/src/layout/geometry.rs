@@ -8,7 +8,7 @@
 use std::ops::Range;
 
 use super::{header::HEADER_LEN, slot::SLOT_LEN};
-use crate::{MAX_PIXELS, StegoError, lsb::Density, png};
+use crate::{MAX_CARRIER_PIXELS, StegoError, lsb::Density, png};
 
 /// Rows of a band. The last band of a picture may have fewer.
 pub const BAND_ROWS: usize = 8;
@@ -45,12 +45,12 @@ impl Geometry {
     ///
     /// # Errors
     /// [`StegoError::BadField`] for one that is too narrow or not high enough for the front,
-    /// [`StegoError::TooLarge`] beyond [`MAX_SIDE`] or [`MAX_PIXELS`].
+    /// [`StegoError::TooLarge`] beyond [`MAX_SIDE`] or [`MAX_CARRIER_PIXELS`].
     pub fn new(width: u32, height: u32) -> Result<Self, StegoError> {
         let limits = [
             ("picture width", u64::from(width), u64::from(MAX_SIDE)),
             ("picture height", u64::from(height), u64::from(MAX_SIDE)),
-            ("picture area", u64::from(width) * u64::from(height), MAX_PIXELS),
+            ("picture area", u64::from(width) * u64::from(height), MAX_CARRIER_PIXELS),
         ];
         if let Some((field, value, limit)) = limits.into_iter().find(|(_, value, limit)| value > limit) {
             return Err(StegoError::TooLarge { field, value, limit, unit: "pixels" });

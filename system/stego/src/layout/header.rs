@@ -5,7 +5,7 @@ use crate::{StegoError, lsb::Density};
 /// What every header begins with.
 pub const MAGIC: [u8; 4] = *b"VEIL";
 /// The newest version of the format that this build reads and writes.
-pub const VERSION: u8 = 3;
+pub const VERSION: u8 = 4;
 /// The oldest readable version. It is still written for bytes under a passphrase, where nothing has changed since.
 pub const FIRST_VERSION: u8 = 2;
 /// Length of the header, in bytes.
@@ -144,7 +144,7 @@ mod tests {
             Header::from_bytes(&bytes).unwrap_err()
         };
         assert!(matches!(forged(0, b'v'), StegoError::NothingHidden));
-        assert!(matches!(forged(4, 4), StegoError::NewerVersion { found: 4, newest: 3 }));
+        assert!(matches!(forged(4, 5), StegoError::NewerVersion { found: 5, newest: 4 }));
         assert!(matches!(forged(4, 1), StegoError::BadField { value: 1, .. }));
         assert!(matches!(forged(5, 3), StegoError::BadField { value: 3, .. }));
         assert!(matches!(forged(6, 0), StegoError::BadField { value: 0, .. }));

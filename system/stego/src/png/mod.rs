@@ -7,8 +7,9 @@ pub mod pack;
 use std::io::Cursor;
 
 use ::png::{ColorType, Decoder, DecodingError, Transformations};
+use image::metadata::Orientation;
 
-use super::{Raster, StegoError, raster::checked_channels};
+use super::{MAX_CARRIER_PIXELS, MAX_PIXELS, Raster, StegoError, raster::checked_channels};
 
 /// The first eight bytes of every PNG file.
 pub const SIGNATURE: [u8; 8] = *b"\x89PNG\r\n\x1a\n";
@@ -77,17 +78,32 @@ fn open(file: &[u8]) -> Result<Decoder<Cursor<&[u8]>>, StegoError> {
 
 /// Decodes a whole PNG of any colour type. Transparent pixels come out as on a white page.
 ///
-/// The dimensions are checked against [`super::MAX_PIXELS`] and against the length of the file before
+/// The dimensions are checked against [`MAX_PIXELS`] and against the length of the file before
 /// room is made for them.
 ///
 /// # Errors
 /// If the file is not a PNG, is damaged or cut off, has several pictures, no pixels, or more than the limit.
 pub fn decode(file: &[u8]) -> Result<Raster, StegoError> {
+    decode_within(file, MAX_PIXELS)
+}
+
+/// Decodes a PNG that may carry something. If it is larger than a cover, it is full of ciphertext, and no compression gets it
+/// below a byte a pixel.
+pub(super) fn decode_carrier(file: &[u8]) -> Result<Raster, StegoError> {
+    decode_within(file, (file.len() as u64).clamp(MAX_PIXELS, MAX_CARRIER_PIXELS))
+}
+
+/// The orientation that a PNG states before its pixels.
+pub(super) fn orientation(file: &[u8]) -> Option<Orientation> {
+    Orientation::from_exif_chunk(open(file).ok()?.read_info().ok()?.info().exif_metadata.as_ref()?)
+}
+
+fn decode_within(file: &[u8], limit: u64) -> Result<Raster, StegoError> {
     let mut decoder = open(file)?;
     check_sides(file)?;
     let info = decoder.read_header_info().map_err(unreadable)?;
     let (width, height) = info.size();
-    checked_channels(width, height)?;
+    checked_channels(width, height, limit)?;
     if info.raw_bytes() as u64 > file.len() as u64 * MAX_INFLATION {
         return Err(StegoError::CutShort { width, height, bytes: file.len() });
     }
@@ -105,7 +121,7 @@ pub fn decode(file: &[u8]) -> Result<Raster, StegoError> {
         }
         ColorType::Grayscale | ColorType::Indexed => pixels.iter().flat_map(|&grey| [grey; 3]).collect(),
     };
-    Raster::new(width, height, channels)
+    Raster::within(width, height, channels, limit)
 }
 
 /// The decoder calls a side of zero an invalid header; it gets words of its own.

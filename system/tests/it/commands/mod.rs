@@ -9,6 +9,7 @@ mod joining;
 mod names;
 mod outputs;
 mod peers;
+mod photos;
 mod printing;
 mod retries;
 mod scene;

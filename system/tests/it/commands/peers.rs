@@ -13,6 +13,7 @@ mod page;
 mod permissions;
 mod pressure;
 mod rate;
+mod reconciling;
 mod restoring;
 mod sending;
 mod several;

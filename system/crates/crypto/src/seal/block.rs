@@ -1,7 +1,7 @@
 //! The permission block: the readable part of a sealed image, signed by the cluster.
 
 use serde::{Deserialize, Serialize};
-use stego::layout::{BLOCK_CAPACITY, FIRST_VERSION, VERSION};
+use stego::layout::{BLOCK_CAPACITY, FIRST_VERSION};
 use veil_types::{ImageId, Media, UserName, codec};
 
 use super::{BodyHash, MaskedGrants, Nonce, SealError};
@@ -42,6 +42,9 @@ pub struct PermissionBlock {
     pub body: Option<BodyHash>,
 }
 
+/// Readers of version 3 refuse a longer original, but only after they have used a view.
+const MAX_VERSION_3_BYTES: u64 = 16 << 20;
+
 /// Distinguishes these signatures from those of other messages.
 const SIGNED: &[u8] = b"veil 2 permission block\0";
 
@@ -79,10 +82,11 @@ impl PermissionBlock {
         Ok(block)
     }
 
-    /// The version of the format that this block needs.
+    /// The lowest version of the format that can have this block.
     pub fn version(&self) -> u8 {
         match self.body {
-            Some(_) => VERSION,
+            Some(_) if self.media.is_png_or_jpeg() && self.original_len <= MAX_VERSION_3_BYTES => 3,
+            Some(_) => 4,
             None => FIRST_VERSION,
         }
     }

@@ -8,8 +8,6 @@ mod body;
 mod error;
 mod grants;
 mod key;
-mod metadata;
-mod original;
 mod passphrase;
 mod sealed;
 mod thumbnail;
@@ -20,12 +18,13 @@ pub use body::BodyHash;
 pub use error::SealError;
 pub use grants::MaskedGrants;
 pub use key::Nonce;
-pub use metadata::without_metadata;
-pub use original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError};
 pub use passphrase::{Lock, MAX_HIDDEN_BYTES, SALT_LEN, check_hidden, hidden_len, hide, reveal};
 pub use sealed::{Scratch, SealedFile, Subject, check_replacement, seal_image};
 pub use thumbnail::{MAX_THUMBNAIL_BYTES, MAX_THUMBNAIL_SIDE, thumbnail};
 pub use ticket::{Ticket, TicketError};
+pub use veil_photo::{
+    MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, has_location, without_metadata,
+};
 
 /// The versions of sealed images, and of pictures that hide data under a passphrase.
 pub const SEALED_IMAGE_FORMAT: veil_types::StoredFormat = veil_types::StoredFormat {

@@ -9,11 +9,11 @@ use stego::{
 };
 use veil_types::{codec, text};
 
-use super::{MAX_ORIGINAL_BYTES, Nonce, SealError};
+use super::{Nonce, SealError};
 use crate::ContentKey;
 
 /// Maximum size of the hidden data: 16 MiB.
-pub const MAX_HIDDEN_BYTES: u64 = MAX_ORIGINAL_BYTES;
+pub const MAX_HIDDEN_BYTES: u64 = 16 << 20;
 /// Length of a salt, bytes.
 pub const SALT_LEN: usize = 16;
 

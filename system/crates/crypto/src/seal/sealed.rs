@@ -20,6 +20,9 @@ use crate::{
 /// Identifies the cipher, the commitment and their parameters. Another choice would need another name.
 const SUITE: &str = "veil 2 AES-256-GCM BLAKE3-commitment";
 
+/// Readers of version 3 refuse an original with more pixels, but only after they have used a view.
+const MAX_VERSION_3_PIXELS: u64 = 100_000_000;
+
 /// The properties of an image that never change.
 #[derive(Debug, Clone, Copy)]
 pub struct Subject<'a> {
@@ -89,6 +92,7 @@ impl Subject<'_> {
         self.key.encrypt(nonce, original, &bound, body)?;
         let hash = BodyHash::of(body);
         scratch.hash = Some(hash);
+        scratch.pixels = veil_photo::pixels_in_header(original).unwrap_or_default();
         Ok(hash)
     }
 
@@ -128,6 +132,8 @@ pub struct Scratch {
     body: Vec<u8>,
     /// The hash of the body.
     hash: Option<BodyHash>,
+    /// The number of pixels of the original, as far as the version depends on it.
+    pixels: u64,
     read_back: Vec<u8>,
 }
 
@@ -158,8 +164,8 @@ pub fn seal_image(
         return Err(SealError::OtherImage { field: "body" });
     }
     let plan = EmbeddingPlan::new(cover, scratch.body.len())?;
-    let (version, kind) = (about.version(), Kind::SealedImage);
-    let payload = Payload { version, kind, block: block.as_bytes(), body: &scratch.body };
+    let version = if scratch.pixels > MAX_VERSION_3_PIXELS { 4 } else { about.version() };
+    let payload = Payload { version, kind: Kind::SealedImage, block: block.as_bytes(), body: &scratch.body };
     carrier::write(cover, &plan, payload, &mut scratch.read_back, png)?;
     Ok(plan)
 }
@@ -198,7 +204,8 @@ impl SealedFile {
         {
             return Err(SealError::OtherImage { field: "length" });
         }
-        if header.version != about.version() {
+        // The block does not say how many pixels the original has.
+        if header.version != about.version() && (header.version, about.version()) != (4, 3) {
             return Err(SealError::OtherImage { field: "format version" });
         }
         // Before version 3, only the key shows whether the body was changed.

@@ -1,14 +1,9 @@
 //! Makes thumbnails: small pictures of originals, marked as previews.
 
-use std::io::Cursor;
-
-use image::{
-    DynamicImage, ImageDecoder as _, ImageError, ImageFormat, ImageReader, Rgb, RgbImage,
-    codecs::jpeg::JpegEncoder, metadata::Orientation,
-};
+use image::{ImageError, Rgb, RgbImage, codecs::jpeg::JpegEncoder};
 use veil_types::Media;
 
-use super::{Original, OriginalError, SealError};
+use super::{OriginalError, SealError};
 
 /// Maximum width and height of a thumbnail, pixels.
 pub const MAX_THUMBNAIL_SIDE: u32 = 256;
@@ -34,15 +29,15 @@ const LETTER_STEP: u32 = 6;
 /// The rows above and below the letters.
 const MARGIN: u32 = 2;
 
-/// Makes the thumbnail of a PNG or JPEG file: a JPEG of at most [`MAX_THUMBNAIL_SIDE`] pixels on the long side and
-/// [`MAX_THUMBNAIL_BYTES`], with the word PREVIEW in a dark band, and without metadata. Decodes the whole picture.
+/// Makes the thumbnail of a photo: an upright JPEG of at most [`MAX_THUMBNAIL_SIDE`] pixels on the long side and
+/// [`MAX_THUMBNAIL_BYTES`], with the word PREVIEW in a dark band, and without metadata.
 ///
 /// # Errors
-/// If the file cannot be decoded.
+/// If the file cannot be decoded. HEIC and AVIF need another program: see `veil::user::preview`.
 pub fn thumbnail(original: &[u8]) -> Result<Vec<u8>, SealError> {
-    let media = Original::check(original)?.media;
-    let damaged = |error: ImageError| OriginalError::Damaged { media, reason: error.to_string() };
-    let mut picture = small(original, media).map_err(damaged)?;
+    let damaged =
+        |error: ImageError| OriginalError::Damaged { media: Media::Jpeg, reason: error.to_string() };
+    let mut picture = veil_photo::upright(original, MAX_THUMBNAIL_SIDE)?;
     mark(&mut picture);
     for quality in QUALITIES {
         let mut file = Vec::new();
@@ -57,30 +52,6 @@ pub fn thumbnail(original: &[u8]) -> Result<Vec<u8>, SealError> {
         limit: MAX_THUMBNAIL_BYTES as u64,
         unit: "bytes",
     })
-}
-
-/// The picture in its small size, as viewers show it.
-fn small(original: &[u8], media: Media) -> Result<RgbImage, ImageError> {
-    let format = match media {
-        Media::Png => ImageFormat::Png,
-        Media::Jpeg => ImageFormat::Jpeg,
-    };
-    let mut reader = ImageReader::with_format(Cursor::new(original), format);
-    // The number of pixels was checked.
-    reader.no_limits();
-    let mut decoder = reader.into_decoder()?;
-    let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-    let mut picture = DynamicImage::from_decoder(decoder)?;
-    if picture.width().max(picture.height()) > MAX_THUMBNAIL_SIDE {
-        picture = picture.thumbnail(MAX_THUMBNAIL_SIDE, MAX_THUMBNAIL_SIDE);
-    }
-    picture.apply_orientation(orientation);
-    let picture = picture.into_rgba8();
-    // Transparent pixels may contain hidden content.
-    Ok(RgbImage::from_fn(picture.width(), picture.height(), |x, y| {
-        let [red, green, blue, alpha] = picture.get_pixel(x, y).0.map(u32::from);
-        Rgb([red, green, blue].map(|channel| ((channel * alpha + 255 * (255 - alpha)) / 255) as u8))
-    }))
 }
 
 /// Writes PREVIEW into a dark band at the bottom. A picture that is too small for the word gets the band only.
@@ -112,7 +83,9 @@ fn mark(picture: &mut RgbImage) {
 
 #[cfg(test)]
 mod tests {
-    use image::{Rgba, RgbaImage};
+    use std::io::Cursor;
+
+    use image::{DynamicImage, ImageFormat, Rgba, RgbaImage};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Determines how large a request may be, and how much memory it needs, from its first bytes.
 
 use veil_consensus::COMMAND_LIMIT;
-use veil_crypto::{identity::SessionToken, seal::MAX_ORIGINAL_BYTES};
+use veil_crypto::identity::SessionToken;
 use veil_directory::{Query, Refusal};
 use veil_types::{RequestId, codec::untrusted};
 use veil_wire::client::{Request, ServiceError};
@@ -12,6 +12,8 @@ use crate::presence::MAX_MEMORY_OF_USER;
 pub(crate) const UNAUTHENTICATED_LIMIT: usize = 64 << 10;
 /// Maximum size of a request that contains neither a file nor records, bytes.
 const LIMIT: usize = 1 << 20;
+/// Maximum size of an original that a node seals, bytes. Larger ones are sealed on their owner's device.
+const MAX_SENT_ORIGINAL: usize = 16 << 20;
 /// Maximum size of a request without its file or records, bytes.
 const AROUND: usize = 64 << 10;
 
@@ -73,7 +75,7 @@ impl LargeKind {
     /// Refuses a request that is too large for its kind.
     pub(crate) fn check(self, length: usize) -> Result<(), ServiceError> {
         let limit = match self {
-            Self::Seal => MAX_ORIGINAL_BYTES as usize + AROUND,
+            Self::Seal => MAX_SENT_ORIGINAL + AROUND,
             Self::Restore => COMMAND_LIMIT as usize + AROUND,
             Self::Other => LIMIT,
         };

@@ -166,13 +166,7 @@ async fn open_one(me: LoggedIn, image: ImageId) -> Result<(Media, Sight), Proble
 /// Returns an opened original, once.
 pub async fn picture(State(app): State<Arc<App>>, Path(address): Path<String>) -> Response {
     match app.pictures.take(&address) {
-        Ok(Some((media, original))) => {
-            let media = match media {
-                Media::Png => "image/png",
-                Media::Jpeg => "image/jpeg",
-            };
-            ([(CONTENT_TYPE, media)], original).into_response()
-        }
+        Ok(Some((media, original))) => ([(CONTENT_TYPE, media.mime())], original).into_response(),
         Ok(None) => StatusCode::NOT_FOUND.into_response(),
         Err(error) => Problem::from(error).into_response(),
     }

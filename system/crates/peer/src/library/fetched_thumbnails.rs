@@ -58,6 +58,17 @@ impl FetchedThumbnails {
         self.make_room()
     }
 
+    /// Deletes the thumbnails of all images that the user may not view any more.
+    pub(crate) fn keep_only(&self, is_viewable: impl Fn(ImageId) -> bool) {
+        for path in fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
+            let image = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
+            if image.is_some_and(|image| !is_viewable(image)) {
+                // If this fails, it is tried again the next time.
+                let _ = fs::remove_file(path);
+            }
+        }
+    }
+
     fn make_room(&self) -> Result<(), FileError> {
         let files = || -> io::Result<Vec<PathBuf>> {
             fs::read_dir(&self.folder)?.map(|entry| entry.map(|entry| entry.path())).collect()

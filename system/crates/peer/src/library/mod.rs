@@ -11,6 +11,7 @@ mod originals;
 mod scan;
 pub(super) mod store;
 mod thumbnails;
+mod verify;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +55,8 @@ const MANIFESTS: &str = "manifests";
 #[derive(Debug, Clone)]
 pub struct Library {
     folder: PathBuf,
+    /// Whether it was set up outside of the home folder, where a drive may be missing.
+    is_elsewhere: bool,
 }
 
 /// Held by the peer that keeps a library.
@@ -100,9 +103,23 @@ impl Library {
     /// The library of a user on this device.
     ///
     /// # Errors
-    /// If the file that names the folder cannot be read, or a newer program has written the library.
+    /// If the file that names the folder cannot be read, a newer program has written the library, or it was set up on a drive
+    /// that is not there now.
     pub fn of(home: &Home, user: &UserName) -> Result<Self, UserError> {
-        let library = Self { folder: home.library(user)? };
+        let library = Self::location(home, user)?;
+        library.check_present()?;
+        Ok(library)
+    }
+
+    /// Like [`Self::of`], for callers that can do without a library that is not there now.
+    ///
+    /// # Errors
+    /// If the file that names the folder cannot be read, or a newer program has written the library.
+    pub fn location(home: &Home, user: &UserName) -> Result<Self, UserError> {
+        let folder = home.library(user)?;
+        let libraries = home.folder().join("library");
+        let is_linked = [&folder, &libraries].iter().any(|path| path.is_symlink() && !path.exists());
+        let library = Self { is_elsewhere: is_linked || !folder.starts_with(libraries), folder };
         library.check_version()?;
         Ok(library)
     }
@@ -111,9 +128,21 @@ impl Library {
         check_folder_version(&self.hidden(), LIBRARY_FORMAT)
     }
 
+    /// Fails if the library was set up elsewhere, and nothing of it is there. What was written to its mount point would be
+    /// hidden by the drive.
+    pub(crate) fn check_present(&self) -> Result<(), FileError> {
+        let is_sealed = |entry: fs::DirEntry| entry.file_name().to_str().and_then(image_in).is_some();
+        let has_images = || fs::read_dir(&self.folder).into_iter().flatten().flatten().any(is_sealed);
+        if !self.is_elsewhere || self.exists() || has_images() {
+            return Ok(());
+        }
+        let advice = "your library is not there: mount its drive. If it is lost, create the folder, and run `veil restore`";
+        Err(FileError::at(&self.folder)(io::Error::other(advice)))
+    }
+
     /// The library in this folder.
     pub fn at(folder: impl Into<PathBuf>) -> Self {
-        Self { folder: folder.into() }
+        Self { folder: folder.into(), is_elsewhere: false }
     }
 
     /// The folder with the sealed files. It may not exist yet.
@@ -160,6 +189,7 @@ impl Library {
     /// If the file cannot be written.
     pub fn put(&self, image: ImageId, title: &str, sealed: &[u8]) -> Result<PathBuf, FileError> {
         self.check_version()?;
+        self.check_present()?;
         let path = self.path_for(image, title);
         let write = || -> io::Result<()> {
             let mut file = TemporaryFile::new(&path, Readers::Usual)?;
@@ -284,6 +314,12 @@ impl Library {
     /// Looks at all files.
     pub(crate) fn update(&self, scan: &mut Scan) -> Result<Changes, UserError> {
         scan.update(&self.folder, |image| self.manifest_file(image))
+    }
+
+    /// Whether it can now be told what a file contains.
+    pub(crate) fn is_readable(&self, path: &Path) -> bool {
+        let read = |found| scan::read_item(path, Stamp::of(&found), |image| self.manifest_file(image));
+        fs::metadata(path).is_ok_and(|found| read(found).is_ok())
     }
 
     pub(crate) fn index(&self) -> Index {

@@ -1,8 +1,9 @@
 //! Finds out which sealed images are in a folder. Only files that have changed are read again.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     fs::{self, Metadata},
+    io::ErrorKind,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
@@ -11,7 +12,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use stego::StegoError;
 use veil_crypto::seal::{SealError, SignedBlock};
-use veil_types::{ImageId, UserName};
+use veil_types::{ImageId, UserName, shown};
 use veil_user::{CopyError, Reading, SealedCopy, UserError, pictures};
 
 use crate::transfer::{SignedManifest, image_in};
@@ -69,6 +70,10 @@ pub struct Scan {
     items: HashMap<PathBuf, Item>,
     /// Other pictures than sealed images, so that they are not read again.
     others: HashMap<PathBuf, Stamp>,
+    /// Files that could not be read, which says nothing about their content.
+    unread: HashSet<PathBuf>,
+    /// The files of each image.
+    paths: HashMap<ImageId, Vec<PathBuf>>,
 }
 
 /// What has changed since the last look.
@@ -92,6 +97,15 @@ impl Stamp {
         self.bytes
     }
 
+    pub(crate) fn changed_ns(&self) -> i128 {
+        self.changed_ns
+    }
+
+    /// Whether only the inode differs, if anything.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        (self.bytes, self.changed_ns) == (other.bytes, other.changed_ns)
+    }
+
     pub(crate) fn of(found: &Metadata) -> Self {
         let changed_ns = i128::from(found.mtime()) * 1_000_000_000 + i128::from(found.mtime_nsec());
         Self { inode: found.ino(), bytes: found.len(), changed_ns }
@@ -102,7 +116,26 @@ impl Scan {
     /// Continues with what was known before.
     pub fn of(items: impl IntoIterator<Item = Item>) -> Self {
         let items = items.into_iter().map(|item| (item.path.clone(), item)).collect();
-        Self { items, others: HashMap::new() }
+        let mut scan = Self { items, ..Self::default() };
+        scan.sort_by_image();
+        scan
+    }
+
+    fn sort_by_image(&mut self) {
+        self.paths.clear();
+        for item in self.items.values() {
+            self.paths.entry(item.image).or_default().push(item.path.clone());
+        }
+    }
+
+    /// The files with an image.
+    pub fn copies(&self, image: ImageId) -> impl Iterator<Item = &Item> {
+        self.paths.get(&image).into_iter().flatten().filter_map(|path| self.items.get(path))
+    }
+
+    /// The files that could not be read.
+    pub fn unread(&self) -> Vec<PathBuf> {
+        self.unread.iter().cloned().collect()
     }
 
     pub fn items(&self) -> impl Iterator<Item = &Item> {
@@ -120,36 +153,43 @@ impl Scan {
         manifest_file: impl Fn(ImageId) -> PathBuf,
     ) -> Result<Changes, UserError> {
         let found = pictures(folder)?;
-        let mut changes = Changes::default();
+        let (mut changes, unread) = (Changes::default(), std::mem::take(&mut self.unread));
         for path in &found {
-            let Ok(stamp) = fs::metadata(path).map(|found| Stamp::of(&found)) else { continue };
             let known = self.items.get(path);
-            if known.is_some_and(|item| item.stamp == stamp) || self.others.get(path) == Some(&stamp) {
-                continue;
-            }
-            match block_of(path) {
-                Ok(block) => {
-                    let block = block.unverified();
-                    let manifest = SignedManifest::read(&manifest_file(block.image)).or_else(|| {
-                        // It does not depend on the permission block, which changes from time to time.
-                        known.filter(|item| item.image == block.image)?.manifest
-                    });
-                    let (image, owner) = (block.image, block.owner.clone());
-                    let item = Item { path: path.clone(), stamp, image, owner, manifest };
+            let read = fs::metadata(path).map_err(CopyError::from).and_then(|found| {
+                let stamp = Stamp::of(&found);
+                if known.is_some_and(|item| item.stamp == stamp) || self.others.get(path) == Some(&stamp) {
+                    return Ok(None);
+                }
+                read_item(path, stamp, &manifest_file).map(|item| Some((stamp, item)))
+            });
+            match read {
+                Ok(None) => {}
+                Ok(Some((_, Some(mut item)))) => {
+                    // It does not depend on the permission block, which changes from time to time.
+                    item.manifest =
+                        item.manifest.or_else(|| known.filter(|known| known.image == item.image)?.manifest);
                     self.items.insert(path.clone(), item);
                     self.others.remove(path);
                     changes.new.push(path.clone());
                 }
-                // It is read next time.
-                Err(CopyError::Locked { .. }) => {}
-                Err(_) => {
+                Ok(Some((stamp, None))) => {
                     self.others.insert(path.clone(), stamp);
                     changes.gone.extend(self.items.remove(path).map(|item| item.path));
+                }
+                Err(error) => {
+                    if !unread.contains(path)
+                        && matches!(&error, CopyError::Io(io) if io.kind() != ErrorKind::NotFound)
+                    {
+                        veil_env::warn!("{} cannot be read now: {error}", shown(path));
+                    }
+                    self.unread.insert(path.clone());
                 }
             }
         }
         // `pictures` sorts them.
-        let is_there = |path: &Path| found.binary_search_by(|other| other.as_path().cmp(path)).is_ok();
+        let is_there =
+            |path: &Path| found.binary_search_by(|other| other.as_os_str().cmp(path.as_os_str())).is_ok();
         self.others.retain(|path, _| is_there(path));
         self.items.retain(|path, _| {
             let there = is_there(path);
@@ -158,8 +198,26 @@ impl Scan {
             }
             there
         });
+        if !changes.is_empty() {
+            self.sort_by_image();
+        }
         Ok(changes)
     }
+}
+
+/// Reads what a file contains. `None` if that is no sealed image, and an error if it is not known.
+pub(super) fn read_item(
+    path: &Path,
+    stamp: Stamp,
+    manifest_file: impl Fn(ImageId) -> PathBuf,
+) -> Result<Option<Item>, CopyError> {
+    let block = match block_of(path) {
+        Err(CopyError::Seal(_) | CopyError::TooLarge { .. }) => return Ok(None),
+        block => block?,
+    };
+    let (image, owner) = (block.unverified().image, block.unverified().owner.clone());
+    let manifest = SignedManifest::read_if_there(&manifest_file(image))?;
+    Ok(Some(Item { path: path.to_owned(), stamp, image, owner, manifest }))
 }
 
 /// Reads the permission block of a file. If a program was killed while it replaced the block, the file is repaired first.

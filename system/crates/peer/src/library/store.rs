@@ -54,7 +54,11 @@ pub fn store_sealed(
         Ok(library) => library,
         Err(error) => return vec![NotStored::File(error)],
     };
-    let file = match library.exists() {
+    // A peer has run here, so viewers will ask for the file. If this fails, storing the file says why.
+    if !library.exists() && me.home.peer_lock(&me.user).exists() {
+        drop(library.keep(&me.user));
+    }
+    let file = match library.exists() || me.home.peer_lock(&me.user).exists() {
         true => library.put(*image, title, png).map(drop).map_err(UserError::from),
         false => Ok(()),
     };
@@ -69,6 +73,18 @@ pub fn store_sealed(
         original.err().map(NotStored::Original),
     ];
     problems.into_iter().flatten().collect()
+}
+
+impl Library {
+    /// Whether all of these are here for an image.
+    pub(crate) fn has_extras(&self, image: ImageId, Extras { thumbnail, original }: Extras) -> bool {
+        let has_thumbnail = match thumbnail {
+            ThumbnailFor::Nobody => true,
+            ThumbnailFor::Owner => self.thumbnail(image).is_some(),
+            ThumbnailFor::Viewers => self.shown_thumbnail(image).is_some(),
+        };
+        has_thumbnail && (!original || self.originals().contains_key(&image))
+    }
 }
 
 fn make_thumbnail(

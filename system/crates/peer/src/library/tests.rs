@@ -127,3 +127,17 @@ async fn the_bell_rings_for_new_files() {
     drop(bell);
     library.put(IMAGE, "Lake", &sealed()).unwrap();
 }
+
+#[test]
+fn a_file_that_cannot_be_read_for_a_while_is_read_again() {
+    let Scene { _folder, library, user } = Scene::new();
+    let _kept = library.keep(&user).unwrap();
+    let (path, mut scan) = (library.put(IMAGE, "Lake", &sealed()).unwrap(), Scan::default());
+    // Permissions would not stop root.
+    fs::create_dir_all(library.manifest_file(IMAGE)).unwrap();
+    assert!(library.update(&mut scan).unwrap().is_empty());
+    assert_eq!((scan.unread(), library.is_readable(&path)), (vec![path.clone()], false));
+    fs::remove_dir(library.manifest_file(IMAGE)).unwrap();
+    assert!(library.is_readable(&path));
+    assert_eq!(library.update(&mut scan).unwrap().new, [path]);
+}

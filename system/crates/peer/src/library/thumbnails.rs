@@ -15,7 +15,7 @@ use veil_env::{
     files::{Existing, Readers, TemporaryFile},
 };
 use veil_types::ImageId;
-use veil_user::UserError;
+use veil_user::{PreviewError, UserError, preview};
 
 use super::Library;
 use crate::transfer::SignedThumbnail;
@@ -41,6 +41,36 @@ impl Library {
         self.thumbnail_file(image).with_extension("signature")
     }
 
+    fn preview_file(&self, image: ImageId) -> PathBuf {
+        self.thumbnail_file(image).with_extension("preview.jpg")
+    }
+
+    /// The file with the best small picture of an image that is here: the unmarked preview of an own one, or else its thumbnail.
+    pub fn preview(&self, image: ImageId) -> Option<PathBuf> {
+        Some(self.preview_file(image)).filter(|path| path.is_file()).or_else(|| self.thumbnail(image))
+    }
+
+    /// Makes the unmarked preview of an own image, which never leaves this device, and returns it.
+    ///
+    /// # Errors
+    /// If the original cannot be decoded, or the file cannot be written.
+    pub fn make_preview(&self, image: ImageId, original: &[u8]) -> Result<Vec<u8>, UserError> {
+        let path = self.preview_file(image);
+        let picture = preview(original).map_err(|error| match error {
+            PreviewError::Original(error) => UserError::from(error),
+            error => FileError::at(&path)(io::Error::other(error)).into(),
+        })?;
+        self.make_thumbnail_folder()?;
+        write(&path, &picture)?;
+        Ok(picture)
+    }
+
+    fn make_thumbnail_folder(&self) -> Result<(), FileError> {
+        self.check_present()?;
+        let folder = self.hidden().join(FOLDER);
+        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(FileError::at(&folder))
+    }
+
     /// The file with the thumbnail of an image, own or fetched, if it is here.
     pub fn thumbnail(&self, image: ImageId) -> Option<PathBuf> {
         let own = Some(self.thumbnail_file(image)).filter(|path| path.is_file());
@@ -52,8 +82,7 @@ impl Library {
     /// # Errors
     /// If the file cannot be written.
     pub fn keep_thumbnail(&self, image: ImageId, picture: &[u8]) -> Result<PathBuf, FileError> {
-        let folder = self.hidden().join(FOLDER);
-        DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(FileError::at(&folder))?;
+        self.make_thumbnail_folder()?;
         let path = self.thumbnail_file(image);
         write(&path, picture)?;
         Ok(path)
@@ -69,7 +98,7 @@ impl Library {
         original: &[u8],
         audience: Audience<'_>,
     ) -> Result<(), UserError> {
-        let picture = thumbnail(original)?;
+        let picture = thumbnail(&self.make_preview(image, original)?)?;
         match audience {
             Audience::Owner => drop(self.keep_thumbnail(image, &picture)?),
             Audience::Viewers(key) => {
@@ -88,12 +117,12 @@ impl Library {
         write(&self.signature_file(image), thumbnail.signature())
     }
 
-    /// Deletes the thumbnail of an own image.
+    /// Deletes the thumbnail and the preview of an own image.
     ///
     /// # Errors
     /// If a file cannot be deleted.
     pub fn forget_thumbnail(&self, image: ImageId) -> Result<(), FileError> {
-        for path in [self.signature_file(image), self.thumbnail_file(image)] {
+        for path in [self.signature_file(image), self.thumbnail_file(image), self.preview_file(image)] {
             match fs::remove_file(&path) {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(FileError::at(&path)(error)),
                 _ => {}

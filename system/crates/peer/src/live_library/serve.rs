@@ -23,8 +23,7 @@ impl Inner {
     /// The files with an image, in the order in which they are passed on: first those with a manifest, then those whose
     /// names `veil` has given. Others may come from anywhere, and their covers may be changed.
     pub(super) fn copies(&self, image: ImageId) -> Vec<Item> {
-        let mut copies: Vec<_> =
-            self.scan.lock().items().filter(|item| item.image == image).cloned().collect();
+        let mut copies: Vec<_> = self.scan.lock().copies(image).cloned().collect();
         copies.sort_by(|a, b| {
             let rank = |item: &Item| (item.manifest.is_none(), !item.has_given_name());
             rank(a).cmp(&rank(b)).then_with(|| a.path.cmp(&b.path))

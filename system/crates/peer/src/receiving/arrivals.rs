@@ -155,6 +155,16 @@ impl Arrivals {
         self.awaited.hurry(image)
     }
 
+    /// The same for all images.
+    pub fn hurry_all(&self) {
+        self.awaited.hurry_all();
+    }
+
+    /// Whether an image is being fetched or waited for.
+    pub fn is_awaited(&self, image: ImageId) -> bool {
+        self.awaited.owner(image).is_some()
+    }
+
     /// Writes the current permissions into the user's copies of an image.
     pub async fn refresh(&self, image: ImageId) {
         // The image may be withdrawn.
@@ -214,7 +224,9 @@ impl Arrivals {
                     if error.is_refusal() {
                         self.discard(image).await;
                     }
-                    return (!is_here).then(|| Event::Abandoned { subject, reason: with_causes(&error) });
+                    // It is tried again after each comparison with the directory.
+                    let is_news = !is_here && (error.is_refusal() || self.leave_out(image));
+                    return is_news.then(|| Event::Abandoned { subject, reason: with_causes(&error) });
                 }
                 Ok(Err(error)) => {
                     veil_env::debug!("{subject}: {}", with_causes(&error));

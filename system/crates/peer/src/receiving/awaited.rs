@@ -61,6 +61,11 @@ impl Awaited {
         self.0.lock().get(&image).inspect(|found| found.hurry.notify_one()).is_some()
     }
 
+    /// The same for all images.
+    pub fn hurry_all(&self) {
+        self.0.lock().values().for_each(|found| found.hurry.notify_one());
+    }
+
     /// Records whether no peer with an image is online. If there is one again, the owner's other images are tried at
     /// once as well.
     pub fn note(&self, image: ImageId, is_missed: bool) {

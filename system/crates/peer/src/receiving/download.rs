@@ -18,6 +18,7 @@ use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, UserError};
 use veil_wire::client::Holder;
 
+use super::spare::{Ends, Spare};
 use crate::{
     DownloadError, Event, Library, OnEvent,
     addresses::of_one,
@@ -48,6 +49,8 @@ pub struct Downloads {
     /// The local network, which is also searched for peers.
     lan: Option<Lan>,
     pub(crate) timeout: Duration,
+    /// `None` for simulated users, whose fetches are each measured with a handshake.
+    spare: Option<Arc<Spare>>,
     bans: Arc<Bans>,
     on_event: OnEvent,
 }
@@ -79,7 +82,18 @@ impl Downloads {
         let key = OwnKey::new(home.clone(), user.clone());
         let (client, user, timeout) = (client.clone(), user.clone(), *timeout);
         let (bans, on_event) = (Arc::default(), OnEvent::new(|_| {}));
-        Self { client, user, key, cluster, network, lan: None, timeout, bans, on_event }
+        Self {
+            client,
+            user,
+            key,
+            cluster,
+            network,
+            lan: None,
+            timeout,
+            spare: Some(Arc::default()),
+            bans,
+            on_event,
+        }
     }
 
     /// Reports misbehaving peers with [`Event::Banned`].
@@ -104,7 +118,18 @@ impl Downloads {
         timeout: Duration,
     ) -> Self {
         let (bans, on_event) = (Arc::default(), OnEvent::new(|_| {}));
-        Self { client, user, key: OwnKey::Given(key), cluster, network, lan: None, timeout, bans, on_event }
+        Self {
+            client,
+            user,
+            key: OwnKey::Given(key),
+            cluster,
+            network,
+            lan: None,
+            timeout,
+            spare: None,
+            bans,
+            on_event,
+        }
     }
 
     /// Fetches an image from the peers that have it and are online. Continues an earlier attempt. If the file goes into
@@ -167,6 +192,7 @@ impl Downloads {
             Some(library) => off_thread(move || library.begun(image)).await.ok().flatten().unwrap_or(path),
             None => path,
         };
+        library.map_or(Ok(()), Library::check_present).map_err(UserError::from)?;
         let has_new_key = sealing_key != owner_key;
         let dial = |holder: &Holder| self.dialled(holder, &own, has_new_key);
         let mut dialled: Vec<_> = holders.iter().map(dial).collect();
@@ -208,6 +234,7 @@ impl Downloads {
             holder: holder.clone(),
             network: self.network.clone(),
             own: own.clone(),
+            spare: self.spare.clone(),
             owner_has_new_key,
             bans: self.bans.clone(),
             on_event: self.on_event.clone(),
@@ -250,6 +277,7 @@ struct Dialled {
     reached: Mutex<Option<String>>,
     network: Arc<dyn Network>,
     own: KeyPair,
+    spare: Option<Arc<Spare>>,
     /// Whether the owner of the image has another key than when it was sealed.
     owner_has_new_key: bool,
     bans: Arc<Bans>,
@@ -257,6 +285,10 @@ struct Dialled {
 }
 
 impl Dialled {
+    fn ends(&self) -> Ends {
+        (self.own.public(), self.holder.key, self.holder.address.clone())
+    }
+
     fn reached(&self) -> String {
         self.reached.lock().clone().unwrap_or_else(|| self.holder.address.clone())
     }
@@ -269,11 +301,20 @@ impl Source for Dialled {
 
     fn connect(&self) -> BoxFuture<'_, Result<Connection, SourceError>> {
         async move {
-            let (connection, address) = reach(&*self.network, &self.own, &self.holder).await?;
+            let (connection, address) = match self.spare.as_ref().and_then(|spare| spare.take(&self.ends())) {
+                Some(spare) => spare,
+                None => reach(&*self.network, &self.own, &self.holder).await?,
+            };
             *self.reached.lock() = Some(address);
             Ok(connection)
         }
         .boxed()
+    }
+
+    fn keep(&self, connection: Connection) {
+        if let Some(spare) = &self.spare {
+            spare.keep(self.ends(), connection, self.reached());
+        }
     }
 
     fn failed(&self, error: &SourceError) {

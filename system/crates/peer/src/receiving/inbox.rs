@@ -2,25 +2,32 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
     sync::Arc,
     time::Duration,
 };
 
 use parking_lot::Mutex;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 use veil_client::{Client, ClientError};
-use veil_directory::{InboxPage, Notice, Refusal};
-use veil_env::os_error::with_causes;
-use veil_types::{GroupName, ImageId, UserName};
+use veil_directory::{InboxPage, Listing, Notice, Refusal};
+use veil_env::{os_error::with_causes, system_clock};
+use veil_types::{GroupName, ImageId, RequestId, UserName};
 
-use super::{accept::Granted, arrivals::Arrivals};
+use super::{accept::Granted, arrivals::Arrivals, suspicion::Suspicion};
 use crate::{
     Accept, Event, OnEvent, PeerError,
     event::Subject,
     listed::{images_of_group, images_of_strangers, members_of},
-    live_library::LiveLibrary,
+    live_library::{LiveLibrary, off_thread},
     sharing::answers::Answers,
 };
+
+/// How long it may take until the file of an own image is in the library, milliseconds.
+const SEALING_MS: u64 = 60_000;
 
 /// Watches a user's inbox.
 pub struct Watch {
@@ -33,6 +40,11 @@ pub struct Watch {
     on_event: OnEvent,
     /// The user's groups whose members are recorded already.
     groups: Mutex<BTreeSet<GroupName>>,
+    /// The views left of others' images, as last listed.
+    listed: Mutex<BTreeMap<ImageId, Option<u32>>>,
+    /// The own images that the user knows are not here. `None` before the first list.
+    missing: Mutex<Option<BTreeSet<ImageId>>>,
+    suspicion: Suspicion,
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -54,8 +66,21 @@ impl Watch {
         answers: Arc<Answers>,
         on_event: OnEvent,
     ) -> Arc<Self> {
-        let (groups, tasks) = Default::default();
-        Arc::new(Self { client, user, accept, live_library, arrivals, answers, on_event, groups, tasks })
+        let (groups, listed, missing, suspicion, tasks) = Default::default();
+        Arc::new(Self {
+            client,
+            user,
+            accept,
+            live_library,
+            arrivals,
+            answers,
+            on_event,
+            groups,
+            listed,
+            missing,
+            suspicion,
+            tasks,
+        })
     }
 
     /// Watches the inbox until the user is logged out.
@@ -81,28 +106,60 @@ impl Watch {
         self: &Arc<Self>,
         last: &mut Option<u64>,
         away: &mut bool,
-    ) -> Result<std::convert::Infallible, ClientError> {
+    ) -> Result<Infallible, ClientError> {
         let begun = self.last_notice(*last).await?;
         if std::mem::take(away) {
             self.on_event.call(Event::ClusterBack);
         }
         self.answers.wake();
+        // After an outage, nothing is known about the files, and attempts that have failed may succeed.
+        self.listed.lock().clear();
+        self.arrivals.hurry_all();
+        let took = self.reconcile().await?;
+        *last = begun;
+        tokio::select! {
+            failed = self.follow_news(last) => failed,
+            failed = self.keep_reconciling(took) => failed,
+            never = self.suspicion.watch_clock() => match never {},
+        }
+    }
+
+    async fn follow_news(self: &Arc<Self>, last: &mut Option<u64>) -> Result<Infallible, ClientError> {
+        let mut dropped = 0;
+        loop {
+            let page = self.client.await_news(*last).await?;
+            *last = page.notices.last().map(|(number, _)| *number).or(*last);
+            // More notices may come and be acknowledged before the next request. And no notice says which images a joined
+            // group already has, or that there is space again.
+            if !page.notices.is_empty() || page.dropped != dropped || self.arrivals.is_time_again() {
+                self.suspicion.raise();
+            }
+            dropped = page.dropped;
+            let has_joined =
+                page.notices.iter().any(|(_, posted)| matches!(posted.notice, Notice::Joined { .. }));
+            self.take_in(page);
+            if has_joined {
+                self.reconcile().await?;
+            }
+        }
+    }
+
+    async fn keep_reconciling(self: &Arc<Self>, mut took: Duration) -> Result<Infallible, ClientError> {
+        loop {
+            self.suspicion.due(took).await;
+            self.answers.wake();
+            took = self.reconcile().await?;
+        }
+    }
+
+    /// Makes the library agree with the directory. Returns how long the comparison took.
+    async fn reconcile(self: &Arc<Self>) -> Result<Duration, ClientError> {
+        let began = Instant::now();
         let outdated = self.catch_up().await?;
         self.spawn(self.clone().refresh(outdated));
         let arrivals = self.arrivals.clone();
         self.spawn(async move { arrivals.discard_refused().await });
-        *last = begun;
-        loop {
-            let page = self.client.await_news(*last).await?;
-            *last = page.notices.last().map(|(number, _)| *number).or(*last);
-            let mut notices = page.notices.iter().map(|(_, posted)| &posted.notice);
-            let has_joined = notices.any(|notice| matches!(notice, Notice::Joined { .. }));
-            self.take_in(page);
-            // No notice says which images a joined group already has, or that there is space again.
-            if has_joined || self.arrivals.is_time_again() {
-                self.catch_up().await?;
-            }
-        }
+        Ok(began.elapsed())
     }
 
     /// The number of the last notice that is in the inbox now.
@@ -116,8 +173,8 @@ impl Watch {
         }
     }
 
-    /// Fetches all images that the user may view and that are not here yet. Returns the images of others that are here:
-    /// their permissions may have changed meanwhile.
+    /// Fetches all images that the user may view and that are not here yet. Returns the images of others that are here, and
+    /// whose permissions may have changed since the last list.
     async fn catch_up(self: &Arc<Self>) -> Result<Vec<ImageId>, ClientError> {
         self.note_members().await?;
         let strangers = images_of_strangers(&self.client, &self.user).await?;
@@ -135,6 +192,14 @@ impl Watch {
         let (here, mut outdated) = (self.live_library.images(), Vec::new());
         let lines = self.client.whole_list(self.user.clone()).await?;
         self.arrivals.forget_all_but(&lines.iter().map(|line| line.image).collect());
+        self.tell_missing(&lines, &here);
+        let listed: BTreeMap<_, _> = lines.iter().map(|line| (line.image, line.views_left)).collect();
+        let before = std::mem::replace(&mut *self.listed.lock(), listed.clone());
+        // What was revoked may not be listed at all.
+        outdated.extend(before.keys().filter(|image| here.contains(image) && !listed.contains_key(image)));
+        let thumbnails = self.live_library.library().fetched_thumbnails();
+        let is_viewable = move |image| listed.get(&image).is_some_and(|left| *left != Some(0));
+        drop(off_thread(move || thumbnails.keep_only(is_viewable)).await);
         for line in lines {
             // Strangers come last. So they are strangers even if a group may view other images of theirs.
             let known = !strangers.contains_key(&line.image);
@@ -143,10 +208,13 @@ impl Watch {
                 continue;
             }
             if here.contains(&line.image) {
-                outdated.push(line.image);
+                outdated.extend((before.get(&line.image) != Some(&line.views_left)).then_some(line.image));
                 continue;
             }
-            if line.views_left == Some(0) || deleted.contains(&line.image) {
+            if line.views_left == Some(0)
+                || deleted.contains(&line.image)
+                || self.arrivals.is_awaited(line.image)
+            {
                 continue;
             }
             let group = for_groups.get(&line.image).copied();
@@ -154,6 +222,22 @@ impl Watch {
             self.consider(subject, Granted { owner: &line.owner, group, known });
         }
         Ok(outdated)
+    }
+
+    /// Reports own images that are not in the library, because otherwise the user would not learn why viewers do not get them.
+    fn tell_missing(&self, lines: &[Listing], here: &BTreeSet<ImageId>) {
+        let (mut told, now_ms) = (self.missing.lock(), system_clock()());
+        let is_due = |image: &ImageId| {
+            told.as_ref()
+                .is_none_or(|told| told.contains(image) || RequestId(image.0).unix_ms() + SEALING_MS < now_ms)
+        };
+        let own = lines.iter().filter(|line| line.owner == self.user).map(|line| line.image);
+        let missing: BTreeSet<ImageId> = own.filter(|image| !here.contains(image)).filter(is_due).collect();
+        if told.as_ref().map_or(!missing.is_empty(), |told| !missing.is_subset(told)) {
+            let library = self.live_library.library().folder().to_owned();
+            self.on_event.call(Event::NotHere { images: missing.len(), library });
+        }
+        *told = Some(missing);
     }
 
     /// Records whom the user knows from groups. The list leaves out images of which a group has used up the views.

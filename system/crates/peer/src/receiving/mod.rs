@@ -8,5 +8,7 @@ pub(super) mod inbox;
 pub(super) mod keeping;
 pub(super) mod progress;
 pub(super) mod restoring;
+mod spare;
+mod suspicion;
 #[doc(hidden)]
 pub mod thumbnails;

@@ -27,7 +27,11 @@ pub fn set_damaged_aside(library: &Library, timeout: Duration) -> Result<Vec<(Im
         // Without a permission block, only the name tells a damaged file from another picture.
         let in_name = || image_in(path.file_name()?.to_str()?);
         let Some(image) = readable.get(&path).copied().or_else(in_name) else { continue };
-        if let Err(CopyError::Seal(error)) = Reading::open(&path, timeout).and_then(|copy| copy.read()) {
+        let read = Reading::open(&path, timeout).and_then(|copy| match copy.read()?.block.is_consistent() {
+            true => Ok(()),
+            false => Err(SealError::Forged.into()),
+        });
+        if let Err(CopyError::Seal(error)) = read {
             if matches!(error, SealError::Picture(StegoError::NewerVersion { .. })) {
                 veil_env::warn!("{}: {error}", veil_types::shown(&path));
                 continue;

@@ -116,9 +116,16 @@ impl SignedManifest {
 
     /// Reads it back. `None` if the file does not exist, or contains something else.
     pub fn read(path: &Path) -> Option<Self> {
+        Self::read_if_there(path).ok().flatten()
+    }
+
+    /// The same, but a file that cannot be read now is an error.
+    pub(crate) fn read_if_there(path: &Path) -> io::Result<Option<Self>> {
         let mut bytes = Vec::new();
-        File::open(path).ok()?.take(MAX_LEN).read_to_end(&mut bytes).ok()?;
-        codec::decode(&bytes).ok()
+        match File::open(path).and_then(|file| file.take(MAX_LEN).read_to_end(&mut bytes)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(|_| codec::decode(&bytes).ok()),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{io, time::Duration};
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use futures_util::{SinkExt as _, StreamExt as _, future::BoxFuture};
+use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _, future::BoxFuture};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use veil_env::network::BoxedStream;
 use veil_types::ImageId;
@@ -145,6 +145,11 @@ impl Connection {
             SourceAnswer::Refused(refusal) => Err(refusal.into()),
             _ => Err(SourceError::Garbage("this is no answer to the request".to_owned())),
         }
+    }
+
+    /// Whether the other side has neither closed the connection nor sent anything, as far as is known now.
+    pub(crate) fn is_idle(&mut self) -> bool {
+        self.frames.next().now_or_never().is_none()
     }
 
     /// Waits for the next frame.

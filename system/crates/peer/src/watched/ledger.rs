@@ -5,7 +5,7 @@
 //! never sealed twice.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     ffi::OsStr,
     os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
@@ -28,13 +28,30 @@ const FILES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("files 1")
 /// Photos by their BLAKE3 hash: the request that seals them, and whether it is done.
 const PHOTOS: TableDefinition<'_, &[u8], (u128, bool)> = TableDefinition::new("photos 1");
 
+/// The paths of files that were moved away or deleted. Another file there is a new one.
+const GONE: TableDefinition<'_, &[u8], ()> = TableDefinition::new("gone 1");
+/// The [`Root`] of each folder.
+const ROOTS: TableDefinition<'_, &[u8], (u64, u128, i128)> = TableDefinition::new("roots 1");
+
+/// Tells a folder from another one under the same path, such as a mount point from its drive: inode and time of creation.
+pub type FolderId = (u64, u128);
+
+/// A watched path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Root {
+    /// The folder that was there at the last look.
+    pub folder: FolderId,
+    /// When it was first watched, nanoseconds since the Unix epoch.
+    pub since_ns: i128,
+}
+
 /// The hash of a photo.
 pub type PhotoHash = [u8; 32];
 
 /// The result for a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
-    /// It existed before the folder was watched. It is ignored, even if it changes.
+    /// It existed before the folder was watched. It is not sealed, even if it changes.
     Before,
     /// Its photo was sealed.
     Sealed,
@@ -96,13 +113,37 @@ impl Ledger {
         Ok(Some(entries))
     }
 
-    /// Remembers a folder that is watched for the first time, with the files that were there before.
-    pub fn add_folder(&self, folder: &Path, before: &Entries) -> Result<(), redb::Error> {
+    /// The root of a folder, unless an earlier release has watched it, and the paths in it whose files are gone.
+    pub fn root(&self, folder: &Path) -> Result<(Option<Root>, HashSet<PathBuf>), redb::Error> {
+        // Opening the tables for writing creates them.
+        let write = self.database.begin_write()?;
+        let root = write.open_table(ROOTS)?.get(folder.as_os_str().as_bytes())?.map(|root| root.value());
+        let mut gone = HashSet::new();
+        for path in write.open_table(GONE)?.iter()? {
+            gone.insert(PathBuf::from(OsStr::from_bytes(path?.0.value())));
+        }
+        Ok((root.map(|(inode, created, since_ns)| Root { folder: (inode, created), since_ns }), gone))
+    }
+
+    /// Remembers that files are gone.
+    pub fn note_gone(&self, paths: &[PathBuf]) -> Result<(), redb::Error> {
+        let write = self.database.begin_write()?;
+        for path in paths {
+            write.open_table(GONE)?.insert(path.as_os_str().as_bytes(), ())?;
+        }
+        Ok(write.commit()?)
+    }
+
+    /// Remembers a folder that is seen for the first time, with the files that were there before.
+    pub fn add_folder(&self, folder: &Path, root: Root, before: &Entries) -> Result<(), redb::Error> {
         let write = self.database.begin_write()?;
         {
             write.open_table(FOLDERS)?.insert(folder.as_os_str().as_bytes(), ())?;
-            let mut files = write.open_table(FILES)?;
+            let Root { folder: (inode, created), since_ns } = root;
+            write.open_table(ROOTS)?.insert(folder.as_os_str().as_bytes(), (inode, created, since_ns))?;
+            let (mut files, mut gone) = (write.open_table(FILES)?, write.open_table(GONE)?);
             for (path, entry) in before {
+                gone.remove(path.as_os_str().as_bytes())?;
                 files
                     .insert(path.as_os_str().as_bytes(), codec::encode(entry).map_err(damaged)?.as_slice())?;
             }
@@ -110,12 +151,13 @@ impl Ledger {
         Ok(write.commit()?)
     }
 
-    /// Remembers what became of a file.
-    pub fn note_file(&self, path: &Path, entry: Entry) -> Result<(), redb::Error> {
+    /// Remembers what became of files.
+    pub fn note_files(&self, noted: &[(PathBuf, Entry)]) -> Result<(), redb::Error> {
         let write = self.database.begin_write()?;
-        {
-            let entry = codec::encode(&entry).map_err(damaged)?;
-            write.open_table(FILES)?.insert(path.as_os_str().as_bytes(), entry.as_slice())?;
+        for (path, entry) in noted {
+            let (path, entry) = (path.as_os_str().as_bytes(), codec::encode(entry).map_err(damaged)?);
+            write.open_table(FILES)?.insert(path, entry.as_slice())?;
+            write.open_table(GONE)?.remove(path)?;
         }
         Ok(write.commit()?)
     }
@@ -161,12 +203,15 @@ mod tests {
         let ledger = Ledger::open(folder.path()).unwrap();
         assert_eq!((ledger.entries(photos).unwrap(), ledger.photo(&[1; 32]).unwrap()), (None, None));
         let before = Entries::from([("/photos/old.jpg".into(), entry(Fate::Before))]);
-        ledger.add_folder(photos, &before).unwrap();
+        let root = Root { folder: (1, 2), since_ns: 3 };
+        ledger.add_folder(photos, root, &before).unwrap();
+        ledger.note_gone(&[file.into(), "/photos/old.jpg".into()]).unwrap();
         ledger.note_photo(&[1; 32], begun).unwrap();
-        ledger.note_file(file, entry(Fate::Sealed)).unwrap();
-        ledger.note_file(Path::new("/photos/other/lake.jpg"), entry(Fate::Sealed)).unwrap();
+        ledger.note_files(&[(file.into(), entry(Fate::Sealed))]).unwrap();
+        ledger.note_files(&[("/photos/other/lake.jpg".into(), entry(Fate::Sealed))]).unwrap();
         drop(ledger);
         let ledger = Ledger::open(folder.path()).unwrap();
+        assert_eq!(ledger.root(photos).unwrap(), (Some(root), ["/photos/old.jpg".into()].into()));
         let mut expected = before;
         expected.insert(file.to_owned(), entry(Fate::Sealed));
         assert_eq!(ledger.entries(photos).unwrap(), Some(expected));
@@ -192,6 +237,7 @@ mod tests {
         let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
         let watched = Path::new("/tmp/veil-fixture/watched");
         let entries = ledger.entries(watched).unwrap().unwrap();
+        assert_eq!(ledger.root(watched).unwrap(), (None, HashSet::new()));
         let fates = ["before.png", "party.png"].map(|name| entries[&watched.join(name)].fate);
         assert_eq!(fates, [Fate::Before, Fate::Sealed]);
         let begun = ledger.photo(blake3::hash(&read("party.png")).as_bytes()).unwrap().unwrap();

@@ -5,7 +5,6 @@
 
 mod ledger;
 mod look;
-mod notices;
 mod photo;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
@@ -14,27 +13,29 @@ use bytes::Bytes;
 use stego::Cover;
 use tokio::time::{Instant, sleep, timeout};
 use veil_client::Sealed;
-use veil_directory::title_of;
-use veil_env::{FileError, os_error::with_causes};
-use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, NotSealed, NotedSeal};
+use veil_env::{FileError, os_error::with_causes, system_clock};
+use veil_types::{GroupName, ImageId, UserName, shown};
+use veil_user::{LoggedIn, NotSealed, NotedSeal, Photo};
 use veil_wire::client::NewImage;
 
 use self::{
-    ledger::{Begun, Entry, Fate, Ledger, PhotoHash},
-    look::{Found, Look, Memory, QUIET, before, list},
-    notices::Notices,
-    photo::{Examined, NotNow, Photo, examine},
+    ledger::{Begun, Entry, Fate, FolderId, Ledger, PhotoHash, Root},
+    look::{Found, Look, Memory, QUIET, before, folder_id, list},
+    photo::{Examined, NotNow, examine},
 };
 use crate::{
     Audience, Event, OnEvent, PeerError,
     live_library::{LiveLibrary, off_thread},
+    notices::Notices,
 };
 
 /// How often the folder is checked without a notice from the system.
 const LOOK: Duration = Duration::from_secs(30);
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(10);
+
+/// How far a camera's clock can be ahead of UTC, seconds.
+const MAX_ZONE_S: i128 = 14 * 3_600;
 
 /// Which folder is watched, and who may view the photos that come into it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +87,7 @@ impl WatchedFolder {
             let ledger = ledger.map_err(|error| PeerError::Broken {
                 reason: format!(
                     "the list of sealed photos cannot be opened: {}: {error}",
-                    veil_types::shown(&library.hidden().join(ledger::NAME))
+                    shown(&library.hidden().join(ledger::NAME))
                 ),
             })?;
             let (ledger, cover) = (Arc::new(ledger), Arc::new(Cover::standard()));
@@ -124,51 +125,88 @@ impl WatchedFolder {
     }
 
     /// Seals all photos that are new and complete. Returns whether others are still being written.
-    async fn seal_new(&self, memory: &mut Option<Memory>) -> Result<bool, NotNow> {
-        let memory = match memory {
-            Some(memory) => memory,
-            None => memory.insert(self.remember().await?),
+    async fn seal_new(&self, known: &mut Option<(Memory, Root)>) -> Result<bool, NotNow> {
+        let (memory, root) = match known {
+            Some(known) => known,
+            None => known.insert(self.remember().await?),
         };
-        let Look { ready, renamed, mut settling } = memory.look(self.list().await?, Instant::now());
-        for (path, entry) in renamed {
-            self.note_file(memory, path, entry).await?;
+        let Some((folder, found)) = self.list().await? else { return Ok(true) };
+        if folder != root.folder {
+            *root = self.adopt(memory, Root { folder, ..*root }, &found).await?;
+        }
+        let (gone, vanishing) = memory.vanished(&found, Instant::now());
+        if !gone.is_empty() {
+            self.in_ledger(move |ledger| ledger.note_gone(&gone)).await?;
+        }
+        let Look { ready, renamed, mut settling } = memory.look(found, Instant::now());
+        if !renamed.is_empty() {
+            self.note_files(memory, renamed).await?;
         }
         let mut failed = None;
         for found in ready {
-            match self.seal_if_photo(memory.fate(&found.path), &found).await {
+            match self.seal_if_photo(memory.last(&found.path), &found).await {
                 Ok(Some(fate)) => {
-                    let entry = Entry { stamp: found.stamp, fate };
-                    self.note_file(memory, found.path, entry).await?;
+                    self.note_files(memory, vec![(found.path, Entry { stamp: found.stamp, fate })]).await?;
                 }
                 Ok(None) => settling = true,
                 Err(problem @ NotNow::Photo(_)) => failed = Some(problem),
                 Err(problem) => return Err(problem),
             }
         }
-        failed.map_or(Ok(settling), Err)
+        failed.map_or(Ok(settling || vanishing), Err)
     }
 
     /// What is known of the folder. If it was never watched, everything in it counts as having been there before.
-    async fn remember(&self) -> Result<Memory, Problem> {
-        let folder = self.rule.folder.clone();
-        let known = self.in_ledger(move |ledger| ledger.entries(&folder)).await?;
-        let known = match known {
-            Some(known) => known,
-            None => {
-                let first = self.list().await?;
-                sleep(QUIET).await;
-                let (folder, before) = (self.rule.folder.clone(), before(&first, &self.list().await?));
-                self.in_ledger(move |ledger| ledger.add_folder(&folder, &before).map(|()| before)).await?
+    async fn remember(&self) -> Result<(Memory, Root), Problem> {
+        let (folder, since_ns) = (self.rule.folder.clone(), i128::from(system_clock()()) * 1_000_000);
+        let read = move |ledger: &Ledger| Ok((ledger.entries(&folder)?, ledger.root(&folder)?));
+        let (known, (root, gone)) = self.in_ledger(read).await?;
+        let (known, root) = match (known, root) {
+            (Some(known), Some(root)) => (known, root),
+            (known, _) => {
+                let replaced = || "the folder is being replaced".to_owned();
+                let (id, first) = self.list().await?.ok_or_else(replaced)?;
+                let known = match known {
+                    Some(known) => known,
+                    None => {
+                        sleep(QUIET).await;
+                        before(&first, &self.list().await?.ok_or_else(replaced)?.1)
+                    }
+                };
+                let (folder, root) = (self.rule.folder.clone(), Root { folder: id, since_ns });
+                self.in_ledger(move |ledger| ledger.add_folder(&folder, root, &known).map(|()| (known, root)))
+                    .await?
             }
         };
-        let before = known.values().filter(|entry| entry.fate == Fate::Before).count();
+        let before =
+            known.iter().filter(|(path, entry)| entry.fate == Fate::Before && !gone.contains(*path)).count();
         self.on_event.call(Event::Watching { folder: self.rule.folder.clone(), before });
-        Ok(Memory::new(known))
+        Ok((Memory::new(known, gone), root))
     }
 
-    async fn list(&self) -> Result<Vec<Found>, Problem> {
+    /// Goes on with another folder under the same path. If that is a drive, its old photos have not just arrived.
+    async fn adopt(&self, memory: &mut Memory, root: Root, found: &[Found]) -> Result<Root, Problem> {
+        let (folder, before) = (self.rule.folder.clone(), memory.before(found, root.since_ns));
+        let before =
+            self.in_ledger(move |ledger| ledger.add_folder(&folder, root, &before).map(|()| before)).await?;
+        if !before.is_empty() {
+            self.on_event.call(Event::Watching { folder: self.rule.folder.clone(), before: before.len() });
+        }
+        before.into_iter().for_each(|(path, entry)| memory.note(path, entry));
+        Ok(root)
+    }
+
+    /// The folder and its entries. `None` if it was replaced meanwhile.
+    async fn list(&self) -> Result<Option<(FolderId, Vec<Found>)>, Problem> {
         let folder = self.rule.folder.clone();
-        blocking(move || list(&folder).map_err(|error| with_causes(&FileError::at(&folder)(error)))).await
+        blocking(move || {
+            let listed = folder_id(&folder).and_then(|id| {
+                let found = list(&folder)?;
+                Ok((folder_id(&folder)? == id).then_some((id, found)))
+            });
+            listed.map_err(|error| with_causes(&FileError::at(&folder)(error)))
+        })
+        .await
     }
 
     async fn in_ledger<T: Send + 'static>(
@@ -180,49 +218,61 @@ impl WatchedFolder {
         done.map_err(|error| format!("the list of sealed photos cannot be used: {error}"))
     }
 
-    async fn note_file(&self, memory: &mut Memory, path: PathBuf, entry: Entry) -> Result<(), Problem> {
-        let noted = path.clone();
-        self.in_ledger(move |ledger| ledger.note_file(&noted, entry)).await?;
-        memory.note(path, entry);
+    async fn note_files(&self, memory: &mut Memory, files: Vec<(PathBuf, Entry)>) -> Result<(), Problem> {
+        let files = self.in_ledger(move |ledger| ledger.note_files(&files).map(|()| files)).await?;
+        files.into_iter().for_each(|(path, entry)| memory.note(path, entry));
         Ok(())
     }
 
-    /// Seals a file if it is a photo that was not sealed before. `None` if it is being changed.
-    async fn seal_if_photo(&self, last: Option<Fate>, found: &Found) -> Result<Option<Fate>, NotNow> {
+    /// Seals a file if it is a new photo. `last` is what had its name without a break. `None` if it is being changed.
+    async fn seal_if_photo(&self, last: Option<Entry>, found: &Found) -> Result<Option<Fate>, NotNow> {
         let (examining, strips_metadata) = (found.clone(), self.rule.strips_metadata);
         let examined = blocking(move || {
-            let examined = examine(&examining);
-            let examined = examined.map_err(|error| with_causes(&FileError::at(&examining.path)(error)))?;
-            Ok(if strips_metadata { examined.without_metadata() } else { examined })
+            examine(&examining, strips_metadata)
+                .map_err(|error| with_causes(&FileError::at(&examining.path)(error)))
         });
-        let photo = match examined.await.map_err(NotNow::Photo)? {
+        let last = last.filter(|last| last.fate != Fate::LeftOut);
+        let (photo, hash, taken) = match examined.await.map_err(NotNow::Photo)? {
             Examined::Changing => return Ok(None),
-            Examined::Other(reason) => return Ok(Some(self.leave_out(found, reason))),
-            Examined::Photo(photo) => photo,
-        };
-        let hash = photo.hash;
-        let begun = self.in_ledger(move |ledger| ledger.photo(&hash)).await?;
-        match begun {
-            Some(Begun { done: true, .. }) => Ok(Some(Fate::Sealed)),
-            None if last == Some(Fate::Sealed) => {
-                let reason = "it has changed since it was sealed. A copy with another name is sealed";
-                self.leave_out(found, reason.to_owned());
-                Ok(Some(Fate::Sealed))
+            Examined::Other(reason) => {
+                self.leave_out(found, reason);
+                // It may be half saved. That does not make it new.
+                return Ok(Some(last.map_or(Fate::LeftOut, |last| last.fate)));
             }
-            begun => self.seal(found, photo, begun).await.map(|()| Some(Fate::Sealed)),
+            Examined::Photo { photo, hash, taken } => (photo, hash, taken),
+        };
+        // An edited photo was taken before its file was last written.
+        let is_later = |last: &Entry| {
+            taken
+                .is_some_and(|taken| i128::from(taken) - MAX_ZONE_S > last.stamp.changed_ns() / 1_000_000_000)
+        };
+        match (self.in_ledger(move |ledger| ledger.photo(&hash)).await?, last) {
+            (Some(Begun { done: true, .. }), _) => Ok(Some(Fate::Sealed)),
+            (None, Some(last)) if !is_later(&last) => {
+                let since =
+                    if last.fate == Fate::Sealed { "it was sealed" } else { "the folder was first watched" };
+                self.leave_out(
+                    found,
+                    format!("it has changed since {since}. A copy with another name is sealed"),
+                );
+                Ok(Some(last.fate))
+            }
+            (begun, _) => self.seal(found, (photo, hash), begun).await.map(|()| Some(Fate::Sealed)),
         }
     }
 
-    fn leave_out(&self, found: &Found, reason: String) -> Fate {
+    fn leave_out(&self, found: &Found, reason: String) {
         self.on_event.call(Event::LeftOut { path: found.path.clone(), reason });
-        Fate::LeftOut
     }
 
-    async fn seal(&self, found: &Found, photo: Photo, begun: Option<Begun>) -> Result<(), NotNow> {
-        let Photo { original, hash } = photo;
-        // Cameras write the time into the file name.
-        let name = found.path.file_name().filter(|_| !self.rule.strips_metadata);
-        let title = name.map(|name| title_of(&name.to_string_lossy())).unwrap_or_default();
+    async fn seal(
+        &self,
+        found: &Found,
+        (photo, hash): (Photo, PhotoHash),
+        begun: Option<Begun>,
+    ) -> Result<(), NotNow> {
+        let original = photo.bytes().clone();
+        let title = photo.title(&found.path.file_name().unwrap_or_default().to_string_lossy());
         let image = NewImage {
             owner: self.me.user.clone(),
             grants: self.rule.grants.clone(),
@@ -257,6 +307,13 @@ impl WatchedFolder {
         self.make_thumbnail(image, original).await;
         let done = self.in_ledger(move |ledger| ledger.note_photo(&hash, Begun { request, done: true }));
         done.await?;
+        self.me.note_sealed(&photo, &title, image);
+        if photo.has_location() {
+            veil_env::warn!(
+                "{} contains the location where it was taken, which its viewers get: --watch-strip-metadata removes it",
+                shown(&found.path)
+            );
+        }
         self.on_event.call(Event::Sealed { path: found.path.clone(), image, title });
         Ok(())
     }

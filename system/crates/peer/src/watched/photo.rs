@@ -9,10 +9,11 @@ use std::{
 use bytes::Bytes;
 use rustix::fs::OFlags;
 use veil_client::ClientError;
-use veil_crypto::seal::{MAX_ORIGINAL_BYTES, Original, OriginalError, SealedFile, without_metadata};
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, OriginalError, SealedFile};
 use veil_env::os_error::with_causes;
-use veil_types::{Media, shown};
-use veil_user::{NotSealed, UserError};
+use veil_photo::taken;
+use veil_types::shown;
+use veil_user::{NotSealed, Photo, PhotoError, UserError};
 
 use super::{
     Problem,
@@ -21,44 +22,22 @@ use super::{
 };
 use crate::library::Stamp;
 
-/// A photo that was read.
-#[derive(Debug)]
-pub struct Photo {
-    /// The content of its file.
-    pub original: Bytes,
-    /// Its hash.
-    pub hash: PhotoHash,
-}
-
 /// What a file is.
 #[derive(Debug)]
 pub enum Examined {
-    /// A photo.
-    Photo(Photo),
+    /// A photo, the hash of its file with the metadata, and when it was [taken].
+    Photo { photo: Photo, hash: PhotoHash, taken: Option<i64> },
     /// Nothing that can be sealed, and why.
     Other(String),
     /// It is being changed.
     Changing,
 }
 
-impl Examined {
-    /// The same photo without its metadata. The hash is still that of the file.
-    pub fn without_metadata(self) -> Self {
-        match self {
-            Self::Photo(Photo { original, hash }) => match without_metadata(original) {
-                Ok(original) => Self::Photo(Photo { original, hash }),
-                Err(error) => Self::Other(with_causes(&error)),
-            },
-            other => other,
-        }
-    }
-}
-
 /// Reads a file, unless it is too large.
 ///
 /// # Errors
 /// If the file cannot be read.
-pub fn examine(found: &Found) -> io::Result<Examined> {
+pub fn examine(found: &Found, strip_metadata: bool) -> io::Result<Examined> {
     let other = |reason: &str| Ok(Examined::Other(reason.to_owned()));
     match found.kind {
         Kind::File => {}
@@ -71,21 +50,20 @@ pub fn examine(found: &Found) -> io::Result<Examined> {
         return other(&format!("it has {bytes} bytes, the limit is {MAX_ORIGINAL_BYTES}"));
     }
     let Some(original) = read(found)? else { return Ok(Examined::Changing) };
-    let media = match Original::check(&original) {
-        Ok(original) => original.media,
-        Err(OriginalError::Format(problem)) => return other(&format!("it is {problem}")),
+    let hash = blake3::hash(&original).into();
+    let photo = match Photo::new(original.clone(), strip_metadata) {
+        Ok(photo) => photo,
+        Err(PhotoError::Original(error @ OriginalError::Format(_))) => {
+            return other(&error.to_string().replacen("the original", "it", 1));
+        }
         Err(error) => return other(&with_causes(&error)),
     };
-    if media == Media::Png {
-        // `veil seal` writes sealed images beside photos.
-        match SealedFile::read_unless_plain(&original) {
-            Ok(None) => {}
-            Ok(Some(_)) => return other("it is a sealed image"),
-            Err(error) => return other(&with_causes(&error)),
-        }
+    // Another program may have saved a sealed image again, without Veil's mark.
+    match SealedFile::read_unless_plain(&original) {
+        Ok(None) => Ok(Examined::Photo { photo, hash, taken: taken(&original) }),
+        Ok(Some(_)) => other(&PhotoError::Sealed.to_string()),
+        Err(error) => other(&with_causes(&error)),
     }
-    let hash = blake3::hash(&original).into();
-    Ok(Examined::Photo(Photo { original, hash }))
 }
 
 /// Reads the whole file. `None` if it is not the one that was found, or changes meanwhile.
@@ -153,8 +131,8 @@ mod tests {
 
     fn examined(folder: &Path) -> Vec<(PathBuf, String)> {
         let said = |found: Found| {
-            let said = match examine(&found).unwrap() {
-                Examined::Photo(photo) => format!("photo of {} bytes", photo.original.len()),
+            let said = match examine(&found, false).unwrap() {
+                Examined::Photo { photo, .. } => format!("photo of {} bytes", photo.bytes().len()),
                 Examined::Other(reason) => reason,
                 Examined::Changing => "changing".to_owned(),
             };
@@ -185,9 +163,9 @@ mod tests {
             ("b.png", format!("it is cut off: its {} bytes end before the PNG does", bytes.len() - 1)),
             ("c.png", "it is a folder, and only photos beside it are sealed".to_owned()),
             ("d.png", "it is a link".to_owned()),
-            ("e.txt", "it is neither a PNG nor a JPEG file".to_owned()),
+            ("e.txt", "it is neither a PNG nor a JPEG file, nor HEIC, AVIF, WebP, GIF or TIFF".to_owned()),
             ("f.png", "it is a sealed image".to_owned()),
-            ("g.png", "it has 16777217 bytes, the limit is 16777216".to_owned()),
+            ("g.png", "it has 52428801 bytes, the limit is 52428800".to_owned()),
             (
                 "h.png",
                 "this file was re-compressed or edited since it was sealed: the hidden bits are gone"
@@ -208,11 +186,9 @@ mod tests {
         let taken = png.encoder().bytes();
         assert!(taken.len() > plain.len());
         fs::write(&photo, &taken).unwrap();
-        let examined = examine(&list(folder.path()).unwrap()[0]).unwrap();
-        let Examined::Photo(Photo { original, hash }) = examined.without_metadata() else {
-            panic!("it is a photo")
-        };
-        assert_eq!((original, hash), (Bytes::from(plain), blake3::hash(&taken).into()));
+        let examined = examine(&list(folder.path()).unwrap()[0], true).unwrap();
+        let Examined::Photo { photo, hash, .. } = examined else { panic!("it is a photo") };
+        assert_eq!((photo.bytes(), hash), (&Bytes::from(plain), blake3::hash(&taken).into()));
     }
 
     #[test]
@@ -221,9 +197,9 @@ mod tests {
         image::RgbImage::new(30, 20).save(folder.path().join("a.png")).unwrap();
         let found = list(folder.path()).unwrap().remove(0);
         image::RgbImage::new(90, 70).save(&found.path).unwrap();
-        assert!(matches!(examine(&found).unwrap(), Examined::Changing));
+        assert!(matches!(examine(&found, false).unwrap(), Examined::Changing));
         fs::remove_file(&found.path).unwrap();
         std::os::unix::fs::symlink("/dev/zero", &found.path).unwrap();
-        assert!(examine(&found).is_err());
+        assert!(examine(&found, false).is_err());
     }
 }

@@ -142,6 +142,13 @@ impl Pending {
         }
     }
 
+    /// Requests nothing. If a new file stays, the next request only repeats an id that was never sent.
+    pub fn cancel(self) {
+        if !self.earlier {
+            let _ = self.cross_out();
+        }
+    }
+
     /// Sends the request, and deletes the file if the request certainly had no effect. Uses the id of an
     /// earlier attempt first. If that had no effect, or its outcome can no longer be determined, uses a new
     /// id.

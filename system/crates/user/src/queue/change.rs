@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
-use veil_directory::{AnswerRequest, AskForViews, SetGrant, SetGroupGrant};
-use veil_types::count_of;
+use veil_directory::{AnswerRequest, Ask, AskForViews, Refusal, SetGrant, SetGroupGrant};
+use veil_types::{ImageId, UserName, count_of};
 
 use crate::device::pending::Turn;
 
@@ -41,6 +41,39 @@ impl QueuedChange {
             Self::Answer(answer) => {
                 client.answer_request(answer).request(request).deadline(deadline).await.map(drop)
             }
+        }
+    }
+
+    /// Whether the directory shows that the change, which was wanted at `since_ms`, has never been made. A grant stays on
+    /// record when it is used up or revoked, and an answer removes its request.
+    pub(super) async fn is_undone(
+        &self,
+        client: &Client,
+        since_ms: u64,
+        deadline: Instant,
+    ) -> Result<bool, ClientError> {
+        let details = |user: &UserName, image| client.image(user.clone(), image).deadline(deadline);
+        let is_undone = match self {
+            Self::Grant(SetGrant { owner, image, viewer, .. }) => {
+                details(owner, *image).await.map(|image| image.grants.iter().all(|(user, _)| user != viewer))
+            }
+            Self::GroupGrant(SetGroupGrant { owner, image, group, .. }) => {
+                let image = details(owner, *image).await;
+                image.map(|image| image.group_grants.iter().all(|(granted, _)| granted != group))
+            }
+            Self::Answer(AnswerRequest { owner, image, user, .. }) => {
+                let before = image.0.checked_sub(1).map(|before| (ImageId(before), user.clone()));
+                let requests = client.requests(owner.clone(), before).deadline(deadline).await;
+                let is_open =
+                    |(of, by, ask): &(_, _, Ask)| (of, by) == (image, user) && ask.asked_ms <= since_ms;
+                requests.map(|requests| requests.iter().any(is_open))
+            }
+            // Only the owner sees requests.
+            Self::Ask(ask) => details(&ask.user, ask.image).await.map(|_| false),
+        };
+        match is_undone {
+            Err(ClientError::Refused(refusal)) if refusal != Refusal::NoSession => Ok(false),
+            is_undone => is_undone,
         }
     }
 

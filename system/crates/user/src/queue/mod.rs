@@ -159,8 +159,29 @@ impl Queue {
     /// rest stays in the queue.
     pub async fn deliver(&self, timeout: Duration, on_settled: impl FnMut(Settled)) -> Result<(), UserError> {
         let deadline = Instant::now() + timeout;
+        self.compare_with_directory(deadline).await?;
         let ask = async |change: &QueuedChange, turn: Turn| change.ask(&self.client, turn, deadline).await;
         self.deliver_by(ask, timeout, on_settled).await
+    }
+
+    /// Asks the cluster about the first change. Until it answers, no attempt is recorded, because one that is left open may
+    /// cost the change. Also forgets attempts that are too old to be repeated, if the directory shows that they had no effect.
+    async fn compare_with_directory(&self, deadline: Instant) -> Result<(), UserError> {
+        for (at, Waiting { number, since_ms, attempt, change }) in self.waiting()?.into_iter().enumerate() {
+            let is_too_old = attempt.is_some_and(is_out_of_time);
+            if at > 0 && !is_too_old {
+                continue;
+            }
+            if change.is_undone(&self.client, since_ms, deadline).await? && is_too_old {
+                file::change(&self.folder, |content| {
+                    // Another program may have made a new attempt.
+                    let is_same =
+                        |waiting: &&mut Waiting| (waiting.number, waiting.attempt) == (number, attempt);
+                    content.waiting.iter_mut().filter(is_same).for_each(|waiting| waiting.attempt = None);
+                })?;
+            }
+        }
+        Ok(())
     }
 
     async fn deliver_by(

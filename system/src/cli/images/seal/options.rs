@@ -6,11 +6,8 @@ use clap::Args;
 use veil_peer::{Extras, ThumbnailFor};
 use veil_types::{GroupName, UserName};
 
-use super::{parse_grant, parse_group_grant, sealed_name};
-use crate::cli::{
-    args::file::ensure_read_once,
-    terminal::{escape::shown, output::ForceArgs},
-};
+use super::{is_batch, parse_grant, parse_group_grant};
+use crate::cli::{args::file::ensure_read_once, terminal::output::ForceArgs};
 
 /// How photos are sealed.
 #[derive(Debug, Default, Args)]
@@ -26,7 +23,8 @@ pub(crate) struct SealOptions {
     /// photo's file name; '' sets no title.
     #[arg(long, value_name = "TEXT")]
     pub(super) title: Option<String>,
-    /// Where to write the sealed file of a single photo; - for standard output. The default is NAME.sealed.png beside the
+    /// Where to write the sealed file of a single photo; - for standard output. For several photos, an existing folder.
+    /// The default is NAME.sealed.png beside the
     /// photo.
     #[arg(short, long, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,
@@ -69,18 +67,17 @@ impl SealOptions {
     pub(super) fn check(&self, photos: &[PathBuf]) -> anyhow::Result<()> {
         let inputs = photos.iter().chain(&self.cover);
         ensure_read_once(inputs.map(PathBuf::as_path))?;
-        if photos.len() == 1 {
+        if !is_batch(photos) {
             return Ok(());
         }
-        for (option, is_given) in [("--output", self.output.is_some()), ("--title", self.title.is_some())] {
-            anyhow::ensure!(!is_given, "{option} is for a single photo, and there are {}", photos.len());
-        }
-        let mut outputs = BTreeMap::new();
-        for photo in photos {
-            if let Some(other) = outputs.insert(sealed_name(photo), photo) {
-                let (other, photo) = (shown(other), shown(photo));
-                anyhow::bail!("{other} and {photo} would be sealed in the same file: seal one with --output");
-            }
+        let named = if photos.len() == 1 {
+            "this is a folder".to_owned()
+        } else {
+            format!("there are {}", photos.len())
+        };
+        let is_one_file = self.output.as_ref().is_some_and(|output| !output.is_dir());
+        for (option, is_given) in [("--output", is_one_file), ("--title", self.title.is_some())] {
+            anyhow::ensure!(!is_given, "{option} is for a single photo, and {named}");
         }
         Ok(())
     }

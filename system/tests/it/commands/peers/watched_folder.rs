@@ -127,3 +127,41 @@ fn a_peer_that_is_killed_at_any_moment_seals_each_photo_once() {
         library["images"].as_array().unwrap().len() == usize::from(rounds) + 1
     });
 }
+
+#[test]
+fn a_new_photo_under_an_old_name_is_sealed_or_named() {
+    let scene = scene();
+    let anna = Peer::spawn(&scene, "anna", &WATCH);
+    anna.wait_for("watching");
+    // It may have been edited.
+    fs::write(scene.at("photos/old.png"), photo(1)).unwrap();
+    wait_for(&anna, "left_out", "old.png");
+    // It was taken in 2099.
+    let exif =
+        b"MM\0*\0\0\0\x08\0\x01\x87\x69\0\x04\0\0\0\x01\0\0\0\x16\0\x01\x90\x03\0\x02\0\0\0\x14\0\0\0\x24";
+    fs::write(scene.at("photos/old.png"), [&photo(2)[..], exif, b"2099:01:01 00:00:00\0"].concat()).unwrap();
+    wait_for(&anna, "sealed", "old.png");
+    // The folder is emptied. By the time that two later photos are sealed, the name has been free for a second.
+    fs::remove_file(scene.at("photos/old.png")).unwrap();
+    for (number, name) in [(3, "a.png"), (4, "b.png"), (5, "old.png")] {
+        fs::write(scene.at("photos").join(name), photo(number)).unwrap();
+        wait_for(&anna, "sealed", name);
+    }
+}
+
+#[test]
+fn the_old_photos_of_a_drive_that_is_mounted_later_are_left() {
+    let scene = scene();
+    fs::rename(scene.at("photos"), scene.at("drive")).unwrap();
+    fs::create_dir(scene.at("photos")).unwrap();
+    let anna = Peer::spawn(&scene, "anna", &WATCH);
+    assert_eq!(anna.wait_for("watching")["before"], 0);
+    fs::write(scene.at("drive/new.png"), photo(1)).unwrap();
+    anna.kill();
+    fs::rename(scene.at("drive"), scene.at("photos")).unwrap();
+    let anna = Peer::spawn(&scene, "anna", &WATCH);
+    wait_for(&anna, "sealed", "new.png");
+    fs::write(scene.at("photos/zoo.png"), photo(2)).unwrap();
+    wait_for(&anna, "sealed", "zoo.png");
+    assert_eq!(scene.images("ben").len(), 2);
+}

@@ -336,3 +336,20 @@ proptest! {
         prop_assert!(SealedFile::read(&[start, &rest].concat()).is_err());
     }
 }
+
+#[test]
+fn only_what_earlier_readers_would_waste_a_view_on_has_version_4() {
+    let plain = original(ImageFormat::Png);
+    let mut huge = plain.clone();
+    huge[16..24].copy_from_slice(&[0, 0, 0x30, 0, 0, 0, 0x30, 0]);
+    for (original, version) in [(plain, 3), (huge, 4)] {
+        let file = SealedFile::read(&sealed(&original, &cover())).unwrap();
+        assert_eq!((file.header.version, file.open(&key()).unwrap()), (version, original));
+    }
+    let jpeg = block(b"a photo", 9, 3, 1).unverified().clone();
+    let version = |media, original_len| PermissionBlock { media, original_len, ..jpeg.clone() }.version();
+    assert_eq!([16 << 20, (16 << 20) + 1].map(|len| version(Media::Jpeg, len)), [3, 4]);
+    for (number, media) in (2..).zip([Media::Heic, Media::Avif, Media::Webp, Media::Gif, Media::Tiff]) {
+        assert_eq!((version(media, 1), codec::encode(&media).unwrap()), (4, vec![number]));
+    }
+}

@@ -31,6 +31,8 @@ struct Cluster {
     groups: Mutex<Vec<GroupName>>,
     /// The groups whose members the user has asked for.
     asked: Mutex<Vec<GroupName>>,
+    /// How many notices the inbox has dropped.
+    dropped: Mutex<u64>,
 }
 
 impl Cluster {
@@ -68,7 +70,7 @@ impl Service for Cluster {
             Request::Holders { .. } => Ok(Reply::Holders { holders: Vec::new(), settled: true }),
             Request::AwaitNews { .. } => {
                 sleep(Duration::from_millis(NEWS_TIMEOUT_MS)).await;
-                Ok(Reply::Inbox(InboxPage::default()))
+                Ok(Reply::Inbox(InboxPage { dropped: *self.dropped.lock(), ..InboxPage::default() }))
             }
             _ => Err(ServiceError::NotLeader(now)),
         }
@@ -168,4 +170,24 @@ async fn the_peer_forgets_what_it_does_not_accept_when_it_is_not_granted_any_mor
     watch.take_in(InboxPage { notices, ..InboxPage::default() });
     watch.catch_up().await.unwrap();
     assert!(events.try_recv().is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_image_without_a_notice_is_found_and_sooner_if_notices_were_dropped() {
+    for (dropped, seconds) in [(0, 250..310), (1, 0..30)] {
+        let Scene { _folder, cluster, watch, mut events } = Scene::new(Accept::Nobody).await;
+        let found = async {
+            sleep(Duration::from_secs(10)).await;
+            cluster.listed.lock().push(image());
+            *cluster.dropped.lock() = dropped;
+            let began = Instant::now();
+            let told = timeout(2 * LONGEST_PAUSE, events.recv()).await;
+            assert!(matches!(told, Ok(Some(Event::NotAccepted { .. }))), "{told:?}");
+            assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+        };
+        tokio::select! {
+            ended = watch.clone().run() => panic!("{ended:?}"),
+            () = found => {}
+        }
+    }
 }

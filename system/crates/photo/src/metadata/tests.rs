@@ -5,6 +5,7 @@ use img_parts::png::PngChunk;
 use proptest::prelude::*;
 
 use super::*;
+use crate::{Original, examples, has_location, upright};
 
 /// A text that must not remain.
 const SECRET: &[u8] = b"52.5163 N 13.3777 E";
@@ -63,7 +64,7 @@ fn nothing_but_the_picture_remains() {
         assert!(!contains(&clean, SECRET));
         assert!(contains(&clean, kept));
         assert_eq!(pixels(&clean), pixels(&file));
-        assert!(crate::seal::Original::check(&clean).is_ok());
+        assert!(Original::check(&clean).is_ok());
         assert_eq!(without_metadata(clean.clone()).unwrap(), clean, "there is nothing more to remove");
     }
 }
@@ -120,5 +121,43 @@ proptest! {
         let _ = without_metadata(file.clone().into());
         file.truncate(cut.index(file.len()));
         let _ = without_metadata(file.into());
+    }
+}
+
+#[test]
+fn every_format_loses_its_metadata_and_looks_the_same() {
+    for (media, file) in examples::with_metadata(6) {
+        assert_eq!(Original::check(&file), Ok(Original { media, width: 48, height: 32 }));
+        assert!(has_location(&file) && contains(&file, examples::SECRET), "{media}");
+        let clean = without_metadata(file.clone().into()).unwrap();
+        assert!(!has_location(&clean) && !contains(&clean, b"Anna"), "{media}");
+        assert_eq!(Original::check(&clean), Original::check(&file));
+        assert_eq!(upright(&clean, 256), upright(&file, 256), "{media}");
+        assert_eq!(contains(&clean, examples::CODED), matches!(media, Media::Heic | Media::Avif));
+        assert_eq!(without_metadata(clean.clone()).unwrap(), clean, "{media}");
+    }
+}
+
+#[test]
+fn what_cannot_be_cleaned_is_refused() {
+    let (_, mut sequence) = examples::with_metadata(1).swap_remove(3);
+    sequence.extend(b"\0\0\0\x08moov");
+    Original::check(&sequence).unwrap();
+    let refused = without_metadata(sequence.into()).unwrap_err().to_string();
+    assert_eq!(refused, "the original is a sequence of pictures, which is not supported");
+}
+
+#[test]
+fn half_a_file_is_no_photo_and_no_damage_panics() {
+    for (media, file) in examples::with_metadata(6) {
+        assert!(Original::check(&file[..file.len() * 2 / 3]).is_err(), "{media}");
+        // The structure is at both ends.
+        for at in (0..file.len()).filter(|at| *at < 300 || *at + 300 > file.len()) {
+            let changed = [0, 1, 0x7f, 0xff].map(|byte| [&file[..at], &[byte], &file[at + 1..]].concat());
+            for damaged in changed.into_iter().chain([file[..at].to_vec()]) {
+                let _ = (Original::check(&damaged), has_location(&damaged));
+                let _ = without_metadata(damaged.into());
+            }
+        }
     }
 }

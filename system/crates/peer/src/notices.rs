@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use futures_util::FutureExt as _;
 use notify::{Config, Event, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::Notify;
 
@@ -28,7 +29,7 @@ impl Notices {
             | EventKindMask::MODIFY_NAME;
         let config = Config::default().with_event_kinds(kinds);
         let watcher = RecommendedWatcher::new(move |_: notify::Result<Event>| notice.notify_one(), config);
-        let watcher = watcher.map_err(|error| veil_env::warn!("new files are noticed later: {error}"));
+        let watcher = watcher.map_err(|error| veil_env::debug!("new files are noticed later: {error}"));
         let mut notices = Self { folder: folder.to_owned(), watcher: watcher.ok(), arrived };
         notices.renew();
         notices
@@ -41,6 +42,11 @@ impl Notices {
         {
             veil_env::debug!("new files are noticed later: {error}");
         }
+    }
+
+    /// Whether a notice has come since the last one.
+    pub fn take(&self) -> bool {
+        self.next().now_or_never().is_some()
     }
 
     /// Waits for a notice. Those that came since the last one count as one.

@@ -2,15 +2,17 @@
 
 use std::io::Cursor;
 
-use image::{ImageFormat, ImageReader};
+use image::{ImageDecoder as _, codecs::jpeg::JpegDecoder};
 use serde::{Deserialize, Serialize};
 use stego::{Format, FormatError, png, recognise};
 use veil_types::Media;
 
-/// Maximum size of an original: 16 MiB.
-pub const MAX_ORIGINAL_BYTES: u64 = 16 << 20;
-/// Maximum number of pixels of an original: 100 megapixels.
-pub const MAX_ORIGINAL_PIXELS: u64 = 100_000_000;
+use crate::container::{self, Flaw, gif, heif, jpeg, tiff, webp};
+
+/// Maximum size of an original: 50 MiB.
+pub const MAX_ORIGINAL_BYTES: u64 = 50 << 20;
+/// Maximum number of pixels of an original: those of the largest sensors of 200 megapixels.
+pub const MAX_ORIGINAL_PIXELS: u64 = 16_384 * 12_288;
 
 /// The properties of an accepted original.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,9 +29,9 @@ pub struct Original {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum OriginalError {
     /// It is incomplete or has an unsupported format.
-    #[error("the original is {0}")]
+    #[error("the original is {}", no_photo(.0))]
     Format(#[from] FormatError),
-    /// It looks like a PNG or JPEG, but its header cannot be read.
+    /// It looks like a photo, but its structure cannot be read.
     #[error("the original is a damaged {media} file: {reason}")]
     Damaged {
         /// The format that it looks like.
@@ -62,14 +64,24 @@ impl Original {
         if bytes > MAX_ORIGINAL_BYTES {
             return Err(OriginalError::TooLong { bytes });
         }
-        let (media, dimensions) = match recognise(file)? {
-            Format::Png => (Media::Png, png::dimensions(file).map_err(|e| e.to_string())),
-            Format::Jpeg => {
-                let reader = ImageReader::with_format(Cursor::new(file), ImageFormat::Jpeg);
-                (Media::Jpeg, reader.into_dimensions().map_err(|e| e.to_string()))
+        Self::read(file)
+    }
+
+    /// Like [`Self::check`], for a file of any length.
+    pub(crate) fn read(file: &[u8]) -> Result<Self, OriginalError> {
+        let media = media_of(file)?;
+        let damaged = |reason: String| OriginalError::Damaged { media, reason };
+        let flawed = |flaw: Flaw| flaw.of(media);
+        let (width, height) = match media {
+            Media::Png => png::dimensions(file).map_err(|error| damaged(error.to_string()))?,
+            Media::Jpeg => {
+                JpegDecoder::new(Cursor::new(file)).map_err(|error| damaged(error.to_string()))?.dimensions()
             }
+            Media::Heic | Media::Avif => heif::dimensions(file).map_err(flawed)?,
+            Media::Webp => webp::dimensions(file).map_err(flawed)?,
+            Media::Gif => gif::dimensions(file).map_err(flawed)?,
+            Media::Tiff => tiff::dimensions(file).map_err(flawed)?,
         };
-        let (width, height) = dimensions.map_err(|reason| OriginalError::Damaged { media, reason })?;
         let pixels = u64::from(width) * u64::from(height);
         if pixels > MAX_ORIGINAL_PIXELS {
             return Err(OriginalError::TooManyPixels { pixels });
@@ -78,12 +90,39 @@ impl Original {
     }
 }
 
+/// The format of a file.
+pub(crate) fn media_of(file: &[u8]) -> Result<Media, FormatError> {
+    match recognise(file) {
+        Ok(Format::Png) => Ok(Media::Png),
+        Ok(Format::Jpeg) => Ok(Media::Jpeg),
+        Err(error) => container::sniff(file).ok_or(error),
+    }
+}
+
+/// The number of pixels that the header of a PNG or JPEG states. This is much cheaper than [`Original::check`].
+pub fn pixels_in_header(file: &[u8]) -> Option<u64> {
+    if file.starts_with(&png::JPEG) {
+        return jpeg::frame(file).ok().map(|frame| frame.pixels);
+    }
+    let side = |at| Some(u64::from(u32::from_be_bytes(*file.get(at..)?.first_chunk()?)));
+    file.starts_with(&png::SIGNATURE).then_some(side(16)? * side(20)?)
+}
+
+/// The messages of [`FormatError`] are about covers, which have fewer formats.
+fn no_photo(error: &FormatError) -> String {
+    match error {
+        FormatError::Unknown => format!("{error}, nor HEIC, AVIF, WebP, GIF or TIFF"),
+        FormatError::Unsupported { kind } => format!("{kind}, which is not supported"),
+        FormatError::CutOff { .. } => error.to_string(),
+    }
+}
+
 #[cfg(test)]
 mod kinds;
 
 #[cfg(test)]
 mod tests {
-    use image::{DynamicImage, RgbImage};
+    use image::{DynamicImage, ImageFormat, RgbImage};
     use proptest::prelude::*;
 
     use super::*;
@@ -100,16 +139,26 @@ mod tests {
         for (format, media) in [(ImageFormat::Png, Media::Png), (ImageFormat::Jpeg, Media::Jpeg)] {
             let expected = Original { media, width: 37, height: 21 };
             assert_eq!(Original::check(&file(format)).unwrap(), expected);
+            assert_eq!(pixels_in_header(&file(format)), Some(37 * 21));
         }
     }
 
     #[test]
     fn anything_else_is_refused() {
-        let files: [&[u8]; 5] = [b"", b"GIF89a....", b"BM", b"\xff\xd8", b"RIFF\0\0\0\0WEBPVP8 "];
+        let files: [&[u8]; 5] = [b"", b"GIF8", b"BM", b"\xff\xd8", b"RIFF\0\0\0\0WAVEfmt "];
         for file in files {
             assert!(matches!(Original::check(file), Err(OriginalError::Format(_))));
         }
-        assert!(matches!(Original::check(&vec![0; (16 << 20) + 1]), Err(OriginalError::TooLong { .. })));
+        assert!(matches!(Original::check(&vec![0; (50 << 20) + 1]), Err(OriginalError::TooLong { .. })));
+    }
+
+    #[test]
+    fn a_raw_picture_is_not_taken_for_its_preview() {
+        let mut dng = crate::examples::exif(1, 0, &[0; 48 * 32 * 3]);
+        let last_tag = dng.len() - 16;
+        dng[last_tag..][..2].copy_from_slice(&50_706_u16.to_le_bytes());
+        let refused = Original::check(&dng).unwrap_err().to_string();
+        assert_eq!(refused, "the original is a camera's raw picture, which is not supported");
     }
 
     #[test]

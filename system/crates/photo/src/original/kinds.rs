@@ -138,7 +138,11 @@ fn what_is_not_supported_is_called_that() {
             format!("the cover is {kind}, which is not supported: expected a PNG or JPEG file")
         );
         let original = Original::check(&file).unwrap_err().to_string();
-        let expected = format!("the original is {kind}, which is not supported: expected a PNG or JPEG file");
+        let expected = match crate::container::sniff(&file) {
+            // These are only the beginnings of photos.
+            Some(media) => format!("the original is a damaged {media} file: it is cut off"),
+            None => format!("the original is {kind}, which is not supported"),
+        };
         assert_eq!(original, expected);
     }
 }
@@ -149,7 +153,10 @@ fn what_is_no_picture_is_called_neither() {
         let cover = Cover::decode(file).unwrap_err().to_string();
         assert_eq!(cover, "the cover is neither a PNG nor a JPEG file");
         let original = Original::check(file).unwrap_err().to_string();
-        assert_eq!(original, "the original is neither a PNG nor a JPEG file");
+        assert_eq!(
+            original,
+            "the original is neither a PNG nor a JPEG file, nor HEIC, AVIF, WebP, GIF or TIFF"
+        );
     }
 }
 
@@ -189,5 +196,14 @@ fn a_picture_cut_off_anywhere_is_refused() {
             let hollow = [&file[..bytes], &vec![0; file.len() - bytes]].concat();
             assert!(Cover::decode(&hollow).is_err() || hollow == file, "zeros after {bytes} bytes");
         }
+    }
+}
+
+#[test]
+fn a_cover_is_turned_upright() {
+    for (media, file) in crate::examples::with_metadata(6).into_iter().take(2) {
+        let cover = Cover::decode(&file).unwrap();
+        assert_eq!((cover.raster().width(), cover.raster().height()), (32, 48), "{media}");
+        assert!(cover.raster().channels()[29 * 3] > 200, "the red corner is at the right");
     }
 }

@@ -4,16 +4,18 @@
 //! colour profile, transparency, resolution and orientation.
 
 use bytes::Bytes;
-use image::metadata::Orientation;
 use img_parts::{
     Error, ImageEXIF,
     jpeg::{Jpeg, JpegSegment, markers},
     png::Png,
 };
-use stego::{Format, recognise};
 use veil_types::Media;
 
-use super::OriginalError;
+use crate::{
+    OriginalError,
+    container::{gif, heif, tiff, webp},
+    original::media_of,
+};
 
 /// Length of a JFIF header without a preview, bytes (ITU-T T.871, 10.1).
 const JFIF_LEN: usize = 14;
@@ -25,16 +27,29 @@ const VISIBLE_CHUNKS: [&[u8; 4]; 15] = [
     b"pHYs", b"acTL", b"fcTL", b"fdAT",
 ];
 
-/// A PNG or JPEG file without its metadata.
+/// A photo without its metadata.
 ///
 /// # Errors
-/// If the file has another format, or is damaged.
+/// If the file is no photo, is damaged, or is of a kind whose metadata cannot be told from its pixels.
 pub fn without_metadata(file: Bytes) -> Result<Bytes, OriginalError> {
-    let damaged = |media| move |error: Error| OriginalError::Damaged { media, reason: error.to_string() };
-    match recognise(&file)? {
-        Format::Png => Ok(clean_png(Png::from_bytes(file).map_err(damaged(Media::Png))?)),
-        Format::Jpeg => clean_jpeg(Jpeg::from_bytes(file).map_err(damaged(Media::Jpeg))?),
-    }
+    let media = media_of(&file)?;
+    let damaged = |error: Error| OriginalError::Damaged { media, reason: error.to_string() };
+    let clean = match media {
+        Media::Png => return Ok(clean_png(Png::from_bytes(file).map_err(damaged)?)),
+        Media::Jpeg => return clean_jpeg(Jpeg::from_bytes(file).map_err(damaged)?),
+        Media::Heic | Media::Avif => heif::without_metadata(&file),
+        Media::Webp => webp::without_metadata(&file),
+        Media::Gif => gif::without_metadata(&file),
+        Media::Tiff => tiff::without_metadata(&file),
+    };
+    clean.map(Bytes::from).map_err(|flaw| flaw.of(media))
+}
+
+/// A JPEG without EXIF and XMP data, and so without an orientation. `None` if it is damaged.
+pub fn jpeg_without_exif(file: Bytes) -> Option<Bytes> {
+    let mut jpeg = Jpeg::from_bytes(file).ok()?;
+    jpeg.remove_segments_by_marker(markers::APP1);
+    Some(jpeg.encoder().bytes())
 }
 
 fn clean_png(mut png: Png) -> Bytes {
@@ -111,17 +126,8 @@ fn scans(rest: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// EXIF data with the orientation alone; `None` if the picture is upright.
 fn orientation_only(exif: Option<Bytes>) -> Option<Bytes> {
-    let orientation = Orientation::from_exif_chunk(&exif?)?;
-    if orientation == Orientation::NoTransforms {
-        return None;
-    }
-    // A TIFF header, and a directory with the entry 0x0112, one SHORT (TIFF 6.0, section 2).
-    let mut tiff = b"MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0".to_vec();
-    tiff.push(orientation.to_exif());
-    tiff.extend([0; 6]);
-    Some(tiff.into())
+    tiff::orientation_only(&exif?).map(Bytes::from)
 }
 
 #[cfg(test)]

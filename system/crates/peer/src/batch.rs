@@ -1,0 +1,241 @@
+//! Seals many photos in the same way, each only once, and puts them into the library.
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, LazyLock},
+};
+
+use bytes::Bytes;
+use stego::Cover;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use veil_client::{ClientError, Sealed};
+use veil_directory::{ImageDetails, Refusal, SetGrant, SetGroupGrant};
+use veil_env::os_error::with_causes;
+use veil_types::{GroupName, ImageId, UserName};
+use veil_user::{LoggedIn, Photo, Reading, Sealer, UserError};
+use veil_wire::client::NewImage;
+
+use crate::{Extras, Library, NotStored, PeerError, live_library::off_thread, store_sealed};
+
+/// How many bytes of photos a process seals at a time. Sealing takes about six times as much memory.
+const MAX_BYTES: u32 = 64 << 20;
+
+/// How photos are sealed. Several can be sealed at a time.
+#[derive(Clone)]
+pub struct Batch {
+    grants: BTreeMap<UserName, u32>,
+    group_grants: BTreeMap<GroupName, u32>,
+    sealer: Sealer,
+    extras: Extras,
+}
+
+/// A photo that is sealed, and in the library.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The id of its image.
+    pub image: ImageId,
+    /// `false` if it was sealed before.
+    pub is_new: bool,
+    /// Why it has no thumbnail.
+    pub no_thumbnail: Option<String>,
+}
+
+/// Why a photo of a batch is not sealed, or not in the library. Another attempt makes no second image.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BatchError {
+    /// The cluster refused or did not answer, or a file cannot be used.
+    #[error("{0}")]
+    User(#[from] UserError),
+    /// It is sealed, but not in the library.
+    #[error(transparent)]
+    NotStored(#[from] NotStored),
+    /// A part of the program has failed.
+    #[error(transparent)]
+    Peer(#[from] PeerError),
+}
+
+impl From<ClientError> for BatchError {
+    fn from(error: ClientError) -> Self {
+        Self::User(error.into())
+    }
+}
+
+/// What has become of the files of a batch. It is displayed as one line.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counts {
+    /// Photos that have become new images.
+    pub sealed: usize,
+    /// Photos that an earlier batch has sealed.
+    pub sealed_before: usize,
+    /// Files that are no photos.
+    pub skipped: usize,
+    /// Photos that are not sealed, or not stored.
+    pub failed: usize,
+    /// Of the sealed ones, those whose viewers learn where they were taken.
+    pub with_location: usize,
+}
+
+impl fmt::Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} sealed", self.sealed)?;
+        let others = [
+            (self.sealed_before, "sealed before"),
+            (self.with_location, "with a location"),
+            (self.skipped, "skipped"),
+            (self.failed, "failed"),
+        ];
+        others
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .try_for_each(|(count, what)| write!(f, ", {count} {what}"))
+    }
+}
+
+impl Batch {
+    /// Photos get these grants, and `extras` are kept beside them.
+    pub fn new(
+        grants: BTreeMap<UserName, u32>,
+        group_grants: BTreeMap<GroupName, u32>,
+        sealer: Sealer,
+        extras: Extras,
+    ) -> Self {
+        Self { grants, group_grants, sealer, extras }
+    }
+
+    /// Seals a photo into the library. If this device has sealed it under this title before, that image is
+    /// [completed](Self::complete) instead.
+    ///
+    /// # Errors
+    /// If the library is not there, the cluster refuses or does not answer, or a file cannot be written.
+    pub async fn seal(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Outcome, BatchError> {
+        let _room = Self::room(photo.bytes().len() as u64).await;
+        Library::of(&me.home, &me.user)?;
+        let request = loop {
+            let before = me.sealed_before(photo, title);
+            if let Some(image) = before
+                && self.complete(me, image, photo, None).await?.is_some()
+            {
+                return Ok(Outcome { image, is_new: false, no_thumbnail: None });
+            }
+            let request = me.begin_seal(self.new_image(me, title), photo.bytes().clone()).await?;
+            // This may have waited for another call with the same photo.
+            if me.sealed_before(photo, title) == before {
+                break request;
+            }
+            request.cancel();
+        };
+        let sealed = request.seal(self.sealer()).await?;
+        let no_thumbnail = self.store(me, &sealed.answer, photo, title).await?;
+        Ok(Outcome { image: sealed.settle()?.image, is_new: true, no_thumbnail })
+    }
+
+    /// Waits until there is memory for sealing a photo of this size.
+    pub async fn room(bytes: u64) -> Option<SemaphorePermit<'static>> {
+        static ROOM: Semaphore = Semaphore::const_new(MAX_BYTES as usize);
+        ROOM.acquire_many(bytes.min(MAX_BYTES.into()) as u32).await.ok()
+    }
+
+    /// What the cluster records of a photo.
+    pub fn new_image(&self, me: &LoggedIn, title: &str) -> NewImage {
+        let (grants, group_grants) = (self.grants.clone(), self.group_grants.clone());
+        NewImage { owner: me.user.clone(), grants, group_grants, title: title.to_owned() }
+    }
+
+    /// Who seals the photos.
+    pub fn sealer(&self) -> Sealer {
+        self.sealer.clone()
+    }
+
+    /// Remembers a photo that was sealed, and puts it into the library. Returns why it has no thumbnail.
+    ///
+    /// # Errors
+    /// If the file is not stored, which viewers need, or the original, which the user may rely on.
+    pub async fn store(
+        &self,
+        me: &LoggedIn,
+        sealed: &Sealed,
+        photo: &Photo,
+        title: &str,
+    ) -> Result<Option<String>, BatchError> {
+        let (me, sealed, photo, title) = (me.clone(), sealed.clone(), photo.clone(), title.to_owned());
+        let extras = self.extras;
+        let problems = off_thread(move || {
+            me.note_sealed(&photo, &title, sealed.image);
+            store_sealed(&me, &sealed, &title, photo.bytes(), extras)
+        });
+        let mut no_thumbnail = None;
+        for problem in problems.await? {
+            match problem {
+                NotStored::Thumbnail(_) => no_thumbnail = Some(with_causes(&problem)),
+                NotStored::File(_) | NotStored::Original(_) => return Err(problem.into()),
+            }
+        }
+        Ok(no_thumbnail)
+    }
+
+    /// Does what is left to do for a photo that was sealed as `image` before: gives it the grants that it never had, and puts it
+    /// into the library if it is not intact there. `file` is an intact copy, if the caller has one. Returns the sealed file,
+    /// or `None` if the image was withdrawn.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer, or a file cannot be used.
+    pub async fn complete(
+        &self,
+        me: &LoggedIn,
+        image: ImageId,
+        photo: &Photo,
+        file: Option<Bytes>,
+    ) -> Result<Option<Sealed>, BatchError> {
+        static STANDARD: LazyLock<Arc<Cover>> = LazyLock::new(|| Arc::new(Cover::standard()));
+
+        let details = match me.client.image(me.user.clone(), image).timeout(me.timeout).await {
+            Err(ClientError::Refused(Refusal::UnknownImage { .. })) => return Ok(None),
+            details => details?,
+        };
+        let library = Library::of(&me.home, &me.user)?;
+        let stored = library.intact(me, image, &details.title).await?;
+        let png = match (file, stored.clone()) {
+            (Some(file), _) => file,
+            (None, Some(path)) => {
+                let timeout = me.timeout;
+                let read = off_thread(move || Reading::open(&path, timeout)?.bytes()).await?;
+                read.map_err(UserError::from)?.into()
+            }
+            (None, None) => {
+                let cover = match &self.sealer {
+                    Sealer::Device(cover) | Sealer::DeviceOrNode(cover) => cover.clone(),
+                    Sealer::Node => STANDARD.clone(),
+                };
+                me.seal_again(image, photo, cover).await?.png
+            }
+        };
+        let sealed = Sealed { image, png };
+        if stored.is_none() || !library.has_extras(image, self.extras) {
+            self.store(me, &sealed, photo, &details.title).await?;
+        }
+        self.grant_missing(me, &details).await?;
+        Ok(Some(sealed))
+    }
+
+    /// Views that were used or revoked do not come back.
+    async fn grant_missing(&self, me: &LoggedIn, details: &ImageDetails) -> Result<(), ClientError> {
+        let image = details.image;
+        for (viewer, &views) in &self.grants {
+            if details.grants.iter().all(|(granted, _)| granted != viewer) {
+                let grant = SetGrant { owner: me.user.clone(), image, viewer: viewer.clone(), views };
+                me.client.set_grant(grant).timeout(me.timeout).await?;
+            }
+        }
+        for (group, &views) in &self.group_grants {
+            if details.group_grants.iter().all(|(granted, _)| granted != group) {
+                let grant = SetGroupGrant { owner: me.user.clone(), image, group: group.clone(), views };
+                me.client.set_group_grant(grant).timeout(me.timeout).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,150 @@
+//! Finds out whether a file says where a photo was taken.
+
+use bytes::Bytes;
+use img_parts::png::Png;
+
+use crate::container::tiff::Tiff;
+
+/// Maximum number of TIFF headers that are examined. A photo has a few.
+const MAX_HEADERS: usize = 256;
+/// Maximum size of the compressed texts of a PNG, unpacked, bytes.
+const MAX_TEXT: usize = 8 << 20;
+/// How the XMP properties with a position or a place end.
+const XMP_NAMES: [&[u8]; 5] = [b"PSLatitude", b"psLatitude", b":City", b":Location", b":Sublocation"];
+
+/// Whether a file contains a position or the name of a place, in EXIF, XMP or IPTC data.
+///
+/// The whole file is searched, whatever its format. Phones put previews and videos inside a photo or behind it, and each may
+/// have a position of its own.
+pub fn has_location(file: &[u8]) -> bool {
+    search(file)
+        || (file.starts_with(&stego::png::SIGNATURE) && png_texts(file).iter().any(|text| search(text)))
+}
+
+fn search(file: &[u8]) -> bool {
+    let mut headers = 0;
+    file.windows(2).enumerate().any(|(at, pair)| {
+        let rest = || &file[at..];
+        match pair {
+            b"II" | b"MM" => Tiff::at(rest()).is_some_and(|tiff| {
+                headers += 1;
+                headers <= MAX_HEADERS && has_position(tiff)
+            }),
+            b"PS" | b"ps" | b":C" | b":L" | b":S" => {
+                XMP_NAMES.iter().filter_map(|name| rest().strip_prefix(*name)).any(has_value)
+            }
+            b"8B" => rest().strip_prefix(b"8BIM\x04\x04\0\0").is_some_and(has_iptc_place),
+            // The user data and the keys of a video.
+            b"\xa9x" => matches!(rest(), [_, _, b'y', b'z', 0, _, _, _, b'+' | b'-', ..]),
+            b"n." => rest().starts_with(b"n.ISO6709"),
+            _ => false,
+        }
+    })
+}
+
+fn has_position(tiff: Tiff<'_>) -> bool {
+    const GPS: u16 = 0x8825;
+    const GEOTIFF_TIE_POINT: u16 = 33_922;
+    const LATITUDE_AND_LONGITUDE: [u16; 2] = [2, 4];
+
+    let Ok(first) = tiff.first() else { return false };
+    let Some(Ok(gps)) = tiff.value(&first, GPS).map(|at| tiff.directory(at)) else {
+        return first.get(GEOTIFF_TIE_POINT).is_some();
+    };
+    // Without a fix, cameras leave out these tags, or write fractions with a numerator of zero.
+    let angles = LATITUDE_AND_LONGITUDE.iter().filter_map(|tag| tiff.bytes(gps.get(*tag)?).ok());
+    angles.flat_map(|angle| angle.as_chunks::<8>().0.iter().take(3)).any(|fraction| fraction[..4] != [0; 4])
+}
+
+/// Whether the name of an attribute or element is followed by text.
+fn has_value(after: &[u8]) -> bool {
+    match after {
+        [b'=', quote @ (b'"' | b'\''), next, ..] => next != quote,
+        [b'>', next, ..] => *next != b'<' && !next.is_ascii_whitespace(),
+        _ => false,
+    }
+}
+
+/// Whether IPTC data, after its length, has a city or a sublocation.
+fn has_iptc_place(data: &[u8]) -> bool {
+    let mut rest = data.get(4..).unwrap_or_default();
+    // A record has fewer fields.
+    for _ in 0..1_024 {
+        let [0x1c, record, field, high, low, after @ ..] = rest else { break };
+        let len = usize::from(u16::from_be_bytes([*high, *low]));
+        if *record == 2 && matches!(field, 90 | 92) && len > 0 {
+            return true;
+        }
+        rest = after.get(len..).unwrap_or_default();
+    }
+    false
+}
+
+/// The texts of a PNG, unpacked. ImageMagick stores EXIF data in them, as lines of hexadecimal digits.
+fn png_texts(file: &[u8]) -> Vec<Vec<u8>> {
+    let Ok(png) = Png::from_bytes(Bytes::copy_from_slice(file)) else { return Vec::new() };
+    let mut room = MAX_TEXT;
+    let mut unpack = |packed: &[u8]| {
+        let text = fdeflate::decompress_to_vec_bounded(packed, room).ok();
+        room = text.as_ref().map_or(0, |text| room.saturating_sub(text.len()));
+        text
+    };
+    let texts = png.chunks().iter().filter_map(|chunk| {
+        let mut fields = chunk.contents().splitn(2, |byte| *byte == 0);
+        let (keyword, rest) = (fields.next()?, fields.next()?);
+        let text = match (&chunk.kind(), rest) {
+            (b"tEXt", text) => text.to_vec(),
+            (b"zTXt", [_, packed @ ..]) => unpack(packed)?,
+            (b"iTXt", [1, _, rest @ ..]) => unpack(rest.splitn(3, |byte| *byte == 0).nth(2)?)?,
+            _ => return None,
+        };
+        if !keyword.starts_with(b"Raw profile type") {
+            return Some(text);
+        }
+        // After an empty line, the type and the length.
+        hex::decode(text.split(|byte| *byte == b'\n').skip(3).flatten().copied().collect::<Vec<u8>>()).ok()
+    });
+    texts.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use image::ImageFormat;
+    use img_parts::png::PngChunk;
+
+    use super::*;
+    use crate::examples::{encoded, exif, picture};
+
+    #[test]
+    fn a_position_is_found_wherever_it_is() {
+        let plain = encoded(&picture(48, 32), ImageFormat::Jpeg);
+        for (appended, expected) in [
+            (&b""[..], false),
+            (&exif(1, 52, &[]), true),
+            (&exif(1, 0, &[]), false),
+            (b"<exif:GPSLatitude>52,30.9N</exif:GPSLatitude>", true),
+            (b"<exif:GPSLatitude></exif:GPSLatitude>\n", false),
+            (b"photoshop:City=\"Cairo\"", true),
+            (b"photoshop:City=\"\" ", false),
+            (b"8BIM\x04\x04\0\0\0\0\0\x10\x1c\x02\x05\0\x01x\x1c\x02\x5a\0\x05Cairo", true),
+            (b"8BIM\x04\x04\0\0\0\0\0\x06\x1c\x02\x05\0\x01x", false),
+            (b"\xa9xyz\0\x12\x15\xc7+52.5163+013.3777/", true),
+        ] {
+            assert_eq!(has_location(&[&plain, appended].concat()), expected, "{}", appended.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn a_position_is_found_in_the_compressed_texts_of_a_png() {
+        let profile = format!("\nexif\n 108\n{}\n", hex::encode(exif(1, 52, &[])));
+        for (kind, head, text) in [
+            (b"zTXt", &b"Raw profile type exif\0\0"[..], profile.as_bytes()),
+            (b"iTXt", b"XML:com.adobe.xmp\0\x01\0\0\0", b"exif:GPSLatitude='52,30.9N'"),
+        ] {
+            let mut png = Png::from_bytes(encoded(&picture(48, 32), ImageFormat::Png).into()).unwrap();
+            let content = [head, &fdeflate::compress_to_vec(text)].concat();
+            png.chunks_mut().insert(1, PngChunk::new(*kind, content.into()));
+            assert!(has_location(&png.encoder().bytes()));
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! `veil seal` with several files, or folders.
+
+use std::{
+    cell::Cell,
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context;
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use indicatif::{ProgressBar, ProgressStyle};
+use tokio::task::spawn_blocking;
+use veil_client::{ClientError, Sealed};
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
+use veil_directory::Refusal;
+use veil_env::files::Existing;
+use veil_peer::{Batch, Counts, Library};
+use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name};
+
+use super::{Done, Sealing, report, sealed_name};
+use crate::cli::{
+    args::session::UserArgs,
+    complain, read_file, read_sealed, tell,
+    terminal::{
+        escape::shown,
+        log::is_quiet,
+        print::{Form, Unprinted},
+    },
+};
+
+/// How many photos are sealed at a time.
+const AT_ONCE: usize = 4;
+
+/// A file is left out for this reason. That is no failure.
+#[derive(Debug, thiserror::Error)]
+#[error("{} is skipped: {reason}", shown(path))]
+struct Skipped {
+    path: PathBuf,
+    reason: String,
+}
+
+fn skipped(path: &Path, reason: impl ToString) -> anyhow::Error {
+    Skipped { path: path.to_owned(), reason: reason.to_string() }.into()
+}
+
+/// The files in a folder and its subfolders, by name. Links to folders are not followed. A path that is no folder stands for
+/// itself.
+pub(crate) fn files_in(path: &Path) -> Vec<anyhow::Result<PathBuf>> {
+    if !path.is_dir() {
+        return vec![Ok(path.to_owned())];
+    }
+    let mut entries = match fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+        Ok(entries) => entries,
+        Err(error) => return vec![Err(error).context(shown(path))],
+    };
+    entries.retain(|entry| !is_ignored_name(&entry.file_name()));
+    entries.sort_by_cached_key(fs::DirEntry::file_name);
+    let files = |entry: &fs::DirEntry| match entry.path() {
+        path if path.is_file() => vec![Ok(path)],
+        path if path.is_dir() && !path.is_symlink() && !Library::at(&path).exists() => files_in(&path),
+        _ => Vec::new(),
+    };
+    entries.iter().flat_map(files).collect()
+}
+
+/// A file that looks like a photo, and the names for its sealed file.
+struct Job {
+    path: PathBuf,
+    /// The first one is left out if another photo of the batch has it, as `IMG_1.HEIC` and `IMG_1.JPG` would.
+    outputs: Vec<PathBuf>,
+}
+
+/// Sorts out what is no photo. Sealed images are left out without a word, because each run adds some.
+fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
+    let (mut seen, mut taken) = (BTreeSet::new(), BTreeSet::new());
+    let mut job = |path: PathBuf| {
+        if !seen.insert(path.canonicalize().with_context(|| shown(&path))?) {
+            return Ok(None);
+        }
+        if path.file_name().is_some_and(is_ignored_name) {
+            return Err(skipped(&path, "it is hidden, or an image that you have opened"));
+        }
+        // Reading a pipe would block.
+        match path.is_file().then(|| Photo::rule_out(&path)).transpose().with_context(|| shown(&path))? {
+            None => return Err(skipped(&path, "it is no regular file")),
+            Some(Some(PhotoError::Sealed)) => return Ok(None),
+            Some(Some(reason)) if reason.is_skipped(&path) => return Err(skipped(&path, reason)),
+            Some(Some(reason)) => return Err(reason).context(shown(&path)),
+            Some(None) => {}
+        }
+        let near =
+            into.zip(path.file_name()).map_or_else(|| path.clone(), |(folder, name)| folder.join(name));
+        let (usual, longer) = (sealed_name(&near), near.with_added_extension("sealed.png"));
+        let outputs = if taken.insert(usual.clone()) { vec![usual, longer] } else { vec![longer] };
+        Ok(Some(Job { path, outputs }))
+    };
+    let files = named.iter().flat_map(|path| files_in(path));
+    files.filter_map(|path| path.and_then(&mut job).transpose()).collect()
+}
+
+/// Seals all photos, and ends with a line of counts.
+pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) -> anyhow::Result<()> {
+    let mut jobs = jobs(named, sealing.options.output.as_deref());
+    let me = who.logged_in().await?;
+    Library::of(&me.home, &me.user)?;
+    let is_hidden = sealing.form == Form::Json || is_quiet();
+    let bar = if is_hidden { ProgressBar::hidden() } else { ProgressBar::new(jobs.len() as u64) };
+    bar.set_style(ProgressStyle::with_template("{bar:32} {pos} of {len} files, {eta} left")?);
+    let (mut counts, is_hopeless) = (Counts::default(), Cell::new(false));
+    // One photo goes first. If the cluster is away, or nothing can be printed, that shows it.
+    let first = jobs.iter().position(Result::is_ok).map_or(jobs.len(), |at| at + 1);
+    let rest = jobs.split_off(first);
+    for jobs in [jobs, rest] {
+        let seal = async |job: anyhow::Result<Job>| match job {
+            Ok(_) if is_hopeless.get() => None,
+            Ok(Job { path, outputs }) => Some(sealing.seal_once(&me, &path, &outputs).await),
+            Err(error) => Some(Err(error)),
+        };
+        let mut results = stream::iter(jobs).map(seal).buffered(AT_ONCE);
+        while let Some(result) = results.next().await {
+            match result {
+                Some(result) => {
+                    is_hopeless.set(is_hopeless.get() || result.as_ref().is_err_and(holds_for_all));
+                    bar.suspend(|| count(sealing, result, &mut counts))?;
+                }
+                None => counts.failed += 1,
+            }
+            bar.inc(1);
+        }
+    }
+    bar.finish_and_clear();
+    let photos = counts.sealed + counts.sealed_before + counts.failed;
+    anyhow::ensure!(photos > 0, "there is no photo to seal: {counts}");
+    let more = counts.sealed_before + counts.skipped + counts.with_location > 0;
+    let more = if more { format!(": {counts}") } else { String::new() };
+    anyhow::ensure!(counts.failed == 0, "{} of {photos} failed{more}", counts.failed);
+    complain(counts);
+    Ok(())
+}
+
+/// Whether the other photos would fail in the same way, each after a timeout.
+fn holds_for_all(error: &anyhow::Error) -> bool {
+    let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<ClientError>());
+    causes.any(|error| error.is_unanswered() || *error == ClientError::Refused(Refusal::NoSession))
+}
+
+/// Tells what has become of a file. Fails if that cannot be printed, because nobody would learn about the others.
+fn count(sealing: &Sealing, result: anyhow::Result<Done>, counts: &mut Counts) -> anyhow::Result<()> {
+    let told = result.and_then(|done| {
+        let (is_new, is_first) = (done.is_new, counts.with_location == 0);
+        counts.with_location += usize::from(done.has_location);
+        done.tell(sealing, is_first).map(|_| is_new)
+    });
+    match told {
+        Ok(true) => counts.sealed += 1,
+        Ok(false) => counts.sealed_before += 1,
+        Err(error) if error.is::<Unprinted>() => return Err(error),
+        Err(error) if error.is::<Skipped>() => {
+            complain(error);
+            counts.skipped += 1;
+        }
+        Err(error) => {
+            tell(&error);
+            counts.failed += 1;
+        }
+    }
+    Ok(())
+}
+
+impl Sealing {
+    /// Seals a photo into the first of `outputs` that does not hold the image of another one, unless it was sealed before.
+    pub(crate) async fn seal_once(
+        &self,
+        me: &LoggedIn,
+        path: &Path,
+        outputs: &[PathBuf],
+    ) -> anyhow::Result<Done> {
+        let _room = Batch::room(path.metadata().with_context(|| shown(path))?.len()).await;
+        let (file, strip_metadata) = (read_file(path, MAX_ORIGINAL_BYTES)?, self.options.strip_metadata);
+        let photo = match spawn_blocking(move || Photo::new(file.into(), strip_metadata)).await? {
+            Err(reason) if reason.is_skipped(path) => return Err(skipped(path, reason)),
+            photo => photo.with_context(|| shown(path))?,
+        };
+        let is_forced = matches!(self.options.force.existing(), Existing::Replaced);
+        let (title, mut output) = (self.title(path, &photo)?, outputs.first().context("no output")?);
+        for candidate in outputs.iter().filter(|_| !is_forced) {
+            output = candidate;
+            let bytes =
+                output.is_file().then(|| read_sealed(output, me.timeout)).transpose()?.map(Bytes::from);
+            let Some((Ok(file), bytes)) = bytes.map(|bytes| (SealedFile::read(&bytes), bytes)) else { break };
+            let image = file.block.unverified().image;
+            let completed = match me.is_sealed_from(file, &photo).await {
+                Ok(false) => continue,
+                Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => None,
+                Err(error) => return Err(error).context(shown(path)),
+                Ok(true) => self.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
+            };
+            let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
+            return done_before(path, &photo, &completed.ok_or_else(withdrawn)?, &title, output);
+        }
+        let prepared = self.prepare_output(path, photo.clone(), output)?;
+        // Its sealed file may have been moved or deleted.
+        if let Some(image) = me.sealed_before(&photo, &title).filter(|_| !is_forced)
+            && let Some(sealed) = self.batch.complete(me, image, &photo, None).await.context(shown(path))?
+        {
+            prepared.output.write(&sealed.png)?;
+            return done_before(path, &photo, &sealed, &title, output);
+        }
+        prepared.seal(me).await
+    }
+}
+
+fn done_before(
+    path: &Path,
+    photo: &Photo,
+    sealed: &Sealed,
+    title: &str,
+    output: &Path,
+) -> anyhow::Result<Done> {
+    let (image, has_location) = (sealed.image, photo.has_location());
+    let report = report(sealed, title, output, false, has_location)?;
+    Ok(Done { path: path.to_owned(), image, is_new: false, has_location, report, stored: Ok(None) })
+}

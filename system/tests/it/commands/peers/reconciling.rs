@@ -1,0 +1,113 @@
+//! Nothing is stuck or lost without a word: not after missed notices, a missing drive, a damaged copy or an outage.
+
+use std::fs;
+
+use rustix::process::{Pid, Signal};
+use serde_json::Value;
+
+use super::{Peer, seal};
+use crate::commands::scene::{Scene, signal, until};
+
+#[test]
+fn images_arrive_whose_notices_were_acknowledged_while_the_peer_slept() {
+    let scene = Scene::new();
+    let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
+    let process = [Pid::from_child(&ben.child)];
+    signal(&process, Signal::STOP);
+    for output in ["1.png", "2.png", "3.png"] {
+        seal(&scene, &["ben=1"], output);
+    }
+    scene.done(["inbox", "--ack", "--user", "ben"]);
+    signal(&process, Signal::CONT);
+    for _ in 0..3 {
+        ben.wait_for("arrived");
+    }
+}
+
+#[test]
+fn nothing_is_written_to_the_mount_point_of_a_library() {
+    let scene = Scene::new();
+    let (mut anna, _) = Peer::start(&scene, "anna", &["--folder", "drive/library"]);
+    seal(&scene, &["ben=1"], "s.png");
+    fs::rename(scene.at("drive"), scene.at("unplugged")).unwrap();
+    fs::create_dir(scene.at("drive")).unwrap();
+    assert_eq!(anna.child.wait().unwrap().code(), Some(1));
+    for command in [
+        "seal photo.png",
+        "seal .",
+        "send photo.png --to ben=1",
+        "peer",
+        "peer --folder drive/library",
+        "library",
+        "restore",
+    ] {
+        scene.refused(command.split(' ').chain(["--user", "anna"]), "your library is not there");
+    }
+    assert_eq!((scene.names(&scene.at("drive")).len(), scene.left()), (0, 1));
+    // Taking an image back needs no library.
+    scene.done(["revoke", "s.png", "ben", "--user", "anna"]);
+    // The drive is lost.
+    fs::create_dir(scene.at("drive/library")).unwrap();
+    scene.refused(["restore", "--user", "anna"], "could not be fetched");
+    assert_eq!(Peer::spawn(&scene, "anna", &[]).wait_for("not_here")["images"], 1);
+}
+
+#[test]
+fn a_damaged_copy_in_the_library_is_replaced() {
+    let scene = Scene::new();
+    let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
+    let image = seal(&scene, &["ben=2"], "s.png");
+    let copy = ben.wait_for("arrived")["file"].as_str().unwrap().to_owned();
+    ben.kill();
+    let damage = |path: &str| {
+        let mut bytes = fs::read(path).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        fs::write(path, bytes).unwrap();
+    };
+    damage(&copy);
+    let library: Value = serde_json::from_str(&scene.done(["library", "--user", "anna", "--json"])).unwrap();
+    damage(library["images"][0]["file"].as_str().unwrap());
+    scene.refused(["send", &image, "--user", "anna"], "is not in your library");
+    scene.refused(["fetch", &image, "--user", "ben"], "is damaged");
+    let (_ben, _) = Peer::start(&scene, "ben", &["--accept", "nobody"]);
+    let mut sending = scene.veil(["send", "s.png", "--user", "anna"]).spawn().unwrap();
+    until("ben gets an intact copy", || scene.run(["fetch", &image, "--user", "ben"]).code == Some(0));
+    assert!(sending.wait().unwrap().success());
+    scene.done(["view", &image, "--user", "ben"]);
+}
+
+#[test]
+fn a_queued_grant_is_not_attempted_while_no_node_answers() {
+    let scene = Scene::new();
+    seal(&scene, &[], "s.png");
+    let nodes = scene.stop_nodes();
+    for user in ["ben", "carl"] {
+        assert_eq!(
+            scene.run(["grant", "s.png", user, "3", "--user", "anna", "--timeout", "300ms"]).code,
+            Some(75)
+        );
+    }
+    // The queue is delivered before each change. A record of an attempt would outlast a program that is ended meanwhile.
+    let changes = scene.home().join("queue/anna/changes");
+    let written = || fs::metadata(&changes).unwrap().modified().unwrap();
+    let before = written();
+    scene.run(["list", "--user", "anna", "--timeout", "300ms"]);
+    assert_eq!(written(), before);
+    signal(&nodes, Signal::CONT);
+    until("the grant is made", || {
+        scene.run(["list", "--user", "anna"]);
+        scene.images("ben") == [Some(3)]
+    });
+}
+
+#[test]
+fn approving_a_request_takes_no_views_away() {
+    let scene = Scene::new();
+    seal(&scene, &["ben=3"], "s.png");
+    for (asked, left) in [("2", 3), ("5", 5)] {
+        scene.done(["request", "anna", "s.png", "--views", asked, "--user", "ben"]);
+        scene.done(["approve", "s.png", "ben", "--user", "anna"]);
+        assert_eq!(scene.left(), left);
+    }
+}

@@ -1,0 +1,119 @@
+//! Photos as cameras save them: their formats, sizes, locations and folders.
+
+use std::{fs, io::Cursor};
+
+use image::{ImageFormat, Rgb, RgbImage};
+use serde_json::Value;
+
+use crate::commands::scene::Scene;
+
+const POSITION: &[u8] = b"exif:GPSLatitude='52,30.9N'";
+
+/// A photo that differs from those with another number.
+fn photo(number: u8, format: ImageFormat) -> Vec<u8> {
+    let mut file = Cursor::new(Vec::new());
+    RgbImage::from_pixel(40, 30, Rgb([number * 20, 90, 90])).write_to(&mut file, format).unwrap();
+    file.into_inner()
+}
+
+/// Seals a file for ben, and returns what he opens, and its name.
+fn shared(scene: &Scene, name: &str, content: &[u8]) -> (Vec<u8>, String) {
+    fs::write(scene.at(name), content).unwrap();
+    scene.done(["seal", name, "--user", "anna", "--for", "ben=1", "--thumbnail", "--force", "-o", "s.png"]);
+    let said: Value =
+        serde_json::from_str(&scene.done(["view", "s.png", "--user", "ben", "--json"])).unwrap();
+    let opened = said["file"].as_str().unwrap();
+    (fs::read(scene.at(opened)).unwrap(), opened.to_owned())
+}
+
+#[test]
+fn every_format_and_the_largest_size_arrive_byte_for_byte() {
+    let scene = Scene::new();
+    for (format, ending) in
+        [(ImageFormat::WebP, "webp"), (ImageFormat::Gif, "gif"), (ImageFormat::Tiff, "tiff")]
+    {
+        let content = photo(1, format);
+        assert_eq!(shared(&scene, "a", &content), (content, format!("s.opened.{ending}")));
+    }
+    let mut large = photo(1, ImageFormat::Jpeg);
+    large.resize(50 << 20, 0);
+    assert!(shared(&scene, "large.jpg", &large).0 == large);
+    let gallery: Vec<Value> =
+        serde_json::from_str(&scene.done(["gallery", "anna", "--user", "anna", "--json"])).unwrap();
+    assert_eq!(gallery.iter().filter(|image| image["thumbnail"].is_string()).count(), 4);
+    large.push(0);
+    fs::write(scene.at("large.jpg"), large).unwrap();
+    scene.refused(["seal", "large.jpg", "--user", "anna"], "larger than the limit of 52428800 bytes");
+}
+
+#[test]
+fn a_heic_is_shared_without_libheif() {
+    let scene = Scene::new();
+    if scene.program("heif-enc").args(["-o", "a.heic", "photo.png"]).output().is_err() {
+        return test_support::skip("heif-enc is not installed");
+    }
+    let mut seal = scene.veil(["seal", "a.heic", "--user", "anna", "--for", "ben=1", "--thumbnail"]);
+    let sealed = seal.env("PATH", "/nowhere").output().unwrap();
+    assert!(
+        sealed.status.success() && String::from_utf8_lossy(&sealed.stderr).contains("libheif"),
+        "{sealed:?}"
+    );
+    scene.done(["view", "a.sealed.png", "--user", "ben"]);
+    assert_eq!(fs::read(scene.at("a.sealed.opened.heic")).unwrap(), fs::read(scene.at("a.heic")).unwrap());
+}
+
+#[test]
+fn the_owner_is_told_whenever_a_viewer_gets_a_location() {
+    let scene = Scene::new();
+    fs::write(scene.at("home.jpg"), [&photo(1, ImageFormat::Jpeg), POSITION].concat()).unwrap();
+    for (command, is_told) in [
+        ("seal home.jpg -o exact.png", true),
+        ("grant exact.png ben 1", true),
+        ("revoke exact.png ben", false),
+        ("seal home.jpg -o clean.png --strip-metadata", false),
+        ("grant clean.png ben 1", false),
+    ] {
+        let ended = scene.run(command.split(' ').chain(["--user", "anna"]));
+        assert_eq!((ended.code, ended.err.contains("location")), (Some(0), is_told), "{command}: {ended:?}");
+    }
+}
+
+#[test]
+fn a_folder_is_sealed_once_however_often_that_is_asked() {
+    let scene = Scene::new();
+    fs::create_dir_all(scene.at("roll/more")).unwrap();
+    for (name, content) in [
+        ("1.gif", photo(1, ImageFormat::Gif)),
+        ("1.jpg", [&photo(2, ImageFormat::Jpeg), POSITION].concat()),
+        ("1.mov", b"\0\0\0\x14ftypqt  \0\0\0\0qt  ".to_vec()),
+        ("._1.jpg", vec![0; 100]),
+        ("2.jpg", photo(3, ImageFormat::Jpeg)[..300].to_vec()),
+        ("more/3.png", photo(4, ImageFormat::Png)),
+        ("theirs.opened.png", photo(5, ImageFormat::Png)),
+    ] {
+        fs::write(scene.at("roll").join(name), content).unwrap();
+    }
+    let seal = |grant: &str| {
+        let ended = scene.run(["seal", "roll", "--user", "anna", "--for", grant]);
+        (ended.code.unwrap(), ended.err.lines().last().unwrap().to_owned())
+    };
+    let counts = "error: 1 of 4 failed: 3 sealed, 1 with a location, 1 skipped, 1 failed";
+    assert_eq!(seal("ben=2"), (1, counts.to_owned()));
+    // A view is used, a sealed file is lost, and the camera counts from the start.
+    scene.done(["view", "roll/1.jpg.sealed.png", "--user", "ben"]);
+    fs::remove_file(scene.at("roll/1.sealed.png")).unwrap();
+    fs::remove_file(scene.at("roll/2.jpg")).unwrap();
+    fs::write(scene.at("roll/more/3.png"), photo(6, ImageFormat::Png)).unwrap();
+    assert_eq!(
+        seal("ben=2"),
+        (0, "veil: 1 sealed, 2 sealed before, 1 with a location, 1 skipped".to_owned())
+    );
+    let mut left = scene.images("ben");
+    left.sort();
+    assert_eq!(left, [1, 2, 2, 2].map(Some));
+    scene.done(["view", "roll/1.sealed.png", "--user", "ben", "-o", "opened"]);
+    assert_eq!(fs::read(scene.at("opened")).unwrap(), photo(1, ImageFormat::Gif));
+    scene.done(["register", "carl", "--no-password"]);
+    assert_eq!(seal("carl=1").0, 0);
+    assert_eq!((scene.images("carl"), scene.images("anna").len()), (vec![Some(1); 3], 4));
+}
