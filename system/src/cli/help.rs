@@ -11,14 +11,20 @@ pub(super) const CONNECTION: &str = "Connection";
 /// The commands in groups. A test makes sure that none is missing.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Begin", &["dev", "join", "invite", "register", "login", "logout"]),
-    ("Images", &["seal", "view", "list", "describe", "views", "withdraw", "inspect", "repair", "restore"]),
+    (
+        "Images",
+        &["seal", "view", "list", "describe", "views", "withdraw", "delete", "inspect", "repair", "restore"],
+    ),
     (
         "Sharing",
-        &["grant", "revoke", "request", "requests", "approve", "refuse", "answer", "rules", "inbox", "queue"],
+        &[
+            "album", "grant", "revoke", "request", "requests", "approve", "refuse", "answer", "rules",
+            "inbox", "queue",
+        ],
     ),
     ("Other users", &["group", "block", "unblock", "blocked", "online"]),
     ("Peers", &["open", "peer", "send", "fetch", "library", "gallery", "keepers"]),
-    ("Your account", &["sessions", "passwd", "rekey", "usage"]),
+    ("Your account", &["pair", "sessions", "passwd", "rekey", "usage", "delete-account"]),
     ("Data in pictures, without a cluster", &["hide", "reveal", "capacity"]),
     ("Operators", &["node", "health", "status", "leader", "tasks", "member", "cluster", "directory"]),
     ("More", &["connection", "completions", "help"]),

@@ -50,7 +50,7 @@ use self::{
     help::CONNECTION,
     hiding::{capacity, hide, reveal},
     images::{
-        describe, grant, inbox, inspect, list,
+        album, delete, describe, grant, inbox, inspect, list,
         queue::{self, Queued},
         repair, request, restore, rules, seal, view,
     },
@@ -61,7 +61,7 @@ use self::{
         print::{self, Form, Stream, Unprinted, complain, fail, say, say_json},
         unreachable,
     },
-    users::{account, block, group, invite, join, keepers, register, usage},
+    users::{account, block, devices, group, invite, join, keepers, register, usage},
 };
 
 static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -109,12 +109,16 @@ enum Command {
     Sessions(account::SessionsArgs),
     Passwd(account::PasswdArgs),
     Rekey(account::RekeyArgs),
+    Pair(devices::PairArgs),
+    DeleteAccount(devices::DeleteAccountArgs),
     Seal(seal::SealArgs),
     #[command(visible_alias = "images")]
     List(list::ListArgs),
     Describe(describe::DescribeArgs),
     Views(describe::ViewsArgs),
     Withdraw(describe::WithdrawArgs),
+    Delete(delete::DeleteArgs),
+    Album(album::AlbumArgs),
     View(view::ViewArgs),
     Inspect(inspect::InspectArgs),
     Repair(repair::RepairArgs),
@@ -264,6 +268,10 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Sessions(args) => block_on(account::sessions(args)),
         Command::Passwd(args) => block_on(account::passwd(args)),
         Command::Rekey(args) => block_on(account::rekey(args)),
+        Command::Pair(args) => block_on(devices::pair(args)),
+        Command::DeleteAccount(args) => block_on(devices::delete_account(args)),
+        Command::Delete(args) => block_on(delete::run(args)),
+        Command::Album(args) => block_on(album::run(args)),
         Command::Seal(args) => block_on(seal::run(args)),
         Command::List(args) => block_on(list::run(args)),
         Command::Inspect(args) => match inspect::run(&args) {

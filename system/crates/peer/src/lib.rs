@@ -9,6 +9,7 @@
 pub(crate) mod addresses;
 pub(crate) mod bans;
 mod batch;
+mod deleting;
 mod error;
 mod event;
 mod find;
@@ -29,12 +30,14 @@ mod watched;
 
 pub use self::{
     batch::{Batch, BatchError, Counts, Outcome},
+    deleting::{delete_account, delete_images},
     error::{DownloadError, PeerError},
     event::{Event, OnEvent, Subject},
     find::{FindError, Named, file_of, find, newest_to_view},
     formats::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, PARTIAL_FORMAT},
     library::{
         Audience, Item, KeepError, Kept, Library, Stamp,
+        files::about_file,
         store::{Extras, NotStored, ThumbnailFor, store_sealed},
     },
     receiving::{

@@ -30,7 +30,7 @@ use crate::{
     live_library::LiveLibrary,
     lock::PeerLock,
     own_key::OwnKey,
-    receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping},
+    receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping, own::follow_other_devices},
     sharing::{announced::Announced, answers::Answers, outbox::keep_delivering, serving::serve_all},
     watched::{WatchRule, WatchedFolder},
 };
@@ -143,6 +143,8 @@ pub async fn run(
         live_library: live_library.clone(),
         arrivals: arrivals.clone(),
     };
+    let other_devices =
+        follow_other_devices(me.clone(), settings.accept.clone(), live_library.clone(), arrivals.clone());
     let (queue, say) = (me.queue(), on_event.clone());
     let answers = Arc::new(Answers::new(&me, on_event.clone()));
     let watch = Watch::new(
@@ -160,6 +162,7 @@ pub async fn run(
         Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key))) => Ok(()),
         error = watch.run() => Err(error),
         never = keeping.run() => match never {},
+        never = other_devices => match never {},
         never = answers.run() => match never {},
         never = keep_delivering(queue, &say) => match never {},
         error = live_library.keep_looking() => Err(error),

@@ -6,8 +6,10 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod album;
 mod away;
 mod backup;
+mod close_account;
 mod deprecated;
 mod device;
 mod device_sealer;
@@ -22,6 +24,7 @@ mod lists;
 mod logged_in;
 mod noted_seal;
 pub(crate) mod own_images;
+mod pairing;
 mod photo;
 mod preview;
 mod progress;
@@ -32,9 +35,16 @@ mod seal;
 mod sealed_before;
 #[doc(hidden)]
 pub mod sealed_copy;
+mod user_or_group;
 mod view;
 
+#[doc(hidden)]
+pub use self::close_account::removed;
 pub use self::{
+    album::{
+        Album, AlbumName, InvalidAlbumName, NoticeGroup, Sharing, ViewerSummary, group_notices, overview,
+        requested_album, split_note, split_title,
+    },
     backup::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory},
     device::{
         answer_rules::AnswerRules,
@@ -51,6 +61,7 @@ pub use self::{
     join::Joined,
     logged_in::{Device, LoggedIn, SESSION_LIFETIME},
     noted_seal::{NotSealed, NotedSeal},
+    pairing::{PAIRING_LIFETIME, PairingCode, PairingError},
     photo::{Photo, PhotoError, is_ignored_name},
     preview::{PreviewError, for_browser, preview},
     progress::{OnProgress, Progress},
@@ -58,5 +69,6 @@ pub use self::{
     register::Rekeyed,
     seal::{SealRequest, Sealer},
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
+    user_or_group::UserOrGroup,
     view::{KeySource, Sight, Viewed},
 };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use veil_directory::{Notice, Posted};
 use veil_env::moment;
 use veil_types::{ImageId, count_of};
-use veil_user::Inbox;
+use veil_user::{Inbox, NoticeGroup, group_notices, split_title};
 
 use crate::cli::{args::session::UserArgs, say, say_json, terminal::escape::one_line};
 
@@ -38,8 +38,16 @@ pub(crate) async fn run(args: InboxArgs) -> anyhow::Result<()> {
         if notices.is_empty() {
             say("nothing new")?;
         }
-        for (_, Posted { at_ms, notice, .. }) in notices {
-            say(format_args!("{}  {}", moment(*at_ms), in_a_sentence(notice, titles)))?;
+        // Photos outside albums are named one by one, because commands need their ids.
+        let is_in_album =
+            |notice: &Notice| notice.image().and_then(|image| split_title(titles.get(&image)?).0).is_some();
+        let (in_albums, single): (Vec<_>, Vec<_>) =
+            notices.iter().cloned().partition(|(_, posted)| is_in_album(&posted.notice));
+        let mut groups = group_notices(&in_albums, titles);
+        groups.extend(single.iter().map(|(_, latest)| NoticeGroup { latest, photos: 1, album: None }));
+        groups.sort_by_key(|group| group.latest.at_ms);
+        for group in &groups {
+            say(format_args!("{}  {}", moment(group.latest.at_ms), in_a_sentence(group, titles)))?;
         }
         if *dropped > 0 {
             say(format_args!("{dropped} notices are lost: there were too many"))?;
@@ -52,10 +60,12 @@ pub(crate) async fn run(args: InboxArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn in_a_sentence(notice: &Notice, titles: &BTreeMap<ImageId, String>) -> String {
-    let called = |image: &ImageId| match titles.get(image) {
-        Some(title) => format!("{image} \"{}\"", one_line(title)),
-        None => image.to_string(),
+fn in_a_sentence(group: &NoticeGroup<'_>, titles: &BTreeMap<ImageId, String>) -> String {
+    let notice = &group.latest.notice;
+    let called = |image: &ImageId| match (group.album, titles.get(image)) {
+        (Some(album), _) if group.photos > 1 => format!("{} photos in \"{}\"", group.photos, one_line(album)),
+        (_, Some(title)) => format!("{image} \"{}\"", one_line(title)),
+        (_, None) => image.to_string(),
     };
     match notice {
         Notice::Requested { image, user, views, note } => {

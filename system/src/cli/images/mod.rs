@@ -1,5 +1,7 @@
 //! Commands that seal, share and view images.
 
+pub(super) mod album;
+pub(super) mod delete;
 pub(super) mod describe;
 pub(super) mod grant;
 pub(super) mod inbox;

@@ -24,6 +24,14 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
+    /// The error for a change that was queued. With `--json`, prints the change first.
+    pub(super) fn told(change: QueuedChange, cluster: &ClusterArgs) -> anyhow::Error {
+        match cluster.json.then(|| say_json(&json!({ "queued": change.to_string() }))) {
+            Some(Err(unprinted)) => unprinted.into(),
+            _ => Self { change }.into(),
+        }
+    }
+
     /// The exit code. Prints first what is queued, also with `--quiet`: a queued revocation has no effect yet.
     pub(crate) fn exit(&self) -> ExitCode {
         fail(self);
@@ -41,12 +49,7 @@ pub(crate) async fn submit(
 ) -> anyhow::Result<()> {
     match me.submit(change.clone(), complain).await? {
         Submitted::Done => cluster.done(text, json),
-        Submitted::Queued => {
-            if cluster.json {
-                say_json(&json!({ "queued": change.to_string() }))?;
-            }
-            Err(Queued { change }.into())
-        }
+        Submitted::Queued => Err(Queued::told(change, cluster)),
     }
 }
 

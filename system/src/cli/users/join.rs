@@ -9,8 +9,9 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use veil_client::Credential;
+use veil_crypto::identity::Password;
 use veil_types::{ClusterName, UserName};
-use veil_user::{Invitation, Joined, JoinedCluster};
+use veil_user::{Device, Invitation, Joined, JoinedCluster, PairingCode};
 
 use crate::cli::{
     ClusterArgs, TrustArgs,
@@ -32,7 +33,8 @@ const VARIABLES: [&str; 4] = ["VEIL_NODES", "VEIL_CA", "VEIL_FINGERPRINT", "VEIL
 /// several, choose one with `veil cluster use`.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArgs {
-    /// The invitation, as `veil invite` prints it, or - to read it from standard input.
+    /// The invitation, as `veil invite` prints it; the code of `veil pair` on another device of yours; or - to read either
+    /// from standard input.
     invitation: String,
     /// The name that you want to have there: up to 64 of a-z 0-9 . _ -. By default, you are asked for it.
     user: Option<UserName>,
@@ -62,37 +64,97 @@ pub(crate) struct JoinArgs {
     json: bool,
 }
 
+/// A cluster that is being joined, with an invitation or a pairing code.
+pub(crate) struct Joining {
+    /// The options that select the cluster, once it is remembered.
+    pub(crate) cluster: ClusterArgs,
+    device: Device,
+    joined: JoinedCluster,
+    invitation: Invitation,
+    pairing: Option<PairingCode>,
+    /// The cluster that was joined at the same addresses, with another authority.
+    earlier: Option<JoinedCluster>,
+    /// Whether it takes the place of a cluster that was joined.
+    replaces: bool,
+}
+
+impl Joining {
+    pub(crate) fn prepare(
+        text: &str,
+        name: Option<ClusterName>,
+        replaces: bool,
+        home: HomeArgs,
+        timeout: Duration,
+        json: bool,
+    ) -> anyhow::Result<Self> {
+        let pairing: Option<PairingCode> = PairingCode::is_meant(text).then(|| text.parse()).transpose()?;
+        let invitation =
+            pairing.as_ref().map_or_else(|| text.parse(), |code| Ok(code.invitation().clone()))?;
+        let clusters = home.home()?.clusters();
+        let earlier = clusters.replaced_by(&invitation)?;
+        let joined = match replaces {
+            true => {
+                let named = name.map(|name| clusters.find(Some(&name))).transpose()?.flatten();
+                let JoinedCluster { name, .. } = named.or_else(|| earlier.clone()).context(
+                    "no cluster with another authority was joined at these addresses: name the one to replace with --as",
+                )?;
+                JoinedCluster { name, nodes: invitation.nodes.clone(), fingerprint: invitation.authority }
+            }
+            false => clusters.propose(&invitation, name)?,
+        };
+        // The invitation defines the cluster, even if variables describe another one.
+        let (trust, name) = (TrustArgs::default(), Some(joined.name.clone()));
+        let cluster = ClusterArgs { nodes: None, trust, home, joined: name, timeout, json };
+        Ok(Self {
+            device: cluster.device_of(Some(&joined))?,
+            cluster,
+            joined,
+            invitation,
+            pairing,
+            earlier,
+            replaces,
+        })
+    }
+
+    /// The user of a pairing code.
+    pub(crate) fn paired_user(&self) -> Option<&UserName> {
+        self.pairing.as_ref().map(PairingCode::user)
+    }
+
+    /// Registers the user or pairs this device, and logs in.
+    pub(crate) async fn enter(&self, user: &UserName, password: Option<Password>) -> anyhow::Result<Joined> {
+        let Some(code) = &self.pairing else {
+            return Ok(self.device.join(user, password, self.invitation.token.clone()).await?);
+        };
+        anyhow::ensure!(code.user() == user, "this code pairs a device of {}, not of {user}", code.user());
+        Ok(self.device.pair(code).await?)
+    }
+
+    /// Makes the cluster the current one.
+    pub(crate) fn remember(&self) -> anyhow::Result<()> {
+        let clusters = self.cluster.home.home()?.clusters();
+        Ok(if self.replaces { clusters.replace(&self.joined) } else { clusters.remember(&self.joined) }?)
+    }
+}
+
 pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
     let JoinArgs { invitation, user, name, login, replace, no_password, password, home, timeout, json } =
         args;
-    let invitation: Invitation = match invitation.as_str() {
-        STANDARD => read_invitation()?,
-        text => text.parse()?,
+    let text = if invitation == STANDARD { read_invitation()? } else { invitation };
+    let joining = Joining::prepare(&text, name, replace, home, timeout, json)?;
+    let user = match (user, joining.paired_user()) {
+        (Some(user), _) => user,
+        (None, Some(user)) => user.clone(),
+        (None, None) => ask_for_name()?,
     };
-    let clusters = home.home()?.clusters();
-    let earlier = clusters.replaced_by(&invitation)?;
-    let joined = match replace {
-        true => {
-            let named = name.map(|name| clusters.find(Some(&name))).transpose()?.flatten();
-            let JoinedCluster { name, .. } = named.or_else(|| earlier.clone()).context(
-                "no cluster with another authority was joined at these addresses: name the one to replace with --as",
-            )?;
-            JoinedCluster { name, nodes: invitation.nodes.clone(), fingerprint: invitation.authority }
-        }
-        false => clusters.propose(&invitation, name)?,
-    };
-    let user = match user {
-        Some(user) => user,
-        None => ask_for_name()?,
-    };
-    // The invitation defines the cluster, even if variables describe another one.
-    let cluster = ClusterArgs { nodes: None, trust: TrustArgs::default(), home, joined: None, timeout, json };
-    let device = cluster.device_of(Some(&joined))?;
+    let Joining { cluster, device, joined, earlier, .. } = &joining;
     let entering = async {
-        if !login && !replace {
-            let password = if no_password { None } else { Some(password.read_new()?) };
-            let Joined { key, session } = device.join(&user, password, invitation.token).await?;
-            return anyhow::Ok(("registered and logged in", Some(key), session));
+        let is_paired = joining.paired_user().is_some();
+        if is_paired || (!login && !replace) {
+            let password = if no_password || is_paired { None } else { Some(password.read_new()?) };
+            let Joined { key, session } = joining.enter(&user, password).await?;
+            let done = if is_paired { "logged in on this device too" } else { "registered and logged in" };
+            return anyhow::Ok((done, Some(key), session));
         }
         let credential = match device.home.key(&user)? {
             Some(key) if !login => Credential::Key(key),
@@ -101,15 +163,14 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
         Ok(("logged in", None, device.log_in(&user, &credential).await?))
     };
     let (done, key, session) = entering.await.inspect_err(|_| {
-        if let Some(JoinedCluster { name, .. }) = earlier.filter(|_| !replace) {
+        if let Some(JoinedCluster { name, .. }) = earlier.as_ref().filter(|_| !replace) {
             complain(format_args!(
                 "cluster {name} was at these addresses, with another authority. If its operator has set it up again, \
                  `veil join INVITATION {user} --replace` keeps your account"
             ));
         }
     })?;
-    let remembered = if replace { clusters.replace(&joined) } else { clusters.remember(&joined) };
-    remembered.with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
+    joining.remember().with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
     let JoinedCluster { name, nodes, fingerprint } = joined;
     cluster.done(
         format_args!(
@@ -133,14 +194,15 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// An invitation from standard input. A mail program may have broken it into several lines.
-fn read_invitation() -> anyhow::Result<Invitation> {
+/// An invitation or a pairing code from standard input. A mail program may have broken it into several lines.
+fn read_invitation() -> anyhow::Result<String> {
     let (mut input, mut bytes) = (std::io::stdin().lock().take(LONGEST_LINE), Vec::new());
     loop {
         let count = input.read_until(b'\n', &mut bytes).context("standard input")?;
-        let read = veil_types::text::decode_lossy(&bytes).parse();
-        if read.is_ok() || count == 0 || input.get_ref().is_terminal() {
-            return Ok(read?);
+        let read = veil_types::text::decode_lossy(&bytes).to_string();
+        let is_whole = read.parse::<Invitation>().is_ok() || read.parse::<PairingCode>().is_ok();
+        if is_whole || count == 0 || input.get_ref().is_terminal() {
+            return Ok(read);
         }
     }
 }

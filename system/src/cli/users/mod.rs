@@ -2,6 +2,7 @@
 
 pub(super) mod account;
 pub(super) mod block;
+pub(super) mod devices;
 pub(super) mod group;
 pub(super) mod invite;
 pub(super) mod join;

@@ -1,5 +1,6 @@
 //! Peers as processes: sealed files go from one to the other, whoever is killed.
 
+mod albums;
 mod asking;
 mod figures;
 mod gallery;
@@ -48,7 +49,12 @@ impl Peer {
     /// Starts a peer, which is not online yet.
     fn spawn(scene: &Scene, user: &str, more: &[&str]) -> Self {
         let arguments = [&["peer", "--json", "--user", user], more].concat();
-        let mut child = scene.veil(arguments).stdout(Stdio::piped()).spawn().unwrap();
+        Self::of(scene.veil(arguments))
+    }
+
+    /// Starts a command that runs a peer, and prints JSON.
+    fn of(mut command: std::process::Command) -> Self {
+        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let (tell, events) = channel();
         std::thread::spawn(move || {

@@ -6,6 +6,7 @@
 mod bell;
 pub(super) mod database;
 mod fetched_thumbnails;
+pub(super) mod files;
 mod index;
 mod originals;
 mod scan;

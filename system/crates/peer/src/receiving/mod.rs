@@ -6,6 +6,7 @@ pub(super) mod awaited;
 pub(super) mod download;
 pub(super) mod inbox;
 pub(super) mod keeping;
+pub(crate) mod own;
 pub(super) mod progress;
 pub(super) mod restoring;
 mod spare;

@@ -6,6 +6,7 @@
 
 mod change;
 mod file;
+pub(crate) mod several;
 
 use std::{fmt, path::PathBuf, time::Duration};
 

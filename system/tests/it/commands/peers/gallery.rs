@@ -68,7 +68,8 @@ fn a_thumbnail_reaches_those_who_may_view_the_image_and_nobody_else() {
 #[test]
 fn a_thumbnail_comes_from_whichever_device_has_it() {
     let scene = Scene::new();
-    let (_laptop, online) = Peer::start(&scene, "anna", &[]);
+    // It must not fetch the sealed file back.
+    let (_laptop, online) = Peer::start(&scene, "anna", &["--accept", "nobody"]);
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1", "--thumbnail"]);
     // The sealed file goes to another device, from which it is forwarded. The thumbnail stays.
     let phone = scene.at("phone");

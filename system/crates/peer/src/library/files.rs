@@ -1,0 +1,88 @@
+//! Finds the files of a library by their names, which is quick even for many, and deletes them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use veil_env::FileError;
+use veil_types::{ImageId, UserName};
+use veil_user::{Reading, UserError, removed};
+
+use super::Library;
+use crate::transfer::image_in;
+
+/// How long to wait for a file that another program is changing.
+const LOCKED: Duration = Duration::from_secs(1);
+
+/// The image in a sealed file and its owner, as the file says. `None` for any other file.
+pub fn about_file(path: &Path) -> Option<(ImageId, UserName)> {
+    let block = Reading::open(path, LOCKED).and_then(|copy| copy.block()).ok()?;
+    Some((block.unverified().image, block.unverified().owner.clone()))
+}
+
+impl Library {
+    /// A file for each image that seems to be here. Only files that the user has renamed are read, and none is verified.
+    ///
+    /// # Errors
+    /// If the folder cannot be read.
+    pub fn files(&self) -> Result<BTreeMap<ImageId, PathBuf>, FileError> {
+        Ok(self.all_files()?.into_iter().collect())
+    }
+
+    fn all_files(&self) -> Result<Vec<(ImageId, PathBuf)>, FileError> {
+        let mut files = Vec::new();
+        if !self.exists() {
+            return Ok(files);
+        }
+        for entry in fs::read_dir(&self.folder).map_err(FileError::at(&self.folder))? {
+            let path = entry.map_err(FileError::at(&self.folder))?.path();
+            let is_picture = || path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("png"));
+            let image = match path.file_name().and_then(|name| image_in(name.to_str()?)) {
+                None if is_picture() && path.is_file() => about_file(&path).map(|(image, _)| image),
+                image => image,
+            };
+            files.extend(image.map(|image| (image, path)));
+        }
+        Ok(files)
+    }
+
+    /// Deletes the sealed files of these images, their previews, and the originals that were kept. The peer does not
+    /// fetch them again by itself.
+    ///
+    /// # Errors
+    /// If a file cannot be deleted.
+    pub fn delete(&self, images: &[ImageId]) -> Result<(), UserError> {
+        let images: BTreeSet<ImageId> = images.iter().copied().collect();
+        let fetched =
+            images.iter().filter_map(|image| Some((*image, self.fetched_thumbnails().find(*image)?)));
+        for (image, path) in self.all_files()?.into_iter().chain(self.originals()).chain(fetched) {
+            if images.contains(&image) {
+                removed(&path, |path| fs::remove_file(path))?;
+            }
+        }
+        for image in images {
+            self.forget_thumbnail(image)?;
+        }
+        self.ring();
+        Ok(())
+    }
+
+    /// Deletes all sealed files, and what the peer knows. Kept originals and other files of the user stay.
+    ///
+    /// # Errors
+    /// If a file cannot be deleted.
+    pub fn delete_all(&self) -> Result<(), UserError> {
+        for (_, path) in self.all_files()? {
+            removed(&path, |path| fs::remove_file(path))?;
+        }
+        if self.exists() {
+            for image in self.partial_images()?.into_keys() {
+                self.discard_begun(image)?;
+            }
+        }
+        Ok(removed(&self.hidden(), |path| fs::remove_dir_all(path))?)
+    }
+}

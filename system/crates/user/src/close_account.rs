@@ -1,0 +1,104 @@
+//! Closes a user's account. Its name stays taken, so that nobody can pose as the user.
+
+use std::{fs, io::ErrorKind, path::Path};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use veil_client::{ClientError, Credential};
+use veil_crypto::identity::Password;
+use veil_directory::{EndSessions, Refusal, RevokeInvitation, SetKeeperGroups, SetKeepers, Unblock};
+use veil_env::FileError;
+use veil_types::ImageId;
+
+use crate::{LoggedIn, UserError, queue::several::AT_A_TIME};
+
+/// The extensions of a user's files in the folder `users`.
+const FILES: [&str; 6] = ["answers.toml", "refused", "library", "key.next", "key", "session"];
+
+impl LoggedIn {
+    /// [Withdraws](Self::withdraw) images. Those that are withdrawn already count as done.
+    ///
+    /// # Errors
+    /// If the cluster refuses or does not answer.
+    pub async fn withdraw_all(&self, images: &[ImageId]) -> Result<(), UserError> {
+        let each = stream::iter(images).map(async |image| match self.withdraw(*image).await {
+            Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => Ok(()),
+            withdrawn => withdrawn,
+        });
+        each.buffer_unordered(AT_A_TIME).try_collect().await
+    }
+
+    /// Deletes the content keys that this device has kept of these images.
+    ///
+    /// # Errors
+    /// If a file cannot be deleted.
+    pub fn forget_content_keys(&self, images: &[ImageId]) -> Result<(), UserError> {
+        images.iter().try_for_each(|image| self.forget_content_key(*image))
+    }
+
+    /// Withdraws all images of the user, removes the user's other records, and replaces key and password by ones that
+    /// nobody keeps. Then calls `delete_library`, and deletes the user's files from the home folder. Returns the number of
+    /// images. If it is interrupted, it can be repeated.
+    ///
+    /// # Errors
+    /// If the credential is wrong, in which case nothing is changed; if the cluster does not answer, or a file cannot be
+    /// deleted.
+    pub async fn close_account(
+        &self,
+        credential: &Credential,
+        delete_library: impl FnOnce() -> Result<(), UserError>,
+    ) -> Result<usize, UserError> {
+        let Self { client, user, timeout, .. } = self;
+        // First, because it ends the sessions of other devices, which might go on sealing.
+        self.rekey(credential).await?;
+        let key = Credential::Key(self.home.own_key(user)?);
+        let unknown = Password::try_from(client.draw_token().to_text()).expect("a token has 64 characters");
+        client.set_password(user.clone(), unknown, &key).timeout(*timeout).await?;
+
+        let images: Vec<ImageId> = self.own_images().await?.iter().map(|line| line.image).collect();
+        self.withdraw_all(&images).await?;
+        self.remove_records().await?;
+        delete_library()?;
+        for folder in ["content-keys", "queue"] {
+            removed(&self.home.folder().join(folder).join(user.as_str()), |path| fs::remove_dir_all(path))?;
+        }
+        let users = self.home.folder().join("users");
+        let is_last = self.home.last_user()?.as_ref() == Some(user);
+        let files = FILES.iter().map(|ending| format!("{user}.{ending}"));
+        for name in files.chain(is_last.then(|| "last".to_owned())) {
+            removed(&users.join(name), |path| fs::remove_file(path))?;
+        }
+        // Last, because a running peer ends with its session.
+        client.end_sessions(EndSessions { user: user.clone(), keep: None }).timeout(*timeout).await?;
+        Ok(images.len())
+    }
+
+    async fn remove_records(&self) -> Result<(), UserError> {
+        let (client, user, timeout) = (&self.client, || self.user.clone(), self.timeout);
+        client.set_keepers(SetKeepers { user: user(), keepers: Vec::new() }).timeout(timeout).await?;
+        client
+            .set_keeper_groups(SetKeeperGroups { user: user(), groups: Vec::new() })
+            .timeout(timeout)
+            .await?;
+        for (group, _) in client.groups_of(user()).timeout(timeout).await? {
+            self.leave_group(&group).await?;
+        }
+        for (invitation, _) in client.invitations(user()).timeout(timeout).await? {
+            client.revoke_invitation(RevokeInvitation { user: user(), invitation }).timeout(timeout).await?;
+        }
+        for blocked in client.blocked(user()).timeout(timeout).await? {
+            client.unblock_user(Unblock { user: user(), blocked }).timeout(timeout).await?;
+        }
+        Ok(self.acknowledge(&self.inbox().await?).await?)
+    }
+}
+
+/// Removes a file or a folder, unless it is gone already.
+///
+/// # Errors
+/// Any other error of `remove`.
+pub fn removed(path: &Path, remove: impl FnOnce(&Path) -> std::io::Result<()>) -> Result<(), FileError> {
+    match remove(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(FileError::at(path)(error)),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,258 @@
+//! `veil album`: shares photos together.
+
+use std::{collections::BTreeSet, ffi::OsString};
+
+use anyhow::Context as _;
+use clap::{Args, Subcommand, value_parser};
+use serde_json::{Value, json};
+use veil_directory::{AnswerRequest, MAX_VIEWS};
+use veil_env::moment;
+use veil_types::{ImageId, UserName, count_of};
+use veil_user::{Album, AlbumName, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note};
+
+use super::queue::Queued;
+use crate::cli::{
+    args::{image::image_of, session::UserArgs},
+    complain, say, say_json,
+    terminal::escape::one_line,
+};
+
+/// List albums, share them, and see who has looked.
+///
+/// `veil seal --album NAME` makes an album. Views are counted for each of its photos. A change that was interrupted may
+/// have reached only some of them: repeat it.
+#[derive(Debug, Args)]
+pub(crate) struct AlbumArgs {
+    #[command(subcommand)]
+    command: AlbumCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum AlbumCommand {
+    /// List your albums, and those that others have shared with you.
+    List {
+        #[command(flatten)]
+        who: UserArgs,
+    },
+    /// Show who may view your album, and who has.
+    Show {
+        #[command(flatten)]
+        of: Named,
+    },
+    /// Move your images into an album, which need not exist yet. Their grants stay as they are.
+    Add {
+        #[command(flatten)]
+        of: Named,
+        /// The images: their ids or titles, or the sealed files.
+        #[arg(required = true, value_name = "IMAGE")]
+        images: Vec<OsString>,
+    },
+    /// Set the views that somebody has left of each photo of your album.
+    Grant {
+        #[command(flatten)]
+        of: Named,
+        /// A user, or a group with an @.
+        viewer: UserOrGroup,
+        /// The number of views left from now on.
+        #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_VIEWS)))]
+        views: u32,
+    },
+    /// Take your album back.
+    Revoke {
+        #[command(flatten)]
+        of: Named,
+        /// A user, or a group with an @. The default is everybody.
+        viewer: Option<UserOrGroup>,
+    },
+    /// Ask a user for more views of each photo of their album.
+    Request {
+        /// The owner of the album.
+        #[arg(value_name = "USER")]
+        owner: UserName,
+        #[command(flatten)]
+        of: Named,
+        /// The number of views.
+        #[arg(long, value_parser = value_parser!(u32).range(1..))]
+        views: u32,
+        /// A message to the owner: at most 186 characters, on one line.
+        #[arg(long, value_name = "TEXT", default_value = "")]
+        note: String,
+    },
+    /// Approve a request for your album, for those of its photos that the user was ever granted.
+    Approve {
+        #[command(flatten)]
+        of: Named,
+        /// The user who asked.
+        viewer: UserName,
+        /// The number of views that the user has at least from now on. The default is what was asked for.
+        #[arg(long, value_parser = value_parser!(u32).range(1..))]
+        views: Option<u32>,
+    },
+    /// Refuse a request for your album.
+    Refuse {
+        #[command(flatten)]
+        of: Named,
+        /// The user who asked.
+        viewer: UserName,
+    },
+}
+
+/// The album of a command.
+#[derive(Debug, Args)]
+struct Named {
+    /// The name of the album.
+    album: AlbumName,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+impl Named {
+    /// The album of `owner`, or else the user's own.
+    async fn find(&self, owner: Option<&UserName>) -> anyhow::Result<(LoggedIn, Album)> {
+        let me = self.who.logged_in().await?;
+        let (owner, name) = (owner.unwrap_or(&me.user), self.album.as_str());
+        let found = me.albums().await?.into_iter().find(|album| album.owner == *owner && album.name == name);
+        let album =
+            found.with_context(|| format!("{owner} has no album {name:?} for you: see `veil album list`"))?;
+        Ok((me, album))
+    }
+
+    /// Makes changes, and prints what was done. `json` gets the name of the album.
+    async fn submit(
+        &self,
+        me: &LoggedIn,
+        changes: Vec<QueuedChange>,
+        text: String,
+        mut json: Value,
+    ) -> anyhow::Result<()> {
+        json["album"] = json!(self.album.as_str());
+        let last = changes.last().cloned();
+        match (me.submit_all(changes, complain).await?, last) {
+            (Submitted::Queued, Some(change)) => Err(Queued::told(change, &self.who.cluster)),
+            _ => self.who.cluster.done(text, json),
+        }
+    }
+}
+
+pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
+    match args.command {
+        AlbumCommand::List { who } => list(&who).await,
+        AlbumCommand::Show { of } => show(&of).await,
+        AlbumCommand::Add { of, images: named } => {
+            let (me, mut images) = (of.who.logged_in().await?, Vec::new());
+            for name in &named {
+                images.push(image_of(&me, name, &me.user).await?);
+            }
+            me.move_to_album(&images, Some(&of.album)).await?;
+            let text = format!("{} moved to \"{}\"", photos(images.len()), of.album);
+            of.who.cluster.done(text, json!({ "album": of.album.as_str(), "photos": images.len() }))
+        }
+        AlbumCommand::Grant { of, viewer, views } => {
+            let (me, album) = of.find(None).await?;
+            let changes: Vec<_> =
+                album.photos.iter().map(|line| me.grant(line.image, &viewer, views)).collect();
+            let text =
+                format!("{viewer} has {} left of each of {}", count_of(views, "view"), photos(changes.len()));
+            let json = json!({ "viewer": viewer.to_string(), "views_left": views, "photos": changes.len() });
+            of.submit(&me, changes, text, json).await
+        }
+        AlbumCommand::Revoke { of, viewer } => {
+            let (me, album) = of.find(None).await?;
+            let changes = me.revocations(&album.images(), viewer.as_ref()).await?;
+            let viewer = viewer.map(|viewer| viewer.to_string());
+            if let (Some(viewer), []) = (&viewer, changes.as_slice()) {
+                anyhow::bail!(
+                    "{viewer} was never granted a photo of \"{}\": see `veil album show`",
+                    of.album
+                );
+            }
+            let text =
+                format!("\"{}\" is taken back from {}", of.album, viewer.as_deref().unwrap_or("everybody"));
+            let json = json!({ "viewer": viewer, "grants": changes.len() });
+            of.submit(&me, changes, text, json).await
+        }
+        AlbumCommand::Request { owner, of, views, note } => {
+            let (me, album) = of.find(Some(&owner)).await?;
+            let asked = count_of(views, "view");
+            let text = format!(
+                "asked for {asked} of each photo of \"{}\"; the answer will be in your inbox",
+                of.album
+            );
+            let change = me.album_request(&album, views, &note);
+            of.submit(&me, change.into_iter().collect(), text, json!({ "views": views })).await
+        }
+        AlbumCommand::Approve { of, viewer, views } => {
+            let (me, album) = of.find(None).await?;
+            let changes = me.approvals(requested(&me, &album, &viewer).await?, &viewer, views).await?;
+            let text = format!("the request of {viewer} for \"{}\" is approved", of.album);
+            of.submit(&me, changes, text, json!({ "viewer": viewer.as_str() })).await
+        }
+        AlbumCommand::Refuse { of, viewer } => {
+            let (me, album) = of.find(None).await?;
+            let (owner, image) = (me.user.clone(), requested(&me, &album, &viewer).await?);
+            let change =
+                QueuedChange::Answer(AnswerRequest { owner, image, user: viewer.clone(), views: None });
+            let text = format!("the request of {viewer} for \"{}\" is refused", of.album);
+            of.submit(&me, vec![change], text, json!({ "viewer": viewer.as_str() })).await
+        }
+    }
+}
+
+pub(super) fn photos(count: usize) -> String {
+    count_of(u32::try_from(count).unwrap_or(u32::MAX), "photo")
+}
+
+/// The image that carries a user's request for a whole album.
+async fn requested(me: &LoggedIn, album: &Album, by: &UserName) -> anyhow::Result<ImageId> {
+    let images: BTreeSet<ImageId> = album.images().into_iter().collect();
+    let mut requests = me.view_requests().await?.into_iter();
+    let found =
+        requests.find(|(image, user, ask)| user == by && images.contains(image) && split_note(&ask.note).0);
+    Ok(found.with_context(|| format!("{by} has not asked for this album: see `veil requests`"))?.0)
+}
+
+async fn list(who: &UserArgs) -> anyhow::Result<()> {
+    let albums = who.logged_in().await?.albums().await?;
+    let viewable = |album: &Album| album.photos.iter().filter(|line| line.views_left != Some(0)).count();
+    if who.cluster.json {
+        let rows = albums.iter().map(|album| {
+            let Album { owner, name, .. } = album;
+            json!({ "album": name, "owner": owner.as_str(), "images": album.images(), "viewable": viewable(album) })
+        });
+        return Ok(say_json(&Value::from_iter(rows))?);
+    }
+    if albums.is_empty() {
+        say("no albums: `veil seal --album NAME` makes one")?;
+    }
+    for album in &albums {
+        let (name, count) = (one_line(&album.name), photos(album.photos.len()));
+        say(format_args!("\"{name}\" of {}: {count}, you can open {}", album.owner, viewable(album)))?;
+    }
+    Ok(())
+}
+
+async fn show(of: &Named) -> anyhow::Result<()> {
+    let (me, album) = of.find(None).await?;
+    let viewers = overview(&me.sharing(&album.images()).await?);
+    if of.who.cluster.json {
+        let rows = viewers.iter().map(|(whom, has)| {
+            json!({
+                "viewer": whom.to_string(), "granted": has.granted, "viewable": has.viewable, "opened": has.opened,
+                "views_left": has.left, "last_view_ms": has.last_ms,
+            })
+        });
+        let viewers = Value::from_iter(rows);
+        return Ok(say_json(&json!({ "album": album.name, "images": album.images(), "viewers": viewers }))?);
+    }
+    let alone = if viewers.is_empty() { ", for you alone" } else { "" };
+    say(format_args!("\"{}\": {}{alone}", of.album, photos(album.photos.len())))?;
+    for (whom, has) in &viewers {
+        let last = has.last_ms.map(|at| format!(", last at {}", moment(at))).unwrap_or_default();
+        let left = match has.granted {
+            0 => "through a group".to_owned(),
+            _ => format!("has views left of {}", has.viewable),
+        };
+        say(format_args!("{whom} has opened {}{last}; {left}", has.opened))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,66 @@
+//! `veil pair` and `veil delete-account`.
+
+use clap::Args;
+use serde_json::json;
+use veil_client::Credential;
+use veil_types::UserName;
+use veil_user::PAIRING_LIFETIME;
+
+use crate::cli::{
+    args::{password::PasswordArgs, session::UserArgs},
+    complain,
+};
+
+/// Print a code with which another device of yours joins your account.
+///
+/// On the other device, type `veil join CODE`, or paste the code into the page that `veil open` shows. It gets your key,
+/// and its peer fetches your photos while both devices are online. The code works once, for ten minutes. Whoever uses it
+/// becomes you: send it to nobody else.
+#[derive(Debug, Args)]
+pub(crate) struct PairArgs {
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn pair(PairArgs { who }: PairArgs) -> anyhow::Result<()> {
+    let me = who.logged_in().await?;
+    // Once a node has answered, the authority is known.
+    me.client.leader().deadline(who.cluster.deadline()).await?;
+    let code = me.pairing_code(who.cluster.authority()?).await?.to_text()?;
+    who.cluster.print(&code, json!({ "code": code, "valid_ms": PAIRING_LIFETIME.as_millis() as u64 }))?;
+    if !who.cluster.json {
+        complain(
+            "on your other device, within ten minutes: `veil join`, and this text. Give it to nobody else",
+        );
+    }
+    Ok(())
+}
+
+/// Delete your account, with all your images. This cannot be undone.
+///
+/// Your images are withdrawn, you leave your groups, and no device can log in again. Your key and your sealed files are
+/// deleted from this device; kept originals stay. Your name stays taken, so that nobody can pose as you.
+#[derive(Debug, Args)]
+pub(crate) struct DeleteAccountArgs {
+    /// Your name, to confirm.
+    name: UserName,
+    #[command(flatten)]
+    password: PasswordArgs,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn delete_account(args: DeleteAccountArgs) -> anyhow::Result<()> {
+    let DeleteAccountArgs { name, password, who } = args;
+    let me = who.session().await?;
+    anyhow::ensure!(name == me.user, "you are logged in as {}, not as {name}: nothing is deleted", me.user);
+    let credential = match me.home.key(&name)? {
+        Some(key) if !password.is_given() => Credential::Key(key),
+        _ => Credential::Password(password.read()?),
+    };
+    let withdrawn = veil_peer::delete_account(&me, &credential).await?;
+    who.cluster.done(
+        format_args!("the account of {name} is deleted; images withdrawn: {withdrawn}"),
+        json!({ "user": name.as_str(), "withdrawn": withdrawn }),
+    )
+}

@@ -1,0 +1,132 @@
+//! Albums, second devices and deleting, on the command line.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::{Peer, seal};
+use crate::commands::scene::{Scene, until};
+
+/// Runs a command line without quotes that must succeed.
+fn done(scene: &Scene, line: &str) -> String {
+    scene.done(line.split(' '))
+}
+
+fn json_of(scene: &Scene, line: &str) -> Value {
+    serde_json::from_str(&done(scene, &format!("{line} --json"))).unwrap()
+}
+
+/// A command on another device, which knows nothing of the cluster but what it has joined.
+fn on_laptop(scene: &Scene, line: &str) -> std::process::Command {
+    let mut command = scene.veil(line.split(' '));
+    command.env_remove("VEIL_NODES").env_remove("VEIL_CA").env("VEIL_HOME", scene.at("laptop"));
+    command
+}
+
+#[test]
+fn an_album_is_granted_asked_for_and_taken_back_as_one() {
+    let scene = Scene::new();
+    let images = ["a.png", "b.png", "c.png", "private.png"].map(|sealed| seal(&scene, &[], sealed));
+    done(&scene, "album add Trip a.png b.png c.png --user anna");
+    done(&scene, "album grant Trip ben 1 --user anna");
+    assert_eq!(scene.images("ben"), [Some(1); 3]);
+    let inbox = done(&scene, "inbox --user ben");
+    assert!(
+        inbox.lines().count() == 1 && inbox.contains("anna gave you 1 view of 3 photos in \"Trip\""),
+        "{inbox}"
+    );
+
+    done(&scene, "view b.png --user ben -o opened.png");
+    let ben = &json_of(&scene, "album show Trip --user anna")["viewers"][0];
+    assert_eq!([&ben["viewer"], &ben["opened"], &ben["viewable"]], [&json!("ben"), &json!(1), &json!(2)]);
+
+    // Approving neither lowers views, nor shows a photo that he was never granted.
+    done(&scene, "grant c.png ben 5 --user anna");
+    done(&scene, "album add Trip private.png --user anna");
+    done(&scene, "album request anna Trip --views 2 --user ben");
+    assert_eq!(json_of(&scene, "requests --user anna").as_array().unwrap().len(), 1);
+    done(&scene, "album approve Trip ben --user anna");
+    assert_eq!(scene.images("ben"), [Some(2), Some(2), Some(5)]);
+    assert_eq!(json_of(&scene, "album list --user ben")[0]["images"], json!(images[..3]));
+    scene.refused("album refuse Trip ben --user anna".split(' '), "ben has not asked for this album");
+
+    scene.refused("album revoke Trip bne --user anna".split(' '), "bne was never granted");
+    done(&scene, "album revoke Trip --user anna");
+    assert_eq!(scene.images("ben"), [Some(0); 3]);
+    scene.refused("album grant Trip anna 1 --user ben".split(' '), "ben has no album \"Trip\"");
+}
+
+#[test]
+fn a_paired_device_gets_the_photos_and_neither_device_disturbs_the_other() {
+    let scene = Scene::new();
+    let (_first, _) = Peer::start(&scene, "anna", &[]);
+    let earlier = seal(&scene, &[], "earlier.png");
+    let code = done(&scene, "pair --user anna");
+    let key = fs::read_to_string(scene.home().join("users/anna.key")).unwrap();
+    let succeeds = |line: &str| {
+        let ended = on_laptop(&scene, line).output().unwrap();
+        assert!(ended.status.success(), "{line}: {ended:?}");
+        String::from_utf8(ended.stdout).unwrap()
+    };
+    succeeds(&format!("join {} --as home", code.trim()));
+    assert_eq!(fs::read_to_string(scene.at("laptop/clusters/home/users/anna.key")).unwrap(), key);
+    scene.refused(["join", code.trim(), "--home", "thief"], "was used before");
+
+    let second = Peer::of(on_laptop(&scene, "peer --json"));
+    assert_eq!(second.wait_for("arrived")["image"], *earlier);
+    succeeds(&format!("view {earlier} -o opened.png"));
+    assert_eq!(fs::read(scene.at("opened.png")).unwrap(), fs::read(scene.at("photo.png")).unwrap());
+
+    // A viewer gets each photo, whichever device has it.
+    succeeds("seal photo.png --title laptop --for ben=1 -o laptop.png");
+    seal(&scene, &["ben=1"], "desk.png");
+    let (_ben, _) = Peer::start(&scene, "ben", &[]);
+    for (user, count) in [("ben", 2), ("anna", 3)] {
+        until("the photos arrive", || {
+            done(&scene, &format!("library --user {user}")).matches(" anna").count() == count
+        });
+    }
+    succeeds("logout");
+    done(&scene, "list --user anna");
+}
+
+#[test]
+fn deleted_photos_and_accounts_leave_nothing_behind() {
+    let scene = Scene::new();
+    let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
+    done(&scene, "seal photo.png --title gone --for ben=1 --keep-original --thumbnail --user anna");
+    let kept = seal(&scene, &["ben=1"], "kept.png");
+    (0..2).for_each(|_| drop(ben.wait_for("arrived")));
+    let gone = json_of(&scene, "describe gone --user anna")["image"].as_str().unwrap().to_owned();
+    let traces = |image: &str, folder: &str| {
+        let found = scene
+            .program("find")
+            .arg(scene.home().join(folder))
+            .args(["-name", &format!("*{image}*")])
+            .output();
+        String::from_utf8(found.unwrap().stdout).unwrap()
+    };
+
+    // A viewer deletes only a copy.
+    done(&scene, &format!("delete {kept} --user ben"));
+    assert!(!done(&scene, "library --user ben").contains(&kept));
+    assert_eq!(scene.images("ben"), [Some(1); 2]);
+
+    assert_ne!(traces(&gone, "library/anna"), "");
+    done(&scene, "delete gone --user anna");
+    assert_eq!([traces(&gone, "library/anna"), traces(&gone, "content-keys")], ["", ""]);
+    assert_eq!(scene.images("ben"), [Some(1)]);
+
+    done(&scene, "group create family --user anna");
+    let key = scene.home().join("users/anna.key");
+    fs::copy(&key, scene.at("anna.key")).unwrap();
+    scene.refused("delete-account ben --user anna".split(' '), "nothing is deleted");
+    done(&scene, "delete-account anna --user anna");
+    assert!(scene.images("ben").is_empty() && !key.exists());
+    assert_eq!([traces(&kept, "library/anna"), traces(&kept, "content-keys")], ["", ""]);
+    done(&scene, "group create family --user ben");
+    // Neither a copy of the key nor a newcomer gets the name.
+    scene.refused("register anna --no-password".split(' '), "anna");
+    fs::copy(scene.at("anna.key"), &key).unwrap();
+    assert_eq!(scene.run(["login", "anna"]).code, Some(1));
+}
