@@ -173,7 +173,7 @@ fn browse(page: &Page, scene: &Scene) -> Vec<Measured> {
     let browser = runtime.block_on(async {
         let browser = driver.browser(&[]).await;
         browser.goto(&entrance(scene, "anna")).await.unwrap();
-        text(&browser, "h1", |text| text == "Mine").await;
+        text(&browser, "nav [aria-current]", |text| text == "Mine").await;
         browser
     });
     let painted = median(|| {

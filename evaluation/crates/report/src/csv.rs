@@ -53,8 +53,10 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
     for name in ["unavailable", "healing"] {
         header.extend(OUTAGE.map(|column| format!("{name}_{column}")));
     }
+    // The steps of an album are recorded as other operations.
+    let recorded = || OperationKind::ALL.into_iter().filter(|kind| *kind != OperationKind::Album);
     for side in ["at_least", "at_most"] {
-        header.extend(OperationKind::ALL.iter().map(|kind| format!("unavailable_{}_{side}_ms", kind.name())));
+        header.extend(recorded().map(|kind| format!("unavailable_{}_{side}_ms", kind.name())));
     }
     header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
     header.extend(deprecated::header());
@@ -82,7 +84,7 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
         row.extend(outage(Some(&fault.unavailable)));
         row.extend(outage(fault.healing.as_ref()));
         let of_each = |of: fn(&Unavailable) -> Option<f64>| {
-            OperationKind::ALL.map(|kind| number(fault.unavailable_by_operation.get(&kind).and_then(of)))
+            recorded().map(move |kind| number(fault.unavailable_by_operation.get(&kind).and_then(of)))
         };
         row.extend(of_each(|u| Some(u.at_least_ms())));
         row.extend(of_each(Unavailable::at_most_ms));

@@ -22,7 +22,9 @@ fn assert_none_fails(driver: &str, clients: u32, mix: &str) {
 
 #[test]
 fn one_client_has_somebody_to_share_with() {
-    for mix in [r#""everything""#, "{ view = 1 }", "{ revoke = 1 }", "{ request = 1, approve = 1 }"] {
+    for mix in
+        [r#""everything""#, "{ view = 1 }", "{ revoke = 1 }", "{ request = 1, approve = 1 }", "{ album = 1 }"]
+    {
         assert_none_fails("simulated", 1, mix);
     }
 }

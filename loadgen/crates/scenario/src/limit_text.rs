@@ -129,7 +129,7 @@ impl Limit {
             }
             // The steps of a story are recorded as other operations.
             Metric::Latency { operation: Some(kind), .. }
-                if !is_in_mix(&kind) && !is_in_mix(&OperationKind::Story) =>
+                if !is_in_mix(&kind) && !OperationKind::WITH_STEPS.iter().any(is_in_mix) =>
             {
                 let mix: Vec<&str> =
                     load.mix.keys().filter(|kind| is_in_mix(kind)).map(|kind| kind.name()).collect();

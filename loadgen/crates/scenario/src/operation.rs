@@ -43,6 +43,8 @@ macro_rules! operations {
             Approve approve (0, 5);
             /// Takes back the views a viewer has left.
             Revoke revoke (0, 1);
+            /// Makes the next request for an album, whose photos are shared, asked for and taken back together.
+            Album album (0, 0);
         }
     };
 }
@@ -113,6 +115,11 @@ macro_rules! kinds {
 }
 
 operations!(kinds);
+
+impl OperationKind {
+    /// The kinds that consist of steps, which are recorded as other operations.
+    pub const WITH_STEPS: [Self; 2] = [Self::Story, Self::Album];
+}
 
 /// How an operation ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 //! A simulated user is only a name and a number. Thousands of them share the few connections of one client. All of
 //! their choices are derived from random numbers that are drawn before the run.
 
+mod album;
 mod approve;
 pub mod arrival;
 #[doc(hidden)]

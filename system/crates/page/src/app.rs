@@ -1,7 +1,7 @@
 //! The state that all views of a page share.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -34,6 +34,14 @@ const BRIEF: Duration = Duration::from_secs(1);
 /// Number of threads for the user's work. While one of them seals a large photo, the others draw pages.
 const WORKERS: usize = 4;
 
+/// A request for views.
+#[derive(Clone, Copy)]
+pub struct Requested {
+    /// The image that it was made for, which may stand for its album.
+    pub image: ImageId,
+    pub at_ms: u64,
+}
+
 /// The state of a page.
 pub struct App {
     pub access: Arc<Access>,
@@ -42,17 +50,21 @@ pub struct App {
     /// The fingerprint of the cluster's authority, for invitations.
     pub authority: Option<Fingerprint>,
     /// The images of others whose thumbnails were already requested, or that have none.
-    pub asked_for: Arc<Mutex<BTreeSet<ImageId>>>,
-    remembered: Remembered,
+    pub asked_for: Mutex<BTreeSet<ImageId>>,
+    /// The requests for views that were made on this page, by the images that they are for. The cluster does not list them.
+    pub requests: Mutex<BTreeMap<ImageId, Requested>>,
+    /// Whether files of the library that the cluster does not list are the user's own.
+    pub unlisted: Mutex<BTreeMap<ImageId, bool>>,
+    pub remembered: Remembered,
     me: LoggedIn,
     workers: OnceLock<LocalPoolHandle>,
 }
 
 impl App {
     pub fn new(me: LoggedIn, access: Arc<Access>, news: News, authority: Option<Fingerprint>) -> Self {
-        let (pictures, asked_for) = (Pictures::default(), Arc::default());
+        let (pictures, asked_for, requests, unlisted) = Default::default();
         let (remembered, workers) = (Remembered::new(news.clone()), OnceLock::new());
-        Self { access, news, pictures, authority, asked_for, remembered, me, workers }
+        Self { access, news, pictures, authority, asked_for, requests, unlisted, remembered, me, workers }
     }
 
     /// The name of the user.
@@ -107,18 +119,17 @@ impl App {
         Ok(Json(json!({ "said": sentence })))
     }
 
-    /// Makes a change that can wait for the cluster. `done` says what was done.
-    pub async fn submit(&self, change: QueuedChange, done: String) -> Result<Json<Value>, Problem> {
-        let news = self.news.clone();
-        self.change(move |me| submit(me, change, done, news)).await
-    }
-}
-
-async fn submit(me: LoggedIn, change: QueuedChange, done: String, news: News) -> Result<String, Problem> {
-    // Earlier changes come first.
-    match me.submit(change, |settled| news.note(&Event::Settled(settled))).await? {
-        Submitted::Done => Ok(done),
-        Submitted::Queued => Ok(text("frame.queued").to_owned()),
+    /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made.
+    pub async fn submit(
+        &self,
+        me: &LoggedIn,
+        changes: Vec<QueuedChange>,
+        done: String,
+    ) -> Result<String, Problem> {
+        match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await? {
+            Submitted::Done => Ok(done),
+            Submitted::Queued => Ok(text("frame.queued").to_owned()),
+        }
     }
 }
 

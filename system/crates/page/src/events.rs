@@ -1,6 +1,6 @@
 //! Informs an open page, by server-sent events, about changes, the progress of transfers, and new notices.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
@@ -9,11 +9,12 @@ use axum::{
 use futures_util::stream::{Stream, unfold};
 use tokio::{
     sync::broadcast::{Receiver, error::RecvError},
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use veil_client::Client;
-use veil_directory::InboxPage;
-use veil_types::UserName;
+use veil_directory::{InboxPage, Posted};
+use veil_types::{ImageId, UserName};
+use veil_user::group_notices;
 
 use crate::{
     app::App,
@@ -26,6 +27,9 @@ use crate::{
 const SILENCE: Duration = Duration::from_secs(10);
 /// The pause after the cluster did not answer.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// The desktop is notified once no notice has come for this long, so that an album makes one notification.
+const QUIET: Duration = Duration::from_secs(2);
 
 /// The sources of events for one open page.
 struct Following {
@@ -45,6 +49,8 @@ struct Known {
     last: Option<u64>,
     /// Whether it was the last one in the inbox. Then all later ones are new.
     all: bool,
+    /// Those of which the desktop was not notified yet, and the titles of their images.
+    new: (Vec<(u64, Posted)>, BTreeMap<ImageId, String>),
 }
 
 pub async fn events(State(app): State<Arc<App>>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
@@ -95,7 +101,17 @@ async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &New
             continue;
         }
         let found = match known.all {
-            true => client.await_news(known.last).await,
+            true if known.new.0.is_empty() => client.await_news(known.last).await,
+            true => match timeout(QUIET, client.await_news(known.last).into_future()).await {
+                Ok(found) => found,
+                Err(_) => {
+                    let (notices, titles) = std::mem::take(&mut known.new);
+                    let groups = group_notices(&notices, &titles);
+                    let sentences: Vec<_> =
+                        groups.iter().map(|group| inbox::sentence(group, &titles)).collect();
+                    return PageEvent::Notices(sentences.join("\n"));
+                }
+            },
             false => client.inbox(user.clone(), known.last).await,
         };
         let Ok(InboxPage { notices, titles, .. }) = found else {
@@ -109,9 +125,9 @@ async fn notices(client: &Client, user: &UserName, known: &mut Known, news: &New
         }
         match (were_known, notices.is_empty()) {
             (true, false) => {
-                let sentence: Vec<_> =
-                    notices.iter().map(|(_, posted)| inbox::sentence(&posted.notice, &titles)).collect();
-                return PageEvent::Notices(sentence.join("\n"));
+                known.new.0.extend(notices);
+                known.new.1.extend(titles);
+                return PageEvent::Change;
             }
             // Some may have come after the page was drawn.
             (false, true) if known.last.is_some() => return PageEvent::Change,

@@ -1,7 +1,7 @@
 //! The page of a user's peer, for a browser on the same machine.
 //!
 //! Each view has its own file, uses the data of `veil-user` and `veil-peer`, and can be read without a script.
-//! `assets/page.js` adds changes, and keeps an open page up to date with `events`. Only `session::access` decides who can
+//! The scripts in `assets` add changes, and keep an open page up to date with `events`. Only `session::access` decides who can
 //! open the page.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
@@ -17,10 +17,12 @@ mod routes;
 mod serve;
 mod session;
 mod views;
+mod welcome;
 mod words;
 
 pub use self::{
     news::News,
     serve::{PageError, serve},
     session::address::PageAddress,
+    welcome::{JoinForm, Welcome},
 };

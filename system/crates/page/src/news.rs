@@ -1,11 +1,15 @@
 //! Passes news of the running peer to open pages.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
 use veil_peer::Event;
+use veil_types::ImageId;
 
 use crate::happened::sentence;
 
@@ -28,6 +32,8 @@ struct Latest {
     /// The last events, newest first: when, in milliseconds since the Unix epoch, and a sentence.
     events: VecDeque<(u64, String)>,
     is_away: bool,
+    /// The images that the peer does not fetch by itself.
+    left_out: BTreeSet<ImageId>,
     /// Answers of the cluster from before this time may be outdated.
     outdated: Option<Instant>,
 }
@@ -63,6 +69,14 @@ impl News {
                     Event::ClusterAway { .. } => latest.is_away = true,
                     Event::ClusterBack | Event::Online { .. } => latest.is_away = false,
                     Event::Answered { .. } | Event::Settled(_) => latest.outdated = Some(Instant::now()),
+                    Event::NotAccepted { subject }
+                    | Event::TooMuch { subject, .. }
+                    | Event::Abandoned { subject, .. } => {
+                        latest.left_out.insert(subject.image);
+                    }
+                    Event::Waiting { subject } | Event::Arrived { subject, .. } => {
+                        latest.left_out.remove(&subject.image);
+                    }
                     _ => {}
                 }
                 latest.events.push_front((system_clock()(), sentence(event)));
@@ -85,6 +99,11 @@ impl News {
     /// Whether the cluster does not answer the peer.
     pub(crate) fn is_away(&self) -> bool {
         self.0.latest.lock().is_away
+    }
+
+    /// Whether the peer has said that it does not fetch an image by itself.
+    pub(crate) fn is_left_out(&self, image: ImageId) -> bool {
+        self.0.latest.lock().left_out.contains(&image)
     }
 
     /// Marks all earlier answers of the cluster as outdated, so that pages ask again.

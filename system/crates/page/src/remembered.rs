@@ -8,25 +8,18 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use veil_directory::{ImageDetails, View};
+use veil_client::ClientError;
 use veil_types::ImageId;
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, Sharing};
 
 use crate::news::News;
 
 /// The number of images, beginning with the newest, about which a page asks the cluster. Each needs one or two
 /// requests.
-pub const NEWEST: usize = 100;
+pub const NEWEST: usize = 300;
 /// How long an answer is reused. The peer is not informed about views of others, or about what the user does in a
 /// terminal.
 const KEPT: Duration = Duration::from_secs(50);
-
-/// An image as the cluster describes it to the user.
-pub struct Sharing {
-    pub details: ImageDetails,
-    /// The last views, if it is the user's own.
-    pub views: Vec<View>,
-}
 
 /// Answers, each with the time when it was asked for.
 type Answers = BTreeMap<ImageId, (Instant, Arc<Sharing>)>;
@@ -43,28 +36,27 @@ impl Remembered {
         Self { news, answers: Arc::default() }
     }
 
-    /// The cluster's description of an image. `None` if there is none, for instance because the image was just
-    /// withdrawn.
-    pub async fn image(&self, me: &LoggedIn, image: ImageId) -> Option<Arc<Sharing>> {
-        if let Some(known) = self.find(image) {
-            return Some(known);
-        }
+    /// The cluster's descriptions of images, without those that were just withdrawn.
+    pub async fn images(
+        &self,
+        me: &LoggedIn,
+        images: &[ImageId],
+    ) -> Result<BTreeMap<ImageId, Arc<Sharing>>, ClientError> {
+        self.answers.lock().retain(|_, (asked, _)| self.holds(*asked));
+        let known = |image: &ImageId| Some((*image, self.answers.lock().get(image)?.1.clone()));
+        let mut found: BTreeMap<_, _> = images.iter().filter_map(known).collect();
+        let missing: Vec<ImageId> =
+            images.iter().copied().filter(|image| !found.contains_key(image)).collect();
         let asked = Instant::now();
-        let answer = Arc::new(ask(me, image).await?);
-        self.keep(asked, answer.clone());
-        Some(answer)
-    }
-
-    fn find(&self, image: ImageId) -> Option<Arc<Sharing>> {
-        let answers = self.answers.lock();
-        let (asked, answer) = answers.get(&image)?;
-        self.holds(*asked).then(|| answer.clone())
+        for answer in me.sharing(&missing).await?.into_iter().map(Arc::new) {
+            found.insert(answer.details.image, answer.clone());
+            self.keep(asked, answer);
+        }
+        Ok(found)
     }
 
     fn keep(&self, asked: Instant, answer: Arc<Sharing>) {
-        let mut answers = self.answers.lock();
-        answers.retain(|_, (asked, _)| self.holds(*asked));
-        answers.insert(answer.details.image, (asked, answer));
+        self.answers.lock().insert(answer.details.image, (asked, answer));
     }
 
     /// Whether an answer to a request from this time can still be used.
@@ -73,21 +65,11 @@ impl Remembered {
     }
 }
 
-async fn ask(me: &LoggedIn, image: ImageId) -> Option<Sharing> {
-    let details = me.client.image(me.user.clone(), image).timeout(me.timeout).await.ok()?;
-    let by_group = details.group_grants.iter().map(|(_, grant)| grant);
-    let is_used = details.grants.iter().map(|(_, grant)| grant).chain(by_group).any(|grant| grant.used > 0);
-    let views = match is_used && details.owner == me.user {
-        true => me.client.views(me.user.clone(), image, None).timeout(me.timeout).await.ok()?,
-        false => Vec::new(),
-    };
-    Some(Sharing { details, views: views.into_iter().map(|(_, view)| view).collect() })
-}
-
 #[cfg(test)]
 mod tests {
     use tokio::time::sleep;
     use veil_client::Client;
+    use veil_directory::ImageDetails;
     use veil_env::network::Pipes;
     use veil_peer::{Event, Subject};
     use veil_types::Media;
@@ -116,23 +98,23 @@ mod tests {
             group_grants: Vec::new(),
         };
         let answer = Arc::new(Sharing { details, views: Vec::new() });
-        assert!(remembered.image(&me, image).await.is_none());
+        assert!(remembered.images(&me, &[image]).await.is_err());
 
         let asked = Instant::now();
         remembered.keep(asked, answer.clone());
         news.note(&Event::ClusterBack);
-        assert!(remembered.image(&me, image).await.is_some(), "no permission has changed");
+        assert!(remembered.images(&me, &[image]).await.is_ok(), "no permission has changed");
         let subject = Subject { image, title: String::new(), owner };
         news.note(&Event::Answered { subject, user: "ben".parse().unwrap(), views: 1 });
-        assert!(remembered.image(&me, image).await.is_none());
+        assert!(remembered.images(&me, &[image]).await.is_err());
         // An answer from before the change can arrive after it.
         remembered.keep(asked, answer.clone());
-        assert!(remembered.image(&me, image).await.is_none());
+        assert!(remembered.images(&me, &[image]).await.is_err());
 
         sleep(KEPT).await;
         remembered.keep(Instant::now(), answer);
-        assert!(remembered.image(&me, image).await.is_some());
+        assert!(remembered.images(&me, &[image]).await.is_ok());
         sleep(KEPT).await;
-        assert!(remembered.image(&me, image).await.is_none());
+        assert!(remembered.images(&me, &[image]).await.is_err());
     }
 }

@@ -1,48 +1,51 @@
-//! The routes of the page, and the files that it needs.
+//! The routes of the page.
 
 use std::sync::Arc;
 
 use axum::{
     Router,
     extract::DefaultBodyLimit,
-    http::header::CONTENT_TYPE,
-    middleware::from_fn_with_state,
-    response::IntoResponse,
     routing::{get, post},
 };
 
 use crate::{
     app::App,
     events,
-    session::access::guard,
-    views::{cards, cluster, entrance, for_me, image, inbox, mine, people, seal},
+    views::{
+        account, cards, changes, cluster, contacts, entrance::behind_entrance, for_me, inbox, mine, overview,
+        people, seal, viewing,
+    },
 };
 
 /// All pages and changes, behind the guard.
 pub fn routes(app: Arc<App>) -> Router {
     let access = app.access.clone();
     let at = |path: &str| format!("{}{path}", access.folder());
-    let router: Router = Router::new()
-        .route(&at("open"), get(entrance::show))
-        .route(&at("session"), post(entrance::enter))
-        .route(&at("page.css"), get(style))
-        .route(&at("page.js"), get(script))
-        .route(&at("icon.svg"), get(icon))
-        .route(&at("peer"), get(entrance::peer))
+    let router = Router::new()
         .route(&at("events"), get(events::events))
         .route(&at("mine"), get(mine::show))
+        .route(&at("photo"), post(seal::photo).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("seal"), post(seal::seal).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
-        .route(&at("image/{image}"), get(image::show))
-        .route(&at("grant"), post(image::grant))
-        .route(&at("withdraw"), post(image::withdraw))
+        .route(&at("image/{image}"), get(overview::image))
+        .route(&at("album/{image}"), get(overview::album))
+        .route(&at("grant"), post(changes::grant))
+        .route(&at("share"), post(changes::share))
+        .route(&at("revoke"), post(changes::revoke))
+        .route(&at("move"), post(changes::move_to_album))
+        .route(&at("withdraw"), post(changes::withdraw))
+        .route(&at("delete"), post(changes::delete))
         .route(&at("thumbnail/{image}"), get(cards::thumbnail_file))
         .route(&at("cover/{image}"), get(cards::cover_file))
         .route(&at("for-me"), get(for_me::show))
-        .route(&at("view"), post(for_me::open))
-        .route(&at("picture/{address}"), get(for_me::picture))
-        .route(&at("fetch"), post(for_me::fetch))
-        .route(&at("request"), post(for_me::request))
+        .route(&at("for-me/{image}"), get(overview::received))
+        .route(&at("view"), post(viewing::open))
+        .route(&at("sitting"), post(viewing::sitting))
+        .route(&at("picture/{address}"), get(viewing::picture))
+        .route(&at("fetch"), post(viewing::fetch))
+        .route(&at("request"), post(changes::request))
+        .route(&at("ask"), post(changes::ask))
         .route(&at("people"), get(people::show))
+        .route(&at("contacts"), get(contacts::suggest))
         .route(&at("group"), post(people::group))
         .route(&at("member"), post(people::member))
         .route(&at("rule"), post(people::rule))
@@ -52,18 +55,9 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("answer"), post(inbox::answer))
         .route(&at("acknowledge"), post(inbox::acknowledge))
         .route(&at("cluster"), get(cluster::show))
+        .route(&at("account"), get(account::show))
+        .route(&at("pair"), post(account::pair))
+        .route(&at("delete-account"), post(account::delete))
         .with_state(app);
-    router.layer(from_fn_with_state(access.clone(), guard))
-}
-
-pub async fn style() -> impl IntoResponse {
-    ([(CONTENT_TYPE, "text/css; charset=utf-8")], include_str!("assets/page.css"))
-}
-
-pub async fn script() -> impl IntoResponse {
-    ([(CONTENT_TYPE, "text/javascript; charset=utf-8")], include_str!("assets/page.js"))
-}
-
-pub async fn icon() -> impl IntoResponse {
-    ([(CONTENT_TYPE, "image/svg+xml")], include_str!("assets/icon.svg"))
+    behind_entrance(router, &access)
 }

@@ -51,18 +51,23 @@ pub async fn serve(
     news: News,
     on_open: impl FnOnce(&PageAddress),
 ) -> Result<Infallible, PageError> {
-    let listener = Tcp::default().listen("127.0.0.1:0").await?;
-    let port = listener.local_address().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-    let port = port.ok_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable))?;
-    let place = PageAddress { port, key: PageKey::draw() };
+    let (listener, place) = listen().await?;
     let _announced = place.announce(&me.home, &me.user).await?;
-    let app = App::new(me, Arc::new(Access::to(&place)), news, authority);
+    let app = Arc::new(App::new(me, Arc::new(Access::to(&place)), news, authority));
     on_open(&place);
-    serve_all(listener, routes(Arc::new(app))).await;
+    tokio::join!(serve_all(listener, routes(app.clone())), app.pictures.keep_expiring());
     std::future::pending().await
 }
 
-async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
+/// Listens at a free port of this machine.
+pub(crate) async fn listen() -> io::Result<(Box<dyn Listener>, PageAddress)> {
+    let listener = Tcp::default().listen("127.0.0.1:0").await?;
+    let port = listener.local_address().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    let port = port.ok_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable))?;
+    Ok((listener, PageAddress { port, key: PageKey::draw() }))
+}
+
+pub(crate) async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
     let limits =
         Limits { connections: CONNECTIONS, connections_per_address: CONNECTIONS, ..Limits::default() };
     accept(listener, Connections::within(limits.within_open_files(10)), |opening, _, entering| {

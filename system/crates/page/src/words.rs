@@ -7,6 +7,9 @@ use veil_types::one_line;
 /// The file with all texts. For another language, name a translation of it here.
 const LANGUAGE: &str = include_str!("assets/english.toml");
 
+/// How many names of a list are shown.
+const LISTED: usize = 3;
+
 /// The texts by part of the page and name.
 type Texts = BTreeMap<String, BTreeMap<String, String>>;
 
@@ -37,6 +40,29 @@ pub fn views(count: u32) -> String {
         1 => text("count.view").to_owned(),
         _ => filled("count.views", &[("count", &count)]),
     }
+}
+
+/// A number of photos in words.
+pub fn photos(count: usize) -> String {
+    match count {
+        1 => text("script.photo").to_owned(),
+        _ => filled("script.photos", &[("count", &count)]),
+    }
+}
+
+/// Some names, and how many more there are.
+pub fn listed(all: impl IntoIterator<Item = impl Display>) -> String {
+    let mut all = all.into_iter();
+    let named = all.by_ref().take(LISTED).map(|one| one.to_string()).collect::<Vec<_>>().join(", ");
+    match all.count() {
+        0 => named,
+        count => format!("{named} {}", filled("frame.and_more", &[("count", &count)])),
+    }
+}
+
+/// The texts that the script needs, as JSON.
+pub fn for_script() -> String {
+    serde_json::json!(TEXTS.get("script")).to_string()
 }
 
 /// The name of a button or field for those who hear the page: the text that others see, and what it is about. Without
@@ -71,9 +97,11 @@ mod tests {
     fn every_text_is_there_and_used() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         let mut used = BTreeSet::new();
-        let folders = ["", "session", "views"].map(|name| fs::read_dir(folder.join(name)).unwrap());
+        let folders = ["", "assets", "session", "views"].map(|name| fs::read_dir(folder.join(name)).unwrap());
         for file in folders.into_iter().flatten().map(|entry| entry.unwrap().path()) {
-            if file.extension().is_none_or(|ending| ending != "rs") || file.ends_with("words.rs") {
+            if file.extension().is_none_or(|ending| ending != "rs" && ending != "js")
+                || file.ends_with("words.rs")
+            {
                 continue;
             }
             let source = fs::read_to_string(&file).unwrap();

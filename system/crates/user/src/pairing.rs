@@ -9,7 +9,7 @@ use std::{fmt, str::FromStr, time::Duration};
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
 use veil_client::{ClientError, Credential, NewSession};
 use veil_crypto::identity::{Fingerprint, InvitationToken, KeyPair, SessionToken};
-use veil_directory::{EndSession, Refusal};
+use veil_directory::{EndSession, Refusal, Session};
 use veil_env::files::secret::{self, PRIVATE};
 use veil_types::UserName;
 
@@ -45,6 +45,11 @@ impl PairingCode {
     /// Whether a text is meant as a pairing code, and not as an invitation.
     pub fn is_meant(text: &str) -> bool {
         text.contains('@')
+    }
+
+    /// Whether a session is that of a code, and not of a device.
+    pub fn is_session(session: &Session) -> bool {
+        session.device.starts_with(DEVICE)
     }
 
     /// Whose code it is.
@@ -164,6 +169,13 @@ mod tests {
         let name = code.session_name(&key);
         assert!(name.len() <= MAX_DEVICE_LEN);
         assert_eq!(code.key_in(&name).unwrap().seed(), key.seed());
-        assert_eq!([text, name, code.token().id().to_string()], ["", "", ""]);
+        assert_eq!(
+            [text, name, code.token().id().to_string()],
+            [
+                "anna@veil1qyqspsqqqgqlh0gmqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqgpqyqszqszqgpqyqszqgpqyqszqgpqyqsjxnsrs",
+                "pairing rlh4D5nzpScYJijw5PkkRgIaLUg6Xj4S08qZZWJ6Zik",
+                "02610cdaefd29b2667aa4c1f4d934c354e8d150184851953129494f623d096cb"
+            ]
+        );
     }
 }

@@ -202,6 +202,20 @@ pub(super) fn photos(count: usize) -> String {
     count_of(u32::try_from(count).unwrap_or(u32::MAX), "photo")
 }
 
+/// Fails if a user's request for an image is for its whole album. Approving one photo would end that request.
+pub(super) async fn ensure_single(me: &LoggedIn, image: ImageId, by: &UserName) -> anyhow::Result<()> {
+    // Without the cluster, the answer is queued as it is.
+    let requests =
+        if me.is_cluster_away().await { Vec::new() } else { me.view_requests().await.unwrap_or_default() };
+    let is_for_album =
+        requests.iter().any(|(of, user, ask)| (*of, user) == (image, by) && split_note(&ask.note).0);
+    anyhow::ensure!(
+        !is_for_album,
+        "{by} asks for the whole album: use `veil album approve`, or `veil answer` for one photo"
+    );
+    Ok(())
+}
+
 /// The image that carries a user's request for a whole album.
 async fn requested(me: &LoggedIn, album: &Album, by: &UserName) -> anyhow::Result<ImageId> {
     let images: BTreeSet<ImageId> = album.images().into_iter().collect();

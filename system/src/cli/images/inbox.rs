@@ -98,6 +98,11 @@ fn in_a_sentence(group: &NoticeGroup<'_>, titles: &BTreeMap<ImageId, String>) ->
 mod tests {
     use super::*;
 
+    fn alone(notice: Notice, titles: &BTreeMap<ImageId, String>) -> String {
+        let latest = &Posted { at_ms: 0, notice, known: true };
+        in_a_sentence(&NoticeGroup { latest, photos: 1, album: None }, titles)
+    }
+
     #[test]
     fn a_notice_names_image_title_owner_group_and_views() {
         let (image, other) = (ImageId(1), ImageId(2));
@@ -119,10 +124,9 @@ mod tests {
                 "anna took {} \"The sea\" back from group choir",
             ),
         ] {
-            assert_eq!(in_a_sentence(&notice, &titles), said.replace("{}", &image.to_string()));
+            assert_eq!(alone(notice, &titles), said.replace("{}", &image.to_string()));
         }
-        let untitled =
-            in_a_sentence(&Notice::Granted { image: other, owner: owner(), views_left: 3 }, &titles);
+        let untitled = alone(Notice::Granted { image: other, owner: owner(), views_left: 3 }, &titles);
         assert_eq!(untitled, format!("anna gave you 3 views of {other}"));
     }
 }

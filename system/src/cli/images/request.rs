@@ -156,6 +156,7 @@ pub(crate) async fn approve(args: ApproveArgs) -> anyhow::Result<()> {
     let ApproveArgs { image, viewer, views, who } = args;
     let me = who.session().await?;
     let image = image_of(&me, &image, &me.user).await?;
+    super::album::ensure_single(&me, image, &viewer).await?;
     let views = match views {
         Some(views) => views,
         None => asked_for(&me, image, &viewer).await?,

@@ -1,8 +1,11 @@
 //! `veil open`: opens the page of the user's peer in the browser.
 
 use std::{
+    fs::DirBuilder,
     io,
+    os::unix::fs::DirBuilderExt as _,
     process::{Command, Stdio},
+    time::Duration,
 };
 
 use anyhow::Context;
@@ -15,12 +18,16 @@ use veil_env::{
     os_error::with_causes,
     system_clock,
 };
-use veil_page::PageAddress;
+use veil_page::{JoinForm, PageAddress, Welcome};
 use veil_peer::Settings;
+use veil_types::shown;
 use veil_user::{Home, LoggedIn, UserError};
 
 use super::peer::keep;
-use crate::cli::{args::session::UserArgs, complain};
+use crate::cli::{args::session::UserArgs, complain, users::join::Joining};
+
+/// How long the page for joining is served after its last answer.
+const FAREWELL: Duration = Duration::from_secs(2);
 
 /// Open your images, and those of others for you, in the browser.
 ///
@@ -31,30 +38,85 @@ pub(crate) struct OpenArgs {
     /// Print the address instead of opening it. It lets one browser in, within a minute. Whoever has it can act for you.
     #[arg(long)]
     print: bool,
+    /// Show the page on which you join a cluster with an invitation, or pair this device. This is the default if nobody
+    /// is logged in on this device, except with --print.
+    #[arg(long)]
+    join: bool,
     #[command(flatten)]
     who: UserArgs,
 }
 
 pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
-    let OpenArgs { print, who } = args;
-    let me = session(&who).await?;
-    let home = me.home.clone();
-    let open = |place: &PageAddress| match print {
+    let OpenArgs { print, join, who } = args;
+    let open = |place: &PageAddress, home: &Home| match print {
         true => {
             let address = place.entrance();
             who.cluster.print(&address, json!({ "address": address }))
         }
-        false => show(place, &home),
+        false => show(place, home),
     };
-    if let Some(place) = PageAddress::of(&me.home, &me.user).await? {
-        return open(&place);
+    let is_newcomer =
+        || anyhow::Ok(!print && who.user.is_none() && who.cluster.device()?.home.last_user()?.is_none());
+    if join || is_newcomer()? {
+        let (welcome, home) = (Welcome::serve().await?, who.cluster.home.home()?);
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(home.folder())
+            .with_context(|| shown(home.folder()))?;
+        open(welcome.address(), &home)?;
+        return join_on_page(welcome, &who).await;
+    }
+    let me = session(&who).await?;
+    let home = me.home.clone();
+    if let Some(place) = PageAddress::of(&home, &me.user).await? {
+        return open(&place, &home);
+    }
+    // Before an address is printed at which nothing would answer.
+    if let Err(error @ UserError::KeyElsewhere { .. }) = home.own_key(&me.user) {
+        anyhow::bail!(
+            "{error}. Type `veil pair` on a device that has it, and `veil join` with its code here"
+        );
     }
     let on_page = |place: &PageAddress| {
-        if let Err(error) = open(place) {
+        if let Err(error) = open(place, &home) {
             complain(with_causes(error.as_ref()));
         }
     };
     keep(me, Settings::default(), &who, on_page).await
+}
+
+/// Waits until the user has joined, and then runs their peer, to whose page the browser goes.
+async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()> {
+    loop {
+        let form = welcome.next().await.context("the page has failed")?;
+        let (me, who) = match join(&form, who).await {
+            Ok(joined) => joined,
+            Err(error) => {
+                form.answer(Err(with_causes(error.as_ref())));
+                continue;
+            }
+        };
+        if let Some(place) = PageAddress::of(&me.home, &me.user).await? {
+            // The browser has to get its answer before this program ends.
+            form.answer(Ok(&place));
+            tokio::time::sleep(FAREWELL).await;
+            return Ok(());
+        }
+        welcome.close();
+        return keep(me, Settings::default(), &who, |place| form.answer(Ok(place))).await;
+    }
+}
+
+async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, UserArgs)> {
+    let cluster = &who.cluster;
+    let joining =
+        Joining::prepare(&form.invitation, None, cluster.home.clone(), cluster.timeout, cluster.json)?;
+    let user = joining.paired_user().cloned().map_or_else(|| form.name.parse(), Ok)?;
+    joining.enter(&user, None).await?;
+    joining.remember()?;
+    let who = UserArgs { user: Some(user), cluster: joining.cluster };
+    Ok((who.session().await?, who))
 }
 
 /// The user's session. If it has expired, the key on this device begins another one: whoever uses the page alone does not

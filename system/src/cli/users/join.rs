@@ -199,7 +199,7 @@ fn read_invitation() -> anyhow::Result<String> {
     let (mut input, mut bytes) = (std::io::stdin().lock().take(LONGEST_LINE), Vec::new());
     loop {
         let count = input.read_until(b'\n', &mut bytes).context("standard input")?;
-        let read = veil_types::text::decode_lossy(&bytes).to_string();
+        let read = veil_types::text::decode_lossy(&bytes);
         let is_whole = read.parse::<Invitation>().is_ok() || read.parse::<PairingCode>().is_ok();
         if is_whole || count == 0 || input.get_ref().is_terminal() {
             return Ok(read);

@@ -61,7 +61,9 @@ impl Metric {
         let outages = FaultKind::each().map(|kind| kind.name().to_owned());
         fixed
             .into_iter()
-            .chain(OperationKind::KNOWN.map(Self::Median))
+            .chain(
+                OperationKind::KNOWN.into_iter().filter(|kind| *kind != OperationKind::Album).map(Self::Median),
+            )
             .chain(outages.into_iter().flat_map(|kind| [Self::Outage(kind.clone()), Self::LongOutage(kind)]))
             .collect()
     }

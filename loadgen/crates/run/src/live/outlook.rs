@@ -102,7 +102,7 @@ impl Outlook {
     /// steps are recorded as separate operations.
     fn due(&self, kind: Option<OperationKind>) -> Option<f64> {
         let due = self.due.as_ref()?;
-        if kind.is_some() && due.contains_key(&OperationKind::Story) {
+        if kind.is_some() && OperationKind::WITH_STEPS.iter().any(|kind| due.contains_key(kind)) {
             return None;
         }
         let of = due.iter().filter(|(due, _)| kind.is_none_or(|kind| kind == **due));

@@ -346,7 +346,7 @@ fn a_mix_that_is_given_leaves_out_what_it_does_not_name() {
 fn everything_is_a_mix_of_all_operations_and_is_written_out() {
     let scenario = parse(&format!("{LEAST}mix = \"everything\"\n"));
     let with_peers = [OperationKind::Fetch, OperationKind::Story, OperationKind::Thumbnail];
-    let without_peers = |kind: &&OperationKind| !with_peers.contains(kind);
+    let without_peers = |kind: &&OperationKind| !with_peers.contains(kind) && **kind != OperationKind::Album;
     assert!(OperationKind::ALL.iter().filter(without_peers).all(|kind| scenario.load.mix[kind] > 0));
     assert_eq!(scenario.load.mix.values().sum::<u32>(), 100);
     assert!(scenario.to_toml().contains("\nmix = { register = 2, seal = 7, discover = 10, "));

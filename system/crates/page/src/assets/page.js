@@ -1,31 +1,45 @@
-// Makes changes, and keeps an open page up to date. Without it, the page can still be read.
+// Makes changes, and keeps an open page up to date. Without the scripts, the page can still be read.
 "use strict";
 
 const find = (css, within = document) => within.querySelector(css);
-const say = (text) => { find("#said").textContent = text; };
+const all = (css, within = document) => [...within.querySelectorAll(css)];
 const meta = (name, page) => find(`meta[name=${name}]`, page)?.content ?? "";
+const make = (tag, properties) => Object.assign(document.createElement(tag), properties);
+
+const WORDS = JSON.parse(meta("words"));
+const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, name) => values[name]);
+const word = (key, values) => fill(WORDS[key.split(".")[1]], values);
+const photos = (count) => word(count === 1 ? "script.photo" : "script.photos", { count: count.toLocaleString() });
+
+/** How long a result is shown, milliseconds. */
+const SHOWN_MS = 8000;
+let fading;
+
+/** Shows a result in one line. One that `stays` is there until the next, or until it is clicked. */
+function say(text, stays = false) {
+  find("#said").textContent = text;
+  all("#toast details").forEach((details) => { details.hidden = true; });
+  clearTimeout(fading);
+  if (text && !stays) fading = setTimeout(() => say(""), SHOWN_MS);
+}
 
 /** Fails unless the peer answers that has drawn this page. Once it has ended, any program can get its port. */
 async function ensurePeer() {
   const answer = await fetch("peer").catch(() => undefined);
-  if (!answer?.ok || (await answer.text()) !== meta("peer")) throw new Error(document.body.dataset.lost);
+  if (!answer?.ok || (await answer.text()) !== meta("peer")) throw new Error(word("script.lost"));
 }
 
-/** Sends a change. Fails with the peer's words. */
+/** Sends a change. Fails with the peer's words, and the status of its answer. */
 async function change(to, content) {
   // `veil open` has just made sure for the entrance.
   if (meta("peer")) await ensurePeer();
-  let answer;
-  try {
-    answer = await fetch(to, {
-      method: "POST",
-      headers: { "Content-Type": "application/json", "X-Veil-Change": meta("change") },
-      body: JSON.stringify(content),
-    });
-  } catch {
-    throw new Error(document.body.dataset.lost);
-  }
-  if (!answer.ok) throw new Error(await answer.text());
+  const isFile = content instanceof Blob;
+  const answer = await fetch(to, {
+    method: "POST",
+    headers: { "Content-Type": isFile ? "application/octet-stream" : "application/json", "X-Veil-Change": meta("change") },
+    body: isFile ? content : JSON.stringify(content),
+  }).catch(() => { throw new Error(word("script.lost")); });
+  if (!answer.ok) throw Object.assign(new Error(await answer.text()), { status: answer.status });
   return answer.status === 204 ? {} : answer.json();
 }
 
@@ -34,17 +48,18 @@ async function enter() {
   const ticket = location.hash.slice(1);
   history.replaceState(null, "", location.pathname);
   try {
-    await change("session", { ticket });
+    await change("session", { ticket, utc_offset_minutes: -new Date().getTimezoneOffset() });
     location.replace("mine");
   } catch (error) {
-    say(error.message);
+    say(error.message, true);
   }
 }
 
-/** Asks the user, and returns whether the answer is yes. */
-function sure(question) {
+/** Asks the user, and returns whether they have pressed the button that says `action`. */
+function sure(question, action) {
   const dialog = find("#sure");
   find("p", dialog).textContent = question;
+  find("[value=yes]", dialog).textContent = action;
   dialog.returnValue = "";
   dialog.showModal();
   return new Promise((answer) => {
@@ -53,82 +68,117 @@ function sure(question) {
   });
 }
 
-function showPicture(address, text) {
-  const dialog = find("#picture");
-  find("img", dialog).src = address;
-  find("p", dialog).textContent = text;
-  dialog.showModal();
-}
-
-/** Nothing of an opened picture stays in the page. */
-function clearPicture() {
-  find("#picture img")?.removeAttribute("src");
-}
-
-// The value of a box to tick is not what the user changes, and its default is another one.
-const isTouched = (field) =>
-  field === document.activeElement ||
-  (field.type === "checkbox" ? field.checked !== field.defaultChecked : field.value !== field.defaultValue);
-
 /** Whether a new version of the page would take something away from the user. */
 const isBusy = () =>
-  find("dialog[open], main details[open], main form.busy") ||
-  [...document.querySelectorAll("main input")].some(isTouched);
+  find("main form.busy") ||
+  all("main input:not([type=checkbox], [type=hidden])").some(
+    (field) => field === document.activeElement || field.value !== field.defaultValue,
+  );
 
 /** What an element and the one that takes its place have in common. Many forms have the same buttons. */
 function markOf(element) {
-  const fields = [...(element.closest("form")?.elements ?? [])];
-  const about = fields.map(({ type, name, value }) => (type === "hidden" ? value : name));
-  return JSON.stringify([element.getAttribute("href") ?? element.textContent, ...about]);
+  if (element.closest(".gallery")) return element.tagName + imageOf(element.closest("li"));
+  const about = [...(element.form?.elements ?? [])].map(({ type, name, value }) => (type === "hidden" ? value : name));
+  return JSON.stringify([element.getAttribute("href") ?? element.ariaLabel ?? element.textContent, ...about]);
 }
 
-let isOutdated = false;
+/** The elements of the page as the peer has drawn them, before the script or the user has changed them. */
+const drawn = new WeakMap();
 
-/** The parts of the page that change, as the peer has drawn them last. */
-const drawn = {};
-const PARTS = ["nav", "main"];
+function remember(element) {
+  if ("parts" in element.dataset) [...element.children].forEach(remember);
+  drawn.set(element, element.outerHTML);
+  return element;
+}
+
+/** Gives an element the children of its new version. It keeps those that are the same, also within `data-parts`. */
+function update(element, version) {
+  const [same, parts] = [new Map(), new Map()];
+  for (const child of element.children) {
+    same.set(drawn.get(child), child);
+    if ("parts" in child.dataset) parts.set(child.dataset.parts, child);
+  }
+  const children = [...version.children].map((child) => {
+    const [html, part] = [child.outerHTML, parts.get(child.dataset.parts)];
+    const kept = same.get(html);
+    if (same.delete(html)) return kept;
+    if (!part) return remember(child);
+    part.className = child.className;
+    update(part, child);
+    drawn.set(part, html);
+    return part;
+  });
+  const staying = new Set(children);
+  for (const child of [...element.children]) if (!staying.has(child)) child.remove();
+  // An element that is moved loses the focus.
+  let next = element.firstElementChild;
+  for (const child of children) {
+    if (child === next) next = next.nextElementSibling;
+    else element.insertBefore(child, next);
+  }
+}
+
+let [isOutdated, hasEnded] = [false, false];
+/** The page as it was fetched last, and the number of that request. */
+let [fetched, fetches] = ["", 0];
 
 /** Fetches the page again, and shows what has changed. */
 async function refresh() {
   isOutdated = true;
-  if (isBusy()) return;
+  if (isBusy() || hasEnded) return;
   isOutdated = false;
+  const number = ++fetches;
   // For this, the peer does not ask the cluster again for everything.
   const asked = fetch(location.href, { headers: { "X-Veil-Update": "1" } });
   const text = await asked.then((answer) => answer.text()).catch(() => "");
+  // The user may have begun something meanwhile.
+  if (isBusy()) isOutdated = true;
+  if (isBusy() || hasEnded || number !== fetches || (text && text === fetched)) return;
   const page = new DOMParser().parseFromString(text, "text/html");
-  if (meta("peer", page) !== meta("peer")) return say(document.body.dataset.lost);
-  if (isBusy()) {
-    // The user has begun something meanwhile.
-    isOutdated = true;
-    return;
-  }
+  if (meta("peer", page) !== meta("peer")) return say(word("script.lost"), true);
+  fetched = text;
   const { activeElement, body } = document;
-  const focused = activeElement !== body && markOf(activeElement);
-  const invitation = find("#invitation");
-  for (const part of PARTS) {
-    const now = find(part, page).innerHTML;
-    if (now !== drawn[part]) find(part).innerHTML = now;
-    drawn[part] = now;
-  }
-  // The peer shows it only once.
-  if (invitation && !invitation.isConnected) find("#invitation")?.replaceWith(invitation);
+  const focused = activeElement.closest("nav, main") && markOf(activeElement);
+  for (const part of ["nav", "main"]) update(find(part), find(part, page));
   document.title = page.title;
   complete();
   if (focused && document.activeElement === body) {
-    const all = [...document.querySelectorAll("nav a, main a, main button, main summary")];
-    (all.find((one) => markOf(one) === focused) ?? find("main")).focus({ preventScroll: true });
+    const candidates = all("nav a, main a, main button, main input");
+    (candidates.find((one) => markOf(one) === focused) ?? find("main")).focus({ preventScroll: true });
   }
 }
 
-/** Adds what the peer cannot know: how the user writes times, and whether there can be notifications. */
+let [isRefreshing, pauseMs] = [false, 150];
+
+/** Refreshes the page after a pause, which is longer if that takes long. So many changes in a row cost little. */
+async function refreshSoon() {
+  isOutdated = true;
+  if (isRefreshing) return;
+  isRefreshing = true;
+  while (isOutdated && !isBusy() && !hasEnded) {
+    await new Promise((done) => setTimeout(done, isSealing() ? Math.max(pauseMs, 2000) : pauseMs));
+    const began = performance.now();
+    await refresh();
+    pauseMs = Math.min(150 + 2 * (performance.now() - began), 5000);
+  }
+  isRefreshing = false;
+}
+
+const [DAY, MOMENT] = [{ dateStyle: "long" }, { dateStyle: "medium", timeStyle: "short" }].map(
+  (style) => new Intl.DateTimeFormat(undefined, style),
+);
+
+/** Adds what the peer cannot know: how the user writes times, what they have selected, and so on. */
 function complete() {
   const notify = find("#notify");
   if (notify) notify.hidden = window.Notification?.permission !== "default";
-  for (const time of document.querySelectorAll("main time")) {
+  for (const time of all("main time")) {
     const at = new Date(time.dateTime);
-    if (!Number.isNaN(at.getTime())) time.textContent = at.toLocaleString();
+    if (time.textContent !== time.dateTime || Number.isNaN(at.getTime())) continue;
+    time.textContent = ("day" in time.dataset ? DAY : MOMENT).format(at);
   }
+  search();
+  showSelection();
 }
 
 /** The content of a form, except for files. Numbers are numbers. */
@@ -136,9 +186,12 @@ function read(form, button) {
   const content = {};
   for (const field of form.elements) {
     if (!field.name || field.tagName === "BUTTON") continue;
-    const isNumber = field.type === "number" || "number" in field.dataset;
-    content[field.name] = field.type === "checkbox" ? field.checked : isNumber ? Number(field.value) : field.value;
+    if (field.type === "checkbox") content[field.name] = field.checked;
+    else if (field.type === "number") content[field.name] = Number(field.value);
+    else content[field.name] = "json" in field.dataset ? JSON.parse(field.value) : field.value;
   }
+  const ticked = all(".contacts :checked", form).map((box) => box.value);
+  if (ticked.length) content.whom = [...ticked, content.whom].join(",");
   if (button?.name) content[button.name] = button.value;
   return content;
 }
@@ -146,107 +199,45 @@ function read(form, button) {
 /** Empties a form whose change is made. The page is not updated while one of its fields has the focus. */
 function finish(form) {
   // A number shows what holds. If the old one came back, the next Enter would undo the change.
-  for (const field of form.querySelectorAll("input[type=number]")) field.defaultValue = field.value;
+  for (const field of all("input[type=number]", form)) field.defaultValue = field.value;
   form.reset();
   if (document.activeElement.matches("input") && document.activeElement.form === form) find("button", form).focus();
 }
 
 async function submit(form, button) {
-  if (form.dataset.sure && !(await sure(form.dataset.sure))) return;
-  const content = read(form, button);
+  const images = "images" in form.dataset ? imagesFor(form) : undefined;
+  const question = form.dataset.sure && fill(form.dataset.sure, { photos: photos(images?.length ?? 0) });
+  if (question && !(await sure(question, find("button", form).textContent))) return;
+  const [content, error] = [read(form, button), find(".error", form)];
   form.classList.add("busy");
   try {
-    const done = await change(form.dataset.to, content);
+    const done = await change(form.dataset.to, { images, ...content });
+    if (done.then ?? form.dataset.then) return location.assign(done.then ?? form.dataset.then);
+    if (done.ended) return end(done.said);
+    form.closest("dialog")?.close();
     say(done.said);
-    if (done.picture) showPicture(done.picture, done.said);
     // The peer has drawn it.
     if (done.invitation) find("#invitation").innerHTML = done.invitation;
+    if (images) selected.clear();
     complete();
-    if (form.dataset.then) location.assign(form.dataset.then);
     // Meanwhile, the user may have typed something else.
     if (JSON.stringify(read(form, button)) === JSON.stringify(content)) finish(form);
-  } catch (error) {
-    say(error.message);
+  } catch ({ message }) {
+    if (error) error.textContent = message;
+    else say(message, true);
+  } finally {
+    form.classList.remove("busy");
   }
-  form.classList.remove("busy");
-  refresh();
+  if (find("nav")) refresh();
 }
 
-/** A file in Base64. */
-const encoded = (file) => new Promise((done, failed) => {
-  const reader = new FileReader();
-  reader.onload = () => done(reader.result.slice(reader.result.indexOf(",") + 1));
-  reader.onerror = () => failed(reader.error);
-  reader.readAsDataURL(file);
-});
-
-/** The photos that are being sealed or wait for it. None is taken twice, however often the user presses the button. */
-const taken = new Set();
-/** Settles when the last of them is sealed. */
-let sealing = Promise.resolve();
-
-/** All that the user has put into the form for photos, to be compared. */
-const filledIn = (form) =>
-  [JSON.stringify(read(form)), ...find("#photos", form).files, ...find("#cover", form).files];
-
-/** Has the chosen photos sealed, after those that were chosen before. */
-function take(form) {
-  const photos = [...find("#photos", form).files].filter((photo) => !taken.has(photo));
-  if (!photos.length) return;
-  const list = find("#files", form);
-  if (!taken.size) list.replaceChildren();
-  const lines = photos.map((photo) => {
-    taken.add(photo);
-    const line = document.createElement("li");
-    line.textContent = `${photo.name} ${form.dataset.waiting}`;
-    list.append(line);
-    return line;
-  });
-  form.classList.add("busy");
-  const [settings, cover, content] = [read(form), find("#cover", form).files[0], filledIn(form)];
-  sealing = sealing
-    .then(() => seal(form, photos, lines, settings, cover))
-    .then((failed) => settle(form, photos, failed, content));
-}
-
-/** Seals photos one after the other, and says of each what becomes of it. Returns those that could not be sealed. */
-async function seal(form, photos, lines, settings, cover) {
-  const failed = [];
-  for (const [at, photo] of photos.entries()) {
-    const line = lines[at];
-    line.textContent = `${photo.name} ${form.dataset.sealing}`;
-    try {
-      // The peer would stop reading, which looks as if it had ended.
-      const isTooLarge = [photo, cover].some((file) => file?.size > Number(form.dataset.largest));
-      if (isTooLarge) throw new Error(form.dataset.tooLarge);
-      const files = { photo: await encoded(photo), cover: cover ? await encoded(cover) : null };
-      line.textContent = (await change("seal", { ...settings, ...files, name: photo.name })).said;
-    } catch (error) {
-      line.textContent = `${photo.name}: ${error.message}`;
-      failed.push(photo);
-    }
-  }
-  return failed;
-}
-
-/** Takes out of the form what is sealed, but nothing that the user has put in since `content` was read. */
-function settle(form, photos, failed, content) {
-  for (const photo of photos) taken.delete(photo);
-  const [input, now] = [find("#photos", form), filledIn(form)];
-  const isSame = now.length === content.length && now.every((one, at) => one === content[at]);
-  const left = [...input.files].filter((photo) => failed.includes(photo) || !photos.includes(photo));
-  if (isSame && !left.length) {
-    finish(form);
-    find("details", form).open = false;
-  } else if (left.length < input.files.length) {
-    const files = new DataTransfer();
-    for (const photo of left) files.items.add(photo);
-    input.files = files.files;
-  }
-  if (taken.size) return;
-  say([...find("#files", form).children].map((line) => line.textContent).join(" "));
-  form.classList.remove("busy");
-  refresh();
+/** Leaves nothing but some last words. */
+function end(words) {
+  hasEnded = true;
+  listen();
+  document.body.className = "alone";
+  document.body.replaceChildren(make("main"));
+  find("main").append(make("h1", { textContent: words }));
 }
 
 /** Whether this page tells the desktop of news. One does it for all, and listens even while it is not seen. */
@@ -274,37 +265,44 @@ let events;
 
 /** Listens while the page is seen: browsers allow few connections to one server. */
 function listen() {
-  const isNeeded = notifies || !document.hidden;
+  const isNeeded = (notifies || !document.hidden) && !hasEnded;
   if (!isNeeded) {
     events?.close();
     events = undefined;
   }
   if (!isNeeded || events) return;
-  let [waiting, isNew] = [undefined, true];
-  const refreshSoon = () => {
-    clearTimeout(waiting);
-    waiting = setTimeout(refresh, 150);
-  };
   events = new EventSource("events");
   events.addEventListener("change", refreshSoon);
-  events.addEventListener("notices", (event) => {
-    if (notifies) notify(event.data);
-    refreshSoon();
-  });
+  events.addEventListener("notices", (event) => { if (notifies) notify(event.data); });
   // Whoever does not look at the page need not be shown what is new.
   events.addEventListener("silence", () => { if (!document.hidden) refreshSoon(); });
-  events.addEventListener("progress", (event) => say(event.data));
-  events.addEventListener("open", () => {
-    // Whatever has happened while the connection was broken was not told.
-    if (!isNew) refresh();
-    isNew = false;
-  });
+  events.addEventListener("progress", (event) => { if (!isSealing()) say(event.data); });
+  // Whatever has happened before the connection was there was not told.
+  events.addEventListener("open", refreshSoon);
   // This says whether the peer has ended. If not, the browser connects again.
   events.addEventListener("error", refreshSoon);
 }
 
+/** Calls a function for clicks on the elements with a selector, including those that come later. */
+function onClick(css, handle) {
+  document.addEventListener("click", (event) => {
+    const element = event.target.closest(css);
+    if (element) handle(element, event);
+  });
+}
+
 function start() {
-  for (const part of PARTS) drawn[part] = find(part).innerHTML;
+  if ("entrance" in document.body.dataset) return enter();
+  document.addEventListener("submit", (event) => {
+    event.preventDefault();
+    const form = event.target;
+    if (form.id === "seal") sealChosen();
+    // The buttons of a busy form are not disabled, because they would lose the focus.
+    else if (!form.matches(".busy, .grid")) submit(form, event.submitter);
+  });
+  // The page for joining has nothing else.
+  if (!find("nav")) return;
+  all("nav > *, main > *").forEach(remember);
   complete();
   listen();
   notifyIfAllowed();
@@ -312,65 +310,18 @@ function start() {
     listen();
     if (!document.hidden) refresh();
   });
-  document.addEventListener("submit", (event) => {
-    event.preventDefault();
-    const form = event.target;
-    if (form.id === "seal") take(form);
-    // The buttons of a busy form are not disabled, because they would lose the focus.
-    else if (form.dataset.to && !form.classList.contains("busy")) submit(form, event.submitter);
-  });
-  document.addEventListener("click", async (event) => {
-    if (event.target.classList.contains("cover")) {
-      event.preventDefault();
-      showPicture(event.target.href, event.target.dataset.said);
-    }
-    if (event.target.id !== "notify") return;
+  document.addEventListener("focusout", () => setTimeout(() => { if (isOutdated) refreshSoon(); }));
+  onClick("#notify", async () => {
     await Notification.requestPermission();
     complete();
     notifyIfAllowed();
   });
-  document.addEventListener("input", ({ target }) => {
-    if (target.id !== "whom") return;
-    // Whatever is suggested replaces the whole text, the names before the last one included.
-    const [before] = target.value.match(/^.*,\s*/) ?? [""];
-    for (const option of target.list.options) option.value = before + (option.dataset.name ??= option.value);
-  });
-  document.addEventListener("focusout", () => setTimeout(() => { if (isOutdated) refresh(); }, 150));
-  for (const dialog of document.querySelectorAll("dialog")) {
-    dialog.addEventListener("click", (event) => {
-      if (event.target.tagName !== "BUTTON") return;
-      dialog.close(event.target.value);
-      // The event that tells of it comes later.
-      if (dialog.id === "picture") clearPicture();
-    });
-    dialog.addEventListener("close", () => { if (isOutdated) refresh(); });
-  }
-  // Escape closes it, too. By now, it may show the next picture.
-  find("#picture").addEventListener("close", ({ target }) => { if (!target.open) clearPicture(); });
-  addEventListener("pagehide", clearPicture);
-  addEventListener("beforeunload", (event) => {
-    // The browser asks the user, who would lose the photos that wait.
-    if (taken.size) event.preventDefault();
-  });
-  addEventListener("dragover", (event) => {
-    // Text can be dragged, too, into a field.
-    if (!event.dataTransfer.types.includes("Files")) return;
-    // Otherwise, the browser would show the photo in place of this page.
-    event.preventDefault();
-    find("#seal")?.classList.add("over");
-  });
-  addEventListener("dragleave", () => find("#seal")?.classList.remove("over"));
-  addEventListener("drop", (event) => {
-    if (!event.dataTransfer.files.length) return;
-    event.preventDefault();
-    const form = find("#seal");
-    if (!form) return;
-    form.classList.remove("over");
-    // The user still says for whom.
-    find("#photos", form).files = event.dataTransfer.files;
-    find("#whom", form).focus();
-  });
+  onClick("#said", () => { if (!isSealing()) say(""); });
+  onClick("[data-copy]", (button) =>
+    navigator.clipboard.writeText(button.dataset.copy).then(() => say(word("script.copied")), ({ message }) => say(message)),
+  );
+  onClick("dialog button[value]", (button) => button.closest("dialog").close(button.value));
+  startGallery();
+  startViewer();
+  startSealing();
 }
-
-if ("entrance" in document.body.dataset) enter();
-else start();

@@ -18,6 +18,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use parking_lot::Mutex;
 
 use super::{
     address::PageAddress,
@@ -33,8 +34,8 @@ pub const CHANGE: &str = "x-veil-change";
 const FOR_ALL: [&str; 5] = ["open", "session", "page.css", "page.js", "icon.svg"];
 /// Nothing is loaded from other sites, inline scripts and styles are not allowed, and no other site can show the page
 /// in a frame.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-                      base-uri 'self'; form-action 'none'; frame-ancestors 'none'";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; \
+                      connect-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'";
 
 /// Decides about requests.
 pub struct Access {
@@ -44,6 +45,8 @@ pub struct Access {
     /// The beginning of all paths.
     folder: String,
     used: UsedTickets,
+    /// How far the clock of the browser that was let in last is ahead of UTC.
+    pub utc_offset_ms: Mutex<i64>,
 }
 
 /// Why a request is refused.
@@ -85,7 +88,13 @@ impl Access {
     pub fn to(place: &PageAddress) -> Self {
         let PageAddress { port, key } = place;
         let hosts = ["127.0.0.1", "localhost"].map(|host| format!("{host}:{port}"));
-        Self { key: key.clone(), hosts, folder: format!("/{}/", key.folder()), used: UsedTickets::default() }
+        Self {
+            key: key.clone(),
+            hosts,
+            folder: format!("/{}/", key.folder()),
+            used: UsedTickets::default(),
+            utc_offset_ms: Mutex::default(),
+        }
     }
 
     /// The beginning of all paths, from one `/` to the next.
@@ -130,7 +139,9 @@ impl Access {
                 return Err(Denied::OtherSite);
             }
             let media = value(head, &CONTENT_TYPE).and_then(|media| media.split(';').next());
-            if media.map(str::trim) != Some("application/json") {
+            // No form can send this type either.
+            let expected = if place == "photo" { "application/octet-stream" } else { "application/json" };
+            if media.map(str::trim) != Some(expected) {
                 return Err(Denied::NotJson);
             }
         }

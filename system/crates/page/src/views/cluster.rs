@@ -11,7 +11,7 @@ use veil_user::LoggedIn;
 
 use super::{
     frame::{self, Tab},
-    image::time,
+    parts::time,
 };
 use crate::{
     app::App,
@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
     let events = app.news.events();
-    frame::show(&app, Tab::Cluster, move |me| view(me, events)).await
+    frame::show(&app, Tab::CLUSTER, move |me| view(me, events)).await
 }
 
 async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Problem> {
@@ -33,32 +33,38 @@ async fn view(me: LoggedIn, events: Vec<(u64, String)>) -> Result<Markup, Proble
     let answers = join_all(nodes.iter().map(|address| me.client.node(address).status(TIMEOUT))).await;
     let waiting = me.queue().waiting()?;
     Ok(html! {
-        h2 { (text("cluster.nodes")) }
-        ul.rows {
-            @for (address, answer) in nodes.iter().zip(&answers) {
-                li {
-                    span {
-                        b { (address) } " "
-                        @match answer {
-                            Ok(status) => {
-                                @let leader = status.leadership.leader.as_ref();
-                                @if leader.is_some_and(|leader| leader.id == status.node) { (text("cluster.leads")) }
-                                @else { (text("cluster.follows")) }
-                                ", " (load(&status.health))
-                                @for alarm in &status.alarms { " " (filled("cluster.alarm", &[("reason", &one_line(&alarm.reason))])) }
+        div.panel {
+            h2 { (text("cluster.nodes")) }
+            ul.rows {
+                @for (address, answer) in nodes.iter().zip(&answers) {
+                    li {
+                        span {
+                            b { (address) } " "
+                            @match answer {
+                                Ok(status) => {
+                                    @let leader = status.leadership.leader.as_ref();
+                                    @if leader.is_some_and(|leader| leader.id == status.node) { (text("cluster.leads")) }
+                                    @else { (text("cluster.follows")) }
+                                    ", " (load(&status.health))
+                                    @for alarm in &status.alarms { " " (filled("cluster.alarm", &[("reason", &one_line(&alarm.reason))])) }
+                                }
+                                Err(_) => { (text("cluster.silent")) }
                             }
-                            Err(_) => { (text("cluster.silent")) }
                         }
                     }
                 }
             }
         }
         @if !waiting.is_empty() {
-            h2 { (text("cluster.waiting")) }
-            ul.rows { @for one in &waiting { li { (wanted(&one.change)) " " (time(one.since_ms)) } } }
+            div.panel {
+                h2 { (text("cluster.waiting")) }
+                ul.rows { @for one in &waiting { li { span { (wanted(&one.change)) small { (time(one.since_ms)) } } } } }
+            }
         }
-        h2 { (text("cluster.peer")) }
-        ul.rows { @for (at_ms, event) in &events { li { (event) " " (time(*at_ms)) } } }
+        div.panel {
+            h2 { (text("cluster.peer")) }
+            ul.rows { @for (at_ms, event) in &events { li { span { (event) small { (time(*at_ms)) } } } } }
+        }
     })
 }
 

@@ -1,60 +1,91 @@
-//! Starts the session of the browser that `veil open` has opened. The ticket comes after the `#` of the address, so
-//! that only the script of this page sees it.
+//! Starts the session of the browser that `veil open` has opened, and serves the files that every page needs. The ticket
+//! comes after the `#` of the address, so that only the script of this page sees it.
 
 use std::sync::Arc;
 
 use axum::{
-    Json,
+    Json, Router,
     extract::State,
-    http::{StatusCode, header::SET_COOKIE},
+    http::{
+        StatusCode,
+        header::{CONTENT_TYPE, SET_COOKIE},
+    },
+    middleware::from_fn_with_state,
     response::{Html, IntoResponse, Response},
+    routing::{get, post},
 };
-use maud::{DOCTYPE, html};
+use maud::html;
 use serde::Deserialize;
 use veil_env::system_clock;
 
-use crate::{app::App, words::text};
+use super::frame::document;
+use crate::{
+    session::access::{Access, guard},
+    words::text,
+};
+
+const STYLE: &str = concat!(include_str!("../assets/page.css"), include_str!("../assets/gallery.css"));
+/// The last part starts the others.
+const SCRIPT: &str = concat!(
+    include_str!("../assets/page.js"),
+    include_str!("../assets/gallery.js"),
+    include_str!("../assets/viewer.js"),
+    include_str!("../assets/seal.js"),
+    "\nstart();\n",
+);
+
+/// Adds the entrance to the routes of a page, and puts all of them behind the guard.
+pub fn behind_entrance(routes: Router, access: &Arc<Access>) -> Router {
+    let at = |path: &str| format!("{}{path}", access.folder());
+    let file = |media: &'static str, content: &'static str| {
+        get(move || async move { ([(CONTENT_TYPE, media)], content) })
+    };
+    let entrance: Router = Router::new()
+        .route(&at("open"), get(show))
+        .route(&at("session"), post(enter))
+        .route(&at("peer"), get(peer))
+        .route(&at("page.css"), file("text/css; charset=utf-8", STYLE))
+        .route(&at("page.js"), file("text/javascript; charset=utf-8", SCRIPT))
+        .route(&at("icon.svg"), file("image/svg+xml", include_str!("../assets/icon.svg")))
+        .with_state(access.clone());
+    routes.merge(entrance).layer(from_fn_with_state(access.clone(), guard))
+}
 
 /// The page that sends the ticket. It reveals nothing about the user.
-pub async fn show(State(app): State<Arc<App>>) -> Html<String> {
-    let page = html! {
-        (DOCTYPE)
-        html lang=(text("frame.language")) {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                base href=(app.access.folder());
-                title { "Veil" }
-                link rel="icon" href="icon.svg";
-                link rel="stylesheet" href="page.css";
-                script src="page.js" defer {}
-            }
-            body data-entrance {
-                main {
-                    h1 { "Veil" }
-                    p #said role="status" {}
-                    noscript { p { (text("access.needs_script")) } }
-                }
+async fn show(State(access): State<Arc<Access>>) -> Html<String> {
+    let body = html! {
+        body.alone data-entrance {
+            main {
+                img src="icon.svg" alt="";
+                h1 { "Veil" }
+                p #said role="status" {}
+                noscript { p { (text("access.needs_script")) } }
             }
         }
     };
-    Html(page.into_string())
+    Html(document(&access, "Veil", false, &body).into_string())
 }
 
 /// Proves to an open page that the peer that has created it still answers. Once that peer has ended, any program can
 /// get its port.
-pub async fn peer(State(app): State<Arc<App>>) -> String {
-    app.access.peer()
+async fn peer(State(access): State<Arc<Access>>) -> String {
+    access.peer()
 }
 
 #[derive(Deserialize)]
-pub struct Entering {
+struct Entering {
     ticket: String,
+    /// How far the user's clock is ahead of UTC.
+    #[serde(default)]
+    utc_offset_minutes: i16,
 }
 
-pub async fn enter(State(app): State<Arc<App>>, Json(entering): Json<Entering>) -> Response {
-    match app.access.let_in(&entering.ticket, system_clock()()) {
-        Some(cookie) => (StatusCode::NO_CONTENT, [(SET_COOKIE, cookie)]).into_response(),
+async fn enter(State(access): State<Arc<Access>>, Json(entering): Json<Entering>) -> Response {
+    match access.let_in(&entering.ticket, system_clock()()) {
+        Some(cookie) => {
+            *access.utc_offset_ms.lock() = i64::from(entering.utc_offset_minutes) * 60_000;
+            (StatusCode::NO_CONTENT, [(SET_COOKIE, cookie)]).into_response()
+        }
         None => (StatusCode::FORBIDDEN, text("access.used_ticket")).into_response(),
     }
 }

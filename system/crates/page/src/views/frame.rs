@@ -2,42 +2,38 @@
 
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, group_notices};
 
-use crate::{app::App, problem::Problem, words::text};
+use super::{
+    dialogs::dialogs,
+    parts::{Icon, avatar},
+};
+use crate::{
+    app::App,
+    problem::Problem,
+    session::access::Access,
+    words::{for_script, text},
+};
 
 /// A view that the navigation lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tab {
-    Mine,
-    ForMe,
-    People,
-    Inbox,
-    Cluster,
+pub struct Tab {
+    path: &'static str,
+    /// The key of its name.
+    name: &'static str,
+    icon: Icon,
 }
 
 impl Tab {
-    const ALL: [Self; 5] = [Self::Mine, Self::ForMe, Self::People, Self::Inbox, Self::Cluster];
+    pub const MINE: Self = Self { path: "mine", name: "frame.mine", icon: Icon::PHOTO };
+    pub const FOR_ME: Self = Self { path: "for-me", name: "frame.for_me", icon: Icon::LOCK };
+    pub const PEOPLE: Self = Self { path: "people", name: "frame.people", icon: Icon::PEOPLE };
+    pub const INBOX: Self = Self { path: "inbox", name: "frame.inbox", icon: Icon::INBOX };
+    pub const CLUSTER: Self = Self { path: "cluster", name: "frame.cluster", icon: Icon::CLUSTER };
+    pub const ACCOUNT: Self = Self { path: "account", name: "frame.account", icon: Icon::ACCOUNT };
 
-    pub fn path(self) -> &'static str {
-        match self {
-            Self::Mine => "mine",
-            Self::ForMe => "for-me",
-            Self::People => "people",
-            Self::Inbox => "inbox",
-            Self::Cluster => "cluster",
-        }
-    }
-
-    fn name(self) -> &'static str {
-        text(match self {
-            Self::Mine => "frame.mine",
-            Self::ForMe => "frame.for_me",
-            Self::People => "frame.people",
-            Self::Inbox => "frame.inbox",
-            Self::Cluster => "frame.cluster",
-        })
-    }
+    const ALL: [Self; 6] =
+        [Self::MINE, Self::FOR_ME, Self::INBOX, Self::PEOPLE, Self::CLUSTER, Self::ACCOUNT];
 }
 
 /// Shows a view, or the reason why it is not available.
@@ -55,7 +51,7 @@ where
     }
 }
 
-/// Also returns how many notices are in the inbox.
+/// Also returns how many notices the inbox shows.
 async fn with_unread<F>(
     me: LoggedIn,
     view: impl FnOnce(LoggedIn) -> F,
@@ -66,62 +62,90 @@ where
 {
     let unread = match is_away {
         true => 0,
-        false => {
-            let inbox = me.client.inbox(me.user.clone(), None).timeout(me.timeout).await;
-            inbox.map_or(0, |page| page.notices.len())
-        }
+        false => me.inbox().await.map_or(0, |inbox| group_notices(&inbox.notices, &inbox.titles).len()),
     };
     Ok((view(me).await?, unread))
 }
 
-fn page(app: &App, tab: Tab, unread: usize, content: &Markup) -> Markup {
+/// A whole document. Only pages for browsers that were let in may `reveal` the secrets.
+pub fn document(access: &Access, title: &str, reveal: bool, body: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang=(text("frame.language")) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="change" content=(app.access.change());
-                meta name="peer" content=(app.access.peer());
-                base href=(app.access.folder());
-                title { @if unread > 0 { "(" (unread) ") " } (tab.name()) " - Veil" }
+                @if reveal {
+                    meta name="change" content=(access.change());
+                    meta name="peer" content=(access.peer());
+                }
+                meta name="words" content=(for_script());
+                base href=(access.folder());
+                title { (title) }
                 link rel="icon" href="icon.svg";
                 link rel="stylesheet" href="page.css";
                 script src="page.js" defer {}
             }
-            body data-lost=(text("frame.lost")) {
-                header {
-                    nav aria-label=(text("frame.views")) {
-                        ul {
-                            @for one in Tab::ALL {
-                                li {
-                                    a href=(one.path()) aria-current=[(one == tab).then_some("page")] {
-                                        (one.name())
-                                        @if one == Tab::Inbox && unread > 0 { " " span.unread { (unread) } }
-                                    }
-                                }
-                            }
-                        }
+            (body)
+        }
+    }
+}
+
+fn page(app: &App, tab: Tab, unread: usize, content: &Markup) -> Markup {
+    let has_photos = [Tab::MINE, Tab::FOR_ME].contains(&tab);
+    let body = html! {
+        body data-user=(app.user()) {
+            header {
+                a.brand href="mine" { img src="icon.svg" alt=""; span { "Veil" } }
+                @if has_photos {
+                    label.search {
+                        (Icon::SEARCH)
+                        input #search type="search" placeholder=(text("frame.search")) aria-label=(text("frame.search"));
                     }
-                    p.user { (app.user()) }
                 }
-                main #main tabindex="-1" {
-                    h1 { (tab.name()) }
-                    @if app.news.is_away() { p.away { (text("frame.away")) } }
-                    (content)
-                    noscript { p { (text("frame.no_script")) } }
+                button.primary.add type="button" data-choose="photos" { (Icon::ADD) span { (text("frame.add")) } }
+                a.user href="account" { (avatar(app.user().as_str())) span { (app.user()) } }
+                @if has_photos { (selection(tab)) }
+            }
+            nav aria-label=(text("frame.views")) {
+                @for one in Tab::ALL {
+                    a href=(one.path) aria-current=[(one == tab).then_some("page")] {
+                        (one.icon) span { (text(one.name)) }
+                        @if one == Tab::INBOX && unread > 0 { span.unread { (unread) } }
+                    }
                 }
-                p #said role="status" {}
-                dialog #sure aria-labelledby="sure-text" {
-                    p #sure-text {}
-                    button type="button" value="yes" { (text("frame.yes")) }
-                    button type="button" value="" autofocus { (text("frame.no")) }
+            }
+            main #main.wide[has_photos] tabindex="-1" {
+                h1 { (text(tab.name)) }
+                @if app.news.is_away() { p.away { (text("frame.away")) } }
+                (content)
+                noscript { p.away { (text("frame.no_script")) } }
+            }
+            (dialogs())
+        }
+    };
+    let unread = if unread > 0 { format!("({unread}) ") } else { String::new() };
+    document(&app.access, &format!("{unread}{} - Veil", text(tab.name)), true, &body)
+}
+
+/// The bar with what can be done with the selected photos.
+fn selection(tab: Tab) -> Markup {
+    let is_own = tab == Tab::MINE;
+    html! {
+        div #selection hidden {
+            button.round #unselect type="button" aria-label=(text("gallery.unselect")) { (Icon::CLOSE) }
+            p role="status" {}
+            @if is_own {
+                button type="button" data-open="share" { (Icon::SHARE) span { (text("gallery.share")) } }
+                button type="button" data-open="move" { (Icon::ALBUM) span { (text("gallery.move")) } }
+                form data-to="revoke" data-images data-sure=(text("gallery.revoke_sure")) {
+                    button { (Icon::BACK) span { (text("gallery.revoke")) } }
                 }
-                dialog #picture aria-label=(text("frame.picture")) {
-                    img alt=(text("frame.picture"));
-                    p {}
-                    button type="button" { (text("frame.close")) }
-                }
+            } @else {
+                button type="button" data-open="ask" { (Icon::ADD) span { (text("for_me.ask")) } }
+            }
+            form data-to="delete" data-images data-sure=(text(if is_own { "gallery.delete_sure" } else { "for_me.delete_sure" })) {
+                button { (Icon::DELETE) span { (text("gallery.delete")) } }
             }
         }
     }

@@ -1,80 +1,150 @@
 //! Notices, and requests that wait for an answer.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use axum::{Json, extract::State, response::Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
-use veil_directory::{Acknowledge, AnswerRequest, Notice, Posted};
+use veil_directory::{Acknowledge, AnswerRequest, Ask, Listing, Notice};
 use veil_types::{ImageId, UserName, one_line};
-use veil_user::{LoggedIn, QueuedChange};
+use veil_user::{
+    LoggedIn, NoticeGroup, QueuedChange, group_notices, requested_album, split_note, split_title,
+};
 
 use super::{
     frame::{self, Tab},
-    image::time,
+    gallery::Section,
+    parts::{avatar, time},
     people::member_form,
 };
 use crate::{
     app::App,
     problem::Problem,
-    words::{filled, spoken, text, title, views},
+    words::{filled, listed, photos, spoken, text, title, views},
 };
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
-    frame::show(&app, Tab::Inbox, view).await
+    frame::show(&app, Tab::INBOX, view).await
 }
 
 async fn view(me: LoggedIn) -> Result<Markup, Problem> {
-    let (mut inbox, waiting) = (me.inbox().await?, me.view_requests().await?);
-    if waiting.iter().any(|(image, ..)| !inbox.titles.contains_key(image)) {
-        // The notice of this request was read, and the request itself has no title.
-        let own = me.own_images().await?.into_iter();
-        inbox.titles.extend(own.map(|line| (line.image, line.title)));
-    }
-    // The others are shown once, with their buttons.
-    let is_news = |notice: &Notice| !matches!(notice, Notice::Requested { .. });
-    let notices: Vec<&Posted> = inbox.notices.iter().map(|(_, posted)| posted).collect();
+    let (inbox, requests) = (me.inbox().await?, Requests::of(&me, &me.own_images().await?).await?);
+    let mut groups = group_notices(&inbox.notices, &inbox.titles);
+    // These are shown once, with their buttons.
+    groups.retain(|group| !matches!(group.latest.notice, Notice::Requested { .. }));
     Ok(html! {
-        // The script shows this button if the browser supports notifications, and the user was not asked yet.
-        p { button #notify type="button" hidden { (text("inbox.notify")) } }
-        h2 { (text("inbox.requests")) }
-        @if waiting.is_empty() { p.empty { (text("inbox.no_requests")) } }
-        ul.rows {
-            @for (image, user, ask) in &waiting {
-                @let asks = filled("inbox.asks", &[("user", user), ("views", &views(ask.views)), ("image", &called(&inbox.titles, *image))]);
-                li {
-                    span {
-                        (asks)
-                        @if !ask.note.is_empty() { ": " (one_line(&ask.note)) }
-                        " " (time(ask.asked_ms))
-                    }
-                    (answer_form(*image, user, Some(ask.views), &asks))
-                    (answer_form(*image, user, None, &asks))
-                }
-            }
+        div.panel {
+            h2 { (text("inbox.requests")) }
+            @if requests.0.is_empty() { p.empty { (text("inbox.no_requests")) } }
+            (requests.rows(None))
         }
-        h2 { (text("inbox.notices")) }
-        @if !notices.iter().any(|posted| is_news(&posted.notice)) { p.empty { (text("inbox.none")) } }
-        ul.rows {
-            @for posted in notices.iter().rev().filter(|posted| is_news(&posted.notice)) {
-                li {
-                    span { (sentence(&posted.notice, &inbox.titles)) " " (time(posted.at_ms)) }
-                    // The notice disappears when one of the admins has answered.
-                    @if let Notice::JoinRequested { group, user } = &posted.notice {
-                        (member_form(group, user, "accept", text("people.accept")))
-                        (member_form(group, user, "refuse", text("people.refuse")))
+        div.panel {
+            h2 { (text("inbox.notices")) }
+            @if groups.is_empty() { p.empty { (text("inbox.none")) } }
+            ul.rows {
+                @for group in groups.iter().rev() {
+                    @let notice = &group.latest.notice;
+                    li {
+                        @if let Some(sender) = notice.sender() { (avatar(sender.as_str())) }
+                        span { (sentence(group, &inbox.titles)) small { (time(group.latest.at_ms)) } }
+                        @match notice {
+                            // The notice disappears when one of the admins has answered.
+                            Notice::JoinRequested { group, user } => {
+                                (member_form(group, user, "accept", text("people.accept")))
+                                (member_form(group, user, "refuse", text("people.refuse")))
+                            }
+                            Notice::Granted { views_left: 1.., .. } | Notice::GrantedToGroup { views_left: 1.., .. } => {
+                                a.button href="for-me" { (text("inbox.show")) }
+                            }
+                            _ => {}
+                        }
                     }
                 }
             }
-        }
-        @if let Some((last, _)) = inbox.notices.last() {
-            form data-to="acknowledge" {
-                input type="hidden" name="upto" value=(last) data-number;
-                button { (text("inbox.acknowledge")) }
+            div.actions {
+                @if let Some((last, _)) = inbox.notices.last() {
+                    form data-to="acknowledge" {
+                        input type="hidden" name="upto" value=(last) data-json;
+                        button { (text("inbox.acknowledge")) }
+                    }
+                }
+                // The script shows this button if the browser supports notifications, and the user was not asked yet.
+                button #notify type="button" hidden { (text("inbox.notify")) }
             }
         }
     })
+}
+
+/// The requests for views that wait for the user, by image, each with the title of the image.
+#[derive(Default)]
+pub struct Requests(BTreeMap<ImageId, (String, Vec<(UserName, Ask)>)>);
+
+impl Requests {
+    /// `lines` are the user's images.
+    pub async fn of(me: &LoggedIn, lines: &[Listing]) -> Result<Self, Problem> {
+        let mut all = Self::default();
+        for (image, user, ask) in me.view_requests().await? {
+            all.0.entry(image).or_default().1.push((user, ask));
+        }
+        for line in lines {
+            all.0.entry(line.image).and_modify(|(title, _)| title.clone_from(&line.title));
+        }
+        Ok(all)
+    }
+
+    /// Says who asks for this image alone.
+    pub fn badge(&self, image: ImageId) -> Option<String> {
+        let (title, asks) = self.0.get(&image)?;
+        let users: Vec<_> = asks
+            .iter()
+            .filter(|(_, ask)| requested_album(title, ask).is_none())
+            .map(|(user, _)| user)
+            .collect();
+        (!users.is_empty()).then(|| filled("inbox.badge", &[("users", &listed(users))]))
+    }
+
+    /// The requests with their buttons: those for a section, or else all.
+    pub fn rows(&self, section: Option<&Section>) -> Markup {
+        let images: Option<BTreeSet<ImageId>> = section.map(|section| section.images().into_iter().collect());
+        let meant: Vec<_> = self
+            .0
+            .iter()
+            .filter(|(image, _)| images.as_ref().is_none_or(|all| all.contains(image)))
+            .collect();
+        html! {
+            @if !meant.is_empty() {
+                ul.rows.requests {
+                    @for (image, (title, asks)) in meant {
+                        @for (user, ask) in asks {
+                            @let sentence = asks_for(user, ask.views, &ask.note, title);
+                            @let (_, message) = split_note(&ask.note);
+                            li {
+                                img src={ "thumbnail/" (image) } alt="" loading="lazy";
+                                span { (sentence) small { @if !message.is_empty() { q { (one_line(message)) } " " } (time(ask.asked_ms)) } }
+                                div.actions {
+                                    (answer_form(*image, user, Some(ask.views), &sentence))
+                                    (answer_form(*image, user, None, &sentence))
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// A request for the image with this title as text.
+fn asks_for(user: &UserName, count: u32, note: &str, of: &str) -> String {
+    let what = match (split_note(note), split_title(of)) {
+        ((true, _), (Some(album), _)) => filled("inbox.each_photo", &[("album", &one_line(album))]),
+        _ => format!("\"{}\"", title(of)),
+    };
+    filled("inbox.asks", &[("user", user), ("views", &views(count)), ("image", &what)])
 }
 
 /// A form that grants views, or refuses them if there is no number. `asks` is the request in words.
@@ -84,23 +154,25 @@ fn answer_form(image: ImageId, user: &UserName, views: Option<u32>, asks: &str) 
         form data-to="answer" {
             input type="hidden" name="image" value=(image);
             input type="hidden" name="user" value=(user);
-            @if let Some(views) = views { input type="hidden" name="views" value=(views) data-number; }
-            button aria-label=(spoken(answer, &asks)) { (answer) }
+            @if let Some(views) = views { input type="hidden" name="views" value=(views) data-json; }
+            button.primary[views.is_some()] aria-label=(spoken(answer, &asks)) { (answer) }
         }
     }
 }
 
-fn called(titles: &BTreeMap<ImageId, String>, image: ImageId) -> String {
-    title(titles.get(&image).map_or("", String::as_str))
-}
-
-/// A notice as text.
-pub fn sentence(notice: &Notice, titles: &BTreeMap<ImageId, String>) -> String {
-    let image = notice.image().map(|image| called(titles, image)).unwrap_or_default();
-    match notice {
-        Notice::Requested { user, views: count, .. } => {
-            filled("inbox.asks", &[("user", user), ("views", &views(*count)), ("image", &image)])
+/// Notices as text.
+pub fn sentence(notices: &NoticeGroup<'_>, titles: &BTreeMap<ImageId, String>) -> String {
+    let notice = &notices.latest.notice;
+    let of = notice.image().and_then(|image| titles.get(&image)).map_or("", String::as_str);
+    let image = match (notices.photos, notices.album) {
+        (1, _) if !of.is_empty() => format!("\"{}\"", title(of)),
+        (count, Some(album)) => {
+            filled("inbox.photos_in", &[("photos", &photos(count)), ("album", &one_line(album))])
         }
+        (count, None) => photos(count),
+    };
+    match notice {
+        Notice::Requested { user, views: count, note, .. } => asks_for(user, *count, note, of),
         Notice::Granted { owner, views_left: 0, .. } => {
             filled("inbox.taken_back", &[("owner", owner), ("image", &image)])
         }
@@ -114,8 +186,12 @@ pub fn sentence(notice: &Notice, titles: &BTreeMap<ImageId, String>) -> String {
             "inbox.group_granted",
             &[("owner", owner), ("group", group), ("views", &views(*views_left)), ("image", &image)],
         ),
-        Notice::Refused { owner, .. } => filled("inbox.refused", &[("owner", owner), ("image", &image)]),
-        Notice::Withdrawn { owner, .. } => filled("inbox.withdrawn", &[("owner", owner)]),
+        Notice::Refused { owner, .. } => {
+            // The request may have been for the whole album.
+            let image = notices.album.map_or(image, |album| format!("\"{}\"", one_line(album)));
+            filled("inbox.refused", &[("owner", owner), ("image", &image)])
+        }
+        Notice::Withdrawn { owner, .. } => filled("inbox.withdrawn", &[("owner", owner), ("image", &image)]),
         Notice::JoinRequested { group, user } => {
             filled("inbox.asks_to_join", &[("user", user), ("group", group)])
         }
@@ -140,12 +216,28 @@ pub async fn answer(
     Json(answer): Json<AnswerForm>,
 ) -> Result<Json<Value>, Problem> {
     let AnswerForm { image, user, views: count } = answer;
-    let done = match count {
-        Some(count) => filled("inbox.answered", &[("user", &user), ("views", &views(count))]),
-        None => filled("inbox.denied", &[("user", &user)]),
-    };
-    let answer = AnswerRequest { owner: app.user().clone(), image, user, views: count };
-    app.submit(QueuedChange::Answer(answer), done).await
+    app.clone()
+        .change(async move |me| {
+            let alone = AnswerRequest { owner: me.user.clone(), image, user: user.clone(), views: count };
+            let changes = match count {
+                None => vec![QueuedChange::Answer(alone)],
+                Some(_) => match me.approvals(image, &user, count).await {
+                    Err(error) if error.is_unanswered() => vec![QueuedChange::Answer(alone)],
+                    changes => changes?,
+                },
+            };
+            let done = match changes.as_slice() {
+                [QueuedChange::Answer(AnswerRequest { views: None, .. })] => {
+                    filled("inbox.denied", &[("user", &user)])
+                }
+                [QueuedChange::Answer(AnswerRequest { views: Some(left), .. })] => {
+                    filled("inbox.answered", &[("user", &user), ("views", &views(*left))])
+                }
+                all => filled("inbox.approved", &[("user", &user), ("photos", &photos(all.len()))]),
+            };
+            app.submit(&me, changes, done).await
+        })
+        .await
 }
 
 /// Notices that the user has read.
@@ -175,6 +267,9 @@ mod tests {
         let (image, owner) = (ImageId(1), "anna".parse().unwrap());
         let titles = BTreeMap::from([(image, "Lake\u{202e}".to_owned())]);
         let granted = Notice::Granted { image, owner, views_left: 2 };
-        assert_eq!(sentence(&granted, &titles), "anna gave you 2 views of \"Lake\\u{202e}\".");
+        let latest = &veil_directory::Posted { at_ms: 0, notice: granted, known: true };
+        let said = |photos, album| sentence(&NoticeGroup { latest, photos, album }, &titles);
+        assert_eq!(said(1, None), "anna gave you 2 views of \"Lake\\u{202e}\".");
+        assert_eq!(said(20, Some("Trip")), "anna gave you 2 views of 20 photos in \"Trip\".");
     }
 }

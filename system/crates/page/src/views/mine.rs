@@ -1,117 +1,170 @@
-//! The user's own images, and the form that seals photos.
+//! The user's own photos.
 
-use std::{collections::BTreeSet, iter::repeat, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    sync::Arc,
+};
 
 use axum::{extract::State, http::HeaderMap, response::Response};
-use futures_util::future::join_all;
 use maud::{Markup, html};
-use veil_crypto::seal::MAX_ORIGINAL_BYTES;
-use veil_directory::MAX_VIEWS;
-use veil_peer::Library;
-use veil_types::{ImageId, UserName};
-use veil_user::LoggedIn;
+use veil_directory::Listing;
+use veil_peer::{Library, about_file};
+use veil_types::ImageId;
+use veil_user::{LoggedIn, Sharing, overview};
 
 use super::{
-    cards::thumbnail,
     frame::{self, Tab},
-    sharing::{Present, summary},
+    gallery::{Section, selector},
+    inbox::Requests,
+    parts::{Icon, avatar, nothing_yet},
 };
 use crate::{
     app::App,
     problem::Problem,
     remembered::{NEWEST, Remembered},
-    words::{filled, text, title},
+    words::{filled, photos, text},
 };
 
+/// How many viewers the heading of a section names.
+const NAMED: usize = 3;
+
 pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
-    let remembered = app.remembered(&head);
-    frame::show(&app, Tab::Mine, move |me| view(me, remembered)).await
+    let (remembered, shared) = (app.remembered(&head), app.clone());
+    frame::show(&app, Tab::MINE, move |me| view(shared, me, remembered)).await
 }
 
-async fn view(me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
+async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
     let library = Library::of(&me.home, &me.user)?;
-    let images = listed(&me, &library).await?;
-    let (groups, present, newest) = tokio::join!(
-        me.client.groups_of(me.user.clone()).timeout(me.timeout).into_future(),
-        Present::of(&me),
-        join_all(images.iter().take(NEWEST).map(|(image, _)| remembered.image(&me, *image))),
-    );
-    let groups = groups.unwrap_or_default();
-    let viewers = newest.iter().flatten().flat_map(|sharing| &sharing.details.grants).map(|(user, _)| user);
-    let names: BTreeSet<&UserName> = present.users().chain(viewers).collect();
-    let suggested =
-        groups.iter().map(|(group, _)| format!("@{group}")).chain(names.into_iter().map(ToString::to_string));
-    // Older images show this only on their own pages.
-    let sharing = newest.iter().map(Option::as_ref).chain(repeat(None));
+    // Before the list, or a photo that is being sealed would seem to be withdrawn.
+    let files = library.files()?;
+    let (lines, requests, withdrawn) = match me.own_images().await {
+        Ok(lines) => {
+            let (requests, withdrawn) = (Requests::of(&me, &lines).await?, withdrawn(&app, &files, &lines));
+            (lines, requests, withdrawn)
+        }
+        Err(error) if error.is_unanswered() && library.exists() => {
+            (in_library(&me, &library)?, Requests::default(), Vec::new())
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let sections = Section::all(lines, *app.access.utc_offset_ms.lock());
+    // Older sections show their viewers only on their own pages.
+    let mut newest = Vec::new();
+    for section in &sections {
+        if newest.len() + section.photos.len() <= NEWEST && !app.news.is_away() {
+            newest.extend(section.images());
+        }
+    }
+    let known = remembered.images(&me, &newest).await.unwrap_or_default();
     Ok(html! {
-        (seal_form(suggested))
-        @if images.is_empty() { p.empty { (text("mine.none")) } }
-        ul.gallery {
-            @for ((image, name), sharing) in images.iter().zip(sharing) {
-                li {
-                    a href={ "image/" (image) } { (thumbnail(&library, *image)) span { (title(name)) } }
-                    @if let Some(sharing) = sharing { (summary(sharing, &present)) }
-                }
+        @if !withdrawn.is_empty() {
+            form.note data-to="delete" data-sure=(text("mine.withdrawn_sure")) {
+                input type="hidden" name="images" value=(serde_json::json!(withdrawn)) data-json;
+                span { (filled("mine.withdrawn", &[("photos", &photos(withdrawn.len()))])) }
+                button { (text("gallery.delete")) }
             }
+        }
+        @if sections.is_empty() {
+            (nothing_yet(Icon::PHOTO, text("mine.none"), text("mine.advice"), &html! {
+                button.primary type="button" data-choose="photos" { (text("mine.choose_photos")) }
+                button type="button" data-choose="folder" { (text("mine.choose_folder")) }
+            }))
+        }
+        @for section in &sections {
+            @let sharing: Option<Vec<&Sharing>> = section.photos.iter().map(|line| known.get(&line.image).map(Arc::as_ref)).collect();
+            (draw(section, sharing.as_deref(), &requests, &files))
         }
     })
 }
 
-/// The images with their titles, newest first. While the cluster does not answer, those in the library.
-async fn listed(me: &LoggedIn, library: &Library) -> Result<Vec<(ImageId, String)>, Problem> {
-    let mut images: Vec<(ImageId, String)> = match me.own_images().await {
-        Ok(lines) => lines.into_iter().map(|line| (line.image, line.title)).collect(),
-        Err(error) if error.is_unanswered() && library.exists() => {
-            let own = library.items()?.into_iter().filter(|item| item.owner == me.user);
-            own.map(|item| (item.image, item.title().to_owned())).collect()
-        }
-        Err(error) => return Err(error.into()),
+/// The user's images as the library tells, for the time in which the cluster does not answer.
+pub fn in_library(me: &LoggedIn, library: &Library) -> Result<Vec<Listing>, Problem> {
+    let own = library.items()?.into_iter().filter(|item| item.owner == me.user);
+    let line = |item: veil_peer::Item| {
+        let (title, length) = (item.title().to_owned(), item.bytes());
+        Listing { image: item.image, owner: item.owner, length, views_left: None, title }
     };
-    // Their ids begin with the time.
-    images.sort_by_key(|(image, _)| std::cmp::Reverse(*image));
-    Ok(images)
+    Ok(own.map(line).collect())
 }
 
-fn seal_form(suggested: impl Iterator<Item = String>) -> Markup {
-    let too_large = filled("mine.too_large", &[("megabytes", &(MAX_ORIGINAL_BYTES / 1_000_000))]);
+/// The user's images that were withdrawn, perhaps on another device, and whose files are still here. They are not deleted
+/// unasked: the cluster may have been restored from an old backup, and this device may have their keys.
+fn withdrawn(app: &App, files: &BTreeMap<ImageId, PathBuf>, own: &[Listing]) -> Vec<ImageId> {
+    let listed: BTreeSet<ImageId> = own.iter().map(|line| line.image).collect();
+    let mut known = app.unlisted.lock();
+    known.retain(|image, _| files.contains_key(image));
+    let unlisted = files.iter().filter(|(image, _)| !listed.contains(image));
+    let is_own = |path: &PathBuf| about_file(path).is_some_and(|(_, owner)| owner == *app.user());
+    unlisted
+        .filter(|(image, path)| *known.entry(**image).or_insert_with(|| is_own(path)))
+        .map(|(image, _)| *image)
+        .collect()
+}
+
+/// A section. `sharing` is that of its photos, if it is known.
+fn draw(
+    section: &Section,
+    sharing: Option<&[&Sharing]>,
+    requests: &Requests,
+    files: &BTreeMap<ImageId, PathBuf>,
+) -> Markup {
+    let viewers = sharing.map(|photos| overview(photos.iter().copied()));
+    let about = html! {
+        @if let Some(viewers) = &viewers {
+            @let shown: Vec<_> = viewers.iter().filter(|(_, has)| has.viewable + has.opened > 0).collect();
+            @if shown.is_empty() { span { (text("mine.only_you")) } }
+            @for (whom, has) in shown.iter().take(NAMED) {
+                @let key = match (has.opened, has.viewable) { (0, _) => "mine.unopened", (_, 0) => "mine.opened_all_used", _ => "mine.opened" };
+                span.viewer { (avatar(&whom.to_string())) (filled(key, &[("whom", whom), ("opened", &has.opened)])) }
+            }
+            @if shown.len() > NAMED { span { (filled("frame.and_more", &[("count", &(shown.len() - NAMED))])) } }
+        }
+    };
+    let actions = html! {
+        a.button href={ "album/" (section.newest) } aria-label=(section.spoken(text("mine.overview"))) { (Icon::EYE) span { (text("mine.overview")) } }
+        (share_and_revoke(section, viewers.is_none_or(|all| all.values().any(|has| has.viewable > 0))))
+    };
+    section.draw(
+        &about,
+        &actions,
+        &requests.rows(Some(section)),
+        &grid(section, files, |image| requests.badge(image)),
+    )
+}
+
+/// The buttons that share all photos of a section, and take them back.
+pub fn share_and_revoke(section: &Section, may_be_shared: bool) -> Markup {
     html! {
-        form #seal data-waiting=(text("mine.waiting")) data-sealing=(text("mine.sealing"))
-            data-largest=(MAX_ORIGINAL_BYTES) data-too-large=(too_large) {
-            h2 { (text("mine.seal")) }
-            p {
-                label for="photos" { (text("mine.photos")) }
-                input #photos type="file" accept="image/png,image/jpeg" multiple required;
+        button type="button" data-open="share" aria-label=(section.spoken(text("gallery.share"))) { (Icon::SHARE) span { (text("gallery.share")) } }
+        @if may_be_shared {
+            form data-to="revoke" data-images data-sure=(text("gallery.revoke_sure")) {
+                button aria-label=(section.spoken(text("gallery.revoke"))) { (Icon::BACK) span { (text("gallery.revoke")) } }
             }
-            p {
-                label for="whom" { (text("mine.whom")) }
-                input #whom name="whom" autocomplete="off" spellcheck="false" list="names" placeholder=(text("mine.example"));
-                datalist #names { @for name in suggested { option value=(name) {} } }
-            }
-            p {
-                label for="views" { (text("mine.views")) }
-                input #views name="views" type="number" min="1" max=(MAX_VIEWS) value="3" required;
-            }
-            details {
-                summary { (text("mine.more")) }
-                p.choice {
-                    input #strip name="strip" type="checkbox" checked;
-                    label for="strip" { (text("mine.strip")) }
-                }
-                p.choice {
-                    input #thumbnail name="thumbnail" type="checkbox";
-                    label for="thumbnail" { (text("mine.thumbnail")) }
-                }
-                p {
-                    label for="title" { (text("mine.title")) }
-                    input #title name="title" autocomplete="off";
-                }
-                p {
-                    label for="cover" { (text("mine.cover")) }
-                    input #cover type="file" accept="image/png,image/jpeg";
-                }
-            }
-            button { (text("mine.seal")) }
-            ul #files {}
         }
     }
+}
+
+/// The grid of the user's own photos, some of which have a `badge`.
+pub fn grid(
+    section: &Section,
+    files: &BTreeMap<ImageId, PathBuf>,
+    badge: impl Fn(ImageId) -> Option<String>,
+) -> Markup {
+    let tiles = section.grid(|Listing { image, .. }, name| {
+        html! {
+            li {
+                a href={ "image/" (image) } {
+                    @if files.contains_key(image) {
+                        img src={ "thumbnail/" (image) } alt=(name) loading="lazy";
+                    } @else {
+                        b { (name) } small { (text("mine.not_here")) }
+                    }
+                    @if let Some(badge) = badge(*image) { span.badge { (badge) } }
+                }
+                (selector(name))
+            }
+        }
+    });
+    html! { div.grid data-parts="grid" { (tiles) } }
 }

@@ -1,15 +1,20 @@
-//! The views of the page, and their parts.
+//! The views of the page, their parts, and the changes that they offer.
 
+pub(super) mod account;
 pub(super) mod cards;
+pub(super) mod changes;
 pub(super) mod cluster;
 pub(super) mod contacts;
+mod dialogs;
 pub(crate) mod entrance;
 pub(super) mod for_me;
 pub(super) mod frame;
-pub(super) mod image;
+mod gallery;
 pub(super) mod inbox;
 pub(super) mod mine;
+pub(super) mod overview;
+pub(crate) mod parts;
 pub(super) mod people;
+mod present;
 pub(super) mod seal;
-pub(super) mod sharing;
-pub(super) mod whom;
+pub(super) mod viewing;

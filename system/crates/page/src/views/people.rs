@@ -13,14 +13,13 @@ use veil_directory::{
     AnswerJoin, AskToJoin, Block, MAX_VIEWS, Membership, RemoveMember, Role, SetRole, Unblock,
 };
 use veil_types::{GroupName, UserName};
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, UserOrGroup};
 
 use super::{
     contacts::contacts,
     frame::{self, Tab},
-    image::time,
-    sharing::Present,
-    whom::Whom,
+    parts::{avatar, time},
+    present::Present,
 };
 use crate::{
     app::App,
@@ -31,7 +30,7 @@ use crate::{
 
 pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
     let remembered = app.remembered(&head);
-    frame::show(&app, Tab::People, move |me| view(me, remembered)).await
+    frame::show(&app, Tab::PEOPLE, move |me| view(me, remembered)).await
 }
 
 /// A group, with the details that the user may see.
@@ -65,46 +64,57 @@ async fn view(me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
     let by_user = rules.users.iter().map(|(user, views)| (user.to_string(), *views));
     let by_group = rules.groups.iter().map(|(group, views)| (format!("@{group}"), *views));
     Ok(html! {
-        h2 { (text("people.invite")) }
-        p { (text("people.invite_about")) }
-        form data-to="invite" { button { (text("people.invite")) } }
-        div #invitation {}
-        h2 { (text("people.contacts")) }
-        @if known.is_empty() { p.empty { (text("people.no_contacts")) } }
-        ul.rows {
-            @for user in &known {
-                li {
-                    span { b { (user) } @if present.has(user) { " " span.state { (text("people.online")) } } }
-                    (block_form(user, "block", text("people.block")))
+        div.panel data-parts="invite" {
+            h2 { (text("people.invite")) }
+            p { (text("people.invite_about")) }
+            form data-to="invite" { button.primary { (text("people.invite")) } }
+            div #invitation {}
+        }
+        div.panel data-parts="contacts" {
+            h2 { (text("people.contacts")) }
+            @if known.is_empty() { p.empty { (text("people.no_contacts")) } }
+            ul.rows {
+                @for user in &known {
+                    li {
+                        (avatar(user.as_str()))
+                        span { b { (user) } @if present.has(user) { small { (text("people.online")) } } }
+                        (block_form(user, "block", text("people.block")))
+                    }
                 }
             }
         }
-        h2 { (text("people.groups")) }
-        @if groups.is_empty() { p.empty { (text("people.no_groups")) } }
-        @for group in &groups { (group_section(group)) }
-        form data-to="group" {
-            input name="group" required spellcheck="false" aria-label=(text("people.group_name")) placeholder=(text("people.example_group"));
-            button name="what" value="create" { (text("people.create")) }
-            button name="what" value="ask" { (text("people.ask")) }
+        div.panel data-parts="groups" {
+            h2 { (text("people.groups")) }
+            @if groups.is_empty() { p.empty { (text("people.no_groups")) } }
+            @for group in &groups { (group_section(group)) }
+            form data-to="group" {
+                input name="group" required spellcheck="false" aria-label=(text("people.group_name")) placeholder=(text("people.example_group"));
+                button name="what" value="create" { (text("people.create")) }
+                button name="what" value="ask" { (text("people.ask")) }
+            }
         }
-        h2 { (text("people.rules")) }
-        p { (text("people.rules_about")) }
-        ul.rows { @for (whom, count) in by_user.chain(by_group) { li { b { (whom) } " " (views(count)) } } }
-        form data-to="rule" {
-            label { (text("people.for_contacts")) " " input name="views" type="number" min="0" max=(MAX_VIEWS) value=(rules.contacts) required; }
-            button aria-label=(spoken(text("people.save"), &text("people.for_contacts"))) { (text("people.save")) }
+        div.panel data-parts="rules" {
+            h2 { (text("people.rules")) }
+            p { (text("people.rules_about")) }
+            ul.rows { @for (whom, count) in by_user.chain(by_group) { li { span { b { (whom) } " " (views(count)) } } } }
+            form data-to="rule" {
+                label { (text("people.for_contacts")) " " input name="views" type="number" min="0" max=(MAX_VIEWS) value=(rules.contacts) required; }
+                button aria-label=(spoken(text("people.save"), &text("people.for_contacts"))) { (text("people.save")) }
+            }
+            form data-to="rule" {
+                input name="whom" required spellcheck="false" aria-label=(text("people.whom")) placeholder=(text("image.example"));
+                input name="views" type="number" min="0" max=(MAX_VIEWS) value="1" required aria-label=(text("people.rule_views"));
+                button aria-label=(spoken(text("people.save"), &text("people.whom"))) { (text("people.save")) }
+            }
         }
-        form data-to="rule" {
-            input name="whom" required spellcheck="false" aria-label=(text("people.whom")) placeholder=(text("image.example"));
-            input name="views" type="number" min="0" max=(MAX_VIEWS) value="1" required aria-label=(text("people.rule_views"));
-            button aria-label=(spoken(text("people.save"), &text("people.whom"))) { (text("people.save")) }
-        }
-        h2 { (text("people.blocked")) }
-        p { (text("people.blocked_about")) }
-        ul.rows { @for user in &blocked { li { b { (user) } (block_form(user, "unblock", text("people.unblock"))) } } }
-        form data-to="block" {
-            input name="user" required spellcheck="false" aria-label=(text("people.user")) placeholder=(text("people.example_blocked"));
-            button name="what" value="block" aria-label=(spoken(text("people.block"), &text("people.user"))) { (text("people.block")) }
+        div.panel data-parts="blocked" {
+            h2 { (text("people.blocked")) }
+            p { (text("people.blocked_about")) }
+            ul.rows { @for user in &blocked { li { span { b { (user) } } (block_form(user, "unblock", text("people.unblock"))) } } }
+            form data-to="block" {
+                input name="user" required spellcheck="false" aria-label=(text("people.user")) placeholder=(text("people.example_blocked"));
+                button name="what" value="block" aria-label=(spoken(text("people.block"), &text("people.user"))) { (text("people.block")) }
+            }
         }
     })
 }
@@ -259,15 +269,15 @@ pub struct Rule {
 }
 
 pub async fn rule(State(app): State<Arc<App>>, Json(rule): Json<Rule>) -> Result<Json<Value>, Problem> {
-    let whom = rule.whom.map(|whom| Whom::parse(&whom)).transpose()?;
+    let whom = rule.whom.map(|whom| whom.trim().parse()).transpose().map_err(Problem::bad)?;
     app.change(move |me| change_rule(me, whom, rule.views)).await
 }
 
-async fn change_rule(me: LoggedIn, whom: Option<Whom>, count: u32) -> Result<String, Problem> {
+async fn change_rule(me: LoggedIn, whom: Option<UserOrGroup>, count: u32) -> Result<String, Problem> {
     me.home.change_answer_rules(&me.user, |rules| match whom {
         None => rules.contacts = count,
-        Some(Whom::User(user)) => rules.users.extend([(user, count)]),
-        Some(Whom::Group(group)) => rules.groups.extend([(group, count)]),
+        Some(UserOrGroup::User(user)) => rules.users.extend([(user, count)]),
+        Some(UserOrGroup::Group(group)) => rules.groups.extend([(group, count)]),
     })?;
     Ok(text("people.saved").to_owned())
 }
@@ -317,7 +327,10 @@ pub async fn invite(State(app): State<Arc<App>>) -> Result<Json<Value>, Problem>
     let drawn = html! {
         p { (sentence) @if let Some(at_ms) = expires_ms { " " (text("people.expires")) " " (time(at_ms)) } }
         p { code { "veil join " (invitation) } }
-        p { a href={ "veil:" (invitation) } { (text("people.link")) } }
+        div.actions {
+            button type="button" data-copy=(invitation) { (text("people.copy")) }
+            a href={ "veil:" (invitation) } { (text("people.link")) }
+        }
         @if let Some(code) = qr(&invitation) { (code) }
     };
     Ok(Json(json!({ "said": sentence, "invitation": drawn.into_string() })))

@@ -1,39 +1,49 @@
 //! Seals a photo that was dropped on the page.
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::StatusCode};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use stego::Cover;
-use veil_crypto::seal::{MAX_ORIGINAL_BYTES, without_metadata};
+use veil_crypto::seal::{MAX_ORIGINAL_BYTES, Original, without_metadata};
 use veil_directory::title_of;
 use veil_env::os_error::with_causes;
 use veil_peer::{Extras, NotStored, ThumbnailFor, store_sealed};
-use veil_types::one_line;
-use veil_user::{LoggedIn, Sealer, UserError};
+use veil_user::{LoggedIn, Sealer, UserOrGroup};
 use veil_wire::client::NewImage;
 
-use super::whom::grants;
-use crate::{app::App, problem::Problem, words::filled};
+use super::changes::{album_named, viewers};
+use crate::{
+    app::App,
+    news::PageEvent,
+    problem::Problem,
+    words::{filled, title},
+};
 
 /// How long a request can be, bytes: a photo and a cover in Base64, and a few words.
 pub const MAX_REQUEST: usize = 3 * MAX_ORIGINAL_BYTES as usize;
 
-/// The content of the form.
+/// Preparing it takes longer than sealing a photo.
+static STANDARD_COVER: LazyLock<Arc<Cover>> = LazyLock::new(|| Arc::new(Cover::standard()));
+
+/// The content of the form, without its files.
 #[derive(Deserialize)]
-pub struct Photo {
-    /// The name of its file, which becomes the title if there is no other.
+struct Form {
+    /// The name of the photo's file.
     name: String,
-    /// The title, or nothing.
+    /// Whether that name becomes the title if there is no other.
+    #[serde(default = "yes")]
+    names: bool,
     #[serde(default)]
     title: String,
-    /// The file, in Base64.
-    photo: String,
-    /// The file of another cover than the standard one.
-    cover: Option<String>,
+    #[serde(default)]
+    album: String,
     /// Users and groups, separated by commas.
     whom: String,
     views: u32,
@@ -41,35 +51,75 @@ pub struct Photo {
     strip: bool,
     /// Whether viewers see a thumbnail.
     thumbnail: bool,
+    /// The length of another cover than the standard one, bytes.
+    #[serde(default)]
+    cover_bytes: usize,
 }
 
-pub async fn seal(State(app): State<Arc<App>>, Json(photo): Json<Photo>) -> Result<Json<Value>, Problem> {
-    app.change(move |me| seal_one(me, photo)).await
+fn yes() -> bool {
+    true
 }
 
-async fn seal_one(me: LoggedIn, photo: Photo) -> Result<String, Problem> {
-    let Photo { name, title, photo, cover, whom, views, strip, thumbnail } = photo;
-    let (grants, group_grants) = grants(&whom, views)?;
-    let mut original = Bytes::from(STANDARD.decode(photo).map_err(Problem::bad)?);
-    if strip {
-        original = without_metadata(original).map_err(UserError::from)?;
+/// Seals a photo. The request has the form as a line of JSON, then the cover, and then the photo.
+pub async fn photo(State(app): State<Arc<App>>, mut body: Bytes) -> Result<Json<Value>, Problem> {
+    let line = body.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+    let form: Form = serde_json::from_slice(&body.split_to(line)).map_err(Problem::bad)?;
+    let cover = (form.cover_bytes > 0).then(|| body.split_to(form.cover_bytes.min(body.len())));
+    answer(&app, form, body, cover).await
+}
+
+/// The form, with its files in Base64.
+#[derive(Deserialize)]
+pub struct Encoded {
+    photo: String,
+    cover: Option<String>,
+    #[serde(flatten)]
+    form: Form,
+}
+
+/// The same for a request that is all JSON, which is slower.
+pub async fn seal(State(app): State<Arc<App>>, Json(encoded): Json<Encoded>) -> Result<Json<Value>, Problem> {
+    let decode = |text: String| STANDARD.decode(text).map(Bytes::from).map_err(Problem::bad);
+    answer(&app, encoded.form, decode(encoded.photo)?, encoded.cover.map(decode).transpose()?).await
+}
+
+async fn answer(app: &App, form: Form, photo: Bytes, cover: Option<Bytes>) -> Result<Json<Value>, Problem> {
+    let sealed = app.work(move |me| seal_one(me, form, photo, cover)).await;
+    app.news.outdate();
+    app.news.tell(PageEvent::Change);
+    Ok(Json(sealed?))
+}
+
+async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) -> Result<Value, Problem> {
+    let (mut grants, mut group_grants) = (BTreeMap::new(), BTreeMap::new());
+    for whom in viewers(&form.whom)? {
+        match whom {
+            UserOrGroup::User(user) => grants.insert(user, form.views),
+            UserOrGroup::Group(group) => group_grants.insert(group, form.views),
+        };
     }
     let sealer = match cover {
-        Some(cover) => {
-            let cover = STANDARD.decode(cover).map_err(Problem::bad)?;
-            Sealer::Device(Arc::new(Cover::decode(&cover).map_err(Problem::bad)?.prepared()))
-        }
-        None => Sealer::DeviceOrNode(Arc::new(Cover::standard())),
+        Some(cover) => Sealer::Device(Arc::new(Cover::decode(&cover).map_err(Problem::bad)?.prepared())),
+        None => Sealer::DeviceOrNode(STANDARD_COVER.clone()),
     };
-    let title = title_of(match title.trim() {
-        "" => &name,
+    let name = match form.title.trim() {
+        "" if form.names => &form.name,
         title => title,
-    });
-    let image = NewImage { owner: me.user.clone(), grants, group_grants, title: title.clone() };
+    };
+    let named = album_named(&form.album)?.map_or_else(|| title_of(name), |album| album.fitting_title(name));
+    // The page goes on with the other photos.
+    let of_photo = |sentence| Problem { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, sentence };
+    Original::check(&photo).map_err(|error| of_photo(with_causes(&error)))?;
+    let original = if form.strip {
+        without_metadata(photo).map_err(|error| of_photo(with_causes(&error)))?
+    } else {
+        photo
+    };
+    let image = NewImage { owner: me.user.clone(), grants, group_grants, title: named.clone() };
     let sealed = me.begin_seal(image, original.clone()).await?.seal(sealer).await?;
-    let thumbnail = if thumbnail { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
+    let thumbnail = if form.thumbnail { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
     let extras = Extras { thumbnail, original: false };
-    for problem in store_sealed(&me, &sealed.answer, &title, &original, extras) {
+    for problem in store_sealed(&me, &sealed.answer, &named, &original, extras) {
         match problem {
             // The next attempt gets the same image.
             NotStored::File(_) => return Err(Problem::broken(with_causes(&problem))),
@@ -77,5 +127,7 @@ async fn seal_one(me: LoggedIn, photo: Photo) -> Result<String, Problem> {
         }
     }
     sealed.settle()?;
-    Ok(filled("mine.sealed", &[("title", &one_line(&title))]))
+    Ok(
+        json!({ "said": filled("seal.sealed", &[("title", &title(&named))]), "is_new": true, "has_location": false }),
+    )
 }

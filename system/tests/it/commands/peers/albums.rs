@@ -45,6 +45,7 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
     done(&scene, "album add Trip private.png --user anna");
     done(&scene, "album request anna Trip --views 2 --user ben");
     assert_eq!(json_of(&scene, "requests --user anna").as_array().unwrap().len(), 1);
+    scene.refused("approve a.png ben --user anna".split(' '), "ben asks for the whole album");
     done(&scene, "album approve Trip ben --user anna");
     assert_eq!(scene.images("ben"), [Some(2), Some(2), Some(5)]);
     assert_eq!(json_of(&scene, "album list --user ben")[0]["images"], json!(images[..3]));

@@ -1,6 +1,7 @@
 //! The page of a peer, asked by a plain HTTP client: what it shows, and whom it refuses.
 
 mod client;
+mod gallery;
 mod in_a_browser;
 mod interrupted;
 mod pictures;
@@ -32,7 +33,7 @@ fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
     assert_eq!(annas.get(&format!("thumbnail/{image}")).status, 200);
     ben.wait_for("arrived");
     let for_me = bens.get("for-me").text();
-    assert!(for_me.contains("lake.png") && for_me.contains("you have 1 view left"), "{for_me}");
+    assert!(for_me.contains("lake.png") && for_me.contains("anna · 1 view left"), "{for_me}");
     let thumbnail = scene.home().join(format!("library/ben/.veil/fetched-thumbnails/{image}.jpg"));
     // A thumbnail that had to make room for others is fetched again.
     for _ in 0..2 {
@@ -64,12 +65,16 @@ fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
     annas.post("answer", &json!({ "image": image, "user": "ben", "views": 2 })).json();
     assert!(bens.get("for-me").text().contains("2 views"));
     assert!(annas.get(&format!("image/{image}")).text().contains("used 1"));
-    let mine = annas.update("mine").text();
-    assert!(mine.contains("<b>ben</b> 1 used, 2 left") && mine.contains("<svg class=\"chart\""), "{mine}");
+    let (mine, own) = (annas.update("mine").text(), format!("image/{image}"));
+    assert!(
+        mine.contains("ben opened 1<") && annas.get(&own).text().contains("<svg class=\"chart\""),
+        "{mine}"
+    );
     // Once his peer has told the cluster what it has.
-    until("anna sees who has the file", || annas.get("mine").text().contains("has the file"));
+    until("anna sees who has the file", || annas.get(&own).text().contains("Delivered."));
     annas.post("withdraw", &json!({ "image": image })).json();
-    assert!(!annas.get("mine").text().contains(&image));
+    let mine = annas.get("mine").text();
+    assert!(!mine.contains(&own) && mine.contains("Withdrawn, and still on this device: 1 photo."), "{mine}");
     for place in ["people", "cluster"] {
         assert_eq!(annas.get(place).status, 200, "{place}");
     }
@@ -80,10 +85,7 @@ fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
         "photo": photo, "name": "0001.png", "title": " The lake ", "cover": cover, "whom": "", "views": 1, "strip": true,
         "thumbnail": false,
     });
-    assert_eq!(
-        annas.post("seal", &titled).json()["said"],
-        "\"The lake\" is sealed. Your peer hands it to the viewers."
-    );
+    assert_eq!(annas.post("seal", &titled).json()["said"], "\"The lake\" is sealed.");
     let mine = annas.get("mine").text();
     let image = mine.split("href=\"image/").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
     let cover = image::load_from_memory(&annas.get(&format!("cover/{image}")).body).unwrap().to_rgb8();
@@ -120,9 +122,9 @@ fn own_images_open_on_the_page_while_the_cluster_is_away() {
     let nodes = scene.stop_nodes();
     anna.wait_for("cluster_away");
     let mine = page.get("mine").text();
-    assert!(mine.contains("The cluster does not answer.") && mine.contains("<span>lake</span>"), "{mine}");
+    assert!(mine.contains("The cluster does not answer.") && mine.contains("alt=\"lake\""), "{mine}");
     let own = page.get(&format!("image/{image}")).text();
-    assert!(own.contains("data-to=\"view\"") && own.contains("data-to=\"grant\""), "{own}");
+    assert!(own.contains(&format!("href=\"image/{image}")) && own.contains("data-to=\"grant\""), "{own}");
     let viewed = page.post("view", &json!({ "image": image })).json();
     let picture = page.get(viewed["picture"].as_str().unwrap());
     assert_eq!(picture.body, fs::read(scene.at("photo.png")).unwrap());

@@ -12,7 +12,12 @@ use rustix::process::Signal;
 use serde_json::json;
 use test_support::browser::{Driver, FIND, axe, text, until_true};
 
-use super::{super::seal, Peer, entrance, pictures::picture};
+use super::{
+    super::seal,
+    Peer, entrance,
+    gallery::{SHOWN, run},
+    pictures::picture,
+};
 use crate::commands::scene::{Scene, TIMEOUT, signal};
 
 /// The size of windows that the tutorial shows.
@@ -21,7 +26,7 @@ const SMALL: &str = "--window-size=1000,700";
 /// Opens the page of a user, as `veil open` does.
 pub async fn open(browser: &Client, scene: &Scene, user: &str) {
     browser.goto(&entrance(scene, user)).await.unwrap();
-    text(browser, "h1", |text| text == "Mine").await;
+    is_at(browser, "Mine").await;
     // Whoever looks at the address later finds no ticket.
     assert!(!browser.current_url().await.unwrap().as_str().contains('#'));
 }
@@ -57,15 +62,22 @@ pub async fn fill(browser: &Client, css: &str, content: &str) {
 /// Shows another view.
 pub async fn go(browser: &Client, place: &str, name: &str) {
     click(browser, &format!("nav a[href={place}]")).await;
-    text(browser, "h1", |text| text == name).await;
+    is_at(browser, name).await;
+}
+
+/// Waits until the script of a view runs.
+async fn is_at(browser: &Client, name: &str) {
+    let loaded = "document.readyState === 'complete' && document.querySelector('h1')?.textContent";
+    until_true(browser, &format!("return ({loaded}) === '{name}'")).await;
 }
 
 /// Seals the photo for ben, who gets one view.
 async fn seal_for_ben(annas: &Client, scene: &Scene) {
-    fill(annas, "#photos", scene.at("photo.png").to_str().unwrap()).await;
+    let photos = annas.find(Locator::Css("#photos")).await.unwrap();
+    photos.send_keys(scene.at("photo.png").to_str().unwrap()).await.unwrap();
     seal_form_for_ben(annas).await;
-    text(annas, "#said", |text| text.contains("is sealed")).await;
-    text(annas, ".gallery", |text| text.contains("photo.png")).await;
+    text(annas, "#said", |text| text == "1 photo shared with ben.").await;
+    until_true(annas, "return !!document.querySelector('.gallery img[alt=\"photo.png\"]')").await;
 }
 
 /// Says that the chosen photos are for ben, with one view, and has them sealed.
@@ -80,13 +92,11 @@ pub async fn view(bens: &Client) {
     click(bens, "form[data-to=view] button").await;
     text(bens, "#sure p", |text| text.contains("you have 1 view left")).await;
     click(bens, "#sure button[value=yes]").await;
-    text(bens, "#picture p", |text| text == "0 views left").await;
-    let loaded = "const [done] = arguments; const image = document.querySelector('#picture img'); \
-                  image.decode().then(() => done(image.naturalWidth > 0), (error) => done(String(error)));";
-    assert_eq!(bens.execute_async(loaded, Vec::new()).await.unwrap(), json!(true));
+    text(bens, "#picture p", |text| text == "0 views left · from anna").await;
+    until_true(bens, SHOWN).await;
     click(bens, "#picture button").await;
     until_true(bens, "return !document.querySelector('#picture img').hasAttribute('src')").await;
-    text(bens, ".gallery", |text| text.contains("Ask for views")).await;
+    text(bens, ".gallery", |text| text.contains("No views left")).await;
 }
 
 /// The story that the tutorial tells.
@@ -100,42 +110,46 @@ async fn a_photo_is_sealed_and_viewed_until_no_view_is_left() {
     open(&bens, &scene, "ben").await;
     go(&bens, "for-me", "For me").await;
     seal_for_ben(&annas, &scene).await;
-    picture(&annas, "tutorial-seal").await;
+    picture(&annas, "tutorial-seal.png").await;
     // It appears on a page that is open already.
     ben.wait_for("arrived");
     // Whoever says no still has the view.
     click(&bens, "form[data-to=view] button").await;
     text(&bens, "#sure p", |text| !text.is_empty()).await;
-    picture(&bens, "tutorial-view").await;
+    picture(&bens, "tutorial-view.png").await;
     click(&bens, "#sure button[value='']").await;
     view(&bens).await;
+    click(&bens, "a.spent").await;
+    until_true(&bens, "return document.readyState === 'complete' && !!document.querySelector('a.cover')")
+        .await;
     click(&bens, "a.cover").await;
-    text(&bens, "#picture p", |text| text.starts_with("You have no views left")).await;
+    text(&bens, "#picture p", |text| text.starts_with("This is what everybody sees")).await;
     // The picture is gone at once, and not only when the browser tells of the end of the dialog.
     let closed = "document.querySelector('#picture button').click();
         return document.querySelector('#picture img').hasAttribute('src')";
     assert_eq!(bens.execute(closed, Vec::new()).await.unwrap(), json!(false));
 
-    click(&bens, "form[data-to=request] button").await;
+    click(&bens, "section [data-open=ask]").await;
+    click(&bens, "#ask button").await;
     text(&bens, "#said", |text| text.starts_with("anna finds your request")).await;
-    go(&annas, "inbox", "Inbox").await;
     text(&annas, "main", |text| text.contains("ben asks for 1 view")).await;
-    picture(&annas, "tutorial-ask").await;
+    text(&annas, ".gallery .badge", |text| text == "Request: ben").await;
+    picture(&annas, "tutorial-ask.png").await;
     click(&annas, "form[data-to=answer] button").await;
     text(&annas, "#said", |text| text == "ben has 1 view left.").await;
-    text(&bens, ".gallery", |text| text.contains("View")).await;
+    text(&bens, ".gallery", |text| text.contains("1 view left")).await;
 
-    go(&annas, "mine", "Mine").await;
     click(&annas, ".gallery a").await;
+    click(&annas, "#details").await;
     text(&annas, "main", |text| text.contains("has used 1 view")).await;
-    picture(&annas, "tutorial-image").await;
+    picture(&annas, "tutorial-image.png").await;
     go(&annas, "people", "People").await;
     click(&annas, "form[data-to=invite] button").await;
     text(&annas, "#invitation", |text| text.contains("veil join")).await;
     // Whoever uses the keyboard goes on from the button.
     let focused = "return document.activeElement.textContent";
     assert_eq!(annas.execute(focused, Vec::new()).await.unwrap(), json!("Invite somebody"));
-    picture(&annas, "tutorial-invite").await;
+    picture(&annas, "tutorial-invite.png").await;
     annas.close().await.unwrap();
     bens.close().await.unwrap();
 }
@@ -155,7 +169,7 @@ async fn whoever_has_a_page_open_need_not_know_that_the_leader_is_gone() {
     view(&bens).await;
     go(&bens, "cluster", "Cluster").await;
     text(&bens, "main", |text| text.contains("does not answer") && text.contains("leads")).await;
-    picture(&bens, "tutorial-cluster").await;
+    picture(&bens, "tutorial-cluster.png").await;
     signal(&leader, Signal::CONT);
     annas.close().await.unwrap();
     bens.close().await.unwrap();
@@ -186,7 +200,10 @@ async fn the_desktop_is_notified_of_news_if_the_user_allows_it() {
     let mut shown = json!([]);
     for views in 2.. {
         seal(&scene, &[&format!("ben={views}")], &format!("{views}.png"));
-        shown = browser.execute("return window.shown", Vec::new()).await.unwrap();
+        // It waits a little for further notices.
+        let soon = "for (let looks = 0; looks < 50 && !shown.length; looks++) await new Promise((done) => setTimeout(done, 100));
+            return shown";
+        shown = run(&browser, soon).await;
         if shown != json!([]) {
             break;
         }
@@ -292,19 +309,24 @@ async fn nothing_keeps_people_from_using_a_page_bright_or_dark_wide_or_narrow() 
     scene.done(["request", "anna", &image, "--views", "1", "--note", &word, "--user", "ben"]);
     scene.done(["group", "create", &word, "--user", "anna"]);
     scene.done(["seal", "photo.png", "--title", &word, "--for", "anna=1", "--user", "ben", "-o", "b.png"]);
-    let own_image = format!("image/{image}");
+    scene.done(["album", "add", &word[..30], &image, "--user", "anna"]);
+    let (own_image, album) = (format!("image/{image}"), format!("album/{image}"));
     for arguments in
         [vec![], vec!["--force-dark-mode"], vec!["--narrow"], vec!["--narrow", "--force-dark-mode"]]
     {
         let browser = driver.browser(&arguments).await;
         open(&browser, &scene, "anna").await;
         let own = browser.current_url().await.unwrap();
-        for place in ["open", "mine", "for-me", "inbox", "cluster"] {
+        for place in ["open", "inbox", "cluster"] {
             browser.goto(own.join(place).unwrap().as_str()).await.unwrap();
             check(&browser, &axe, &format!("{place}, {arguments:?}")).await;
         }
         for (place, button, appears) in [
             ("people", "form[data-to=invite] button", "#invitation"),
+            ("account", "form[data-to=pair] button", "#invitation"),
+            ("mine", "input.all", "#selection p"),
+            ("for-me", "section [data-open=ask]", "#ask h2"),
+            (&*album, ".gallery a", "#picture h2"),
             (&*own_image, "button.danger", "#sure p"),
         ] {
             browser.goto(own.join(place).unwrap().as_str()).await.unwrap();
@@ -312,7 +334,14 @@ async fn nothing_keeps_people_from_using_a_page_bright_or_dark_wide_or_narrow() 
             click(&browser, button).await;
             text(&browser, appears, |text| !text.is_empty()).await;
             check(&browser, &axe, &format!("{appears}, {arguments:?}")).await;
+            run(
+                &browser,
+                "for (const dialog of document.querySelectorAll('dialog')) dialog.close(); endSitting()",
+            )
+            .await;
         }
+        run(&browser, "drop(await cameraRoll(0, 2, 200))").await;
+        check(&browser, &axe, &format!("the form for photos, {arguments:?}")).await;
         browser.close().await.unwrap();
     }
 }

@@ -1,56 +1,32 @@
 //! What people see on a page while photos are on their way, the owner of an image is offline, or the page itself is cut off.
 
-use std::{fs, net::TcpStream, time::Instant};
+use std::{net::TcpStream, time::Instant};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use fantoccini::{Client, key::Key};
 use serde_json::json;
 use test_support::browser::{Driver, text, until_true};
 
 use super::{
     super::{Peer, seal},
+    gallery::run,
     in_a_browser::{click, fill, go, open, seal_form_for_ben, view},
 };
 use crate::commands::scene::{Scene, TIMEOUT, until};
 
-/// Drops a photo twice. Returns whether the form takes them, how many it has then, and where the focus is.
+/// Two photos, and files that are none.
 const DROP: &str = "
-    const [photo] = arguments;
-    const bytes = Uint8Array.from(atob(photo), (byte) => byte.charCodeAt(0));
-    const dataTransfer = new DataTransfer();
-    for (const name of ['lake.png', 'meadow.png']) dataTransfer.items.add(new File([bytes], name));
-    const drag = (kind) => new DragEvent(kind, { dataTransfer, bubbles: true, cancelable: true });
+    const others = [new File(['no photo'], 'notes.txt'), new File([new Uint8Array(60e6)], 'huge.jpg')];
+    const isTaken = drop([...(await cameraRoll(0, 2, 200)), ...others]);
+    // The button is pressed a second time, right after the first.
     const form = document.querySelector('#seal');
-    const isTaken = !form.dispatchEvent(drag('dragover'));
-    form.dispatchEvent(drag('drop'));
-    return [isTaken, form.querySelector('#photos').files.length, document.activeElement.id];
+    form.addEventListener('submit', () => setTimeout(() => form.requestSubmit()), { once: true });
+    return [isTaken, document.activeElement.id];
 ";
-
-/// Has the button of the form pressed a second time, right after the first, and then something else dropped and sealed.
-const GO_ON: &str = "
-    const form = document.querySelector('#seal');
-    const goOn = () => {
-        form.requestSubmit();
-        const dataTransfer = new DataTransfer();
-        dataTransfer.items.add(new File(['no photo'], 'notes.txt'));
-        dataTransfer.items.add(new File([new Uint8Array(50e6)], 'film.avi'));
-        form.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true, cancelable: true }));
-        form.requestSubmit();
-    };
-    form.addEventListener('submit', () => setTimeout(goOn), { once: true });
-";
-
-/// What the form has now: the names of the files, and for whom they are.
-const LEFT: &str = "
-    const names = [...document.querySelector('#photos').files].map((file) => file.name);
-    return [names, document.querySelector('#whom').value];
-";
-
 /// Begins to type while a new version of the page is on its way. Hands over whether the page will ask for it again.
 const TYPE: &str = "
     const [done] = arguments;
     const refreshed = refresh();
-    document.querySelector('#whom').focus();
+    document.querySelector('main input[name=group]').focus();
     refreshed.then(() => done(isOutdated));
 ";
 
@@ -76,25 +52,20 @@ async fn dropped_photos_are_sealed_and_can_be_fetched_when_their_owner_is_back()
     let scene = Scene::new();
     let (anna, _) = Peer::start(&scene, "anna", &[]);
     // He fetches images on his page.
-    let (_ben, _) = Peer::start(&scene, "ben", &["--accept", "nobody"]);
+    let (ben, _) = Peer::start(&scene, "ben", &["--accept", "nobody"]);
     let (annas, bens) = (driver.browser(&[]).await, driver.browser(&[]).await);
     open(&annas, &scene, "anna").await;
-    let photo = STANDARD.encode(fs::read(scene.at("photo.png")).unwrap());
-    let dropped = annas.execute(DROP, vec![json!(photo)]).await.unwrap();
-    assert_eq!(dropped, json!([true, 2, "whom"]));
-    annas.execute(RECORD, vec![json!("#files li")]).await.unwrap();
-    annas.execute(GO_ON, Vec::new()).await.unwrap();
+    assert_eq!(run(&annas, DROP).await, json!([true, "whom"]));
+    annas.execute(RECORD, vec![json!("#said")]).await.unwrap();
     seal_form_for_ben(&annas).await;
-    let said = text(&annas, "#said", |text| text.matches("is sealed").count() == 2).await;
-    // What is wrong with it stands after its name.
-    assert!(said.contains("notes.txt: ") && said.contains("film.avi: This file is too large."), "{said}");
-    for words in
-        ["lake.png is being sealed", "meadow.png waits", "notes.txt waits", "meadow.png is being sealed"]
-    {
-        heard(&annas, words).await;
-    }
-    // The user can fix it, and try again.
-    assert_eq!(annas.execute(LEFT, Vec::new()).await.unwrap(), json!([["notes.txt", "film.avi"], "ben"]));
+    text(&annas, "#said", |text| text == "2 photos shared with ben. 2 left out.").await;
+    heard(&annas, "Sealing 1 of 4 photos").await;
+    // What is wrong with a file stands after its name.
+    click(&annas, "#toast summary").await;
+    text(&annas, "#files", |text| {
+        text.contains("notes.txt: ") && text.contains("huge.jpg: This file is too large.")
+    })
+    .await;
     assert_eq!(scene.images("ben").len(), 2, "each photo is sealed once");
 
     anna.kill();
@@ -103,13 +74,23 @@ async fn dropped_photos_are_sealed_and_can_be_fetched_when_their_owner_is_back()
     });
     open(&bens, &scene, "ben").await;
     go(&bens, "for-me", "For me").await;
-    click(&bens, "form[data-to=fetch] button").await;
-    text(&bens, "#said", |text| text.starts_with("nobody who has image")).await;
-    let (_anna, _) = Peer::start(&scene, "anna", &[]);
-    bens.execute(RECORD, vec![json!("#said")]).await.unwrap();
-    click(&bens, "form[data-to=fetch] button").await;
-    heard(&bens, " %").await;
-    heard(&bens, "is here").await;
+    text(&bens, "section .note", |text| text == "anna is offline. Try again when they are back.").await;
+    // A peer that fetches by itself promises more.
+    drop(ben);
+    let (ben, _) = Peer::start(&scene, "ben", &[]);
+    open(&bens, &scene, "ben").await;
+    go(&bens, "for-me", "For me").await;
+    click(&bens, "form[data-to=view] button").await;
+    click(&bens, "#sure [value=yes]").await;
+    text(&bens, "#picture .message", |text| text == "anna is offline; it will arrive by itself.").await;
+    assert_eq!(scene.images("ben"), [Some(1); 2]);
+    drop(ben);
+
+    // Opening a photo fetches it.
+    let ((_anna, _), (_ben, _)) =
+        (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &["--accept", "nobody"]));
+    open(&bens, &scene, "ben").await;
+    go(&bens, "for-me", "For me").await;
     view(&bens).await;
     annas.close().await.unwrap();
     bens.close().await.unwrap();
@@ -157,7 +138,7 @@ async fn a_page_that_was_cut_off_connects_again_and_leaves_the_focus_where_it_is
     let focused = "return document.activeElement.form.elements.image.value";
     assert_eq!(browser.execute(focused, Vec::new()).await.unwrap(), json!(images[2]));
 
-    go(&browser, "mine", "Mine").await;
+    go(&browser, "people", "People").await;
     assert_eq!(browser.execute_async(TYPE, Vec::new()).await.unwrap(), json!(true));
     browser.close().await.unwrap();
 }
@@ -171,6 +152,7 @@ async fn a_page_goes_on_updating_after_enter_and_beside_an_invitation() {
     let browser = driver.browser(&[]).await;
     open(&browser, &scene, "anna").await;
     click(&browser, ".gallery a").await;
+    click(&browser, "#details").await;
     let bens = "form:has([value=ben]) [name=views]";
     fill(&browser, bens, &format!("5{}", Key::Enter)).await;
     text(&browser, "#said", |text| text.contains("5 views")).await;
@@ -180,8 +162,8 @@ async fn a_page_goes_on_updating_after_enter_and_beside_an_invitation() {
     go(&browser, "people", "People").await;
     click(&browser, "form[data-to=invite] button").await;
     let invitation = text(&browser, "#invitation", |text| text.contains("veil join")).await;
-    // News, for which all parts of the page are drawn again.
-    browser.execute("drawn.main = ''", Vec::new()).await.unwrap();
+    // News, for which the page is drawn again.
+    scene.done(["group", "create", "family", "--user", "anna"]);
     scene.done(["request", "anna", &image, "--views", "9", "--user", "ben"]);
     text(&browser, "nav", |text| text.contains('1')).await;
     text(&browser, "#invitation", |text| text == invitation).await;

@@ -1,0 +1,184 @@
+
+// Takes photos and folders that are dropped or chosen, and has them sealed.
+
+/** How many photos are sent at a time. Browsers open six connections, and the page needs some for itself. */
+const AT_A_TIME = 3;
+/** How many of the chosen photos the form shows. */
+const SHOWN = 5;
+/** The status of an answer about a file that is no photo, or cannot be sealed. Other errors would be the same for all. */
+const BAD_FILE = 415;
+
+/** The files that the form is for. */
+let chosen = [];
+/** How many batches are being sealed or wait for it, and the end of the last one. */
+let [batches, sealing] = [0, Promise.resolve()];
+
+const isSealing = () => batches > 0;
+const isFilm = (file) => file.type.startsWith("video/");
+
+/** The files in what was dropped, including those in folders. */
+async function filesIn(entry) {
+  if (entry.name.startsWith(".")) return [];
+  if (entry.isFile) return [await new Promise((done, failed) => entry.file(done, failed))];
+  const [reader, files] = [entry.createReader(), []];
+  for (;;) {
+    // It gives a part of the folder each time.
+    const entries = await new Promise((done, failed) => reader.readEntries(done, failed));
+    if (!entries.length) return files;
+    for (const one of entries) files.push(...(await filesIn(one)));
+  }
+}
+
+/** A name for a new album: that of the folder or the date, unless an album of other photos has it. */
+function albumFor(files, folder) {
+  if (!folder && files.length < 2) return "";
+  const wanted = [...(folder ?? DAY.format(new Date())).replaceAll("›", "")].slice(0, 35).join("").trim();
+  const names = new Set(files.map((file) => file.name));
+  const others = ownAlbums().filter((album) => !all(".gallery > li", album).some((tile) => names.has(nameOf(tile))));
+  for (let number = 1; ; number++) {
+    const name = number > 1 ? `${wanted} (${number})` : wanted;
+    if (!others.some(({ dataset }) => dataset.album === name)) return name;
+  }
+}
+
+/** Opens the form for new files. The user still says for whom they are. */
+function choose(files, folder) {
+  const isHidden = (file) => (file.webkitRelativePath || file.name).split("/").some((part) => part.startsWith("."));
+  const wanted = files.filter((file) => !isHidden(file));
+  if (wanted.every(isFilm)) return say(word("script.no_photos"), true);
+  if (!find("#add").open) find("#seal").reset();
+  find("#album").value = albumFor(wanted, folder);
+  offer(wanted.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
+}
+
+function offer(files, error) {
+  chosen = files;
+  const pictures = files.filter((file) => !isFilm(file));
+  const shown = pictures.slice(0, SHOWN).map((file) => {
+    const picture = make("img", { src: URL.createObjectURL(file), alt: "" });
+    picture.decode().catch(() => picture.remove()).finally(() => URL.revokeObjectURL(picture.src));
+    return picture;
+  });
+  find("#seal .chosen").replaceChildren(...shown);
+  nameButton();
+  openForm(find("#add"), word("script.add", { photos: photos(pictures.length) }), error);
+}
+
+const namesIn = (whom) => [...new Set(whom.toLowerCase().split(/[, ]/).filter(Boolean))];
+
+function nameButton() {
+  const isShared = namesIn(read(find("#seal")).whom).length > 0;
+  find("#seal button").textContent = word(isShared ? "script.share_button" : "script.keep_button");
+}
+
+/** Has the chosen files sealed, after those that were chosen before. None is taken twice. */
+function sealChosen() {
+  const [form, files] = [find("#seal"), chosen];
+  if (!files.length) return;
+  chosen = [];
+  const [settings, cover] = [read(form), find("#cover").files[0]];
+  find("#add").close();
+  form.classList.add("busy");
+  batches += 1;
+  sealing = sealing.then(async () => {
+    const result = await sealAll(files, settings, cover);
+    batches -= 1;
+    find("#toast progress").hidden = true;
+    report(result, settings);
+    await refresh();
+    form.classList.toggle("busy", isSealing());
+  });
+}
+
+async function sealOne(file, settings, cover) {
+  const { largest, tooLarge } = find("#seal").dataset;
+  const refuse = (message, status) => { throw Object.assign(new Error(message), { status }); };
+  if (isFilm(file)) refuse(word("script.no_photo"), BAD_FILE);
+  // The peer would stop reading, which looks as if it had ended.
+  if (cover?.size > Number(largest)) refuse(`${cover.name}: ${tooLarge}`);
+  if (file.size > Number(largest)) refuse(tooLarge, BAD_FILE);
+  // The same goes for a file that is gone, or cannot be read.
+  await file.slice(0, 1).arrayBuffer().catch(({ message }) => refuse(message, BAD_FILE));
+  const form = JSON.stringify({ ...settings, name: file.name, cover_bytes: cover?.size ?? 0 });
+  return change("photo", new Blob([form, "\n", cover ?? "", file]));
+}
+
+/** Seals files until all are done, or one fails for a reason that is not in the file. */
+async function sealAll(files, settings, cover) {
+  const result = { sealed: 0, before: 0, located: 0, leftOut: [], waiting: [...files], error: undefined };
+  const [progress, count] = [find("#toast progress"), files.filter((file) => !isFilm(file)).length];
+  const tell = () => {
+    const done = result.sealed + result.before;
+    say(word("script.sealing", { done: Math.min(done + 1, count), photos: photos(count) }), true);
+    Object.assign(progress, { hidden: false, max: files.length, value: done + result.leftOut.length });
+  };
+  const work = async () => {
+    while (result.waiting.length && !result.error) {
+      const file = result.waiting.shift();
+      tell();
+      try {
+        const done = await sealOne(file, settings, cover);
+        result[done.is_new ? "sealed" : "before"] += 1;
+        result.located += Number(done.has_location);
+      } catch ({ message, status }) {
+        if (status === BAD_FILE) result.leftOut.push(`${file.name}: ${message}`);
+        else [result.error, result.waiting] = [message, [file, ...result.waiting]];
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: AT_A_TIME }, work));
+  return result;
+}
+
+/** Says in one line what has become of a batch. What has not been tried is put back into the form. */
+function report({ sealed, before, located, leftOut, waiting, error }, settings) {
+  const whom = namesIn(settings.whom).join(", ");
+  const parts = [
+    sealed && word(whom ? "script.shared" : "script.kept", { photos: photos(sealed), whom }),
+    before && word(whom ? "script.before_shared" : "script.before", { count: photos(before) }),
+    leftOut.length && word("script.left_out", { count: leftOut.length }),
+    located && whom && word("script.located", { count: photos(located) }),
+  ];
+  say(parts.filter(Boolean).join(" "), Boolean(leftOut.length || (located && whom)));
+  find("#files").replaceChildren(...leftOut.map((textContent) => make("li", { textContent })));
+  find("#toast details").hidden = !leftOut.length;
+  if (error) offer([...waiting, ...chosen], error);
+}
+
+function startSealing() {
+  onClick("[data-choose]", (button) => find(`#${button.dataset.choose}`).click());
+  for (const input of all("#photos, #folder")) {
+    input.addEventListener("change", () => {
+      const files = [...input.files];
+      if (files.length) choose(files, files[0].webkitRelativePath.split("/")[0] || undefined);
+      input.value = "";
+    });
+  }
+  find("#seal").addEventListener("input", nameButton);
+  find("#add").addEventListener("close", ({ target }) => { if (!target.open) chosen = []; });
+  // The browser asks the user, who would lose the photos that wait.
+  addEventListener("beforeunload", (event) => { if (isSealing()) event.preventDefault(); });
+  // A picture of this page that is dragged by mistake is no new photo.
+  addEventListener("dragstart", (event) => { if (event.target.closest?.(".gallery, #picture")) event.preventDefault(); });
+  addEventListener("dragover", (event) => {
+    // Text can be dragged, too, into a field.
+    if (!event.dataTransfer.types.includes("Files")) return;
+    // Otherwise, the browser would show the photo in place of this page.
+    event.preventDefault();
+    find("#drop").hidden = false;
+  });
+  addEventListener("dragleave", (event) => { if (!event.relatedTarget) find("#drop").hidden = true; });
+  addEventListener("drop", async (event) => {
+    find("#drop").hidden = true;
+    const { files, items } = event.dataTransfer;
+    if (!files.length) return;
+    event.preventDefault();
+    const entries = [...items].map((item) => item.webkitGetAsEntry()).filter(Boolean);
+    if (!entries.some((entry) => entry.isDirectory)) return choose([...files]);
+    try {
+      choose((await Promise.all(entries.map(filesIn))).flat(), entries.length === 1 ? entries[0].name : undefined);
+    } catch ({ message }) {
+      say(word("script.unreadable", { reason: message }), true);
+    }
+  });
+}
