@@ -29,6 +29,6 @@ pub async fn delete_images(me: &LoggedIn, images: &[ImageId]) -> Result<usize, U
 /// # Errors
 /// If the credential is wrong, the cluster does not answer, or a file cannot be deleted.
 pub async fn delete_account(me: &LoggedIn, credential: &Credential) -> Result<usize, UserError> {
-    let library = Library::of(&me.home, &me.user)?;
+    let library = Library::location(&me.home, &me.user)?;
     me.close_account(credential, || library.delete_all()).await
 }

@@ -66,7 +66,17 @@ pub async fn find(me: &LoggedIn, named: &str, owner: Option<&UserName>) -> Resul
             let line = lines.into_iter().find(|line| line.image == image);
             Ok(Named { image, title: line.map(|line| line.title).unwrap_or_default() })
         }
-        None => with_title(lines, named, owner),
+        None => match with_title(lines.clone(), named, owner) {
+            // A photo can be named without its album.
+            Err(FindError::Unknown { .. }) => {
+                let without_album = |line: Listing| Listing {
+                    title: veil_user::split_title(&line.title).1.to_owned(),
+                    ..line
+                };
+                with_title(lines.into_iter().map(without_album).collect(), named, owner)
+            }
+            found => found,
+        },
     }
 }
 

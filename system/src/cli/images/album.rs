@@ -149,6 +149,7 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
         }
         AlbumCommand::Grant { of, viewer, views } => {
             let (me, album) = of.find(None).await?;
+            album.images().into_iter().for_each(|image| super::seal::tell_if_located(&me, image));
             let changes: Vec<_> =
                 album.photos.iter().map(|line| me.grant(line.image, &viewer, views)).collect();
             let text =

@@ -183,7 +183,7 @@ impl Sealing {
         let name = path.file_name().filter(|_| path.as_os_str() != STANDARD).unwrap_or_default();
         let title = self.options.title.clone().unwrap_or_else(|| photo.title(&name.to_string_lossy()));
         check_title(&title)?;
-        Ok(title)
+        Ok(self.options.album.as_ref().map_or_else(|| title.clone(), |album| album.fitting_title(&title)))
     }
 
     /// Reads a single photo, and prepares the file for the result.

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use veil_env::FileError;
-use veil_peer::{Audience, Library};
+use veil_peer::Library;
 use veil_types::ImageId;
 use veil_user::{LoggedIn, Reading, Sight, UserError};
 
@@ -39,13 +39,13 @@ pub async fn thumbnail_file(State(app): State<Arc<App>>, Path(image): Path<Strin
 async fn read_thumbnail(me: LoggedIn, image: String) -> Result<Option<(Vec<u8>, bool)>, Problem> {
     let image = image.parse::<ImageId>().map_err(Problem::bad)?;
     let library = Library::of(&me.home, &me.user)?;
-    if library.thumbnail(image).is_none()
+    if library.preview(image).is_none()
         && library.manifest_file(image).exists()
         && let Err(problem) = make_thumbnail(&me, &library, image).await
     {
         veil_env::debug!("image {image} has no thumbnail: {}", problem.sentence);
     }
-    let Some(path) = library.thumbnail(image) else { return Ok(None) };
+    let Some(path) = library.preview(image) else { return Ok(None) };
     Ok(Some((
         fs::read(&path).map_err(FileError::at(&path))?,
         library.fetched_thumbnails().find(image).is_none(),
@@ -61,7 +61,7 @@ async fn make_thumbnail(me: &LoggedIn, library: &Library, image: ImageId) -> Res
     {
         let original = std::mem::take(&mut viewed.original);
         viewed.settle()?;
-        library.make_thumbnail(image, &original, Audience::Owner)?;
+        library.make_preview(image, &original)?;
     }
     Ok(())
 }

@@ -73,6 +73,10 @@ pub async fn share(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> A
         .change(async move |me| {
             let grants =
                 all.iter().flat_map(|whom| images.iter().map(|image| me.grant(*image, whom, form.views)));
+            let done = match images.iter().filter(|image| me.has_location(**image)).count() {
+                0 => done,
+                count => format!("{done} {}", filled("script.located", &[("count", &photos(count))])),
+            };
             app.submit(&me, grants.collect(), done).await
         })
         .await
@@ -85,6 +89,8 @@ pub async fn revoke(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> 
     let whom = from.as_ref().map_or_else(|| text("gallery.everybody").to_owned(), ToString::to_string);
     app.clone()
         .change(async move |me| {
+            // A grant that waits in the queue has to be taken back, too.
+            app.submit(&me, Vec::new(), String::new()).await?;
             let changes = me.revocations(&form.images, from.as_ref()).await?;
             let key = if changes.is_empty() { "gallery.not_shared" } else { "gallery.revoked" };
             app.submit(&me, changes, filled(key, &[("photos", &photos(form.images.len())), ("whom", &whom)]))

@@ -11,12 +11,11 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use stego::Cover;
-use veil_crypto::seal::{MAX_ORIGINAL_BYTES, Original, without_metadata};
+use veil_crypto::seal::MAX_ORIGINAL_BYTES;
 use veil_directory::title_of;
 use veil_env::os_error::with_causes;
-use veil_peer::{Extras, NotStored, ThumbnailFor, store_sealed};
-use veil_user::{LoggedIn, Sealer, UserOrGroup};
-use veil_wire::client::NewImage;
+use veil_peer::{Batch, BatchError, Extras, ThumbnailFor};
+use veil_user::{LoggedIn, Photo, PhotoError, Sealer, UserOrGroup};
 
 use super::changes::{album_named, viewers};
 use crate::{
@@ -108,26 +107,20 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
     };
     let named = album_named(&form.album)?.map_or_else(|| title_of(name), |album| album.fitting_title(name));
     // The page goes on with the other photos.
-    let of_photo = |sentence| Problem { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, sentence };
-    Original::check(&photo).map_err(|error| of_photo(with_causes(&error)))?;
-    let original = if form.strip {
-        without_metadata(photo).map_err(|error| of_photo(with_causes(&error)))?
-    } else {
-        photo
+    let refuse = |error: PhotoError| Problem {
+        status: StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        sentence: with_causes(&error),
     };
-    let image = NewImage { owner: me.user.clone(), grants, group_grants, title: named.clone() };
-    let sealed = me.begin_seal(image, original.clone()).await?.seal(sealer).await?;
+    let photo = Photo::new(photo, form.strip).map_err(refuse)?;
     let thumbnail = if form.thumbnail { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
-    let extras = Extras { thumbnail, original: false };
-    for problem in store_sealed(&me, &sealed.answer, &named, &original, extras) {
-        match problem {
-            // The next attempt gets the same image.
-            NotStored::File(_) => return Err(Problem::broken(with_causes(&problem))),
-            NotStored::Thumbnail(_) | NotStored::Original(_) => veil_env::warn!("{}", with_causes(&problem)),
-        }
+    let batch = Batch::new(grants, group_grants, sealer, Extras { thumbnail, original: false });
+    let sealed = batch.seal(&me, &photo, &named).await.map_err(|error| match error {
+        BatchError::User(error) => error.into(),
+        error => Problem::broken(with_causes(&error)),
+    })?;
+    if let Some(reason) = &sealed.no_thumbnail {
+        veil_env::warn!("{reason}");
     }
-    sealed.settle()?;
-    Ok(
-        json!({ "said": filled("seal.sealed", &[("title", &title(&named))]), "is_new": true, "has_location": false }),
-    )
+    let said = filled("seal.sealed", &[("title", &title(&named))]);
+    Ok(json!({ "said": said, "is_new": sealed.is_new, "has_location": photo.has_location() }))
 }

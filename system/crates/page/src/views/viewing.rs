@@ -17,8 +17,8 @@ use veil_peer::{
     DownloadError, Downloads, Library,
     transfer::{FetchProgress, PartialError},
 };
-use veil_types::{ImageId, Media, UserName};
-use veil_user::{LoggedIn, Reading, Sight, UserError, Viewed};
+use veil_types::{ImageId, UserName};
+use veil_user::{LoggedIn, Reading, Sight, UserError, Viewed, for_browser};
 
 use crate::{
     app::App,
@@ -41,19 +41,22 @@ pub struct Opening {
     /// Whether the user was told that this costs nothing. Then no view is used.
     #[serde(default)]
     free: bool,
+    /// Whether the file is wanted as it was sealed, even if browsers cannot show it.
+    #[serde(default)]
+    original: bool,
 }
 
 /// Uses a view, unless the image was opened in this sitting. The answer has the address of the picture, or of the cover
 /// if no view is left.
 pub async fn open(State(app): State<Arc<App>>, Json(opening): Json<Opening>) -> Result<Json<Value>, Problem> {
-    let Opening { image, sitting, free } = opening;
+    let Opening { image, sitting, free, original } = opening;
     let (address, picture) = match sitting.as_ref().and_then(|sitting| app.pictures.again(image, sitting)) {
         Some(held) => held,
         None if free => return Ok(Json(json!({ "said": text("viewer.ended") }))),
         None => {
             app.pictures.forget(image);
             let news = app.news.clone();
-            let opened = app.work(move |me| open_one(me, image, news)).await?;
+            let opened = app.work(move |me| open_one(me, image, original, news)).await?;
             app.news.tell(PageEvent::Change);
             match opened {
                 Ok((picture, viewed)) => app.pictures.add(picture, sitting, Some(viewed)),
@@ -76,6 +79,7 @@ pub async fn open(State(app): State<Arc<App>>, Json(opening): Json<Opening>) -> 
 async fn open_one(
     me: LoggedIn,
     image: ImageId,
+    original: bool,
     news: News,
 ) -> Result<Result<(Picture, Viewed), String>, Problem> {
     let path = file(&me, image, &news).await?;
@@ -88,7 +92,10 @@ async fn open_one(
         veil_env::warn!("image {image} keeps its old permission block: {}", with_causes(&error));
     }
     let bytes = Bytes::from(std::mem::take(&mut viewed.original));
-    Ok(Ok((Picture { image, media: block.media, bytes, views_left: viewed.views_left }, viewed)))
+    // The view is used, so a photo that cannot be converted is offered for saving.
+    let shown = if original { None } else { for_browser(&bytes).ok() };
+    let (media, bytes) = shown.unwrap_or((block.media, bytes));
+    Ok(Ok((Picture { image, media, bytes, views_left: viewed.views_left }, viewed)))
 }
 
 /// Whether the viewer of a page is open.
@@ -106,13 +113,7 @@ pub async fn sitting(State(app): State<Arc<App>>, Json(told): Json<Sitting>) -> 
 /// Returns an opened picture, once.
 pub async fn picture(State(app): State<Arc<App>>, Path(address): Path<String>) -> Response {
     match app.pictures.take(&address) {
-        Ok(Some(Picture { media, bytes, .. })) => {
-            let media = match media {
-                Media::Png => "image/png",
-                Media::Jpeg => "image/jpeg",
-            };
-            ([(CONTENT_TYPE, media)], bytes).into_response()
-        }
+        Ok(Some(Picture { media, bytes, .. })) => ([(CONTENT_TYPE, media.mime())], bytes).into_response(),
         Ok(None) => StatusCode::NOT_FOUND.into_response(),
         Err(error) => Problem::from(error).into_response(),
     }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use clap::Args;
 use veil_peer::{Extras, ThumbnailFor};
 use veil_types::{GroupName, UserName};
+use veil_user::AlbumName;
 
 use super::{is_batch, parse_grant, parse_group_grant};
 use crate::cli::{args::file::ensure_read_once, terminal::output::ForceArgs};
@@ -23,6 +24,9 @@ pub(crate) struct SealOptions {
     /// photo's file name; '' sets no title.
     #[arg(long, value_name = "TEXT")]
     pub(super) title: Option<String>,
+    /// Put the photos into an album of this name, which viewers see: at most 40 characters. See `veil album`.
+    #[arg(long, value_name = "NAME")]
+    pub(super) album: Option<AlbumName>,
     /// Where to write the sealed file of a single photo; - for standard output. For several photos, an existing folder.
     /// The default is NAME.sealed.png beside the
     /// photo.

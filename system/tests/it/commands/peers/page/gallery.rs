@@ -107,8 +107,20 @@ async fn neither_a_reload_nor_a_step_back_uses_a_view_and_a_preview_goes_with_it
     let scene = Scene::new();
     let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
     for (name, grant) in [("a", "ben=1"), ("b", "ben=3"), ("c", "ben=3")] {
-        let (title, sealed) = (format!("Trip › {name}"), format!("{name}.png"));
-        scene.done(["seal", "photo.png", "--title", &title, "--for", grant, "--thumbnail", "-o", &sealed]);
+        let sealed = format!("{name}.png");
+        scene.done([
+            "seal",
+            "photo.png",
+            "--album",
+            "Trip",
+            "--title",
+            name,
+            "--for",
+            grant,
+            "--thumbnail",
+            "-o",
+            &sealed,
+        ]);
         ben.wait_for("arrived");
     }
     let bens = driver.browser(&[]).await;

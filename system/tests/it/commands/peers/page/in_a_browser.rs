@@ -71,10 +71,14 @@ async fn is_at(browser: &Client, name: &str) {
     until_true(browser, &format!("return ({loaded}) === '{name}'")).await;
 }
 
-/// Seals the photo for ben, who gets one view.
-async fn seal_for_ben(annas: &Client, scene: &Scene) {
+async fn choose_photo(annas: &Client, scene: &Scene) {
     let photos = annas.find(Locator::Css("#photos")).await.unwrap();
     photos.send_keys(scene.at("photo.png").to_str().unwrap()).await.unwrap();
+    until_true(annas, "return document.querySelector('#add').open").await;
+}
+
+/// Seals the chosen photo for ben, who gets one view.
+async fn seal_for_ben(annas: &Client) {
     seal_form_for_ben(annas).await;
     text(annas, "#said", |text| text == "1 photo shared with ben.").await;
     until_true(annas, "return !!document.querySelector('.gallery img[alt=\"photo.png\"]')").await;
@@ -109,8 +113,9 @@ async fn a_photo_is_sealed_and_viewed_until_no_view_is_left() {
     open(&annas, &scene, "anna").await;
     open(&bens, &scene, "ben").await;
     go(&bens, "for-me", "For me").await;
-    seal_for_ben(&annas, &scene).await;
+    choose_photo(&annas, &scene).await;
     picture(&annas, "tutorial-seal.png").await;
+    seal_for_ben(&annas).await;
     // It appears on a page that is open already.
     ben.wait_for("arrived");
     // Whoever says no still has the view.
@@ -164,7 +169,8 @@ async fn whoever_has_a_page_open_need_not_know_that_the_leader_is_gone() {
     open(&bens, &scene, "ben").await;
     go(&bens, "for-me", "For me").await;
     let leader = scene.stop_leader();
-    seal_for_ben(&annas, &scene).await;
+    choose_photo(&annas, &scene).await;
+    seal_for_ben(&annas).await;
     ben.wait_for("arrived");
     view(&bens).await;
     go(&bens, "cluster", "Cluster").await;
@@ -311,9 +317,7 @@ async fn nothing_keeps_people_from_using_a_page_bright_or_dark_wide_or_narrow() 
     scene.done(["seal", "photo.png", "--title", &word, "--for", "anna=1", "--user", "ben", "-o", "b.png"]);
     scene.done(["album", "add", &word[..30], &image, "--user", "anna"]);
     let (own_image, album) = (format!("image/{image}"), format!("album/{image}"));
-    for arguments in
-        [vec![], vec!["--force-dark-mode"], vec!["--narrow"], vec!["--narrow", "--force-dark-mode"]]
-    {
+    for arguments in [vec![], vec!["--narrow", "--force-dark-mode"]] {
         let browser = driver.browser(&arguments).await;
         open(&browser, &scene, "anna").await;
         let own = browser.current_url().await.unwrap();

@@ -86,11 +86,10 @@ async fn every_view_fits_its_window() {
     add_album(&browsers[0].0, "A week in the Alps", (0, 12, 1200), "ben").await;
     (0..12).for_each(|_| drop(ben.wait_for("arrived")));
     for number in [1000, 1000, 1001, 1004] {
-        let title = format!("A week in the Alps › IMG_{number}.jpg");
+        let title = format!("IMG_{number}.jpg");
         scene.done(["view", &title, "--user", "ben", "-o", "opened.jpg", "--force"]);
     }
-    let ask =
-        ["request", "anna", "A week in the Alps › IMG_1000.jpg", "--views", "2", "--note", "For the wall"];
+    let ask = ["request", "anna", "IMG_1000.jpg", "--views", "2", "--note", "For the wall"];
     scene.done(ask.into_iter().chain(["--user", "ben"]));
     for (browser, window) in browsers {
         browser.refresh().await.unwrap();
