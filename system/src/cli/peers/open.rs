@@ -111,7 +111,7 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
 async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, UserArgs)> {
     let cluster = &who.cluster;
     let joining =
-        Joining::prepare(&form.invitation, None, cluster.home.clone(), cluster.timeout, cluster.json)?;
+        Joining::prepare(&form.invitation, None, false, cluster.home.clone(), cluster.timeout, cluster.json)?;
     let user = joining.paired_user().cloned().map_or_else(|| form.name.parse(), Ok)?;
     joining.enter(&user, None).await?;
     joining.remember()?;

@@ -62,7 +62,10 @@ impl Metric {
         fixed
             .into_iter()
             .chain(
-                OperationKind::KNOWN.into_iter().filter(|kind| *kind != OperationKind::Album).map(Self::Median),
+                OperationKind::KNOWN
+                    .into_iter()
+                    .filter(|kind| *kind != OperationKind::Album)
+                    .map(Self::Median),
             )
             .chain(outages.into_iter().flat_map(|kind| [Self::Outage(kind.clone()), Self::LongOutage(kind)]))
             .collect()
