@@ -129,7 +129,6 @@ async fn replaced_for_a_waiting_user(size: u64, round_trip: Duration, idle: Dura
     assert_eq!(scene.anna.leader().await.unwrap().0, scene.term, "elected without a fault");
     scene.cluster.wires.cut_off(scene.leader);
     let waited = scene.wait_of_a_user().await;
-    println!("{size} nodes, {round_trip:?} apart, idle for {idle:?}: {waited:?}");
     assert!(waited <= 6 * round_trip + ms(40) + SYNCS, "{round_trip:?}, idle for {idle:?}: {waited:?}");
 }
 
@@ -200,6 +199,28 @@ async fn complaints_depose_no_leader_that_answers_and_a_stranger_does_not_shorte
     assert!(scene.survives_complaints(Some(stranger), ms(120)).await);
     assert!(Scene::calm().await.survives_complaints(None, ms(20)).await);
     assert!(!Scene::calm().await.survives_complaints(None, ms(120)).await, "an operator is believed to wait");
+}
+
+#[test_support::simulated]
+async fn followers_whose_turns_overlap_need_one_term() {
+    for later in [22, 25] {
+        let scene = Scene::calm().await;
+        scene.cluster.wires.cut_off(scene.leader);
+        let followers: Vec<u64> = scene.followers().collect();
+        // The second in turn learns of the user first.
+        for id in followers.into_iter().rev() {
+            let address = member(id).client;
+            let follower: Connection<Asked, Answer> =
+                Connection::open(&scene.cluster.network, &address, Link::Client, TIMEOUT).await.unwrap();
+            assert_eq!(
+                follower.call(&Asked::unauthenticated(Request::Overdue)).await.unwrap(),
+                Ok(Reply::Done)
+            );
+            sleep(ms(later)).await;
+        }
+        sleep(ms(500)).await;
+        assert_eq!(scene.anna.leader().await.unwrap().0, scene.term + 1, "{later} ms later");
+    }
 }
 
 #[test_support::simulated]
