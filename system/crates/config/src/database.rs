@@ -131,7 +131,7 @@ mod tests {
         std::fs::write(&file, "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----").unwrap();
         let own = format!("verify_identity=false&ssl_ca={}", file.path().display());
         let with = |parameters: &str| servers(&format!("mysql://veil@a.invalid,b.invalid/2026?{parameters}"));
-        for (parameters, authorities) in [("require_ssl=true", 0), (&own, 1)] {
+        for (parameters, authorities) in [("require_ssl=true", 0), (own.as_str(), 1)] {
             let (all, name) = with(parameters).unwrap();
             let tls = all[1].ssl_opts().unwrap();
             assert_eq!(

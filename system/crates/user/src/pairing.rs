@@ -103,7 +103,9 @@ impl FromStr for PairingCode {
         let malformed = |reason: &dyn fmt::Display| BadInvitation::Malformed(reason.to_string());
         let (user, rest) = text.split_once('@').ok_or(BadInvitation::Other)?;
         let mut invitation: Invitation = rest.parse()?;
-        let user = user.trim().to_ascii_lowercase().parse().map_err(|error| malformed(&error))?;
+        // As around an invitation, there may be quotes.
+        let user = user.trim_start_matches(|c: char| !c.is_alphanumeric());
+        let user = UserName::typed(user).map_err(|error| malformed(&error))?;
         let secret = invitation.token.take().ok_or_else(|| malformed(&"it is no pairing code"))?;
         Ok(Self { user, invitation, secret })
     }

@@ -13,6 +13,7 @@ use anyhow::Context;
 use clap::Args;
 use futures_util::future::join_all;
 use serde_json::json;
+use tokio::time::{sleep, timeout};
 use toml::Table;
 use veil_client::Client;
 use veil_config::NodeConfig;
@@ -172,7 +173,25 @@ async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: Backup) -
         nodes.push(Node::start(config, environment).await?);
     }
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
-    let loaded = load_directory(&client, directory, false, TIMEOUT).await;
+    let loaded = async {
+        load_directory(&client, directory, false, TIMEOUT).await?;
+        timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
+    };
+    let loaded = loaded.await;
     join_all(nodes.into_iter().map(Node::stop)).await;
-    Ok(loaded.map(drop)?)
+    loaded
+}
+
+/// Waits until every node has what any of them has applied, and not only a majority.
+async fn catch_up(client: &Client) -> anyhow::Result<()> {
+    let mut last = 0;
+    for address in client.nodes() {
+        last = last.max(client.node(address).status(TIMEOUT).await?.applied);
+    }
+    for address in client.nodes() {
+        while client.node(address).status(TIMEOUT).await?.applied < last {
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+    Ok(())
 }

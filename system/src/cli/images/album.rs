@@ -111,9 +111,12 @@ impl Named {
     async fn find(&self, owner: Option<&UserName>) -> anyhow::Result<(LoggedIn, Album)> {
         let me = self.who.logged_in().await?;
         let (owner, name) = (owner.unwrap_or(&me.user), self.album.as_str());
-        let found = me.albums().await?.into_iter().find(|album| album.owner == *owner && album.name == name);
-        let album =
-            found.with_context(|| format!("{owner} has no album {name:?} for you: see `veil album list`"))?;
+        let theirs = me.albums().await?.into_iter().filter(|album| album.owner == *owner).collect();
+        let mut found = veil_types::text::best_matches(name, theirs, |album: &Album| &album.name);
+        anyhow::ensure!(found.len() <= 1, "{name:?} may mean several albums: see `veil album list`");
+        let album = found
+            .pop()
+            .with_context(|| format!("{owner} has no album {name:?} for you: see `veil album list`"))?;
         Ok((me, album))
     }
 

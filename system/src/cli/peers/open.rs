@@ -112,7 +112,7 @@ async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, User
     let cluster = &who.cluster;
     let joining =
         Joining::prepare(&form.invitation, None, false, cluster.home.clone(), cluster.timeout, cluster.json)?;
-    let user = joining.paired_user().cloned().map_or_else(|| form.name.parse(), Ok)?;
+    let user = joining.paired_user().cloned().map_or_else(|| veil_types::UserName::typed(&form.name), Ok)?;
     joining.enter(&user, None).await?;
     joining.remember()?;
     let who = UserArgs { user: Some(user), cluster: joining.cluster };

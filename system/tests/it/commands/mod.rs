@@ -7,6 +7,7 @@ mod deprecated;
 mod examples;
 mod joining;
 mod names;
+mod open_files;
 mod outputs;
 mod peers;
 mod photos;

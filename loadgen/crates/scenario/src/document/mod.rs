@@ -42,6 +42,10 @@ impl<'a> Source<'a> {
             let at = e.span().map_or(0, |span| span.start);
             // The parser's message has several lines. Join them.
             let wrong = e.message().split_whitespace().collect::<Vec<_>>().join(" ");
+            let line = self.text.get(..at).unwrap_or_default().matches('\n').count();
+            if self.text.lines().nth(line).is_some_and(|line| line.starts_with("```")) {
+                return self.invalid(at, "syntax", "this is a code block of Markdown", "no lines with ```");
+            }
             if let Some(instead) = spelling::instead(self.text, at) {
                 return self.invalid(at, "syntax", "this value is not TOML", instead);
             }

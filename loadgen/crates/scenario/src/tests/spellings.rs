@@ -44,6 +44,7 @@ fn a_refusal_has_the_spelling_that_works() {
         ("0.05", "5%", "0.05 instead of 5%"),
         ("\"10s\"", "10s", "\"10s\""),
         ("1MB/s", "8Mb/s", "8Mbit/s or 8MB/s"),
+        ("version", "```toml\nversion", "no lines with ```"),
         ("clients", "CLIENTS", "perhaps clients was meant"),
     ] {
         let refused = Scenario::parse(&CLEAN.replace(clean, typed), "a.toml").unwrap_err().to_string();
