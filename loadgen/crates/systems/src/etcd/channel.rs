@@ -126,11 +126,6 @@ mod tests {
         assert_eq!(said("14", late), Err(AttemptError::Unknown(late.to_owned())));
         assert!(matches!(status(&HeaderMap::new()), Err(AttemptError::Unknown(_))));
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
 
     #[test]
     fn a_lack_of_space_leaves_the_outcome_open() {
