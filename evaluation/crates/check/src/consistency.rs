@@ -29,7 +29,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
             ));
         }
     };
-    let result = match (validity, blind_spot(recorded, workload)) {
+    let result = match (validity, blind_spot(recorded)) {
         (Validity::Invalid, _) => CheckResult::Fail {
             violations: counts.values().sum(),
             examples: anomalies.iter().map(Anomaly::to_string).collect(),
@@ -51,17 +51,14 @@ fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, 
 }
 
 /// What a valid history does not show, if anything.
-fn blind_spot(recorded: &StandardHistory, workload: &Workload) -> Option<String> {
+fn blind_spot(recorded: &StandardHistory) -> Option<String> {
     let idle = recorded.functions.iter().find(|(_, [_, done])| *done == 0);
     let idle = idle.map(|(f, [sent, _])| format!("none of {sent} operations `{f}` took effect"));
-    let unread = match &recorded.final_reads {
-        _ if !workload.model.has_final_read() => None,
-        Some(nodes) if !nodes.is_empty() => {
-            let silent: Vec<_> =
-                nodes.iter().filter(|(_, answered)| !**answered).map(|(node, _)| node.as_str()).collect();
-            (!silent.is_empty()).then(|| format!("{} did not answer the final read", silent.join(", ")))
+    let unread = match &recorded.unread {
+        Some(unread) => {
+            unread.iter().next().map(|(node, why)| format!("{node} did not answer the final read: {why}"))
         }
-        _ => Some("there was no final read".to_owned()),
+        None => Some("there was no final read".to_owned()),
     };
     unread.or(idle)
 }

@@ -86,8 +86,8 @@ pub struct StandardHistory {
     pub history: History,
     /// How many operations of each function were sent, and how many took effect.
     pub functions: BTreeMap<String, [u64; 2]>,
-    /// The nodes of the final reads, and whether each has answered; `None` if there were none.
-    pub final_reads: Option<BTreeMap<String, bool>>,
+    /// The nodes at which a final read has failed, each with an error; `None` if there were no final reads.
+    pub unread: Option<BTreeMap<String, String>>,
     /// Why events are missing.
     pub flaw: Option<String>,
     pub(crate) processes: u64,
@@ -112,14 +112,28 @@ impl StandardHistory {
 
     /// Appends the final reads in this file.
     pub(crate) fn read_final(&mut self, path: &Path) -> Result<(), RecordError> {
-        let (mut events, mut nodes) = (Events::after(self.processes), BTreeMap::new());
+        let (mut events, mut unread) = (Events::after(self.processes), None::<BTreeMap<_, _>>);
         for record in HistoryReader::open(path)? {
-            let event = events.of(record?);
-            nodes
-                .extend(event.as_ref().and_then(|event| Some((event.node.clone()?, event.kind == Type::Ok))));
-            self.extend(event);
+            let record = record?;
+            let error = match &record {
+                HistoryRecord::Complete { outcome: Outcome::Failed(why) | Outcome::Unknown(why), .. } => {
+                    Some(why.clone())
+                }
+                HistoryRecord::Complete { outcome: Outcome::Ok(Reply::Refused), .. } => {
+                    Some("it was declined".to_owned())
+                }
+                _ => None,
+            };
+            let event = events.of(record);
+            unread
+                .get_or_insert_default()
+                .extend(event.as_ref().and_then(|event| event.node.clone()).zip(error));
+            // They say nothing about whether the load has taken effect.
+            if let (Some(event), None) = (event, &self.flaw) {
+                self.flaw = self.history.push(event).err().map(|error| error.to_string());
+            }
         }
-        self.final_reads = Some(nodes);
+        self.unread = unread;
         Ok(())
     }
 }

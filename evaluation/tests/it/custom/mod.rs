@@ -197,6 +197,24 @@ fn an_element_that_one_node_lacks_is_lost_and_drawn() {
 }
 
 #[test]
+fn keys_that_are_no_longer_in_use_are_read_at_the_end() {
+    // It starts empty each time, and the load has moved on to other keys by then.
+    let forgetful = STORE.replace(
+        "command = [\n",
+        "command = [\n\"sh\", \"-c\", 'rm -f ../data/journal; exec \"$@\"', \"-\",",
+    );
+    let Some(project) = Project::with(&forgetful) else { return };
+    for model in ["cas-register", "key-value", "list-append"] {
+        let workload = format!("workload={{ name = '{model}', keys = 1, operations_per_key = 5 }}");
+        let options =
+            ["--set", &workload, "--set", "cluster.nodes=1", "--duration", "4s", "--fault", "kill:n1@2s+1s"];
+        project.run(&options).shows(1, &format!("{model}: "));
+    }
+    let (code, said) = project.output(&["run", "scenario.toml", "--set", "pass.history=[]"]);
+    assert!(code == 2 && said.contains("lacks \"consistency\""), "{said}");
+}
+
+#[test]
 fn a_client_that_hangs_or_dies_is_replaced_and_one_that_chats_is_quoted() {
     let Some(project) = Project::with(STORE) else { return };
     let run = |defect: &str| {

@@ -11,6 +11,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
 
+/// The environment variable from which `server --config -` reads its [`Launch`]. Other users can see arguments.
+pub const VARIABLE: &str = "LOADGEN_LAUNCH";
+
 /// What `server --config` starts. It ends, with all descendants, on SIGTERM, with its parent, or when a command fails.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Launch {
@@ -40,7 +43,7 @@ impl Launch {
     pub fn spawn(&self, program: &Path, [stdin, stdout, stderr]: [Stdio; 3]) -> io::Result<Supervisor> {
         let launch = Self { parent: std::process::id(), is_attached: true, ..self.clone() };
         let mut command = Command::new(program);
-        command.args(["server", "--config"]).arg(serde_json::to_string(&launch)?);
+        command.args(["server", "--config", "-"]).env(VARIABLE, serde_json::to_string(&launch)?);
         // A Ctrl-C at the terminal is for the run.
         command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
         command.spawn().map(Supervisor)

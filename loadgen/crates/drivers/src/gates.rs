@@ -237,7 +237,8 @@ impl Ways {
             let is_it = |socket: &procfs::Socket| socket.local == address && socket.remote.port() == gate;
             let inode = || procfs::sockets(std::process::id().into()).find(is_it).map(|socket| socket.inode);
             let open = inode().filter(|inode| *inode != 0)?;
-            let has_it = |root: Pid| procfs::descendants(root).iter().any(|process| process.has_socket(open));
+            let has_it =
+                |root: Pid| procfs::descendants(root).iter().any(|process| process.sockets().contains(&open));
             let node = supervisors.into_iter().find(|(_, root)| has_it(*root)).map(|(node, _)| node);
             // A node may have closed it meanwhile.
             node.or_else(|| (inode() == Some(open)).then_some(OUTSIDE))

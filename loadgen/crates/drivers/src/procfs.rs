@@ -40,12 +40,20 @@ impl Process {
         })
     }
 
-    /// Whether it has the socket with this inode.
-    pub(crate) fn has_socket(&self, inode: u64) -> bool {
-        let (socket, files) =
-            (format!("socket:[{inode}]"), format!("/proc/{}/fd", self.pid.as_raw_nonzero()));
-        let mut files = fs::read_dir(files).into_iter().flatten().flatten();
-        files.any(|file| fs::read_link(file.path()).is_ok_and(|target| target.as_os_str() == socket.as_str()))
+    /// The inodes of its sockets.
+    pub(crate) fn sockets(&self) -> Vec<u64> {
+        let files =
+            fs::read_dir(format!("/proc/{}/fd", self.pid.as_raw_nonzero())).into_iter().flatten().flatten();
+        let inode = |file: fs::DirEntry| {
+            fs::read_link(file.path())
+                .ok()?
+                .to_str()?
+                .strip_prefix("socket:[")?
+                .strip_suffix(']')?
+                .parse()
+                .ok()
+        };
+        files.filter_map(inode).collect()
     }
 
     /// Its resident memory, in which a shared page counts in part.

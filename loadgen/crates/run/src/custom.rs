@@ -1,4 +1,6 @@
-//! A system that the scenario describes: starts its nodes, sets it up, and reads it after the load.
+//! A system that the scenario describes: starts its nodes, sets it up, and asks it.
+
+mod final_reads;
 
 use std::{
     fs,
@@ -8,15 +10,12 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::{LocalBoxFuture, join_all};
+use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, Driver, DriverError, LinkNeeds, NodeStates, error::at_path, spec::Place};
 use loadgen_docker::services::{Origin, ServiceOptions, Services};
 use loadgen_drivers::{CommandOptions, ServerProcesses};
-use loadgen_record::{Call, HistoryRecord, HistoryWriter, Readback, RecordError, file};
-use loadgen_scenario::{
-    OperationKind,
-    custom::{Answer, Custom, Model, Route, Source},
-};
+use loadgen_record::Readback;
+use loadgen_scenario::custom::{Answer, Custom, Model, Route, Source};
 use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
 use loadgen_workload::standard;
 use parking_lot::Mutex;
@@ -169,7 +168,7 @@ impl CustomSystem {
             let all: Vec<_> = (0..self.client.nodes()).collect();
             self.until(&all, &Op::plain("status"), witness, has_leader).await?;
         }
-        let Some(read) = standard::first_read(workload.model) else { return Ok(()) };
+        let Some(read) = standard::read(workload.model, 0) else { return Ok(()) };
         for node in self.asked() {
             // The accounts may still be on their way to this node.
             let is_there =
@@ -250,58 +249,6 @@ impl CustomSystem {
         };
         format!("{} at n{}: {what}", op.f, node + 1)
     }
-
-    /// Reads the nodes until all give the same answer or the time is up, and records the last answers.
-    async fn read_finally(&self, read: &Op, start: Instant) -> Result<(), DriverError> {
-        // Connections from before the faults may lead to a node that has been deposed.
-        let client = CustomClient::new(&self.custom, self.client.nodes() as u32, &self.options)
-            .map_err(DriverError::new)?;
-        let (deadline, now_ns) = (Instant::now() + SETTLE_TIMEOUT, || start.elapsed().as_nanos() as i64);
-        let (sent_ns, answers) = loop {
-            let sent_ns = now_ns();
-            let answers = join_all(
-                self.asked()
-                    .into_iter()
-                    .map(async |node| (node, client.ask(node, read, Instant::now() + TIMEOUT).await)),
-            )
-            .await;
-            let content = |answered: &Answered| {
-                let mut value = answered.value.clone();
-                value.as_array_mut().into_iter().for_each(|set| set.sort_by_key(Value::as_i64));
-                (answered.answer == Answer::Ok).then_some(value)
-            };
-            let contents: Vec<_> = answers.iter().map(|(_, answered)| content(answered)).collect();
-            let is_settled = contents.iter().all(|one| one.is_some() && *one == contents[0]);
-            client.defect().borrow().clone().map_or(Ok(()), |defect| Err(DriverError::new(defect)))?;
-            if is_settled || Instant::now() >= deadline {
-                break (sent_ns, answers);
-            }
-            sleep(PAUSE).await;
-        };
-        self.record(read, (sent_ns, now_ns()), answers).map_err(DriverError::new)
-    }
-
-    fn record(
-        &self,
-        read: &Op,
-        (sent_ns, done_ns): (i64, i64),
-        answers: Vec<(usize, Answered)>,
-    ) -> Result<(), RecordError> {
-        let mut history = HistoryWriter::create(&self.folder.join(file::FINAL_READS))?;
-        for (node, _) in &answers {
-            let (op, node, value) = (*node as u64, format!("n{}", node + 1), read.value.to_string());
-            let call = Call::Standard { node, kind: OperationKind::Read, key: read.key, value };
-            history.append(&HistoryRecord::Invoke { op, due_ns: sent_ns, at_ns: sent_ns, call })?;
-        }
-        for (node, answered) in answers {
-            history.append(&HistoryRecord::Complete {
-                op: node as u64,
-                at_ns: done_ns,
-                outcome: answered.outcome(read),
-            })?;
-        }
-        history.finish().map(drop)
-    }
 }
 
 fn last_lines(log: &Path) -> String {
@@ -329,12 +276,8 @@ impl SystemUnderTest for CustomSystem {
 
     fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {
         Box::pin(async move {
-            let model = self.custom.workload.model;
-            if let (Some(read), Some(start)) =
-                (standard::first_read(model).filter(|_| model.has_final_read()), self.start.get())
-            {
-                let recorded = self.read_finally(&read, *start).await;
-                *self.unrecorded.lock() = recorded.err();
+            if let Some(start) = self.start.get() {
+                *self.unrecorded.lock() = self.read_finally(*start).await.err();
             }
             Readback { nodes: Vec::new(), silent: Vec::new() }
         })

@@ -332,6 +332,12 @@ fn pass(section: &Section, faults: Option<usize>, cluster: &Cluster) -> Result<P
                 }
                 history.push(check);
             }
+            if cluster.custom.is_some() && !usual.iter().all(|check| history.contains(check)) {
+                return Err(item.invalid(
+                    "lacks \"consistency\"",
+                    "that check; or workload.name = \"load\", which checks nothing",
+                ));
+            }
         }
     }
     let mut limits = Vec::new();

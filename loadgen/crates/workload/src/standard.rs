@@ -60,13 +60,25 @@ pub fn setup(workload: &Workload) -> Op {
     Op { value: json!(value), ..Op::plain("setup") }
 }
 
-/// The operation that reads the first object; `None` if the workload checks nothing.
-pub fn first_read(model: Model) -> Option<Op> {
-    let value = if model == Model::ListAppend { json!([["r", 0, null]]) } else { Value::Null };
-    Some(Op { f: model.reading()?.name(), key: has_keys(model).then_some(0), value })
+/// The operation that reads this key, or the only object; `None` if the workload checks nothing.
+pub fn read(model: Model, key: u32) -> Option<Op> {
+    let value = if model == Model::ListAppend { json!([["r", key, null]]) } else { Value::Null };
+    Some(Op { f: model.reading()?.name(), key: has_keys(model).then_some(key), value })
 }
 
-/// Whether that is what [`first_read`] returns before the load.
+/// The keys that an operation with this key and this argument, in JSON, may change.
+pub fn written_keys(kind: OperationKind, key: Option<u32>, value: &str) -> Vec<u32> {
+    match kind {
+        OperationKind::Read | OperationKind::Get => Vec::new(),
+        OperationKind::Txn => {
+            let steps: Vec<(&str, u32, Value)> = serde_json::from_str(value).unwrap_or_default();
+            steps.into_iter().filter(|(f, ..)| *f == "append").map(|(_, key, _)| key).collect()
+        }
+        _ => key.into_iter().collect(),
+    }
+}
+
+/// Whether that is what [`read`] returns before the load.
 pub fn is_initial(workload: &Workload, read: &Value) -> bool {
     let is_empty = |list: &Value| list.is_null() || *list == json!([]);
     match workload.model {

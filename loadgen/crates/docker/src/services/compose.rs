@@ -7,7 +7,10 @@ use std::{
     path::Path,
 };
 
-use bollard::{models::NetworkConnectRequest, query_parameters::ListContainersOptionsBuilder};
+use bollard::{
+    models::{ContainerUpdateBody, NetworkConnectRequest, RestartPolicy, RestartPolicyNameEnum},
+    query_parameters::ListContainersOptionsBuilder,
+};
 use loadgen_cluster::{DriverError, error::at_path, launch::Launch, spec::NodeSpec};
 
 use super::Services;
@@ -84,6 +87,12 @@ impl Services {
         // Not before the start: Compose takes a container out of networks that the file does not name.
         for place in &self.places {
             let (node, IpAddr::V4(address)) = (self.node(place.id)?, place.direct) else { continue };
+            // A restart by the engine would hide that a node has ended.
+            let never = RestartPolicy { name: Some(RestartPolicyNameEnum::NO), ..RestartPolicy::default() };
+            let change =
+                ContainerUpdateBody { restart_policy: Some(never), ..ContainerUpdateBody::default() };
+            let changed = engine.docker.update_container(&node.name, change).await;
+            changed.map_err(failed(format!("turn off the restarts of {}", node.name)))?;
             let endpoint_config =
                 at(&project, address).endpoints_config.and_then(|mut all| all.remove(&project));
             let request = NetworkConnectRequest { container: node.name.clone(), endpoint_config };

@@ -2,6 +2,7 @@
 //! that need disks that the driver controls, or replace nodes.
 
 use std::{
+    collections::HashSet,
     fmt, fs, io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     os::unix::fs::{PermissionsExt as _, chown},
@@ -222,15 +223,22 @@ fn hand_over(path: &Path, user: Option<(u32, u32)>) -> Result<(), DriverError> {
     user.map_or(Ok(()), |(uid, gid)| chown(path, Some(uid), Some(gid)).map_err(at_path(path)))
 }
 
-/// An address of `to` to which a descendant of this process is connected without a gate.
-fn direct_connection(from: Pid, to: &Place) -> Option<SocketAddr> {
-    let is_direct = |address: SocketAddr| {
+/// The far end of a connection without a gate from a descendant of `from` to the node `to`, whose supervisor is `callee`.
+fn direct_connection(from: Pid, to: &Place, callee: Option<Pid>) -> Option<SocketAddr> {
+    let sockets: Vec<_> = procfs::sockets(std::process::id().into()).collect();
+    let held_by = |root: Pid| {
+        let inodes: HashSet<_> =
+            procfs::descendants(root).iter().flat_map(procfs::Process::sockets).collect();
+        sockets.iter().filter(move |socket| inodes.contains(&socket.inode))
+    };
+    // Nodes may also talk on ports that the scenario does not name.
+    let far_ends: HashSet<_> =
+        callee.into_iter().flat_map(held_by).map(|socket| (socket.remote, socket.local)).collect();
+    let is_named = |address: SocketAddr| {
         address.ip() == to.direct && to.ports.iter().any(|(_, port)| *port == address.port())
     };
-    let processes = procfs::descendants(from);
-    let mut sockets = procfs::sockets(std::process::id().into()).filter(|socket| is_direct(socket.remote));
-    sockets
-        .find(|socket| processes.iter().any(|process| process.has_socket(socket.inode)))
+    held_by(from)
+        .find(|socket| is_named(socket.remote) || far_ends.contains(&(socket.local, socket.remote)))
         .map(|socket| socket.remote)
 }
 
@@ -314,12 +322,12 @@ impl LinkControl for ServerProcesses {
     fn comes_through(&self, from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>> {
         Box::pin(async move {
             let gates = self.gates.as_ref().ok_or(LocalError::NotProxied { from, to })?;
-            let ((process, _, caller), (_, _, callee)) = (self.node(from)?, self.node(to)?);
+            let ((process, _, caller), (other, _, callee)) = (self.node(from)?, self.node(to)?);
             if let Some(greeting) = self.greeting {
                 return Ok(gates.greet(caller, callee, greeting).await);
             }
-            let (pid, callee) = (process.pid().await, callee.clone());
-            let direct = spawn_blocking(move || direct_connection(pid?, &callee)).await.ok().flatten();
+            let (pid, other, callee) = (process.pid().await, other.pid().await, callee.clone());
+            let direct = spawn_blocking(move || direct_connection(pid?, &callee, other)).await.ok().flatten();
             gates.echo(from, to, direct).await
         })
     }

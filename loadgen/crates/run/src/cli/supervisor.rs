@@ -11,7 +11,10 @@ use std::{
 };
 
 use anyhow::Context as _;
-use loadgen_cluster::{Program, launch::Launch};
+use loadgen_cluster::{
+    Program,
+    launch::{self, Launch},
+};
 use loadgen_console as console;
 use loadgen_drivers::procfs::descendants;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, wait};
@@ -20,7 +23,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The signals that ask a program to end. One that obeys has not failed.
 const REQUESTS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
 
-/// Runs a [`Launch`], which is in this file or is the argument itself.
+/// Runs a [`Launch`], which is in this file; with `-`, in the environment.
 pub(super) fn main(config: &Path) -> ExitCode {
     let done = read(config).and_then(|launch| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
@@ -42,9 +45,9 @@ pub(super) fn main(config: &Path) -> ExitCode {
 }
 
 fn read(config: &Path) -> anyhow::Result<Launch> {
-    let text = match config.to_str().filter(|text| text.starts_with('{')) {
-        Some(text) => text.to_owned(),
-        None => fs::read_to_string(config).with_context(|| config.display().to_string())?,
+    let text = match config.to_str() {
+        Some("-") => std::env::var(launch::VARIABLE).context(launch::VARIABLE)?,
+        _ => fs::read_to_string(config).with_context(|| config.display().to_string())?,
     };
     if let Ok(Program { parent, program, mut arguments }) = serde_json::from_str(&text) {
         arguments.insert(0, program.to_string_lossy().into_owned());
@@ -98,7 +101,7 @@ fn spawn(launch: &Launch, program: &str, arguments: &[String]) -> io::Result<Opt
     // Debian keeps servers there, and only root has it in the path.
     let mut path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin".into());
     path.push(":/usr/sbin");
-    command.args(arguments).env("PATH", path).envs(&launch.env);
+    command.args(arguments).env_remove(launch::VARIABLE).env("PATH", path).envs(&launch.env);
     if let Some(folder) = &launch.folder {
         command.current_dir(folder);
     }

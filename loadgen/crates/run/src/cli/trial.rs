@@ -143,7 +143,7 @@ fn show((node, answered): (usize, &Answered)) {
 
 /// Operations, each with its answer and its result on a system that has only seen those before it.
 fn script(workload: &Workload) -> Vec<(Op, Answer, Option<Value>)> {
-    let key = standard::first_read(workload.model).map_or(Some(0), |read| read.key);
+    let key = standard::read(workload.model, 0).map_or(Some(0), |read| read.key);
     let change = |f, value| (Op { f, key, value }, Answer::Ok, None);
     let refused = |f, value| (Op { f, key, value }, Answer::Fail, None);
     let read = |f, result| (Op { f, key, value: Value::Null }, Answer::Ok, Some(result));

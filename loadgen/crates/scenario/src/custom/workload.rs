@@ -72,8 +72,8 @@ impl Model {
         (self != Self::Load).then(|| self.mix()[0].0)
     }
 
-    /// Whether it has one object, which is read a last time after the load.
-    pub fn has_final_read(self) -> bool {
+    /// Whether it has one object, and no keys.
+    pub fn has_one_object(self) -> bool {
         matches!(self, Self::Set | Self::Counter | Self::Bank)
     }
 

@@ -103,7 +103,9 @@ impl Http {
         (context["status"], context["text"]) = (head.status.as_u16().into(), text.as_ref().into());
         let (answer, value) = judge(template, head.status, &context)
             .map_err(|error| format!("the response was `{}`: {error}", describe()))?;
-        let is_orderly = answer == Answer::Ok || (answer == Answer::Fail && !head.status.is_server_error());
+        let is_overloaded = head.status.is_server_error() || matches!(head.status.as_u16(), 408 | 429);
+        let is_orderly =
+            answer == Answer::Ok || (answer == Answer::Fail && op.is_conditional() && !is_overloaded);
         Ok(Answered::new(answer, value, (!is_orderly).then(describe)))
     }
 }

@@ -13,7 +13,7 @@ use tokio::{
 };
 use veil_types::NodeId;
 
-use super::{CustomClient, Op, shown};
+use super::{CustomClient, Op, log_of, note, shown};
 
 /// The pause between questions to a node, and how long it may take to answer.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -87,6 +87,7 @@ impl NodeStates for Leaders {
 }
 
 async fn ask(client: Arc<CustomClient>, node: usize, services: Vec<String>, claims: Arc<Mutex<Claims>>) {
+    let mut last_error = None;
     loop {
         let answered = client.ask(node, &Op::plain("status"), Instant::now() + TIMEOUT).await;
         let (leader, term) = match &answered.value {
@@ -105,8 +106,14 @@ async fn ask(client: Arc<CustomClient>, node: usize, services: Vec<String>, clai
                     shown(&answered.value.to_string())
                 ));
             }
-            _ => claims.lock().nodes[node].1 = false,
+            _ => {
+                claims.lock().nodes[node].1 = false;
+                if let Some(error) = answered.error.as_ref().filter(|_| answered.error != last_error) {
+                    note(&log_of(&client.folder, node), &format!("status has failed: {}", shown(error)));
+                }
+            }
         }
+        last_error = answered.error;
         sleep(PAUSE).await;
     }
 }

@@ -6,6 +6,8 @@ mod program;
 
 use std::{
     collections::BTreeMap,
+    fs::File,
+    io::Write as _,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -38,6 +40,11 @@ impl Op {
     /// One without key and argument.
     pub fn plain(f: &'static str) -> Self {
         Self { f, key: None, value: Value::Null }
+    }
+
+    /// Whether a healthy system may decline it.
+    fn is_conditional(&self) -> bool {
+        matches!(self.f, "cas" | "transfer" | "txn")
     }
 }
 
@@ -74,7 +81,7 @@ impl Answered {
                 Outcome::Ok(Reply::Value(if has_result { &self.value } else { &op.value }.to_string()))
             }
             // The system has answered, so this is no outage.
-            (Answer::Fail, None) if matches!(op.f, "cas" | "transfer" | "txn") => Outcome::Ok(Reply::Refused),
+            (Answer::Fail, None) if op.is_conditional() => Outcome::Ok(Reply::Refused),
             (Answer::Fail, reason) => {
                 Outcome::Failed(reason.unwrap_or_else(|| "no error was given".to_owned()))
             }
@@ -112,6 +119,8 @@ pub struct CustomClient {
     nodes: Vec<Transport>,
     /// The host and the ports of each node.
     addresses: Vec<Address>,
+    /// The folder with the logs.
+    folder: PathBuf,
     defect: Defect,
 }
 
@@ -164,7 +173,7 @@ impl CustomClient {
                 )),
             });
         }
-        Ok(Self { nodes, addresses, defect })
+        Ok(Self { nodes, addresses, folder: options.folder.clone(), defect })
     }
 
     /// The number of nodes.
@@ -198,4 +207,15 @@ impl CustomClient {
 /// The log of the client programs of the node with this index.
 pub fn log_of(folder: &Path, node: usize) -> PathBuf {
     folder.join(format!("n{}/client.txt", node + 1))
+}
+
+/// Adds a line of the run's own to the log of a client.
+fn note(log: &Path, text: &str) {
+    let line = format!("evaluation: {text}\n");
+    // The log is only a help.
+    let _ = File::options()
+        .create(true)
+        .append(true)
+        .open(log)
+        .and_then(|mut log| log.write_all(line.as_bytes()));
 }

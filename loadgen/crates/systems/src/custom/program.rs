@@ -15,10 +15,10 @@ use tokio::{
 };
 use tokio_util::codec::{FramedRead, LinesCodec};
 
-use super::{Answered, ClientOptions, Defect, MAX_ANSWER, Op, log_of, shown};
+use super::{Answered, ClientOptions, Defect, MAX_ANSWER, Op, log_of, note, shown};
 
 /// A process that has not answered yet may still be starting for this long.
-const START: Duration = Duration::from_secs(5);
+const START: Duration = Duration::from_secs(15);
 
 #[derive(Serialize)]
 struct Request<'a> {
@@ -102,7 +102,10 @@ impl Pool {
 
     pub(super) async fn ask(&self, op: &Op, deadline: Instant) -> Answered {
         let Ok(Ok(permit)) = timeout_at(deadline, self.room.clone().acquire_owned()).await else {
-            return Answered::error(Answer::Fail, "not sent: all client processes of the node were busy");
+            return Answered::error(
+                Answer::Fail,
+                "not sent: the client was busy; see client.processes and client.in_flight",
+            );
         };
         let (sender, mut answer) = oneshot::channel();
         let (process, id) = self.send(op, sender);
@@ -188,7 +191,12 @@ impl Process {
     ) {
         let last = match child {
             Ok(mut child) => tokio::select! {
-                () = self.dismiss.notified() => Answered::error(Answer::Info, "the client hung, and was replaced"),
+                () = self.dismiss.notified() => {
+                    if self.state.lock().is_over {
+                        note(&log, "a client process has not answered in time, and is replaced");
+                    }
+                    Answered::error(Answer::Info, "the client hung, and was replaced")
+                }
                 ended = self.talk(&mut child, keeps_lines) => match ended {
                     Ok(()) => {
                         // Its log is complete once it has ended.

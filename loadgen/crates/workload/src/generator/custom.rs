@@ -57,7 +57,7 @@ impl Clients {
             sleep(Duration::from_millis(10)).await;
         }
         // Their start must not count as latency.
-        if let Some(read) = standard::first_read(custom.workload.model) {
+        if let Some(read) = standard::read(custom.workload.model, 0) {
             client.warm_up(&read, Instant::now() + LEADER_TIMEOUT).await;
         }
         Ok(Self { client, workload: custom.workload, route, leaders })
