@@ -35,6 +35,9 @@ use crate::{
     pool::Pool,
 };
 
+/// Maximum size of an original that a node seals, bytes. Larger ones are sealed on their owner's device.
+pub(crate) const MAX_SENT_ORIGINAL: usize = 16 << 20;
+
 /// How long recording a sealed image may take, including elections.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -73,6 +76,11 @@ impl Sealing {
         time_left: Duration,
     ) -> Result<Reply, ServiceError> {
         let began = Instant::now();
+        if original.len() > MAX_SENT_ORIGINAL {
+            let field = "bytes of an original that a node seals".to_owned();
+            let (value, limit) = (original.len() as u64, MAX_SENT_ORIGINAL as u64);
+            return Err(ServiceError::Declined(Refusal::TooMuch { field, value, limit }));
+        }
         let media = Original::check(&original).map_err(ServiceError::BadOriginal)?.media;
         let Ok(_place) = self.places.try_acquire() else {
             return Err(ServiceError::busy("sealing tasks", self.limit as u64, self.limit as u64));

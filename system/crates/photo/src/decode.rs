@@ -9,7 +9,10 @@ use image::{
 use stego::FormatError;
 use veil_types::Media;
 
-use crate::{Original, OriginalError, container::jpeg};
+use crate::{
+    Original, OriginalError,
+    container::{heif, jpeg},
+};
 
 /// A PNG or JPEG with more pixels is reduced while it is decoded.
 const LARGE_PIXELS: u64 = 1 << 24;
@@ -64,6 +67,9 @@ pub fn upright_jpeg(file: &[u8], max_side: u32) -> Result<Vec<u8>, OriginalError
 
 /// Whether a file states no rotation or mirroring in EXIF data.
 pub fn is_stored_upright(file: &[u8], media: Media) -> bool {
+    if matches!(media, Media::Heic | Media::Avif) {
+        return heif::exif_orientation(file).is_none();
+    }
     let orientation = decoder(file, media).ok().and_then(|mut decoder| decoder.orientation().ok());
     orientation.is_none_or(|orientation| orientation == Orientation::NoTransforms)
 }
@@ -161,7 +167,7 @@ mod tests {
         for (media, file) in examples::with_metadata(6) {
             let decoded = upright(&file, 256);
             if matches!(media, Media::Heic | Media::Avif) {
-                assert!(decoded.is_err());
+                assert!(decoded.is_err() && !is_stored_upright(&file, media));
                 continue;
             }
             // GIF has no orientation. In the others, the red corner moves from the left to the right.

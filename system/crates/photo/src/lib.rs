@@ -13,7 +13,7 @@ mod taken;
 pub use self::{
     decode::{is_stored_upright, upright, upright_jpeg},
     location::has_location,
-    metadata::{jpeg_without_exif, without_metadata},
+    metadata::{jpeg_of_heif, without_metadata},
     original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, pixels_in_header},
     taken::taken,
 };

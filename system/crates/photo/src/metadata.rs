@@ -45,10 +45,12 @@ pub fn without_metadata(file: Bytes) -> Result<Bytes, OriginalError> {
     clean.map(Bytes::from).map_err(|flaw| flaw.of(media))
 }
 
-/// A JPEG without EXIF and XMP data, and so without an orientation. `None` if it is damaged.
-pub fn jpeg_without_exif(file: Bytes) -> Option<Bytes> {
-    let mut jpeg = Jpeg::from_bytes(file).ok()?;
+/// The JPEG that libheif has made of a HEIC or AVIF file, without the metadata that it copies. libheif has turned the pixels as
+/// the file's properties say, so the EXIF orientation only stays if there are none. `None` if the JPEG is damaged.
+pub fn jpeg_of_heif(jpeg: Bytes, heif: &[u8]) -> Option<Bytes> {
+    let mut jpeg = Jpeg::from_bytes(jpeg).ok()?;
     jpeg.remove_segments_by_marker(markers::APP1);
+    jpeg.set_exif(heif::exif_orientation(heif).map(Bytes::from));
     Some(jpeg.encoder().bytes())
 }
 

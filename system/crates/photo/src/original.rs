@@ -53,6 +53,16 @@ pub enum OriginalError {
     },
 }
 
+impl Flaw {
+    pub(crate) fn of(self, media: Media) -> OriginalError {
+        match self {
+            Self::CutOff => OriginalError::Damaged { media, reason: "it is cut off".to_owned() },
+            Self::Damaged(reason) => OriginalError::Damaged { media, reason: reason.to_owned() },
+            Self::Unsupported(kind) => FormatError::Unsupported { kind: kind.into() }.into(),
+        }
+    }
+}
+
 impl Original {
     /// Checks format, size, dimensions and completeness of a file from its header and structure. Never
     /// decodes the picture or allocates memory for it.

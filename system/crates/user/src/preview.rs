@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
-use veil_photo::{Original, OriginalError, is_stored_upright, jpeg_without_exif, upright_jpeg};
+use veil_photo::{Original, OriginalError, is_stored_upright, jpeg_of_heif, upright_jpeg};
 use veil_types::{Media, one_line};
 
 /// Maximum width and height of a [`preview`], pixels.
@@ -77,17 +77,23 @@ pub fn for_browser(original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
     let about = Original::check(original)?;
     let turn = wait_if_huge(about);
     let reduced = |file: &[u8]| upright_jpeg(file, BROWSER_SIDE).map(|jpeg| (Media::Jpeg, Bytes::from(jpeg)));
+    let converted = || -> Result<(Media, Bytes), PreviewError> {
+        if !matches!(about.media, Media::Heic | Media::Avif) {
+            return Ok(reduced(original)?);
+        }
+        let jpeg = decode_heif(&PROGRAMS, original, about.media)?;
+        Ok(if turn.is_some() { reduced(&jpeg)? } else { (Media::Jpeg, jpeg) })
+    };
     let as_it_is = (about.media, original.clone());
-    Ok(match about.media {
-        Media::Heic if turn.is_some() => reduced(&decode_heif(&PROGRAMS, original, Media::Heic)?)?,
-        Media::Heic => (Media::Jpeg, decode_heif(&PROGRAMS, original, Media::Heic)?),
-        Media::Tiff => reduced(original)?,
-        // Browsers agree on the orientation of these.
-        Media::Avif | Media::Gif | Media::Jpeg if turn.is_none() => as_it_is,
-        media if turn.is_none() && is_stored_upright(original, media) => as_it_is,
+    match about.media {
+        Media::Heic | Media::Tiff => converted(),
+        // Only in a JPEG do all browsers follow the EXIF orientation.
+        media if turn.is_none() && (media == Media::Jpeg || is_stored_upright(original, media)) => {
+            Ok(as_it_is)
+        }
         // The browser may still manage it.
-        _ => reduced(original).unwrap_or(as_it_is),
-    })
+        _ => Ok(converted().unwrap_or(as_it_is)),
+    }
 }
 
 /// Bounds the memory of a batch. `None` if the picture is not huge.
@@ -96,7 +102,7 @@ fn wait_if_huge(Original { width, height, .. }: Original) -> Option<MutexGuard<'
     (u64::from(width) * u64::from(height) > HUGE_PIXELS).then(|| TURN.lock())
 }
 
-/// Converts the first picture of a file to an upright JPEG, with the first of these programs that is installed.
+/// Converts the first picture of a file to a JPEG, with the first of these programs that is installed.
 fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes, PreviewError> {
     let folder = private_folder()?;
     let input = folder.path().join("in").with_extension(media.extension());
@@ -112,8 +118,7 @@ fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes
     let status = wait(child.ok_or(PreviewError::NoDecoder)??)?;
     // Several pictures get numbers.
     let output = ["out.jpg", "out-1.jpg"].iter().find_map(|name| fs::read(folder.path().join(name)).ok());
-    // The pixels are upright. Some versions copy the EXIF orientation nevertheless.
-    let jpeg = output.filter(|_| status.success()).and_then(|jpeg| jpeg_without_exif(jpeg.into()));
+    let jpeg = output.filter(|_| status.success()).and_then(|jpeg| jpeg_of_heif(jpeg.into(), original));
     jpeg.ok_or_else(|| {
         let said = fs::read_to_string(&messages).unwrap_or_default();
         let reason = said.lines().next().map_or(status.to_string(), |line| one_line(line).to_string());
@@ -163,8 +168,7 @@ mod tests {
     }
 
     fn assert_upright(jpeg: &[u8]) {
-        assert!(is_stored_upright(jpeg, Media::Jpeg));
-        let picture = image::load_from_memory(jpeg).unwrap().into_luma8();
+        let picture = veil_photo::upright(jpeg, 400).unwrap();
         assert_eq!(picture.dimensions(), (128, 192));
         assert!(picture.get_pixel(64, 20).0[0] > 200 && picture.get_pixel(64, 170).0[0] < 50);
     }

@@ -188,8 +188,6 @@ impl Sealing {
 
     /// Reads a single photo, and prepares the file for the result.
     pub(crate) fn prepare<'a>(&'a self, path: &'a Path) -> anyhow::Result<Prepared<'a>> {
-        let file = read_file(path, MAX_ORIGINAL_BYTES)?;
-        let photo = Photo::chosen(file.into(), self.options.strip_metadata).with_context(|| shown(path))?;
         let output = match &self.options.output {
             Some(output) => output.clone(),
             None if path.as_os_str() == STANDARD => {
@@ -199,6 +197,8 @@ impl Sealing {
             }
             None => sealed_name(path),
         };
+        let file = read_file(path, MAX_ORIGINAL_BYTES)?;
+        let photo = Photo::chosen(file.into(), self.options.strip_metadata).with_context(|| shown(path))?;
         self.prepare_output(path, photo, &output)
     }
 

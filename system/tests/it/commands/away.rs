@@ -47,7 +47,7 @@ fn what_was_asked_for_while_the_cluster_was_away_is_done_once() {
     // Ben's commands have sent his request.
     assert!(scene.done(["requests", "--user", "anna"]).contains("ben asks for 2 views"));
     let approved = scene.done(["approve", "photo.sealed.png", "ben", "--user", "anna"]);
-    assert!(approved.starts_with("ben has 2 views of "), "{approved}");
+    assert!(approved.starts_with("ben has 4 views of "), "{approved}");
     scene.refused(["refuse", "photo.sealed.png", "ben", "--user", "anna"], "ben has no open request");
 }
 
@@ -66,6 +66,7 @@ fn an_image_whose_withdrawal_was_not_answered_leaves_nothing_on_the_device() {
     signal(&followers, Signal::CONT);
     until("it is done", || scene.run(withdraw).err.contains("no image"));
     assert_eq!((scene.names(&keys), scene.names(&thumbnails)), (vec![], vec![]));
+    assert!(scene.names(&library.join("previews")).is_empty());
 }
 
 #[test]

@@ -29,6 +29,7 @@ impl Action {
     pub fn cluster_version(&self) -> u16 {
         match self {
             Self::RaiseClusterVersion(_) => 2,
+            Self::RecordEarlier(record) if !record.media.is_png_or_jpeg() => 2,
             Self::RecordImage(record) if !record.media.is_png_or_jpeg() => 2,
             Self::Restore(restore) if restore.records.iter().any(crate::Record::has_later_media) => 2,
             _ => 1,

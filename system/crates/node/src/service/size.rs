@@ -6,14 +6,12 @@ use veil_directory::{Query, Refusal};
 use veil_types::{RequestId, codec::untrusted};
 use veil_wire::client::{Request, ServiceError};
 
-use crate::presence::MAX_MEMORY_OF_USER;
+use crate::{presence::MAX_MEMORY_OF_USER, sealing::MAX_SENT_ORIGINAL};
 
 /// Maximum size of a request from an unauthenticated client, bytes.
 pub(crate) const UNAUTHENTICATED_LIMIT: usize = 64 << 10;
 /// Maximum size of a request that contains neither a file nor records, bytes.
 const LIMIT: usize = 1 << 20;
-/// Maximum size of an original that a node seals, bytes. Larger ones are sealed on their owner's device.
-const MAX_SENT_ORIGINAL: usize = 16 << 20;
 /// Maximum size of a request without its file or records, bytes.
 const AROUND: usize = 64 << 10;
 

@@ -22,6 +22,8 @@ use crate::transfer::SignedThumbnail;
 
 /// The folder for thumbnails, in the hidden folder.
 const FOLDER: &str = "thumbnails";
+/// The same for unmarked previews.
+const PREVIEWS: &str = "previews";
 
 /// Who sees the thumbnail of an own image.
 #[derive(Clone, Copy)]
@@ -42,7 +44,7 @@ impl Library {
     }
 
     fn preview_file(&self, image: ImageId) -> PathBuf {
-        self.thumbnail_file(image).with_extension("preview.jpg")
+        self.hidden().join(PREVIEWS).join(format!("{image}.jpg"))
     }
 
     /// The file with the best small picture of an image that is here: the unmarked preview of an own one, or else its thumbnail.
@@ -60,14 +62,14 @@ impl Library {
             PreviewError::Original(error) => UserError::from(error),
             error => FileError::at(&path)(io::Error::other(error)).into(),
         })?;
-        self.make_thumbnail_folder()?;
+        self.make_folder(PREVIEWS)?;
         write(&path, &picture)?;
         Ok(picture)
     }
 
-    fn make_thumbnail_folder(&self) -> Result<(), FileError> {
+    fn make_folder(&self, name: &str) -> Result<(), FileError> {
         self.check_present()?;
-        let folder = self.hidden().join(FOLDER);
+        let folder = self.hidden().join(name);
         DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(FileError::at(&folder))
     }
 
@@ -82,7 +84,7 @@ impl Library {
     /// # Errors
     /// If the file cannot be written.
     pub fn keep_thumbnail(&self, image: ImageId, picture: &[u8]) -> Result<PathBuf, FileError> {
-        self.make_thumbnail_folder()?;
+        self.make_folder(FOLDER)?;
         let path = self.thumbnail_file(image);
         write(&path, picture)?;
         Ok(path)

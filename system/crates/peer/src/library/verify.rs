@@ -8,12 +8,11 @@ use std::{
 
 use stego::StegoError;
 use veil_crypto::{identity::PublicKey, seal::SealError};
-use veil_env::FileError;
+use veil_env::{FileError, executor::spawn_blocking};
 use veil_types::{ImageId, shown};
 use veil_user::{CopyError, LoggedIn, Reading, UserError};
 
 use super::Library;
-use crate::live_library::off_thread;
 
 impl Library {
     /// The file with an image, after all of it was read and its signature checked. Damaged files of the image get the further
@@ -29,7 +28,7 @@ impl Library {
     ) -> Result<Option<PathBuf>, UserError> {
         let cluster = me.client.keys().timeout(me.timeout).await?.cluster;
         let (library, usual, timeout) = (self.clone(), self.path_for(image, title), me.timeout);
-        let found = off_thread(move || {
+        let found = spawn_blocking(move || {
             if usual.is_file() && is_intact(&usual, image, &cluster, timeout)? {
                 return Ok(Some(usual));
             }

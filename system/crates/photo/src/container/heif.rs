@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use veil_types::Media;
 
-use super::{Flaw, Reader, only, range};
+use super::{Flaw, Reader, only, range, tiff::orientation_only};
 
 /// Maximum number of boxes side by side, and of extents. A photo in tiles has some hundred.
 const MAX_PARTS: usize = 1 << 16;
@@ -139,6 +139,20 @@ impl<'a> Heif<'a> {
     }
 }
 
+/// EXIF data with the orientation alone, if only the file's EXIF data states one. It belongs into a property, but some
+/// programs write none.
+pub fn exif_orientation(file: &[u8]) -> Option<Vec<u8>> {
+    let heif = Heif::read(file).ok()?;
+    if heif.properties.iter().any(|part| matches!(part.kind, b"irot" | b"imir")) {
+        return None;
+    }
+    let types = heif.types().ok()?;
+    let (_, exif) =
+        heif.extents().ok()?.into_iter().find(|(id, _)| types.get(id).is_some_and(|kind| kind == b"Exif"))?;
+    let (offset, exif) = file[exif].split_first_chunk()?;
+    orientation_only(exif.get(u32::from_be_bytes(*offset) as usize..)?)
+}
+
 /// The size of the largest picture. The others are its tiles, previews and depth maps.
 pub fn dimensions(file: &[u8]) -> Result<(u32, u32), Flaw> {
     let heif = Heif::read(file)?;
@@ -159,11 +173,12 @@ pub fn without_metadata(file: &[u8]) -> Result<Vec<u8>, Flaw> {
         return Err(Flaw::Unsupported("a sequence of pictures"));
     }
     let types = heif.types()?;
+    let exif = exif_orientation(file).map_or(EMPTY_EXIF.to_vec(), |exif| [&[0; 4][..], &exif].concat());
     let (mut kept, mut replaced, mut end) = (Vec::new(), Vec::new(), 0);
     for (id, extent) in heif.extents()? {
         end = end.max(extent.end);
         match types.get(&id).copied() {
-            Some(b"Exif") => replaced.push((extent, EMPTY_EXIF, 0)),
+            Some(b"Exif") => replaced.push((extent, &exif[..], 0)),
             Some(b"mime") => replaced.push((extent, EMPTY_XMP, b' ')),
             Some(b"uri ") | None => replaced.push((extent, &[][..], 0)),
             Some(_) => kept.push(extent),

@@ -8,10 +8,7 @@ pub mod webp;
 
 use std::ops::Range;
 
-use stego::FormatError;
 use veil_types::Media;
-
-use crate::OriginalError;
 
 /// Why the structure of a file cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,16 +19,6 @@ pub enum Flaw {
     Damaged(&'static str),
     /// Which kind of file it is, with an article.
     Unsupported(&'static str),
-}
-
-impl Flaw {
-    pub fn of(self, media: Media) -> OriginalError {
-        match self {
-            Self::CutOff => OriginalError::Damaged { media, reason: "it is cut off".to_owned() },
-            Self::Damaged(reason) => OriginalError::Damaged { media, reason: reason.to_owned() },
-            Self::Unsupported(kind) => FormatError::Unsupported { kind: kind.into() }.into(),
-        }
-    }
 }
 
 /// The format of a file that is neither PNG nor JPEG, by how it begins.

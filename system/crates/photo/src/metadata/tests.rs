@@ -101,7 +101,7 @@ fn the_picture_stays_upright() {
 
 #[test]
 fn what_is_no_picture_or_ends_early_is_refused() {
-    assert!(matches!(without_metadata(Bytes::from_static(b"GIF89a")), Err(OriginalError::Format(_))));
+    assert!(matches!(without_metadata(Bytes::from_static(b"%PDF-1.7")), Err(OriginalError::Format(_))));
     let jpeg = picture(ImageFormat::Jpeg);
     let cut = without_metadata(jpeg.slice(..jpeg.len() - 2));
     assert!(matches!(cut, Err(OriginalError::Format(_))), "{cut:?}");
@@ -133,6 +133,7 @@ fn every_format_loses_its_metadata_and_looks_the_same() {
         assert!(!has_location(&clean) && !contains(&clean, b"Anna"), "{media}");
         assert_eq!(Original::check(&clean), Original::check(&file));
         assert_eq!(upright(&clean, 256), upright(&file, 256), "{media}");
+        assert_eq!(crate::is_stored_upright(&clean, media), media == Media::Gif);
         assert_eq!(contains(&clean, examples::CODED), matches!(media, Media::Heic | Media::Avif));
         assert_eq!(without_metadata(clean.clone()).unwrap(), clean, "{media}");
     }
