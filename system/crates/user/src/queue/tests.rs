@@ -1,8 +1,14 @@
 use std::sync::Arc;
 
-use veil_directory::{AskForViews, MAX_NOTE_LEN, REQUEST_WINDOW_MS, SetGrant};
-use veil_env::network::Pipes;
-use veil_types::{ImageId, UserName};
+use veil_directory::{AskForViews, Grant, ImageDetails, MAX_NOTE_LEN, REQUEST_WINDOW_MS, SetGrant};
+use veil_env::network::{Network as _, Pipes};
+use veil_types::{ImageId, Media, Member, UserName};
+use veil_wire::{
+    client::{self, Asked, Leadership, Reply, Request},
+    connections::Connections,
+    frame::Link,
+    server::{Caller, Service, serve},
+};
 
 use super::*;
 
@@ -157,4 +163,49 @@ async fn the_queue_has_its_limit() {
     let ask = AskForViews { user, image: ImageId(9), views: 1, note };
     let refused = scene.queue.add(QueuedChange::Ask(ask), None);
     assert!(matches!(refused, Err(UserError::Client(ClientError::Refused(_)))));
+}
+
+/// A cluster of one node, whose only image has these grants.
+struct OneImage(Vec<(UserName, Grant)>);
+
+impl Service for OneImage {
+    type Request = Asked;
+    type Answer = client::Answer;
+
+    async fn answer(self: Arc<Self>, _caller: Caller, Asked { request, .. }: Asked) -> client::Answer {
+        let leader = Member { id: 1, client: "n1".to_owned(), cluster: String::new() };
+        let now = Leadership { term: 1, leader: Some(leader) };
+        if let Request::WatchLeadership { seen } = request {
+            if seen == now {
+                tokio::time::sleep(TIMEOUT).await;
+            }
+            return Ok(Reply::Leadership(now));
+        }
+        Ok(Reply::Image(Box::new(ImageDetails {
+            image: ImageId(9),
+            owner: "anna".parse().unwrap(),
+            title: String::new(),
+            description: String::new(),
+            media: Media::Png,
+            length: 1,
+            revision: 1,
+            grants: self.0.clone(),
+            group_grants: Vec::new(),
+        })))
+    }
+}
+
+#[tokio::test]
+async fn an_old_attempt_is_forgotten_if_the_viewer_was_never_granted_views() {
+    let long_ago = Some(RequestId::new(system_clock()() - REQUEST_WINDOW_MS - 1_000, 7));
+    let used_up: (UserName, Grant) = ("ben".parse().unwrap(), Grant { left: 0, used: 3 });
+    for (grants, attempt) in [(vec![], None), (vec![used_up], long_ago)] {
+        let (mut scene, network) = (Scene::new(), Arc::new(Pipes::default()));
+        let listener = network.listen("n1").await.unwrap();
+        tokio::spawn(serve(listener, Link::Client, Arc::new(OneImage(grants)), Connections::default()));
+        scene.queue.client = Client::new(network, vec!["n1".to_owned()], 1).unwrap();
+        scene.add(3, long_ago);
+        scene.queue.compare_with_directory(Instant::now() + TIMEOUT).await.unwrap();
+        assert_eq!(scene.attempts(), [attempt]);
+    }
 }
