@@ -103,6 +103,8 @@ function update(element, version) {
     const kept = same.get(html);
     if (same.delete(html)) return kept;
     if (!part) return remember(child);
+    if (child.dataset.version && child.dataset.version === part.dataset.version) return part;
+    Object.assign(part.dataset, child.dataset);
     part.className = child.className;
     update(part, child);
     drawn.set(part, html);
@@ -116,6 +118,13 @@ function update(element, version) {
     if (child === next) next = next.nextElementSibling;
     else element.insertBefore(child, next);
   }
+}
+
+/** Empties the sections in a page that are shown already. Parsing thousands of photos would interrupt scrolling. */
+function withoutKnown(text) {
+  const known = new Set(all("main section").map(({ dataset }) => dataset.version));
+  const section = /(<section [^>]*?data-version="(\w+)"[^>]*>).*?<\/section>/gs;
+  return text.replace(section, (whole, tag, version) => (known.has(version) ? `${tag}</section>` : whole));
 }
 
 let [isOutdated, hasEnded] = [false, false];
@@ -134,7 +143,7 @@ async function refresh() {
   // The user may have begun something meanwhile.
   if (isBusy()) isOutdated = true;
   if (isBusy() || hasEnded || number !== fetches || (text && text === fetched)) return;
-  const page = new DOMParser().parseFromString(text, "text/html");
+  const page = new DOMParser().parseFromString(withoutKnown(text), "text/html");
   if (meta("peer", page) !== meta("peer")) return say(word("script.lost"), true);
   fetched = text;
   const { activeElement, body } = document;
@@ -177,6 +186,8 @@ function complete() {
     if (time.textContent !== time.dateTime || Number.isNaN(at.getTime())) continue;
     time.textContent = ("day" in time.dataset ? DAY : MOMENT).format(at);
   }
+  const [field, count] = [find("#search"), document.querySelectorAll(".gallery > li").length];
+  if (field) field.placeholder = count > 1 ? word("script.search", { photos: photos(count) }) : field.ariaLabel;
   search();
   showSelection();
 }

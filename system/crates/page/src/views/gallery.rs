@@ -82,23 +82,29 @@ impl Section {
         let Self { owner, name, is_album, .. } = self;
         let key = format!("{owner} {is_album} {name}");
         let day = html! { time datetime=(moment(sealed_ms(self.newest))) data-day { (moment(sealed_ms(self.newest))) } };
-        html! {
-            section.(hue(&key)) data-parts=(key) data-owner=(owner) data-album=[is_album.then_some(name)] {
-                div.heading {
-                    input.all type="checkbox" aria-label=(self.spoken(text("gallery.select")));
-                    div {
-                        @if let ([photo], true) = (&self.photos[..], self.is_one_photo) {
-                            h2 { (title(&photo.title)) }
-                            p { span { (day) } (about) }
-                        } @else {
-                            h2 { @if *is_album { (one_line(name)) } @else { (day) } }
-                            p { span { (photos(self.photos.len())) } @if *is_album { span { (day) } } (about) }
-                        }
+        let content = html! {
+            div.heading {
+                input.all type="checkbox" aria-label=(self.spoken(text("gallery.select")));
+                div {
+                    @if let ([photo], true) = (&self.photos[..], self.is_one_photo) {
+                        h2 { (title(&photo.title)) }
+                        p { span { (day) } (about) }
+                    } @else {
+                        h2 { @if *is_album { (one_line(name)) } @else { (day) } }
+                        p { span { (photos(self.photos.len())) } @if *is_album { span { (day) } } (about) }
                     }
-                    div.actions { (actions) }
                 }
-                (notes)
-                (grid)
+                div.actions { (actions) }
+            }
+            (notes)
+            (grid)
+        };
+        // With this, the script need not read a section again that has not changed.
+        let version = blake3::hash(content.0.as_bytes()).to_hex();
+        let version: &str = &version[..16];
+        html! {
+            section.(hue(&key)) data-version=(version) data-parts=(key) data-owner=(owner) data-album=[is_album.then_some(name)] {
+                (content)
             }
         }
     }
