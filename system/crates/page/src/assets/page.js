@@ -165,7 +165,7 @@ async function refreshSoon() {
   if (isRefreshing) return;
   isRefreshing = true;
   while (isOutdated && !isBusy() && !hasEnded) {
-    await new Promise((done) => setTimeout(done, isSealing() ? Math.max(pauseMs, 2000) : pauseMs));
+    await new Promise((done) => setTimeout(done, isSealing() ? 2000 + 10 * pauseMs : pauseMs));
     const began = performance.now();
     await refresh();
     pauseMs = Math.min(150 + 2 * (performance.now() - began), 5000);

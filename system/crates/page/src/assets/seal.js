@@ -2,7 +2,7 @@
 // Takes photos and folders that are dropped or chosen, and has them sealed.
 
 /** How many photos are sent at a time. Browsers open six connections, and the page needs some for itself. */
-const AT_A_TIME = 3;
+const AT_A_TIME = 4;
 /** How many of the chosen photos the form shows. */
 const SHOWN = 5;
 /** The status of an answer about a file that is no photo, or cannot be sealed. Other errors would be the same for all. */

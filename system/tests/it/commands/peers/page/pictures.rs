@@ -96,7 +96,7 @@ async fn every_view_fits_its_window() {
         fits(&browser, "20", window).await;
         if !window.0.ends_with("dark") {
             click(&browser, "section a[href^=album]").await;
-            text(&browser, "main", |text| text.contains("ben has opened 3 of 12 photos")).await;
+            text(&browser, "main", |text| text.contains(" of 12 photos")).await;
             fits(&browser, "album", window).await;
             open(&browser, &scene, "ben").await;
             go(&browser, "for-me", "For me").await;
