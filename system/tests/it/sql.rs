@@ -125,7 +125,7 @@ impl Cluster {
         let (port, authority) = (server.port, server.folder.path().join("ca.pem"));
         // This name needs quotes.
         let store = format!(
-            "mysql://root@127.0.0.1:{port}/2026?ssl_ca={}&verify_identity=false",
+            "mysql://root@127.0.0.1:{port}/2026?ssl_ca={}&ssl_host=n1.node.veil",
             authority.display()
         );
         let keys = Entropy::from_system().draw(ClusterKeys::generate);

@@ -20,6 +20,8 @@ const SETTINGS: [&str; 4] = [
 const PASSWORD: &str = "MYSQL_PWD";
 /// The parameter with the file of the authority that has signed the server's certificate.
 const AUTHORITY: &str = "ssl_ca=";
+/// The parameter with the name in the server's certificate, if that is not its host.
+const NAME: &str = "ssl_host=";
 /// Maximum size of a packet to or from the server, bytes. This is the server's default.
 const MAX_PACKET: usize = 16 << 20;
 /// How long the server keeps an idle connection, seconds, as [`SETTINGS`] tell it.
@@ -50,18 +52,18 @@ pub enum DatabaseError {
 /// If the address is not like this, or a host is neither on loopback nor verified by TLS.
 pub fn servers(url: &str) -> Result<(Vec<Opts>, String), DatabaseError> {
     let (address, parameters) = url.split_once('?').unwrap_or((url, ""));
-    let (authority, others): (Vec<_>, Vec<_>) =
-        parameters.split('&').partition(|it| it.starts_with(AUTHORITY));
-    let authority =
-        authority.last().map(|parameter| read_authority(&parameter[AUTHORITY.len()..])).transpose()?;
+    let own = |prefix: &str| parameters.rsplit('&').find_map(|it| it.strip_prefix(prefix));
+    let (authority, certified) = (own(AUTHORITY).map(read_authority).transpose()?, own(NAME));
+    let others: Vec<_> =
+        parameters.split('&').filter(|it| !it.starts_with(AUTHORITY) && !it.starts_with(NAME)).collect();
     let url = format!(
         "{address}?{}{}",
         others.join("&"),
-        if authority.is_some() { "&require_ssl=true" } else { "" }
+        if authority.is_some() || certified.is_some() { "&require_ssl=true" } else { "" }
     );
     let all = one_by_one(&url)
         .iter()
-        .map(|url| options(url, authority.as_deref()))
+        .map(|url| options(url, authority.as_deref(), certified))
         .collect::<Result<Vec<_>, _>>()?;
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-".contains(letter);
     let name = all.first().and_then(Opts::db_name);
@@ -90,18 +92,20 @@ fn read_authority(file: &str) -> Result<String, UrlError> {
 }
 
 /// How to connect to one server. With an `authority`, no other one is trusted.
-fn options(url: &str, authority: Option<&str>) -> Result<Opts, DatabaseError> {
+fn options(url: &str, authority: Option<&str>, certified: Option<&str>) -> Result<Opts, DatabaseError> {
     let given = Opts::from_url(url)?;
     let host = given.ip_or_hostname().to_owned();
-    let tls = given.ssl_opts().cloned().map(|tls| match authority {
+    let tls = given
+        .ssl_opts()
+        .cloned()
+        .map(|tls| tls.with_danger_tls_hostname_override(certified.map(str::to_owned)));
+    let tls = tls.map(|tls| match authority {
         Some(pem) => {
             tls.with_root_certs(vec![pem.as_bytes().to_vec().into()]).with_disable_built_in_roots(true)
         }
         None => tls,
     });
-    // Public authorities sign for anybody, so their certificates must name the host.
-    let verifies =
-        |tls: &SslOpts| !tls.accept_invalid_certs() && (authority.is_some() || !tls.skip_domain_validation());
+    let verifies = |tls: &SslOpts| !tls.accept_invalid_certs() && !tls.skip_domain_validation();
     if !tls.as_ref().is_some_and(verifies) && !is_loopback(&format!("{host}:{}", given.tcp_port())) {
         return Err(DatabaseError::NotLoopback { host });
     }
@@ -129,7 +133,7 @@ mod tests {
     fn another_machine_has_to_be_verified_by_tls() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----").unwrap();
-        let own = format!("verify_identity=false&ssl_ca={}", file.path().display());
+        let own = format!("ssl_host=database.invalid&ssl_ca={}", file.path().display());
         let with = |parameters: &str| servers(&format!("mysql://veil@a.invalid,b.invalid/2026?{parameters}"));
         for (parameters, authorities) in [("require_ssl=true", 0), (own.as_str(), 1)] {
             let (all, name) = with(parameters).unwrap();

@@ -11,7 +11,6 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use veil_client::Client;
-use veil_config::NodeConfig;
 use veil_directory::Backup;
 use veil_env::{
     files::{Readers, text::read_toml},
@@ -71,8 +70,12 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     for id in handout.nodes()? {
         let path = handout.node(id).join(CONFIG);
         if path.exists() {
-            founders.extend(NodeConfig::load(&path)?.members.into_iter().map(|member| member.client));
-            configs.insert(id, read_toml(&path, u64::MAX).with_context(|| shown(&path))?);
+            // Not as a node reads it: this machine may lack what it refers to.
+            let text = read_toml(&path, u64::MAX).with_context(|| shown(&path))?;
+            let table: toml::Table = text.parse().with_context(|| shown(&path))?;
+            let members = table.get("member").and_then(toml::Value::as_array).into_iter().flatten();
+            founders.extend(members.filter_map(|member| Some(member.get("client")?.as_str()?.to_owned())));
+            configs.insert(id, text);
         }
     }
     let nodes = nodes.map_or_else(|| Vec::from_iter(founders), AddressList::into_vec);

@@ -1,6 +1,7 @@
 //! The files in the folder made by `veil cluster init`.
 
 use std::{
+    collections::BTreeSet,
     fmt::Write as _,
     fs::{self, DirBuilder},
     os::unix::fs::DirBuilderExt,
@@ -173,6 +174,15 @@ impl<'a> Handout<'a> {
         for [certificate, key] in
             nodes.chain([operator]).filter(|pair| pair.iter().any(|path| path.is_symlink()))
         {
+            // Renewing would replace the key in one, or the authority.
+            let files = [&certificate, &key, &self.0.join(AUTHORITY), &self.0.join(AUTHORITY_KEY)];
+            let targets: Vec<_> = files.iter().filter_map(|path| fs::canonicalize(path).ok()).collect();
+            anyhow::ensure!(
+                BTreeSet::from_iter(&targets).len() == targets.len(),
+                "{} and {} must be two files, and not those of the authority: nothing was changed",
+                shown(&certificate),
+                shown(&key)
+            );
             let pair = Certificate::from_pem(read(&certificate)?.as_bytes(), read(&key)?.as_bytes());
             pair.with_context(|| {
                 format!(

@@ -78,18 +78,20 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
 
     // Nodes that were started from half a folder would be an empty cluster, in which anybody could take any name.
     let target = fs::canonicalize(&folder).or_else(|_| std::path::absolute(&folder))?;
-    let unfinished = folder_of(&target).join(format!(".veil-restore-{}", std::process::id()));
+    // A folder that exists keeps its owner, and may be a mount point.
+    let parent = if target.exists() { target.as_path() } else { folder_of(&target) };
+    let unfinished = parent.join(format!(".veil-restore-{}", std::process::id()));
     let create = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
     let (listed, ()) = Unfinished::make(&unfinished, create).with_context(|| shown(&folder))?;
     let restoring = async {
         let configs = write_files(&unfinished, &archive, &nodes, hosts.is_empty(), made.validity())?;
-        let has_store = configs.iter().any(|config| config.store.is_some());
-        match has_store {
-            true => secret::replace(&unfinished.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?,
-            false => load(configs, &archive.keys, directory).await?,
+        let has_store = configs.is_none();
+        match configs {
+            None => secret::replace(&unfinished.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?,
+            Some(configs) => load(configs, &archive.keys, directory).await?,
         }
-        listed.finish(|| fs::rename(&unfinished, &target)).with_context(|| shown(&folder))?;
-        File::open(folder_of(&target))?.sync_all()?;
+        listed.finish(|| move_into(&unfinished, &target)).with_context(|| shown(&folder))?;
+        File::open(parent)?.sync_all()?;
         anyhow::Ok(has_store)
     };
     let has_store = restoring.await.inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))?;
@@ -110,6 +112,17 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
     say_made(&made, text, &report)
 }
 
+/// Renames a folder, or moves its content if the target exists.
+fn move_into(folder: &Path, target: &Path) -> io::Result<()> {
+    if !target.exists() {
+        return fs::rename(folder, target);
+    }
+    for entry in fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()? {
+        fs::rename(entry.path(), target.join(entry.file_name()))?;
+    }
+    fs::remove_dir(folder)
+}
+
 fn at_its_address(member: &Member) -> NodeAddresses {
     let listen = match (is_loopback(&member.client), member.client.starts_with('[')) {
         (true, false) => "127.0.0.1",
@@ -120,14 +133,14 @@ fn at_its_address(member: &Member) -> NodeAddresses {
     NodeAddresses { member: member.clone(), listen }
 }
 
-/// Writes what `veil cluster init` writes, and returns the configurations of the nodes.
+/// Writes what `veil cluster init` writes, and returns the configurations of the nodes; `None` if they use a database.
 fn write_files(
     folder: &Path,
     archive: &Archive,
     nodes: &[NodeAddresses],
     has_same_addresses: bool,
     validity: Validity,
-) -> anyhow::Result<Vec<NodeConfig>> {
+) -> anyhow::Result<Option<Vec<NodeConfig>>> {
     let (handout, authority) = (Handout::at(folder), Authority::from_pem(&archive.authority)?);
     let certificate = &archive.authority.certificate;
     handout.make_authority(&archive.authority)?;
@@ -141,14 +154,33 @@ fn write_files(
             let is_kept = |key: &str| {
                 !RESTORED.contains(&key) && (keeps_addresses || !["listen", "route"].contains(&key))
             };
-            config.extend(earlier.parse::<Table>()?.into_iter().filter(|(key, _)| is_kept(key)));
+            let earlier: Table = earlier.parse()?;
+            keep_http(&earlier, &mut config);
+            config.extend(earlier.into_iter().filter(|(key, _)| is_kept(key)));
         }
         let issued = issue(&authority, CertificateRole::Node(id), validity)?;
         let folder =
             handout.make_node((id, &config.to_string()), &issued, certificate, &archive.keys.to_text())?;
-        Ok(NodeConfig::load(&folder.join(CONFIG))?)
+        // This machine may lack what the address of a database refers to.
+        Ok((!config.contains_key("store")).then(|| NodeConfig::load(&folder.join(CONFIG))).transpose()?)
     };
-    nodes.iter().map(write).collect()
+    Ok(nodes.iter().map(write).collect::<anyhow::Result<Vec<_>>>()?.into_iter().collect())
+}
+
+/// Carries over the settings for health checks and metrics, unless they name an address of the old machine.
+fn keep_http(earlier: &Table, config: &mut Table) {
+    let (Some(old), Some(toml::Value::Table(new))) = (earlier.get("listen"), config.get_mut("listen")) else {
+        return;
+    };
+    let is_anywhere =
+        |http: &str| is_loopback(http) || http.starts_with("0.0.0.0:") || http.starts_with("[::]:");
+    if old.get("http").and_then(toml::Value::as_str).is_some_and(is_anywhere) {
+        new.extend(
+            ["http", "http_hosts"]
+                .into_iter()
+                .filter_map(|key| Some((key.to_owned(), old.get(key)?.clone()))),
+        );
+    }
 }
 
 /// Runs the nodes in this process, connected by pipes instead of the network, until the directory is in their folders.

@@ -172,6 +172,15 @@ fn renewed_files_keep_their_access_and_their_links() {
     fs::write(at("node.key"), "something else").unwrap();
     assert!(renew().unwrap_err().to_string().contains("a link is only followed to a valid pair"));
     assert_eq!(fs::read(at("node.key")).unwrap(), b"something else");
+
+    // The authority is a valid pair too.
+    for (link, target) in [("node.pem", "ca.pem"), ("node.key", "ca.key")] {
+        fs::remove_file(at("n1").join(link)).unwrap();
+        symlink(at(target), at("n1").join(link)).unwrap();
+    }
+    let before = fs::read(at("ca.key")).unwrap();
+    assert!(renew().unwrap_err().to_string().contains("not those of the authority"));
+    assert_eq!(fs::read(at("ca.key")).unwrap(), before);
 }
 
 #[test]

@@ -59,6 +59,7 @@ fn after_a_restore_users_log_in_with_their_keys_and_open_their_images() {
         as_operator cluster view photo.sealed.png -o opened.png
         cmp photo.png opened.png
         grep -q 'threads = 1' cluster/n2/node.toml
+        mkdir empty; cd empty; veil cluster restore ../backup.tar .; test -f n1/node.toml; cd ..
         veil cluster restore backup.tar cluster || echo refused",
         documented("Renew certificates"),
         "veil cluster add-key cluster\n",

@@ -63,7 +63,9 @@ pub struct PasswordHash {
 impl PasswordHash {
     /// Hashes a password with a random salt. This takes about 25 ms and 19 MiB.
     pub fn new(password: &Password, salt: [u8; 16]) -> Self {
-        Self { salt, hash: stretch(&text::secret(&password.0), &salt) }
+        // The normal form must not make it easier to guess than a password may be.
+        let normal = Some(text::secret(&password.0)).filter(|normal| normal.len() >= Password::MIN_LEN);
+        Self { salt, hash: stretch(normal.as_ref().unwrap_or(&password.0), &salt) }
     }
 
     /// Whether this is the hash of `password`. This takes as long as creating it, or up to three times as long

@@ -21,6 +21,8 @@ const ADDRESS: Allowance = Allowance { at_once: 100, each: Duration::from_secs(2
 const NEW_ADDRESS: Allowance = Allowance { at_once: 10, each: Duration::from_secs(30) };
 /// Failures for one user that are allowed even if others have used up [`ADDRESS`], as behind the router of an office.
 const FIRST: Allowance = Allowance { at_once: 2, each: NEW_ADDRESS.each };
+/// All those failures from one address, so that it cannot try a password on every account.
+const BEYOND: Allowance = Allowance { at_once: 200, each: Duration::from_secs(1) };
 /// Failures for one user from all such addresses together.
 const NEW_ADDRESSES: Allowance = Allowance { at_once: 30, each: Duration::from_secs(30) };
 /// Failures for one user from an address where the user has logged in before.
@@ -32,6 +34,7 @@ const NEWCOMERS: Allowance = Allowance { at_once: 20, each: Duration::from_secs(
 #[derive(Debug, Default)]
 pub(crate) struct Attempts {
     by_address: Counts<Origin>,
+    beyond: Counts<Origin>,
     at_new_places: Counts<UserName>,
     /// By user and address.
     by_place: Counts<(UserName, Origin)>,
@@ -101,11 +104,12 @@ impl Attempts {
             let place = (user.clone(), origin.clone());
             let own =
                 self.by_place.wait(&place, FIRST, now).max(self.at_new_places.wait(user, NEW_ADDRESSES, now));
-            if !own.is_zero() || self.places.contains_key(&place) {
+            if !own.max(self.beyond.wait(origin, BEYOND, now)).is_zero() || self.places.contains_key(&place) {
                 return Err(wait);
             }
             self.by_place.note(&place, NEW_ADDRESS, now);
             self.at_new_places.note(user, NEW_ADDRESSES, now);
+            self.beyond.note(origin, BEYOND, now);
             Ok(Counted::First)
         })
     }
@@ -138,6 +142,8 @@ impl Attempts {
                 self.at_new_places.take_back(user, NEW_ADDRESSES);
                 if counted == Counted::NewPlace {
                     self.by_address.take_back(origin, ADDRESS);
+                } else {
+                    self.beyond.take_back(origin, BEYOND);
                 }
             }
         }
@@ -273,6 +279,14 @@ mod tests {
             let counted = attempts.begin(&anna, &origin, NOW).unwrap();
             attempts.succeeded(&anna, &origin, counted, NOW);
         }
+    }
+
+    #[test]
+    fn an_address_cannot_try_every_account() {
+        let (mut attempts, origin) = (Attempts::default(), from("10.0.0.2:6000"));
+        let tried =
+            (0..1_000).filter(|n| attempts.begin_for_account(&user(&format!("u{n}")), &origin, NOW).is_ok());
+        assert_eq!(tried.count() as u32, ADDRESS.at_once + BEYOND.at_once);
     }
 
     #[test]
