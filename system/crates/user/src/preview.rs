@@ -4,7 +4,7 @@ use std::{
     fs::{self, File, Permissions},
     io::{self, ErrorKind},
     os::unix::fs::PermissionsExt as _,
-    path::Path,
+    path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
 };
@@ -104,7 +104,7 @@ fn wait_if_huge(Original { width, height, .. }: Original) -> Option<MutexGuard<'
 
 /// Converts the first picture of a file to a JPEG, with the first of these programs that is installed.
 fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes, PreviewError> {
-    let folder = private_folder()?;
+    let folder = private_folder(original.len())?;
     let input = folder.path().join("in").with_extension(media.extension());
     let messages = folder.path().join("messages");
     fs::write(&input, original)?;
@@ -127,13 +127,20 @@ fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes
 }
 
 /// A folder that only this user can read. It is in memory if possible, because a viewer's photo should not reach a disk.
-fn private_folder() -> io::Result<TempDir> {
+fn private_folder(original_len: usize) -> io::Result<TempDir> {
     let mut builder = tempfile::Builder::new();
     builder.prefix("veil-photo-").permissions(Permissions::from_mode(0o700));
-    let in_memory = Path::new("/dev/shm");
-    // Containers have little room there.
-    let has_room = rustix::fs::statvfs(in_memory).is_ok_and(|disk| disk.f_bavail * disk.f_frsize > 1 << 29);
-    has_room.then(|| builder.tempdir_in(in_memory).ok()).flatten().map_or_else(|| builder.tempdir(), Ok)
+    // Containers have little room there. The JPEG is a few times as large as the original.
+    let needed = (16 << 20) + 8 * original_len as u64;
+    let has_room = |folder: &PathBuf| {
+        rustix::fs::statvfs(folder).is_ok_and(|disk| disk.f_bavail * disk.f_frsize > needed)
+    };
+    let in_memory =
+        ["/dev/shm".into()].into_iter().chain(std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from));
+    in_memory
+        .filter(has_room)
+        .find_map(|folder| builder.tempdir_in(folder).ok())
+        .map_or_else(|| builder.tempdir(), Ok)
 }
 
 #[expect(

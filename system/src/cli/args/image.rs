@@ -5,8 +5,8 @@ use std::{ffi::OsStr, fs, path::Path};
 use anyhow::Context;
 use veil_crypto::seal::SealedFile;
 use veil_peer::{FindError, Named, find};
-use veil_types::{ImageId, UserName};
-use veil_user::LoggedIn;
+use veil_types::{ImageId, UserName, one_line};
+use veil_user::{LoggedIn, split_title};
 
 use super::file::LOCK_TIMEOUT;
 use crate::cli::{
@@ -17,9 +17,27 @@ use crate::cli::{
 /// The image with this id, in this sealed file, or with this title. If several have the title, those of `owner` count
 /// first.
 pub(crate) async fn image_of(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Result<ImageId> {
+    Ok(identify(me, named, owner).await?.image)
+}
+
+/// The same for a command that cannot be undone. The title must have the album, because names repeat in albums, and a
+/// repeated command would take the next one.
+pub(crate) async fn exact_image_of(me: &LoggedIn, named: &OsStr) -> anyhow::Result<ImageId> {
+    let Named { image, title } = identify(me, named, &me.user).await?;
+    anyhow::ensure!(
+        split_title(&title).0.is_none() || split_title(&named.to_string_lossy()).0.is_some(),
+        "{}: you have no image of this title outside an album. If you mean \"{}\", name it so, or as {image}",
+        shown(named.as_ref()),
+        one_line(&title)
+    );
+    Ok(image)
+}
+
+/// The image, with its title if it was found by that.
+async fn identify(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Result<Named> {
     // An id is always valid text.
-    if let Ok(id) = named.to_string_lossy().parse::<ImageId>() {
-        return Ok(id);
+    if let Ok(image) = named.to_string_lossy().parse::<ImageId>() {
+        return Ok(Named { image, title: String::new() });
     }
     let path = Path::new(named);
     if is_file(path) {
@@ -30,10 +48,10 @@ pub(crate) async fn image_of(me: &LoggedIn, named: &OsStr, owner: &UserName) -> 
             false => SealedFile::read_unless_plain(&bytes),
         };
         if let Some(file) = sealed.with_context(|| shown(path))? {
-            return Ok(file.block.unverified().image);
+            return Ok(Named { image: file.block.unverified().image, title: String::new() });
         }
     }
-    Ok(find_named(me, named, Some(owner)).await?.image)
+    find_named(me, named, Some(owner)).await
 }
 
 /// The image with this id or title. No sealed file has this name.

@@ -7,7 +7,7 @@ use serde_json::json;
 use veil_peer::delete_images;
 
 use super::album::photos;
-use crate::cli::args::{image::image_of, session::UserArgs};
+use crate::cli::args::{image::exact_image_of, session::UserArgs};
 
 /// Delete images from your library, and withdraw those that are yours.
 ///
@@ -27,7 +27,7 @@ pub(crate) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     let (me, mut images) = (who.logged_in().await?, Vec::new());
     // If one name is wrong, nothing is deleted.
     for name in &named {
-        images.push(image_of(&me, name, &me.user).await?);
+        images.push(exact_image_of(&me, name).await?);
     }
     images.sort();
     images.dedup();

@@ -12,7 +12,10 @@ use veil_types::count_of;
 use veil_user::UserError;
 
 use crate::cli::{
-    args::{image::image_of, session::UserArgs},
+    args::{
+        image::{exact_image_of, image_of},
+        session::UserArgs,
+    },
     complain, say, say_json,
     terminal::escape::one_line,
 };
@@ -108,7 +111,7 @@ pub(crate) struct WithdrawArgs {
 pub(crate) async fn withdraw(args: WithdrawArgs) -> anyhow::Result<()> {
     let WithdrawArgs { image, who } = args;
     let me = who.logged_in().await?;
-    let image = image_of(&me, &image, &me.user).await?;
+    let image = exact_image_of(&me, &image).await?;
     let withdrawn = me.withdraw(image).await;
     // An earlier attempt may already have withdrawn it.
     let is_gone = match &withdrawn {

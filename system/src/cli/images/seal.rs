@@ -107,7 +107,8 @@ pub(crate) fn sealed_name(photo: &Path) -> PathBuf {
 /// Tells the owner what viewers learn, and how to avoid it.
 fn tell_location(what: impl Display) {
     complain(format_args!(
-        "{what} contains the location where it was taken, which its viewers get: `veil seal --strip-metadata` removes it"
+        "{what} contains the location where it was taken, which its viewers get: to avoid that, `veil withdraw` the image, and \
+         seal the photo with --strip-metadata"
     ));
 }
 

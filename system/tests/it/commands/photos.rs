@@ -117,3 +117,23 @@ fn a_folder_is_sealed_once_however_often_that_is_asked() {
     assert_eq!(seal("carl=1").0, 0);
     assert_eq!((scene.images("carl"), scene.images("anna").len()), (vec![Some(1); 3], 4));
 }
+
+#[test]
+fn photos_of_one_name_each_get_a_file_and_are_not_deleted_for_one_another() {
+    let scene = Scene::new();
+    for (number, folder) in [(1, "roll/a"), (2, "roll/b"), (3, "roll/c"), (4, "out")] {
+        fs::create_dir_all(scene.at(folder)).unwrap();
+        fs::write(scene.at(folder).join("I.png"), photo(number, ImageFormat::Png)).unwrap();
+    }
+    scene.done(["seal", "roll", "-o", "out", "--user", "anna"]);
+    assert_eq!(scene.names(&scene.at("out")).len(), 4);
+    scene.done(["seal", "roll", "-o", "out", "--user", "anna", "--album", "Trip"]);
+    assert!(scene.done(["album", "list", "--user", "anna"]).contains("Trip"));
+
+    fs::write(scene.at("out/J.png"), photo(5, ImageFormat::Png)).unwrap();
+    scene.done(["seal", "out/J.png", "--user", "anna", "--album", "Trip"]);
+    for command in ["delete", "withdraw"] {
+        scene.refused([command, "J.png", "--user", "anna"], "outside an album");
+    }
+    scene.done(["delete", "Trip › J.png", "--user", "anna"]);
+}

@@ -42,8 +42,19 @@ pub async fn grant(State(app): State<Arc<App>>, Json(given): Json<Given>) -> Ans
     let whom: UserOrGroup = given.whom.trim().parse().map_err(Problem::bad)?;
     let done = filled("image.granted", &[("whom", &whom), ("views", &views(given.views))]);
     app.clone()
-        .change(async move |me| app.submit(&me, vec![me.grant(given.image, &whom, given.views)], done).await)
+        .change(async move |me| {
+            let done = with_location(&me, done, &Vec::from_iter((given.views > 0).then_some(given.image)));
+            app.submit(&me, vec![me.grant(given.image, &whom, given.views)], done).await
+        })
         .await
+}
+
+/// Adds to a message how many of these images tell their viewers where they were taken.
+fn with_location(me: &veil_user::LoggedIn, done: String, images: &[ImageId]) -> String {
+    match images.iter().filter(|image| me.has_location(**image)).count() {
+        0 => done,
+        count => format!("{done} {}", filled("script.located", &[("count", &photos(count))])),
+    }
 }
 
 /// Several images, and what the form for them contains.
@@ -73,11 +84,7 @@ pub async fn share(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> A
         .change(async move |me| {
             let grants =
                 all.iter().flat_map(|whom| images.iter().map(|image| me.grant(*image, whom, form.views)));
-            let done = match images.iter().filter(|image| me.has_location(**image)).count() {
-                0 => done,
-                count => format!("{done} {}", filled("script.located", &[("count", &photos(count))])),
-            };
-            app.submit(&me, grants.collect(), done).await
+            app.submit(&me, grants.collect(), with_location(&me, done, &images)).await
         })
         .await
 }
@@ -110,6 +117,7 @@ pub async fn move_to_album(State(app): State<Arc<App>>, Json(form): Json<Selecte
 }
 
 pub async fn delete(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> Answer {
+    form.images.iter().for_each(|image| app.pictures.forget(*image));
     app.change(async move |me| {
         let withdrawn = delete_images(&me, &form.images).await?;
         let key = if withdrawn > 0 { "gallery.deleted" } else { "for_me.deleted" };

@@ -75,7 +75,8 @@ impl Library {
     /// # Errors
     /// If a file cannot be deleted.
     pub fn delete_all(&self) -> Result<(), UserError> {
-        for (_, path) in self.all_files()? {
+        // A picture that is named by its hash only looks like a sealed file.
+        for (_, path) in self.all_files()?.into_iter().filter(|(_, path)| about_file(path).is_some()) {
             removed(&path, |path| fs::remove_file(path))?;
         }
         if self.exists() {

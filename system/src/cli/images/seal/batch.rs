@@ -92,8 +92,12 @@ fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
         }
         let near =
             into.zip(path.file_name()).map_or_else(|| path.clone(), |(folder, name)| folder.join(name));
-        let (usual, longer) = (sealed_name(&near), near.with_added_extension("sealed.png"));
-        let outputs = if taken.insert(usual.clone()) { vec![usual, longer] } else { vec![longer] };
+        let usual = Some(sealed_name(&near)).filter(|name| taken.insert(name.clone()));
+        let endings =
+            ["sealed.png".to_owned()].into_iter().chain((2_u32..).map(|n| format!("{n}.sealed.png")));
+        let longer =
+            endings.map(|ending| near.with_added_extension(ending)).find(|name| taken.insert(name.clone()));
+        let outputs = usual.into_iter().chain(longer).collect();
         Ok(Some(Job { path, outputs }))
     };
     let files = named.iter().flat_map(|path| files_in(path));
@@ -198,7 +202,11 @@ impl Sealing {
                 Ok(true) => self.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
             };
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
-            return done_before(path, &photo, &completed.ok_or_else(withdrawn)?, &title, output);
+            let sealed = completed.ok_or_else(withdrawn)?;
+            if let Some(album) = &self.options.album {
+                me.move_to_album(&[image], Some(album)).await.context(shown(path))?;
+            }
+            return done_before(path, &photo, &sealed, &title, output);
         }
         let prepared = self.prepare_output(path, photo.clone(), output)?;
         // Its sealed file may have been moved or deleted.

@@ -122,7 +122,11 @@ fn deleted_photos_and_accounts_leave_nothing_behind() {
     let key = scene.home().join("users/anna.key");
     fs::copy(&key, scene.at("anna.key")).unwrap();
     scene.refused("delete-account ben --user anna".split(' '), "nothing is deleted");
+    // A download that is named by its hash looks like a sealed file.
+    let download = scene.home().join("library/anna/d41d8cd98f00b204e9800998ecf8427e.png");
+    fs::copy(scene.at("photo.png"), &download).unwrap();
     done(&scene, "delete-account anna --user anna");
+    assert!(download.exists());
     assert!(scene.images("ben").is_empty() && !key.exists());
     assert_eq!([traces(&kept, "library/anna"), traces(&kept, "content-keys")], ["", ""]);
     done(&scene, "group create family --user ben");
