@@ -81,6 +81,8 @@ pub fn settings(scenario: &Scenario) -> Facts {
         cluster.remove("hosts");
     }
     flatten(&mut facts, String::new(), &Value::Table(scenario));
+    // Tables of `evaluation history` are named after these facts, and 0.1.1 had no such operation.
+    facts.retain(|name, value| name != "load.mix.album" || value != "0");
     facts
 }
 
