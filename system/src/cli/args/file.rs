@@ -44,7 +44,7 @@ pub(crate) fn read_sealed(path: &Path, timeout: Duration) -> anyhow::Result<Vec<
 }
 
 fn read_to_end(from: impl Read, limit: u64, name: &str) -> anyhow::Result<Vec<u8>> {
-    veil_env::files::text::take(from, limit).with_context(|| name.to_owned())
+    veil_env::files::text::take(from, limit).map_err(|error| anyhow::anyhow!("{name}: {error}"))
 }
 
 /// Reads the first line of a file with a password or passphrase.
