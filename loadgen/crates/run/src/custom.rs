@@ -27,7 +27,7 @@ use crate::{
     RunError, RunOptions,
     observe::Observer,
     progress::Step,
-    system::{NodeIds, SystemUnderTest, client_addresses, member_ids},
+    under_test::{NodeIds, SystemUnderTest, client_addresses, member_ids},
 };
 
 /// How long the nodes may take to serve after their start, and to agree after the last heal.

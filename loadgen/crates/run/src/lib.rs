@@ -29,6 +29,7 @@ mod stages;
 mod start;
 mod summary;
 mod system;
+mod under_test;
 mod watching;
 
 use std::{
@@ -63,7 +64,8 @@ use probe::Stalls;
 use progress::Step;
 use start::start_peers;
 pub use start::{Started, SystemOptions, start_cluster, start_servers};
-use system::{Running, SystemUnderTest};
+use system::Running;
+use under_test::SystemUnderTest;
 pub use watching::WatchOptions;
 
 use self::injection::Targets;

@@ -1,6 +1,6 @@
-//! The system under test: how a run starts it, and asks for its state.
+//! The system under test: how a run starts it, and asks the built-in ones for their state.
 
-use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc, time::Duration};
+use std::{future::ready, path::Path, sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, DriverError, LinkNeeds, NodeStates, StartOptions, access::NodeAccess};
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use veil_client::{Client, ClientError};
 use veil_config::{RaftConfig, SealingConfig};
 use veil_env::network::{Network, Tcp};
-use veil_types::{Member, NodeId};
+use veil_types::Member;
 
 use crate::{
     RunError, RunOptions,
@@ -20,38 +20,11 @@ use crate::{
     observe::Observer,
     readback, stages,
     start::{LogDatabase, Started, SystemOptions, start_database, start_nodes, start_servers},
+    under_test::{NodeIds, SystemUnderTest, client_addresses, member_ids},
 };
 
 /// How long a node may take to become a member.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The number of the node at each address.
-pub(crate) type NodeIds = BTreeMap<String, NodeId>;
-
-/// The requests that a run itself sends to the nodes, in the protocol of their system.
-pub(crate) trait SystemUnderTest: Send + Sync {
-    /// The addresses at which the nodes serve clients.
-    fn addresses(&self) -> Vec<String>;
-
-    /// Begins to observe the nodes. Times are relative to `start`.
-    fn observe(&self, start: Instant) -> Result<Observer, ClientError>;
-
-    /// Asks which node is at which address.
-    fn ids(&self) -> LocalBoxFuture<'_, NodeIds>;
-
-    /// The final state of every node.
-    fn read_back<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Readback>;
-
-    /// How long writes spent in each stage, if the system reports it.
-    fn stages<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
-        Box::pin(ready(Vec::new()))
-    }
-
-    /// What has kept these requests from being answered, if that is the fault of the scenario.
-    fn failure(&self) -> Option<String> {
-        None
-    }
-}
 
 /// A system that is ready for load.
 pub(crate) struct Running {
@@ -219,14 +192,6 @@ impl SystemUnderTest for Veil {
     fn stages<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
         Box::pin(stages::ask(&self.client, ids))
     }
-}
-
-pub(crate) fn member_ids(cluster: &dyn Cluster) -> NodeIds {
-    cluster.members().iter().map(|member| (member.client.clone(), member.id)).collect()
-}
-
-pub(crate) fn client_addresses(cluster: &dyn Cluster) -> Vec<String> {
-    cluster.members().iter().map(|member| member.client.clone()).collect()
 }
 
 /// Adds nodes that were started empty as members without a vote.

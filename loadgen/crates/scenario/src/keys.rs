@@ -5,11 +5,21 @@ use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
     Arrival, Driver, EtcdRead, HistoryCheck, Implied, MariaDbFlush, MariaDbUpdate, OperationKind, Origin,
-    System,
-    custom::{ISOLATIONS, Model},
-    document::Keys,
-    fault::FaultKind,
+    System, document::Keys, fault::FaultKind,
 };
+
+/// The values of `workload.name`.
+pub(crate) const MODELS: [&str; 7] =
+    ["cas-register", "key-value", "set", "counter", "bank", "list-append", "load"];
+/// The values of `workload.isolation`.
+pub(crate) const ISOLATIONS: [&str; 6] = [
+    "read-uncommitted",
+    "read-committed",
+    "repeatable-read",
+    "snapshot-isolation",
+    "serializable",
+    "strict-serializable",
+];
 
 /// The default of a key that must be given.
 const REQUIRED: &str = "required";
@@ -238,7 +248,7 @@ tables! {
         "value": text(), "\"body\"", "an expression for its result";
     }
     WORKLOAD "`[workload]`" {
-        "name": choice(Model::ALL.map(Model::name)), REQUIRED, "the [workload](../testing/your-own-system.md#workloads)";
+        "name": choice(MODELS), REQUIRED, "the [workload](../testing/your-own-system.md#workloads)";
         "keys": number(), "", "how many are in use at a time";
         "operations_per_key": number(), "", "after how many a key is replaced";
         "isolation": choice(ISOLATIONS), "\"strict-serializable\"", "`list-append`: the [level](../testing/checkers.md#isolation-levels) that must hold";

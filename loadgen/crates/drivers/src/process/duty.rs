@@ -2,13 +2,29 @@
 
 use std::time::Duration;
 
-use rustix::process::{Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep_until},
 };
 
-use super::running::Group;
+use crate::procfs;
+
+/// The processes that get the signals for a node.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Group {
+    pub(super) root: Pid,
+    pub(super) is_supervisor: bool,
+}
+
+impl Group {
+    pub(super) fn pids(self) -> Vec<Pid> {
+        match self.is_supervisor {
+            true => procfs::descendants(self.root).iter().map(|process| process.pid).collect(),
+            false => vec![self.root],
+        }
+    }
+}
 
 /// The process runs and stops once in each period. It is so short that heartbeats and election timeouts only notice a
 /// slow processor.

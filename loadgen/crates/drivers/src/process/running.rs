@@ -12,18 +12,15 @@ use loadgen_cluster::{
     error::{LocalError, at_path},
     launch::{dismiss, pid_of},
 };
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Signal, kill_process};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, ChildStdin, Command},
 };
 use veil_types::NodeId;
 
-use super::duty::Duty;
-use crate::{
-    node_log,
-    procfs::{self, Process},
-};
+use super::duty::{Duty, Group};
+use crate::{node_log, procfs::Process};
 
 /// How long a node may take from its start until it listens; it may have a long log to replay.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,22 +44,6 @@ impl Drop for Running {
     fn drop(&mut self) {
         if self.is_supervisor {
             dismiss(&self.child);
-        }
-    }
-}
-
-/// The processes that get the signals for a node.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Group {
-    root: Pid,
-    is_supervisor: bool,
-}
-
-impl Group {
-    pub(super) fn pids(self) -> Vec<Pid> {
-        match self.is_supervisor {
-            true => procfs::descendants(self.root).iter().map(|process| process.pid).collect(),
-            false => vec![self.root],
         }
     }
 }

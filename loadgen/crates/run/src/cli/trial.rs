@@ -13,7 +13,7 @@ use loadgen_workload::standard;
 use serde_json::{Value, json};
 
 use super::scenario::{parse_set, set};
-use crate::{RunOptions, WatchOptions, custom::CustomSystem, system::SystemUnderTest as _};
+use crate::{RunOptions, WatchOptions, custom::CustomSystem, under_test::SystemUnderTest as _};
 
 /// The command line of `try`.
 #[derive(Debug, clap::Args)]

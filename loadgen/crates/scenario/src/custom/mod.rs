@@ -11,7 +11,6 @@ use std::path::PathBuf;
 
 use toml::Table;
 
-pub(crate) use self::workload::ISOLATIONS;
 pub use self::{
     client::{Answer, Client, Driving, Request, Response, Route},
     node::{Address, Node, Source},

@@ -5,17 +5,8 @@ use toml::Table;
 use crate::{
     OperationKind::{self, Add, Append, Cas, Get, Put, Read, Transfer, Txn, Write},
     document::{Invalid, Item},
-    keys::WORKLOAD,
+    keys::{ISOLATIONS, MODELS, WORKLOAD},
 };
-
-pub(crate) const ISOLATIONS: [&str; 6] = [
-    "read-uncommitted",
-    "read-committed",
-    "repeatable-read",
-    "snapshot-isolation",
-    "serializable",
-    "strict-serializable",
-];
 
 /// The operations of a workload, and the rules for their answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +29,7 @@ pub enum Model {
 }
 
 impl Model {
-    pub(crate) const ALL: [Self; 7] = [
+    const ALL: [Self; 7] = [
         Self::CasRegister,
         Self::KeyValue,
         Self::Set,
@@ -50,7 +41,7 @@ impl Model {
 
     /// The name used in scenarios.
     pub fn name(self) -> &'static str {
-        ["cas-register", "key-value", "set", "counter", "bank", "list-append", "load"][self as usize]
+        MODELS[self as usize]
     }
 
     /// Its operations with their default weights.
