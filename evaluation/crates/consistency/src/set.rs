@@ -41,11 +41,12 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
     acknowledged.sort_unstable_by_key(|(add, _)| add.end);
 
     let reads = || object.ops.iter().copied().filter(|op| op.is_ok() && object.f(op) == "read");
-    // The last read, and the last one of each node if that began after all adds.
-    let is_final = |read: &&Op| acknowledged.last().is_none_or(|(add, _)| add.end < read.begin);
-    let finals: HashMap<_, _> =
-        reads().filter(is_final).map(|read| (object.history.node(read), read.begin)).collect();
     let (last, mut stale, mut is_complete) = (reads().next_back(), 0, true);
+    // The last read, and those beside it that began after all adds: a run reads all nodes at once.
+    let is_final = |read: &Op| {
+        let is_late = acknowledged.last().is_none_or(|(add, _)| add.end < read.begin);
+        last.is_some_and(|last| last.begin == read.begin || (is_late && last.begin < read.end))
+    };
     for read in reads() {
         let result = object.result(read);
         let values = elements(&result).ok_or_else(|| object.error(read, "a read must return a list"))?;
@@ -77,8 +78,7 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
         }
         findings.checked += 1;
         stale += u64::from(due > 0);
-        let node = object.history.node(read);
-        if last.is_some_and(|last| last.begin == read.begin) || finals.get(&node) == Some(&read.begin) {
+        if is_final(read) {
             for (add, atom) in acknowledged.iter().take_while(|(add, _)| add.end < read.begin) {
                 let element = all.entry(*atom).or_default();
                 if element.read_at != Some(read.begin) && !std::mem::replace(&mut element.is_lost, true) {
