@@ -157,7 +157,7 @@ fn a_cluster_key_that_is_missing_or_malformed_is_named_with_what_makes_one() {
     for (text, said) in [
         ("", "found 0 digits"),
         (&keys[1..], "found 63 digits"),
-        (&"0".repeat(5_000), "found 1024 digits"),
+        (&"0".repeat(5_000), "found 5000 digits"),
         (&keys.replacen('a', "x", 1), "another character at position 1"),
     ] {
         std::fs::write(&path, text).unwrap();

@@ -115,7 +115,7 @@ mod tests {
             assert_eq!(check(&options, &["a.png", "b.png"]), Err(said));
         }
         assert_eq!(check(&SealOptions::default(), &["a.png", "b.png", "c/a.png"]), Ok(()));
-        let said = check(&SealOptions::default(), &["a.png", "a.jpg"]).unwrap_err();
-        assert_eq!(said, "a.png and a.jpg would be sealed in the same file: seal one with --output");
+        // The second gets a longer name.
+        assert_eq!(check(&SealOptions::default(), &["a.png", "a.jpg"]), Ok(()));
     }
 }

@@ -232,7 +232,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
 /// The page about scenarios has a row for each setting, which names the faults that have it.
 #[test]
 fn every_fault_is_documented_with_its_settings() {
-    let page = include_str!("../../../../../../docs/reference/scenarios.md");
+    let page = include_str!("../../../../../../docs/reference/scenario-keys.md");
     let rows: Vec<Vec<_>> = page.lines().map(|line| line.split(" | ").collect()).collect();
     for kind in FaultKind::each() {
         let name = format!("`{}`", kind.name());
