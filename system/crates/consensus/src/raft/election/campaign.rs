@@ -162,8 +162,6 @@ impl Consensus {
         if let Some(leader) = situation.leader {
             self.lift_lease(situation.vote, leader).await;
         }
-        let answered_by = Instant::now() + situation.round_trip.bound() + REFUSED_PAUSE;
-        self.contacts.record(|evidence| evidence.stand(situation.vote.leader_id.term + 1, answered_by));
         if let Err(error) = self.raft.trigger().elect(true).await {
             veil_env::debug!(%error, "no election");
         }
@@ -212,17 +210,6 @@ impl Consensus {
                 None
             }
         }
-    }
-
-    /// A refusal, if a Pre-Vote has crossed this node's own, and this node goes first. Followers give up their leader at
-    /// different times, so their turns can overlap. If both granted the other's Pre-Vote, the vote would be split.
-    pub(crate) fn contest(&self, asked: &VoteRequest<TypeConfig>) -> Option<ClusterAnswer> {
-        let vote = self.raft.server_metrics().borrow_watched().vote;
-        let last_log = self.raft.data_metrics().borrow_watched().last_log;
-        let (candidate, term) = (asked.vote.leader_id.voted_for, asked.vote.leader_id.term);
-        let goes_first = *self.raft.node_id() < candidate && last_log >= asked.last_log_id;
-        (goes_first && self.contacts.record(|evidence| evidence.contests(term, Instant::now())))
-            .then(|| ClusterAnswer::Vote(VoteResponse::new(vote, None, false)))
     }
 
     /// Whether this node leads but should be replaced. Without this, openraft would refuse other candidates

@@ -199,7 +199,7 @@ impl Consensus {
                     self.vote(vote).await
                 }
             },
-            RaftMessage::PreVote(vote) => match self.defend_leader().await.or_else(|| self.contest(&vote)) {
+            RaftMessage::PreVote(vote) => match self.defend_leader().await {
                 Some(refused) => refused,
                 None if self.lets_go() => ClusterAnswer::Vote(self.would_vote(&vote)),
                 None => or_failed(self.raft.pre_vote(vote).await, ClusterAnswer::Vote),

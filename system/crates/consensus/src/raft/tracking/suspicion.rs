@@ -74,10 +74,6 @@ pub(crate) struct Evidence {
     overdue: Option<(NodeId, u64)>,
     /// The last term in which this node stood, and for whom the others have voted in it.
     votes: (u64, BTreeMap<NodeId, NodeId>),
-    /// The term of this node's last Pre-Vote, and until when it is under way.
-    standing: Option<(u64, Instant)>,
-    /// The last term in which this node has [contested](Self::contests) another Pre-Vote.
-    contested: u64,
     pub stalls: Stalls,
 }
 
@@ -122,18 +118,6 @@ impl Evidence {
     pub(crate) fn silent_since(&self, leader: NodeId, term: u64) -> Option<Instant> {
         let rest = self.rest.filter(|(of, _)| *of == (leader, term));
         self.last_heard(leader).max(rest.map(|(_, until)| until))
-    }
-
-    /// This node's Pre-Vote for `term` is under way until then.
-    pub(crate) fn stand(&mut self, term: u64, until: Instant) {
-        self.standing = Some((term, until));
-    }
-
-    /// Whether to refuse a Pre-Vote for `term` because it has crossed this node's own. That happens once a term at most, so
-    /// that a node that cannot win does not block the others.
-    pub(crate) fn contests(&mut self, term: u64, now: Instant) -> bool {
-        let crossed = self.standing.is_some_and(|(own, until)| own == term && now <= until);
-        crossed && std::mem::replace(&mut self.contested, term) != term
     }
 
     /// This node stands in `term`, in which `voter` has voted for `candidate`.

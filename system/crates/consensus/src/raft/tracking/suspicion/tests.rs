@@ -184,14 +184,3 @@ fn a_vote_is_split_when_nobody_can_win_without_the_former_leader() {
     assert!(!is_split(3, &[(2, 2), (3, 2)], Some(3)), "lost");
     assert!(!is_split(5, &[(2, 2), (3, 1)], Some(5)), "the fourth decides");
 }
-
-#[test]
-fn a_pre_vote_that_crosses_the_own_one_is_refused_once_a_term() {
-    let (mut evidence, now) = (Evidence::default(), Instant::now());
-    assert!(!evidence.contests(TERM, now));
-    evidence.stand(TERM, now + ms(2));
-    assert!(!evidence.contests(TERM, now + ms(3)) && !evidence.contests(TERM + 1, now));
-    assert!(evidence.contests(TERM, now));
-    evidence.stand(TERM, now + ms(2));
-    assert!(!evidence.contests(TERM, now));
-}
