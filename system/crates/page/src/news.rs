@@ -25,6 +25,8 @@ pub struct News(Arc<Inner>);
 struct Inner {
     latest: Mutex<Latest>,
     tell: broadcast::Sender<PageEvent>,
+    /// Is locked during work that makes the peer end.
+    last_work: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -54,11 +56,21 @@ pub enum PageEvent {
 impl Default for News {
     fn default() -> Self {
         let (latest, tell) = (Mutex::default(), broadcast::Sender::new(WAITING));
-        Self(Arc::new(Inner { latest, tell }))
+        Self(Arc::new(Inner { latest, tell, last_work: tokio::sync::Mutex::default() }))
     }
 }
 
 impl News {
+    /// Waits until the page has completed and answered a request that has made the peer end.
+    pub async fn wait_for_last_work(&self) {
+        drop(self.last_work().await);
+    }
+
+    /// Keeps the page running until the guard is dropped, even if the peer ends.
+    pub(crate) async fn last_work(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.0.last_work.lock().await
+    }
+
     /// Records an event of the peer.
     pub fn note(&self, event: &Event) {
         let told = match event {

@@ -209,15 +209,20 @@ pub(crate) async fn keep(
         told.note(&event);
         said.call(event);
     });
-    let page = veil_page::serve(me.clone(), authority, news, on_page);
+    let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;
         // The peer also works without a page.
         tracing::warn!("the peer has no page: {}", with_causes(&error));
         pending::<Infallible>().await
     };
+    let peer = async {
+        let ended = veil_peer::run(me, settings, on_event, end).await;
+        news.wait_for_last_work().await;
+        ended
+    };
     let ended = tokio::select! {
-        ended = veil_peer::run(me, settings, on_event, end) => ended,
+        ended = peer => ended,
         never = page => match never {},
     };
     printer.settle();

@@ -1,12 +1,14 @@
 //! The user's devices, and the end of the account.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, response::Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::{sync::oneshot, time::sleep};
 use veil_client::Credential;
+use veil_env::executor;
 use veil_types::one_line;
 use veil_user::LoggedIn;
 
@@ -70,6 +72,9 @@ pub async fn pair(State(app): State<Arc<App>>) -> Result<Json<Value>, Problem> {
     Ok(Json(json!({ "said": text("account.code_made"), "invitation": drawn.into_string() })))
 }
 
+/// How long the page outlasts a deleted account, so that its answer is sent.
+const LAST_ANSWER: Duration = Duration::from_secs(2);
+
 /// The name that the user has typed to confirm.
 #[derive(Deserialize)]
 pub struct Confirmed {
@@ -83,10 +88,17 @@ pub async fn delete(
     if confirmed.name.trim() != app.user().as_str() {
         return Err(Problem::bad(filled("account.other_name", &[("user", app.user())])));
     }
-    let deleted = app.work(async |me| {
-        let key = Credential::Key(me.home.own_key(&me.user)?);
-        Ok(veil_peer::delete_account(&me, &key).await?)
+    let (answer, deleted) = oneshot::channel();
+    executor::spawn(async move {
+        let _running = app.news.last_work().await;
+        let deleting = app.work(async |me| {
+            let key = Credential::Key(me.home.own_key(&me.user)?);
+            Ok(veil_peer::delete_account(&me, &key).await?)
+        });
+        // The browser may be gone.
+        let _ = answer.send(deleting.await);
+        sleep(LAST_ANSWER).await;
     });
-    deleted.await?;
+    deleted.await.map_err(Problem::broken)??;
     Ok(Json(json!({ "said": text("account.deleted"), "ended": true })))
 }
