@@ -24,6 +24,11 @@ pub(crate) async fn image_of(me: &LoggedIn, named: &OsStr, owner: &UserName) -> 
 /// repeated command would take the next one.
 pub(crate) async fn exact_image_of(me: &LoggedIn, named: &OsStr) -> anyhow::Result<ImageId> {
     let Named { image, title } = identify(me, named, &me.user).await?;
+    if title.is_empty() {
+        return Ok(image);
+    }
+    // That title may lack the album.
+    let Named { title, .. } = find(me, &image.to_string(), None).await?;
     anyhow::ensure!(
         split_title(&title).0.is_none() || split_title(&named.to_string_lossy()).0.is_some(),
         "{}: you have no image of this title outside an album. If you mean \"{}\", name it so, or as {image}",
