@@ -1,6 +1,11 @@
 //! Every version that is written has a fixture, and newer versions are refused.
 
-use std::{collections::BTreeSet, fs, path::Path, process::Command};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use redb::{ReadableDatabase as _, TableHandle as _};
 use veil::{
@@ -8,7 +13,8 @@ use veil::{
     directory::DUMP_FORMAT,
     node::CONFIG_FORMAT,
     peer::{INDEX_FORMAT, LEDGER_FORMAT, LIBRARY_FORMAT, Library, PARTIAL_FORMAT, set_damaged_aside},
-    seal::SEALED_IMAGE_FORMAT,
+    seal::{SEALED_IMAGE_FORMAT, SealedFile},
+    types::ContentKey,
     user::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT},
 };
 use veil_types::StoredFormat;
@@ -80,11 +86,28 @@ fn of_tables(file: &Path) -> u32 {
     versions.max().unwrap()
 }
 
+/// Version 4 is only written for photos that the archives do not have.
+fn sealed_gif() -> PathBuf {
+    test_support::stored::folder().join("sealed-image-4.png")
+}
+
+#[test]
+fn a_sealed_image_of_version_4_opens() {
+    let key =
+        blake3::Hash::from_hex("a17ef66850be73693fc3a3c516beef99469451c435efc3728519b86aea23ac7e").unwrap();
+    let file = SealedFile::read(&fs::read(sealed_gif()).unwrap()).unwrap();
+    assert_eq!(
+        file.open(&ContentKey::from_bytes(*key.as_bytes())).unwrap(),
+        b"GIF89a\x01\0\x01\0\x80\0\0\0\0\0\xff\xff\xff,\0\0\0\0\x01\0\x01\0\0\x02\x02D\x01\0;"
+    );
+}
+
 #[test]
 fn every_written_version_has_a_fixture_and_every_released_one_is_read() {
     let releases: Vec<_> = releases().iter().map(|name| Release::unpack(name)).collect();
     for (format, example, version) in FORMATS {
         let examples = releases.iter().map(|release| release.at(example)).filter(|path| path.exists());
+        let examples = examples.chain((*example == "lake.sealed.png").then(sealed_gif));
         let released: BTreeSet<_> = examples.map(|path| version(&path)).collect();
         let StoredFormat { name, written, .. } = format;
         assert!(

@@ -40,6 +40,9 @@ pub async fn click(browser: &Client, css: &str) {
             Ok(()) => return,
             Err(error) => assert!(began.elapsed() < TIMEOUT, "{css}: {error}"),
         }
+        // In a narrow window, it may be under the tabs. A page that is being left runs no script.
+        let scroll = "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
+        let _ = browser.execute(scroll, vec![css.into()]).await;
     }
 }
 
