@@ -159,7 +159,7 @@ tables! {
         "target": text(), "\"leader\"", "see [Targets](scenarios.md#targets)";
         "heal": text(), "the end of the load", "how long after its scheduled time, or its wait, it is healed; at most 1 min after the last stage. Not with `restart`";
         "back": flag(), "false", "`upgrade`: go back to `cluster.program`";
-        "cut": choice(["silent", "reset"]), "\"silent\"", "how links are [cut](scenarios.md#cuts)";
+        "cut": choice(["silent", "reset"]), "\"silent\"", "`ignore`, `partition`, `halves`, `one_way`, `bridge`, `flapping`: how links are [cut](scenarios.md#cuts)";
         "direction": choice(["out", "in"]), "\"out\"", "`one_way`: the others do not hear the node, or it does not hear them";
         "period": text(), "\"1s\"", "`flapping`: from one cut to the next, at least 100 ms; a cut lasts half of it";
         "share": number(), "0.1", "`throttle`: of one processor, 0.05 to 1";

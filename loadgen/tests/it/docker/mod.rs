@@ -268,7 +268,7 @@ async fn every_container_has_an_end() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_killed_for_want_of_memory_is_named() {
-    let limits = NodeLimits { memory_bytes: Some(128 << 20), ..NodeLimits::default() };
+    let limits = NodeLimits { memory_bytes: Some(64 << 20), ..NodeLimits::default() };
     let Some(cluster) = Containers::start(StartOptions { limits, ..options() }).await else { return };
     cluster.register(0..1).await;
     // An original that takes several times as much while it is sealed.
@@ -278,7 +278,7 @@ async fn a_node_that_is_killed_for_want_of_memory_is_named() {
     let (request, deadline) = (cluster.client.request_id(), Instant::now() + TIMEOUT);
     let sealed =
         owner.seal(name(0), BTreeMap::new(), original.into()).request(request).deadline(deadline).await;
-    assert!(sealed.is_err(), "128 MiB were enough");
+    assert!(sealed.is_err(), "64 MiB were enough");
     let deadline = soon();
     while cluster.out_of_memory().await.is_empty() {
         assert!(Instant::now() < deadline, "nobody was killed: {sealed:?}");
