@@ -41,7 +41,8 @@ jobs:
       - name: Install what tests need
         run: |
           sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends iptables prometheus etcd-server
+          sudo apt-get install --yes --no-install-recommends iptables prometheus etcd-server redis-server postgresql \
+            libheif-examples libheif-plugin-x265
           python3 -m pip install --no-deps --target "$RUNNER_TEMP/axe-core" axe-playwright-python==0.1.8
           echo "AXE_CORE=$RUNNER_TEMP/axe-core/axe_playwright_python/axe.min.js" >> "$GITHUB_ENV"
       - run: cargo test --workspace
