@@ -1,13 +1,48 @@
-//! The links of all Markdown files, and the generated page of commands.
+//! The links of all Markdown files, and the generated pages of commands, node keys and a run's fields.
+
+mod definitions;
+mod fields;
 
 use std::{
     fs,
     path::{Path, PathBuf},
 };
 
+use serde_json::json;
+use test_support::manual::generated;
+use veil_config::NodeConfig;
+use veil_types::Member;
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
+}
+
 #[test]
 fn the_page_of_commands_is_up_to_date() {
     test_support::manual::commands(env!("CARGO_BIN_EXE_veil"));
+}
+
+#[test]
+#[cfg_attr(feature = "mutants", ignore = "this build has other defaults")]
+fn the_page_of_node_keys_is_up_to_date() {
+    let config = NodeConfig::of(&Member { id: 1, client: String::new(), cluster: String::new() });
+    let mut defaults = json!(config);
+    // These are not written while they have their default.
+    defaults["plain"] = json!(config.plain);
+    defaults["coordinator"] = json!(config.coordinator);
+    defaults["limits"] = json!(config.limits);
+    defaults["experiment"] = json!(config.experiment);
+    let body = fields::node_keys(root(), |key| match key {
+        "sealing.threads" => Some("processors".to_owned()),
+        _ => defaults.pointer(&format!("/{}", key.replace('.', "/"))).map(|value| format!("`{value}`")),
+    });
+    generated("node-keys", "Node keys", "the definitions in `system/crates/config`", &body);
+}
+
+#[test]
+fn the_page_of_a_runs_fields_is_up_to_date() {
+    let source = "the definitions in `loadgen/crates/record` and `evaluation/crates/report`";
+    generated("run-fields", "Fields of a run", source, &fields::run_fields(root()));
 }
 
 /// The Markdown files below `folder`, without builds and the reports of local runs.
@@ -43,7 +78,7 @@ fn anchors(page: &Path) -> Vec<String> {
 #[test]
 fn every_link_leads_to_a_file_and_a_heading() {
     let (mut links, mut broken) = (0, Vec::new());
-    for page in pages(Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()) {
+    for page in pages(root()) {
         let text = prose(&page);
         let targets = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
         for target in targets.filter(|target| !target.contains("://")) {
