@@ -7,7 +7,6 @@
 pub mod cli;
 mod clocks;
 mod commit;
-mod custom;
 #[doc(hidden)]
 pub mod deprecated;
 mod error;
@@ -29,7 +28,6 @@ mod stages;
 mod start;
 mod summary;
 mod system;
-mod under_test;
 mod watching;
 
 use std::{
@@ -64,8 +62,7 @@ use probe::Stalls;
 use progress::Step;
 use start::start_peers;
 pub use start::{Started, SystemOptions, start_cluster, start_servers};
-use system::Running;
-use under_test::SystemUnderTest;
+use system::{Nodes, SystemUnderTest};
 pub use watching::WatchOptions;
 
 use self::injection::Targets;
@@ -132,15 +129,15 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         ready = get_ready(&options, &folder) => ready,
         _ = interrupted.wait_for(|stop| *stop) => Err(RunError::Interrupted),
     };
-    let Ready { cluster, peers, database, system, mut pool, parts } =
-        ready.inspect_err(|error| match error {
-            RunError::Interrupted => folder::remove(&folder),
-            _ => folder::discard(&folder),
-        })?;
+    let Ready { peers, system, mut pool, parts } = ready.inspect_err(|error| match error {
+        RunError::Interrupted => folder::remove(&folder),
+        _ => folder::discard(&folder),
+    })?;
 
+    let Nodes { cluster, database, .. } = system.nodes().clone();
     let ids = system.ids().await;
-    let mut manifest = manifest::unfinished(&options, &folder, began);
-    manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
+    let mut manifest = manifest::unfinished(&options, &folder, began, system.users(&scenario.load));
+    manifest::add_nodes(&mut manifest, system.nodes(), &ids);
     // From here to the end of the load, this task must not wait for the disk, which may stall for longer than `breath`.
     let start = Instant::now() + breath();
     let mut observer = system.observe(start)?;
@@ -181,7 +178,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         veil_env::warn!(%error, "the measurements of the machine are not complete");
     }
     let observed = observer.finish();
-    manifest::add_nodes(&mut manifest, &system.addresses(), &ids, cluster.as_deref());
+    manifest::add_nodes(&mut manifest, system.nodes(), &ids);
     ended.failures.extend(system.failure());
     drop(system);
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
@@ -232,12 +229,8 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
 
 /// Everything that the load needs.
 struct Ready {
-    /// `None` for an existing cluster.
-    cluster: Option<Arc<dyn Cluster>>,
     /// The peers of simulated users, if these pass on images to each other.
     peers: Option<Arc<dyn Cluster>>,
-    /// The servers of the database with the log, if the run has started them.
-    database: Option<Arc<dyn Cluster>>,
     system: Box<dyn SystemUnderTest>,
     pool: Pool,
     /// The folder in which each generator records; empty if the only one records directly in the run directory.
@@ -248,8 +241,8 @@ struct Ready {
 async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunError> {
     let RunOptions { scenario, nodes, .. } = options;
     let step = Step::begin(if nodes.is_some() { "connecting" } else { "starting the cluster" });
-    let Running { system, cluster, database, access, transport } = system::start(options, folder).await?;
-    let addresses = system.addresses();
+    let system = system::start(options, folder).await?;
+    let Nodes { cluster, addresses, access, transport, .. } = system.nodes().clone();
     drop(step);
     if cluster.is_some() {
         let _step = Step::begin("letting the disk come to rest");
@@ -263,7 +256,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
 
     // Others may also use an existing cluster at any time, so each run uses new names there.
     let names = if cluster.is_some() { Names::default() } else { Names::of_this_run() };
-    let _step = Step::begin(match manifest::users(scenario) {
+    let _step = Step::begin(match system.users(&scenario.load) {
         0 => "starting the clients".to_owned(),
         users => format!("registering {users} users"),
     });
@@ -278,7 +271,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
         libraries: peers.as_ref().map(|peers| peers.libraries().clone()),
         latencies: options.latencies,
     };
-    let (pool, parts) = match launcher(options, cluster.as_deref()) {
+    let (pool, parts) = match launcher(options, &*system) {
         // The only generator runs in this process, and needs no separate folder.
         None => {
             let alone = vec![(task(Part::WHOLE), folder.to_owned())];
@@ -293,11 +286,11 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
         }
     };
     let peers = peers.map(|peers| peers as Arc<dyn Cluster>);
-    Ok(Ready { cluster, peers, database, system, pool, parts })
+    Ok(Ready { peers, system, pool, parts })
 }
 
 /// How the generators are started; `None` if there is only one, which runs in this process.
-fn launcher(options: &RunOptions, cluster: Option<&dyn Cluster>) -> Option<Box<dyn Launcher>> {
+fn launcher(options: &RunOptions, system: &dyn SystemUnderTest) -> Option<Box<dyn Launcher>> {
     let load = &options.scenario.load;
     match load.from {
         // The scenario was checked: its driver supports this.
@@ -306,12 +299,11 @@ fn launcher(options: &RunOptions, cluster: Option<&dyn Cluster>) -> Option<Box<d
                 Images::Folder(folder) => vec![folder.clone()],
                 Images::Photos => Vec::new(),
             };
-            cluster.and_then(|cluster| cluster.inside(folders))
+            system.nodes().cluster.as_ref()?.inside(folders)
         }
-        // Client programs are supervised by the executable of their generator.
         Origin::Outside
             if load.generators > 1
-                || (options.scenario.cluster.custom.is_some()
+                || (system.has_client_programs()
                     && std::env::current_exe().is_ok_and(|own| own != options.program)) =>
         {
             Some(Box::new(Processes { program: options.program.clone() }))

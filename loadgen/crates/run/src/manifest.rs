@@ -1,23 +1,18 @@
 //! Describes what ran and where, for `run.json`.
 
 use std::{
-    collections::BTreeMap,
     path::Path,
     time::{Duration, SystemTime},
 };
 
 use loadgen_cluster::Cluster;
 use loadgen_record::{HistoryReader, MAX_REASON, Manifest, NodeManifest};
-use loadgen_scenario::Scenario;
-use loadgen_workload::population;
-use veil_client::Client;
 use veil_env::os_error::plain;
-use veil_types::NodeId;
 
-use crate::{RunOptions, commit, machine};
-
-/// How long a node of an existing cluster may take to report its number.
-const TIMEOUT: Duration = Duration::from_secs(2);
+use crate::{
+    RunOptions, commit, machine,
+    system::{NodeIds, Nodes},
+};
 
 /// Why a run is not complete, until it says otherwise.
 const UNFINISHED: &str = "it did not finish: its process was killed, or has crashed";
@@ -43,7 +38,7 @@ pub(crate) fn in_short(failures: &[String]) -> String {
 }
 
 /// The manifest of a run whose load is about to begin. The run itself began at `began`.
-pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime) -> Manifest {
+pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime, users: u32) -> Manifest {
     let RunOptions { scenario, name, .. } = options;
     Manifest {
         format: loadgen_record::formats::MANIFEST.written.into(),
@@ -61,7 +56,7 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime)
         started: humantime::format_rfc3339_seconds(began).to_string(),
         load_began: None,
         load_s: scenario.load.length().as_secs_f64(),
-        users: users(scenario),
+        users,
         complete: false,
         interrupted: Some(UNFINISHED.to_owned()),
         machine: machine::describe(),
@@ -79,11 +74,6 @@ pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime)
     }
 }
 
-/// How many users are registered before the load. The standard workloads have none.
-pub(crate) fn users(scenario: &Scenario) -> u32 {
-    if scenario.cluster.custom.is_some() { 0 } else { population(&scenario.load) }
-}
-
 /// The time from the beginning of the run to its first request, s. The load began `start` after the run.
 pub(crate) fn first_request_s(history: &Path, start: Duration) -> Option<f64> {
     // The records from before the load come first, with negative times.
@@ -91,27 +81,9 @@ pub(crate) fn first_request_s(history: &Path, start: Duration) -> Option<f64> {
     Some(start.as_secs_f64() + first.at_ns() as f64 / 1e9)
 }
 
-/// The number of the node at each address.
-pub(crate) async fn node_ids(client: &Client, cluster: Option<&dyn Cluster>) -> BTreeMap<String, NodeId> {
-    if let Some(cluster) = cluster {
-        return cluster.members().iter().map(|member| (member.client.clone(), member.id)).collect();
-    }
-    let mut ids = BTreeMap::new();
-    for address in client.nodes() {
-        if let Ok(status) = client.node(address).status(TIMEOUT).await {
-            ids.insert(address.clone(), status.node);
-        }
-    }
-    ids
-}
-
 /// Adds the nodes, and what the cluster says of itself.
-pub(crate) fn add_nodes(
-    manifest: &mut Manifest,
-    addresses: &[String],
-    ids: &BTreeMap<String, NodeId>,
-    cluster: Option<&dyn Cluster>,
-) {
+pub(crate) fn add_nodes(manifest: &mut Manifest, Nodes { addresses, cluster, .. }: &Nodes, ids: &NodeIds) {
+    let cluster = cluster.as_deref();
     let members = cluster.map(Cluster::members).unwrap_or_default();
     let describe = |address: &String| NodeManifest {
         id: ids.get(address).copied().unwrap_or_default(),

@@ -10,6 +10,7 @@ mod supervisor;
 #[doc(hidden)]
 pub mod trial;
 mod trust;
+mod values;
 
 use std::{
     fs::File,

@@ -12,8 +12,11 @@ use loadgen_systems::custom::{Answered, Op, shown};
 use loadgen_workload::standard;
 use serde_json::{Value, json};
 
-use super::scenario::{parse_set, set};
-use crate::{RunOptions, WatchOptions, custom::CustomSystem, under_test::SystemUnderTest as _};
+use super::values::{parse_set, set};
+use crate::{
+    RunOptions, WatchOptions,
+    system::{SystemUnderTest as _, custom::CustomSystem},
+};
 
 /// The command line of `try`.
 #[derive(Debug, clap::Args)]
@@ -72,15 +75,13 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
 
 async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
-    // As in a run, so that nodes get the same kind of addresses.
-    let system =
-        CustomSystem::start(options, custom, &options.out, crate::system::link_needs(&options.scenario))
-            .await?;
+    let system = CustomSystem::start(options, &options.out).await?;
+    let cluster = system.nodes().cluster.clone().context("no node was started")?;
     let performed = async {
-        for member in system.cluster.members() {
+        for member in cluster.members() {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
         }
-        system.set_up(&mut show).await?;
+        system.set_up_with(&mut show).await?;
         let node = system.asked().first().copied().unwrap_or_default();
         let is_used = |op: &Op| {
             let is_in_mix = load.mix.iter().any(|(kind, weight)| kind.name() == op.f && *weight > 0);
@@ -118,7 +119,6 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
         Ok(())
     };
     let performed = performed.await;
-    let cluster = system.cluster.clone();
     drop(system);
     cluster.end().await;
     performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))

@@ -4,18 +4,20 @@ mod final_reads;
 
 use std::{
     fs,
-    future::ready,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::{Cluster, Driver, DriverError, LinkNeeds, NodeStates, error::at_path, spec::Place};
+use loadgen_cluster::{Cluster, Driver, DriverError, NodeStates, error::at_path, spec::Place};
 use loadgen_docker::services::{Origin, ServiceOptions, Services};
 use loadgen_drivers::{CommandOptions, ServerProcesses};
 use loadgen_record::Readback;
-use loadgen_scenario::custom::{Answer, Custom, Model, Route, Source};
+use loadgen_scenario::{
+    Load,
+    custom::{Answer, Custom, Model, Route, Source},
+};
 use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
 use loadgen_workload::standard;
 use parking_lot::Mutex;
@@ -23,12 +25,8 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
 
-use crate::{
-    RunError, RunOptions,
-    observe::Observer,
-    progress::Step,
-    under_test::{NodeIds, SystemUnderTest, client_addresses, member_ids},
-};
+use super::{NodeIds, Nodes, SystemUnderTest, link_needs};
+use crate::{RunError, RunOptions, observe::Observer, progress::Step};
 
 /// How long the nodes may take to serve after their start, and to agree after the last heal.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,7 +42,7 @@ pub(crate) type Witness<'a> = &'a mut dyn FnMut((usize, &Answered));
 
 /// A custom system whose nodes are ready.
 pub(crate) struct CustomSystem {
-    pub(crate) cluster: Arc<dyn Cluster>,
+    nodes: Nodes,
     custom: Custom,
     /// The run directory.
     folder: PathBuf,
@@ -59,113 +57,15 @@ pub(crate) struct CustomSystem {
 }
 
 impl CustomSystem {
-    /// Starts the nodes, and waits until they are ready.
-    pub(crate) async fn start(
-        options: &RunOptions,
-        custom: &Custom,
-        run: &Path,
-        links: LinkNeeds,
-    ) -> Result<Self, RunError> {
-        let RunOptions { scenario, program, keep_data, .. } = options;
-        let (folder, nodes, seed) = (run.join("nodes"), scenario.cluster.nodes, scenario.seed);
-        let (prepare, env) = custom.preparation().map_err(DriverError::new)?;
-        if let Some(prepare) = prepare {
-            let (_step, log) = (Step::begin("running node.prepare"), run.join("prepare.txt"));
-            if !prepare.run(program, &log).await.map_err(at_path(&log))?.success() {
-                return Err(
-                    DriverError::new(format!("node.prepare has failed:\n{}", last_lines(&log))).into()
-                );
-            }
-        }
-        let mut free = loadgen_systems::ports::free(nodes as usize * custom.node.ports.len())?.into_iter();
-        let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
-        let ports = (0..nodes).map(|_| custom.node.ports.iter().filter_map(&mut number).collect()).collect();
-        let render = |places: &[Place], index| custom.render(places, index).map_err(DriverError::new);
-        let connect = |cluster: &dyn Cluster| {
-            let (program, folder, routes) =
-                (program.clone(), folder.clone(), cluster.access().routes.into_iter().collect());
-            let options = ClientOptions {
-                program,
-                folder,
-                routes,
-                timeout: Duration::from_secs(1),
-                is_for_load: false,
-            };
-            let connect = || CustomClient::new(custom, nodes, &options).map_err(DriverError::new);
-            let asking = custom.client.has_status.then(connect).transpose()?.map(Arc::new);
-            let leaders = asking.map(|client| (Arc::new(Leaders::follow(&client, custom)), client));
-            let states = leaders.as_ref().map(|(leaders, _)| leaders.clone() as Arc<dyn NodeStates>);
-            Ok::<_, DriverError>(((connect()?, options), leaders, states))
-        };
-        let origin = match custom.node.source.clone() {
-            Source::Commands => None,
-            Source::Image(name) => Some(Origin::Image(name)),
-            Source::Compose { file, services } => {
-                Some(Origin::Compose { file: custom.folder.join(file), services, env })
-            }
-        };
-        let (folder, program, keep_data) = (folder.clone(), program.clone(), *keep_data);
-        let (cluster, (client, options), leaders): (Arc<dyn Cluster>, _, _) = if let Some(origin) = origin {
-            let hosts = if scenario.cluster.driver == Driver::Hosts {
-                scenario.cluster.hosts.clone()
-            } else {
-                Vec::new()
-            };
-            let (has_fixed_ports, limits) = (custom.node.ports[0].1.is_some(), scenario.cluster.limits);
-            let options = ServiceOptions {
-                origin,
-                hosts,
-                folder,
-                program,
-                ports,
-                has_fixed_ports,
-                links,
-                seed,
-                limits,
-                keep_data,
-            };
-            let mut cluster = Services::start(options, &render).await?;
-            let (client, leaders, states) = connect(&cluster)?;
-            cluster.set_states(states);
-            (Arc::new(cluster), client, leaders)
-        } else {
-            let options = CommandOptions {
-                folder,
-                program,
-                ports,
-                links,
-                seed,
-                user: custom.node.user.clone(),
-                keep_data,
-            };
-            let mut cluster = ServerProcesses::start_commands(options, &render).await?;
-            let (client, leaders, states) = connect(&cluster)?;
-            cluster.set_states(states);
-            (Arc::new(cluster), client, leaders)
-        };
-        let (custom, folder) = (custom.clone(), run.to_owned());
-        Ok(Self {
-            cluster,
-            custom,
-            folder,
-            client,
-            options,
-            leaders,
-            start: OnceLock::new(),
-            unrecorded: Mutex::default(),
-        })
-    }
-
     /// Sends `setup`, and waits until there is a leader, and each node that will be asked has the initial state.
-    pub(crate) async fn set_up(&self, witness: Witness<'_>) -> Result<(), DriverError> {
+    pub(crate) async fn set_up_with(&self, witness: Witness<'_>) -> Result<(), DriverError> {
         let workload = &self.custom.workload;
+        let all: Vec<_> = (0..self.client.nodes()).collect();
         if self.custom.client.has_setup {
-            let all: Vec<_> = (0..self.client.nodes()).collect();
             self.until(&all, &standard::setup(workload), witness, |_| true).await?;
         }
         if let Some((leaders, _)) = &self.leaders {
             let has_leader = |_: &Value| leaders.leader().is_some();
-            let all: Vec<_> = (0..self.client.nodes()).collect();
             self.until(&all, &Op::plain("status"), witness, has_leader).await?;
         }
         let Some(read) = standard::read(workload.model, 0) else { return Ok(()) };
@@ -258,20 +158,119 @@ fn last_lines(log: &Path) -> String {
 }
 
 impl SystemUnderTest for CustomSystem {
-    fn addresses(&self) -> Vec<String> {
-        client_addresses(&*self.cluster)
+    async fn start(options: &RunOptions, run: &Path) -> Result<Self, RunError> {
+        let RunOptions { scenario, program, keep_data, .. } = options;
+        let custom =
+            scenario.cluster.custom.as_deref().ok_or_else(|| DriverError::new("there is no [node]"))?;
+        let links = link_needs(scenario);
+        let (folder, nodes, seed) = (run.join("nodes"), scenario.cluster.nodes, scenario.seed);
+        let (prepare, env) = custom.preparation().map_err(DriverError::new)?;
+        if let Some(prepare) = prepare {
+            let (_step, log) = (Step::begin("running node.prepare"), run.join("prepare.txt"));
+            if !prepare.run(program, &log).await.map_err(at_path(&log))?.success() {
+                return Err(
+                    DriverError::new(format!("node.prepare has failed:\n{}", last_lines(&log))).into()
+                );
+            }
+        }
+        let mut free = loadgen_systems::ports::free(nodes as usize * custom.node.ports.len())?.into_iter();
+        let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
+        let ports = (0..nodes).map(|_| custom.node.ports.iter().filter_map(&mut number).collect()).collect();
+        let render = |places: &[Place], index| custom.render(places, index).map_err(DriverError::new);
+        let connect = |cluster: &dyn Cluster| {
+            let (program, folder, routes) =
+                (program.clone(), folder.clone(), cluster.access().routes.into_iter().collect());
+            let options = ClientOptions {
+                program,
+                folder,
+                routes,
+                timeout: Duration::from_secs(1),
+                is_for_load: false,
+            };
+            let connect = || CustomClient::new(custom, nodes, &options).map_err(DriverError::new);
+            let asking = custom.client.has_status.then(connect).transpose()?.map(Arc::new);
+            let leaders = asking.map(|client| (Arc::new(Leaders::follow(&client, custom)), client));
+            let states = leaders.as_ref().map(|(leaders, _)| leaders.clone() as Arc<dyn NodeStates>);
+            Ok::<_, DriverError>(((connect()?, options), leaders, states))
+        };
+        let origin = match custom.node.source.clone() {
+            Source::Commands => None,
+            Source::Image(name) => Some(Origin::Image(name)),
+            Source::Compose { file, services } => {
+                Some(Origin::Compose { file: custom.folder.join(file), services, env })
+            }
+        };
+        let (folder, program, keep_data) = (folder.clone(), program.clone(), *keep_data);
+        let (cluster, (client, options), leaders): (Arc<dyn Cluster>, _, _) = if let Some(origin) = origin {
+            let hosts = if scenario.cluster.driver == Driver::Hosts {
+                scenario.cluster.hosts.clone()
+            } else {
+                Vec::new()
+            };
+            let (has_fixed_ports, limits) = (custom.node.ports[0].1.is_some(), scenario.cluster.limits);
+            let options = ServiceOptions {
+                origin,
+                hosts,
+                folder,
+                program,
+                ports,
+                has_fixed_ports,
+                links,
+                seed,
+                limits,
+                keep_data,
+            };
+            let mut cluster = Services::start(options, &render).await?;
+            let (client, leaders, states) = connect(&cluster)?;
+            cluster.set_states(states);
+            (Arc::new(cluster), client, leaders)
+        } else {
+            let options = CommandOptions {
+                folder,
+                program,
+                ports,
+                links,
+                seed,
+                user: custom.node.user.clone(),
+                keep_data,
+            };
+            let mut cluster = ServerProcesses::start_commands(options, &render).await?;
+            let (client, leaders, states) = connect(&cluster)?;
+            cluster.set_states(states);
+            (Arc::new(cluster), client, leaders)
+        };
+        let (custom, folder) = (custom.clone(), run.to_owned());
+        Ok(Self {
+            nodes: Nodes::of(cluster),
+            custom,
+            folder,
+            client,
+            options,
+            leaders,
+            start: OnceLock::new(),
+            unrecorded: Mutex::default(),
+        })
+    }
+
+    fn nodes(&self) -> &Nodes {
+        &self.nodes
+    }
+
+    fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
+        Box::pin(async move { Ok(self.set_up_with(&mut |_| {}).await?) })
+    }
+
+    fn users(&self, _: &Load) -> u32 {
+        0
+    }
+
+    fn has_client_programs(&self) -> bool {
+        true
     }
 
     fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
         self.start.get_or_init(|| start);
-        let states = self.cluster.states();
-        Ok(states.map_or_else(Observer::without_leader, |states| {
-            Observer::of_states(&states, self.cluster.members(), start)
-        }))
-    }
-
-    fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
-        Box::pin(ready(member_ids(&*self.cluster)))
+        Ok(self.nodes.observe(start))
     }
 
     fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {

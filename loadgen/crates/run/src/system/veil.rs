@@ -1,0 +1,122 @@
+//! Veil as the system under test.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use futures_util::future::LocalBoxFuture;
+use loadgen_cluster::{DriverError, StartOptions};
+use loadgen_record::{Readback, StageSample};
+use loadgen_scenario::{Distance, Stage};
+use loadgen_workload::generator::{CONNECTIONS, wait_for_leader};
+use tokio::time::Instant;
+use veil_client::{Client, ClientError};
+use veil_config::{RaftConfig, SealingConfig};
+use veil_env::network::{Network, Tcp};
+
+use super::{NodeIds, Nodes, SystemUnderTest, link_needs};
+use crate::{
+    RunError, RunOptions,
+    observe::Observer,
+    readback, stages,
+    start::{LogDatabase, start_database, start_nodes},
+};
+
+/// How long a node may take to become a member.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a node of an existing cluster may take to report its number.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) struct Veil {
+    network: Arc<dyn Network>,
+    client: Client,
+    nodes: Nodes,
+    /// The nodes after these are workers: they start empty, and join without a vote.
+    founders: usize,
+}
+
+impl SystemUnderTest for Veil {
+    async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError> {
+        let RunOptions { scenario, program, keep_data, .. } = options;
+        let wanted = &scenario.cluster;
+        let nodes = if let Some((addresses, access)) = options.nodes.clone() {
+            if wanted.distance != Distance::default() || wanted.programs.named().count() > 0 {
+                let reason = "cluster.distance, program and upgrade_to need a cluster that the run starts: leave out --nodes";
+                return Err(DriverError::new(reason).into());
+            }
+            Nodes { cluster: None, database: None, addresses, access, transport: Arc::new(Tcp::default()) }
+        } else {
+            let LogDatabase { address: store, servers: database } = start_database(options, folder).await?;
+            let options = StartOptions {
+                nodes: wanted.nodes + wanted.workers,
+                founders: wanted.nodes,
+                folder: folder.join("nodes"),
+                program: program.clone(),
+                raft: RaftConfig::default(),
+                sealing: SealingConfig {
+                    policy: wanted.policy,
+                    simulated_work: wanted.simulated_work,
+                    ..SealingConfig::default()
+                },
+                seed: scenario.seed,
+                operations: scenario.load.stages.iter().map(Stage::operations).sum::<f64>() as u64,
+                links: link_needs(scenario),
+                tls: wanted.tls,
+                limits: wanted.limits,
+                slow_disk: wanted.slow_disk,
+                coordinator: wanted.coordinator,
+                store,
+                keep_data: *keep_data,
+            };
+            let cluster = start_nodes(wanted.driver, &wanted.hosts, options, wanted.programs.clone()).await?;
+            Nodes { database, ..Nodes::of(cluster) }
+        };
+        let network = nodes.access.over(nodes.transport.clone())?;
+        let client = Client::new(network.clone(), nodes.addresses.clone(), CONNECTIONS)?;
+        let nodes = Nodes { addresses: client.nodes().to_vec(), ..nodes };
+        Ok(Self { network, client, nodes, founders: wanted.nodes as usize })
+    }
+
+    fn nodes(&self) -> &Nodes {
+        &self.nodes
+    }
+
+    fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
+        Box::pin(async move {
+            wait_for_leader(&self.client).await?;
+            for worker in self.nodes.cluster.iter().flat_map(|cluster| &cluster.members()[self.founders..]) {
+                self.client
+                    .operator()
+                    .add_learner(worker.clone())
+                    .deadline(Instant::now() + JOIN_TIMEOUT)
+                    .await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
+        Observer::begin(self.network.clone(), self.client.nodes(), start)
+    }
+
+    fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
+        Box::pin(async move {
+            if let Some(known) = self.nodes.ids() {
+                return known;
+            }
+            let mut ids = NodeIds::new();
+            for address in self.client.nodes() {
+                if let Ok(status) = self.client.node(address).status(STATUS_TIMEOUT).await {
+                    ids.insert(address.clone(), status.node);
+                }
+            }
+            ids
+        })
+    }
+
+    fn read_back<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {
+        Box::pin(readback::read_back(&self.client, ids))
+    }
+
+    fn stages<'a>(&'a self, ids: &'a NodeIds) -> LocalBoxFuture<'a, Vec<StageSample>> {
+        Box::pin(stages::ask(&self.client, ids))
+    }
+}
