@@ -111,8 +111,24 @@ fn spawn(launch: &Launch, program: &str, arguments: &[String]) -> io::Result<Opt
     if !launch.is_attached {
         command.stdin(Stdio::null()).stdout(io::stderr().as_fd().try_clone_to_owned()?);
     }
+    #[cfg(target_os = "linux")]
+    end_with_this_thread(&mut command);
     // Signals to its own group must not reach the supervisor.
     Ok(Pid::from_raw(command.process_group(0).spawn()?.id().cast_signed()))
+}
+
+/// Has the kernel kill a program if its supervisor gets SIGKILL, and so cannot. Its children do not inherit this.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "a process can only ask for this itself, between fork and exec")]
+fn end_with_this_thread(command: &mut Command) {
+    let supervisor = std::process::id();
+    let ask = move || {
+        rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
+        // The supervisor may have ended before that.
+        if parent_id() == supervisor { Ok(()) } else { Err(rustix::io::Errno::SRCH.into()) }
+    };
+    // SAFETY: it makes two system calls, and neither allocates nor locks.
+    unsafe { command.pre_exec(ask) };
 }
 
 /// How a program has failed, if it has. Only nodes are asked to end.
@@ -141,5 +157,19 @@ fn kill_all() {
             return;
         }
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_program_is_killed_when_its_supervisor_is_gone() {
+        // For the kernel, the parent is the thread.
+        let supervisor = std::thread::spawn(|| spawn(&Launch::default(), "sleep", &["10".to_owned()]));
+        let program = supervisor.join().unwrap().unwrap().unwrap();
+        let (_, status) = rustix::process::waitpid(Some(program), WaitOptions::empty()).unwrap().unwrap();
+        assert_eq!(status.terminating_signal(), Some(Signal::KILL.as_raw()));
     }
 }
