@@ -4,6 +4,7 @@ mod containers;
 mod examples;
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
@@ -117,6 +118,20 @@ fn has(programs: &[&str]) -> bool {
     };
     let missing = programs.iter().find(|program| !is_there(program));
     missing.map(|program| test_support::skip(format_args!("there is no {program}"))).is_none()
+}
+
+/// `loadgen` cannot depend on the checkers, and these know no scenarios. So each has its own names.
+#[test]
+fn scenarios_and_checkers_name_the_same_workloads_operations_and_isolation_levels() {
+    use evaluation_consistency::{Isolation, Model};
+    use loadgen_scenario::custom::{self, Workload};
+
+    let sent = custom::Model::ALL.into_iter().filter(|model| model.reading().is_some());
+    let sent = sent.flat_map(|model| model.mix().iter().map(move |(kind, _)| (model.name(), kind.name())));
+    let judged =
+        Model::ALL.into_iter().flat_map(|model| model.functions().iter().map(move |f| (model.name(), *f)));
+    assert_eq!(BTreeSet::from_iter(sent), BTreeSet::from_iter(judged));
+    assert_eq!(Workload::ISOLATIONS, Isolation::ALL.map(Isolation::name));
 }
 
 #[test]

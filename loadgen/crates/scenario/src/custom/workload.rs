@@ -29,7 +29,9 @@ pub enum Model {
 }
 
 impl Model {
-    const ALL: [Self; 7] = [
+    /// In the order of their names.
+    #[doc(hidden)]
+    pub const ALL: [Self; 7] = [
         Self::CasRegister,
         Self::KeyValue,
         Self::Set,
@@ -99,6 +101,10 @@ pub struct Workload {
 }
 
 impl Workload {
+    /// The values of [`Self::isolation`].
+    #[doc(hidden)]
+    pub const ISOLATIONS: &[&str] = &ISOLATIONS;
+
     pub(super) fn read(item: &Item) -> Result<Self, Invalid> {
         let section = item.section(&WORKLOAD)?;
         let name = section.need("name", "a workload, such as name = \"cas-register\"")?;
