@@ -17,6 +17,10 @@ pub const LONG_MS: f64 = 25.0;
 const MAX_WAITS: usize = 10_000;
 /// What a node logs or the run observes may come this much after the answers, s.
 const SEEN_LATE_S: f64 = 0.05;
+/// An operation waits for a processor at most about this often, each time as long as the probe.
+const WAKE_UPS: f64 = 10.0;
+/// A run that uses this much of the processors builds up queues of any length, percent.
+const SATURATED_PERCENT: f64 = 90.0;
 
 /// Why users waited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -172,7 +176,7 @@ impl<'a> Records<'a> {
             .or_else(|| self.node_disk(during))
             .or_else(|| self.slowed_disk(during))
             .or_else(|| self.contention(during))
-            .unwrap_or_else(|| (Cause::Unexplained, self.probes(during)))
+            .unwrap_or_else(|| (Cause::Unexplained, self.probes(during) + &self.processors(during)))
     }
 
     /// The highest value of a metric in some time.
@@ -260,22 +264,38 @@ impl<'a> Records<'a> {
         Some((Cause::Snapshot, format!("n{} finished a snapshot at {:.3} s", line.node, line.at_s)))
     }
 
-    /// The run itself kept the processors or the disk busy.
+    /// The run itself kept the processors or the disk busy, for most of the wait.
     fn overload(&self, during @ (from_s, to_s): (f64, f64)) -> Finding {
-        self.own_load.iter().find(|busy| busy.0 <= to_s && from_s <= busy.1)?;
-        let sync_ms = self.highest(MachineMetric::SyncMs, during).unwrap_or(0.0);
-        let timer_ms = self.highest(MachineMetric::TimerLateMs, during).unwrap_or(0.0);
-        Some(if 2.0 * sync_ms >= (to_s - from_s) * 1e3 && sync_ms > 2.0 * timer_ms {
-            let written = self.highest(MachineMetric::OwnWriteMibS, during).unwrap_or(0.0);
-            let sync = time(sync_ms);
-            (
-                Cause::MachineDisk,
-                format!("the probe's sync took {sync}, while the run itself wrote {written:.0} MiB/s"),
-            )
-        } else {
-            let pressure = self.also("CPU pressure", MachineMetric::CpuPressurePercent, during);
-            (Cause::MachineCpu, format!("overload: the run itself kept them busy{pressure}"))
+        let busy_s: f64 =
+            self.own_load.iter().map(|busy| (busy.1.min(to_s) - busy.0.max(from_s)).max(0.0)).sum();
+        if 2.0 * busy_s < to_s - from_s {
+            return None;
+        }
+        let highest = |metric| self.highest(metric, during).unwrap_or(0.0);
+        let (sync_ms, timer_ms) = (highest(MachineMetric::SyncMs), highest(MachineMetric::TimerLateMs));
+        if 2.0 * sync_ms >= (to_s - from_s) * 1e3 && sync_ms > 2.0 * timer_ms {
+            let (sync, written) = (time(sync_ms), highest(MachineMetric::OwnWriteMibS));
+            let evidence =
+                format!("the probe's sync took {sync}, while the run itself wrote {written:.0} MiB/s");
+            return Some((Cause::MachineDisk, evidence));
+        }
+        let is_saturated = highest(MachineMetric::OwnCpuPercent) >= SATURATED_PERCENT
+            || highest(MachineMetric::CpuPressurePercent) >= CONTENDED_PERCENT;
+        (is_saturated || self.fitting_delay_ms(during).is_some()).then(|| {
+            (Cause::MachineCpu, format!("overload: the run itself kept them busy{}", self.processors(during)))
         })
+    }
+
+    /// How late the probe's timer was, if waiting for a processor as long can add up to this wait.
+    fn fitting_delay_ms(&self, during @ (from_s, to_s): (f64, f64)) -> Option<f64> {
+        self.highest(MachineMetric::TimerLateMs, during)
+            .filter(|late_ms| WAKE_UPS * late_ms >= (to_s - from_s) * 1e3)
+    }
+
+    /// How busy the processors were, as the end of a sentence.
+    fn processors(&self, during: (f64, f64)) -> String {
+        self.also("CPU pressure", MachineMetric::CpuPressurePercent, during)
+            + &self.also("the run's own share", MachineMetric::OwnCpuPercent, during)
     }
 
     /// Nodes report how long their syncs took, but not when. So a node's longest sync explains only waits that are about as
@@ -303,12 +323,12 @@ impl<'a> Records<'a> {
         ))
     }
 
-    /// Other programs kept the processors busy, although no timer was very late.
+    /// Other programs kept the processors busy. That alone says nothing about how long anybody waited for one.
     fn contention(&self, during: (f64, f64)) -> Finding {
-        let pressure = self.highest(MachineMetric::CpuPressurePercent, during)?;
-        let own = self.also("the run's own share", MachineMetric::OwnCpuPercent, during);
-        (pressure >= CONTENDED_PERCENT)
-            .then(|| (Cause::MachineCpu, format!("CPU pressure {pressure:.0} %{own}")))
+        self.highest(MachineMetric::CpuPressurePercent, during)
+            .filter(|percent| *percent >= CONTENDED_PERCENT)?;
+        let late = time(self.fitting_delay_ms(during)?);
+        Some((Cause::MachineCpu, format!("the probe's timer fired {late} late{}", self.processors(during))))
     }
 
     /// The scenario has slowed down a disk.
@@ -358,6 +378,21 @@ mod tests {
     }
 
     #[test]
+    fn busy_processors_only_explain_a_wait_that_fits_the_delay_of_the_probe() {
+        for (metric, percent) in
+            [(MachineMetric::CpuPressurePercent, 90.0), (MachineMetric::OwnCpuPercent, 65.0)]
+        {
+            for (late_s, expected) in [(0.002, Cause::Unexplained), (0.04, Cause::MachineCpu)] {
+                let found = cause(plan(&OUTAGE).run(), |run| {
+                    always(run, metric, percent);
+                    stall(run, MachineMetric::TimerLateMs, &[(10.1, 10.1 + late_s)]);
+                });
+                assert_eq!(found, expected, "{metric:?}, {late_s} s late");
+            }
+        }
+    }
+
+    #[test]
     fn every_cause_is_told_by_its_evidence() {
         let run = plan(&OUTAGE).run();
         let after = |change: fn(&mut RunDirectory)| cause(run.clone(), change);
@@ -366,7 +401,6 @@ mod tests {
         assert_eq!(after(|run| stall(run, MachineMetric::SyncMs, &OUTAGE)), Cause::MachineDisk);
         assert_eq!(after(|run| stall(run, MachineMetric::TimerLateMs, &OUTAGE)), Cause::MachineCpu);
         assert_eq!(after(|run| always(run, MachineMetric::OwnCpuPercent, 99.0)), Cause::MachineCpu);
-        assert_eq!(after(|run| always(run, MachineMetric::CpuPressurePercent, 90.0)), Cause::MachineCpu);
         assert_eq!(after(|run| run.events.push(leader(10.29, 1, 2))), Cause::Election);
         let snapshot = |run: &mut RunDirectory| {
             run.quotes.push(LogLine { at_s: 10.3, node: 2, text: "INFO a snapshot was made".to_owned() });

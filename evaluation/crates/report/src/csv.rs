@@ -55,11 +55,11 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
     }
     // The steps of an album are recorded as other operations.
     let recorded = || OperationKind::ALL.into_iter().filter(|kind| *kind != OperationKind::Album);
-    for side in ["at_least", "at_most"] {
-        header.extend(recorded().map(|kind| format!("unavailable_{}_{side}_ms", kind.name())));
-    }
+    header.extend(columns_of(recorded()));
     header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
     header.extend(deprecated::header());
+    let standard = || OperationKind::KNOWN.into_iter().skip(OperationKind::ALL.len());
+    header.extend(columns_of(standard()));
     let mut rows = vec![header];
     for (fault, gaps) in failovers.iter().zip(gaps) {
         let nodes: Vec<String> = fault.nodes.iter().map(|node| process_name(*node)).collect();
@@ -83,17 +83,27 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
         ];
         row.extend(outage(Some(&fault.unavailable)));
         row.extend(outage(fault.healing.as_ref()));
-        let of_each = |of: fn(&Unavailable) -> Option<f64>| {
-            recorded().map(move |kind| number(fault.unavailable_by_operation.get(&kind).and_then(of)))
-        };
-        row.extend(of_each(|u| Some(u.at_least_ms())));
-        row.extend(of_each(Unavailable::at_most_ms));
+        row.extend(cells_of(recorded(), fault));
         let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
         row.extend(kinds.map(|kind| kind.map_or("", OperationKind::name).to_owned()));
         row.extend(deprecated::cells(gaps));
+        row.extend(cells_of(standard(), fault));
         rows.push(row);
     }
     text(rows)
+}
+
+/// The columns with the bounds of *unavailable* for these kinds: first all lower ones.
+fn columns_of(kinds: impl Iterator<Item = OperationKind> + Clone) -> impl Iterator<Item = String> {
+    let of_each = move |side| kinds.clone().map(move |kind| format!("unavailable_{}_{side}_ms", kind.name()));
+    ["at_least", "at_most"].into_iter().flat_map(of_each)
+}
+
+/// Their cells.
+fn cells_of(kinds: impl Iterator<Item = OperationKind> + Clone, fault: &Failover) -> Vec<String> {
+    let outages = kinds.map(|kind| fault.unavailable_by_operation.get(&kind));
+    let at_least = outages.clone().map(|outage| outage.map(Unavailable::at_least_ms));
+    at_least.chain(outages.map(|outage| outage?.at_most_ms())).map(number).collect()
 }
 
 /// The cells of an outage; empty if there was no time for one.

@@ -53,7 +53,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
             let count = assessment.failovers.len();
             let _ = writeln!(out, "<details><summary>Each of the {count} faults</summary>\n");
         }
-        let columns = ["fault", "at", "elect", "unavailable", "healing", "recover", "lost work"];
+        let columns = ["fault", "at", "elect", "unavailable", "healing", "recover", "unanswered"];
         table(&mut out, &columns, 1);
         for fault in &assessment.failovers {
             row(

@@ -34,7 +34,7 @@ pub fn render(assessment: &Assessment, html: &Path) -> String {
     }
     if !many && !assessment.failovers.is_empty() {
         let mut rows = vec![
-            ["fault", "at", "elect", "unavailable", "healing", "recover", "lost work"].map(str::to_owned),
+            ["fault", "at", "elect", "unavailable", "healing", "recover", "unanswered"].map(str::to_owned),
         ];
         rows.extend(assessment.failovers.iter().map(|fault| {
             [

@@ -455,6 +455,30 @@ fn tables_have_a_row_for_each_thing_and_as_many_cells_as_names() {
 }
 
 #[test]
+fn failover_csv_has_the_outage_of_a_standard_operation() {
+    use loadgen_scenario::OperationKind::{Add, View};
+
+    let mut run = SyntheticRun::leader_kill().run();
+    run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add);
+    let faults = evaluation_analysis::failover::analyse(&run);
+    let text = csv::failover(&faults, &released::gaps(&run, &faults));
+    let (header, row) = text.trim_end().split_once('\n').unwrap();
+    let cells: std::collections::BTreeMap<_, _> = header.split(',').zip(row.split(',')).collect();
+    let ms = |side: &str| cells[&*format!("unavailable_add_{side}_ms")].parse::<f64>().unwrap();
+    assert!(0.0 < ms("at_least") && ms("at_least") <= ms("at_most"), "{text}");
+    assert_eq!(cells["unavailable_txn_at_least_ms"], "");
+}
+
+#[test]
+fn unanswered_operations_are_not_called_lost() {
+    let (folder, assessment) = written(&broken_run());
+    let terminal = terminal::render(&assessment, Path::new("report.html"));
+    for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN), terminal] {
+        assert!(text.contains("unanswered") && !text.contains("lost work"), "{text}");
+    }
+}
+
+#[test]
 fn what_is_no_run_directory_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let error = make(folder.path()).unwrap_err().to_string();

@@ -45,7 +45,8 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
                 "and not before the end of the outage. In such a second, at most 5 % of the operations were not answered or "
                 "took more than twice the earlier p99 (binomial test), and all of them together did not take twice as long "
                 "(rank test), each with an error of 1 %. Undecided: the next fault came too early to tell. "
-                b { "lost work" } ": operations due between the fault and the recovery from its healing that were not answered in time. "
+                b { "unanswered" } ": operations due between the fault and the recovery from its healing that were not answered in time; "
+                code { "lost_work" } " in limits and files. Whether acknowledged writes were lost is up to the checks. "
                 "A fault begins when it has taken effect, not when it was requested."
             }
         }
@@ -80,7 +81,7 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
 
 /// The columns of the table of faults.
 const COLUMNS: [&str; 8] =
-    ["fault", "at", "healed at", "elect", "unavailable", "healing", "recover", "lost work"];
+    ["fault", "at", "healed at", "elect", "unavailable", "healing", "recover", "unanswered"];
 
 fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Markup {
     html! {
