@@ -6,18 +6,21 @@
 //! The generator is the one of real runs, with its arrival, its history and its latency log, against a process that
 //! speaks Veil's protocol. Each row has a process of its own. Then the highest rate is looked for at which all is sent
 //! and answered, the 99th percentile within 1 ms of its due time. On Linux, with two processors.
+//!
+//! With `-- --program`, the generator asks a client program instead, which shares its processor.
 
 mod row;
 mod target;
 
 use std::{
     io::{BufRead, BufReader},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitCode, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, ensure};
 use clap::{Parser, Subcommand};
+use loadgen::cluster::child::{self, NodeCommand};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::Serialize;
 
@@ -52,6 +55,9 @@ struct Arguments {
     /// TLS alone.
     #[arg(long)]
     tls: bool,
+    /// Instead, the workload `load` through a client program, which shares the processor of the generator.
+    #[arg(long, conflicts_with_all = ["plain", "tls"])]
+    program: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -71,6 +77,11 @@ enum Role {
     },
     #[command(hide = true)]
     Measure { core: usize, load: String },
+    #[command(hide = true)]
+    Client,
+    /// The supervisor of the client.
+    #[command(flatten)]
+    Node(NodeCommand),
 }
 
 /// All that was measured.
@@ -85,21 +96,23 @@ struct Findings {
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-fn main() -> anyhow::Result<()> {
+fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     match arguments.command {
         Some(Role::Target { core, tls }) => {
             pin(core)?;
-            runtime()?.block_on(target::serve(tls))
+            runtime()?.block_on(target::serve(tls))?;
         }
         Some(Role::Measure { core, load }) => {
             pin(core)?;
             let row = runtime()?.block_on(row::measure(serde_json::from_str(&load)?))?;
             println!("{}", serde_json::to_string(&row)?);
-            Ok(())
         }
-        None => measure_all(&arguments),
+        Some(Role::Client) => target::answer_lines()?,
+        Some(Role::Node(command)) => return Ok(child::main(&command)),
+        None => measure_all(&arguments)?,
     }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
@@ -121,10 +134,11 @@ fn measure_all(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut findings = Findings { rows: Vec::new(), highest: Vec::new() };
     for tls in [false, true] {
-        if (tls && arguments.plain) || (!tls && arguments.tls) {
+        if (tls && (arguments.plain || arguments.program)) || (!tls && arguments.tls) {
             continue;
         }
-        let (_running, target) = start_target(targets, tls)?;
+        let (_running, target) =
+            (!arguments.program).then(|| start_target(targets, tls)).transpose()?.unzip();
         let measure = |rate: f64, users: u32| {
             let load = Load { target: target.clone(), rate, users, time: arguments.time };
             measure_one(generators, &load)
@@ -220,12 +234,18 @@ const HEAD: &str = "\
              users   offered      done  an oper.     p50     p99      max     p50     p99      max         MB";
 
 fn line(row: &Row) -> String {
-    let Row { tls, users, offered, done, cpu_us, resident_mb, send_error_us, answered_us, .. } = row;
+    let Row { tls, program, users, offered, done, cpu_us, resident_mb, send_error_us, answered_us, .. } = row;
     let spread =
         |spread: &row::Spread| format!("{:>7.0} {:>7.0} {:>8.0}", spread.p50, spread.p99, spread.max);
     format!(
         "{:<10} {users:>7} {offered:>9.0} {done:>9.0} {cpu_us:>9.1} {} {} {resident_mb:>10.0}{}",
-        if *tls { "TLS" } else { "plain TCP" },
+        if *program {
+            "program"
+        } else if *tls {
+            "TLS"
+        } else {
+            "plain TCP"
+        },
         spread(send_error_us),
         spread(answered_us),
         if row.is_sustained() { "" } else { "  not sustained" },

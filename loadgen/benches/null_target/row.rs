@@ -25,7 +25,8 @@ const BREATH: Duration = Duration::from_millis(500);
 /// The measured load.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Load {
-    pub target: Target,
+    /// `None` for a client program.
+    pub target: Option<Target>,
     /// Operations a second.
     pub rate: f64,
     /// Simulated users.
@@ -38,6 +39,7 @@ pub struct Load {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Row {
     pub tls: bool,
+    pub program: bool,
     pub users: u32,
     pub rate: f64,
     /// Operations that were due, a second.
@@ -89,12 +91,18 @@ impl Row {
 
 /// Generates the load from within this process.
 pub async fn measure(load: Load) -> anyhow::Result<Row> {
-    let Load { target: Target { address, security }, rate, users, time } = load;
-    let folder = tempfile::tempdir()?;
+    let Load { target, rate, users, time } = load;
+    let (folder, program) = (tempfile::tempdir()?, target.is_none());
+    let Target { address, security } =
+        target.unwrap_or(Target { address: "n1".to_owned(), security: Security::Plain });
+    let scenario = scenario(rate, users, time, program)?;
+    // The client's log goes into a run directory.
+    std::fs::write(folder.path().join(file::SCENARIO), &scenario)?;
+    std::fs::create_dir_all(folder.path().join("nodes/n1"))?;
     let tls = security != Security::Plain;
     let task = Task {
         part: Part::WHOLE,
-        scenario: scenario(rate, users, time),
+        scenario,
         nodes: vec![address],
         routes: Default::default(),
         security,
@@ -125,6 +133,7 @@ pub async fn measure(load: Load) -> anyhow::Result<Row> {
     let seconds = time.as_secs_f64();
     Ok(Row {
         tls,
+        program,
         users,
         rate,
         offered: (found.send_errors.len() as u64 + found.shed) as f64 / seconds,
@@ -138,15 +147,23 @@ pub async fn measure(load: Load) -> anyhow::Result<Row> {
     })
 }
 
-fn scenario(rate: f64, users: u32, time: Duration) -> String {
+fn scenario(rate: f64, users: u32, time: Duration, program: bool) -> anyhow::Result<String> {
     let (warm_up, time) = (humantime::format_duration(WARM_UP), humantime::format_duration(time));
-    format!(
+    let asked = match program {
+        false => "mix = { view = 60, discover = 30, grant = 10 }".to_owned(),
+        true => format!(
+            "[cluster]\nnodes = 1\n[node]\ncommand = [\"never-started\"]\n[workload]\nname = \"load\"\n\
+             [client]\ncommand = [{}, \"client\"]\nprocesses = 1\nin_flight = 1000",
+            serde_json::to_string(&std::env::current_exe()?)?
+        ),
+    };
+    Ok(format!(
         "version = 1\n\
          [load]\n\
          clients = {users}\n\
          stages = [{{ for = \"{warm_up}\", rate = {rate}, warmup = true }}, {{ for = \"{time}\", rate = {rate} }}]\n\
-         mix = {{ view = 60, discover = 30, grant = 10 }}\n"
-    )
+         {asked}\n"
+    ))
 }
 
 /// The processor time of all threads of this process.

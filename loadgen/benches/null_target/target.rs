@@ -2,6 +2,7 @@
 //! of the load generator.
 
 use std::{
+    io::{self, BufRead as _, BufReader, BufWriter, Write as _},
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -53,6 +54,21 @@ pub async fn serve(tls: bool) -> anyhow::Result<()> {
             answers.to_all(handshake(stream, Link::Client).await?).await
         });
     }
+}
+
+/// A client program that needs no system. It answers all lines that have arrived, and writes the answers together.
+pub fn answer_lines() -> io::Result<()> {
+    let (mut input, mut output) = (BufReader::new(io::stdin().lock()), BufWriter::new(io::stdout().lock()));
+    let mut line = String::new();
+    while input.read_line(&mut line)? > 0 {
+        // The first field is the id.
+        writeln!(output, r#"{},"type":"ok","value":1}}"#, line.split(',').next().unwrap_or_default())?;
+        line.clear();
+        if input.buffer().is_empty() {
+            output.flush()?;
+        }
+    }
+    Ok(())
 }
 
 fn plain() -> Arc<dyn Network> {

@@ -120,7 +120,9 @@ impl Pool {
             }
         };
         if !self.options.is_for_load {
-            answered.transcript.insert(0, format!("→ {}", line(id, op)));
+            let mut line = Vec::new();
+            write_line(&mut line, id, op);
+            answered.transcript.insert(0, format!("→ {}", String::from_utf8_lossy(line.trim_ascii_end())));
         }
         answered
     }
@@ -138,9 +140,12 @@ impl Pool {
             if !state.is_over {
                 state.last_id += 1;
                 let id = state.last_id;
-                state.input.extend(line(id, op).bytes().chain([b'\n']));
+                // Otherwise, its task has been told, and writes these lines together.
+                if state.input.is_empty() {
+                    process.wake.notify_one();
+                }
+                write_line(&mut state.input, id, op);
                 state.pending.insert(id, answer);
-                process.wake.notify_one();
                 return (process.clone(), id);
             }
             drop(state);
@@ -155,8 +160,10 @@ impl Drop for Pool {
     }
 }
 
-fn line(id: u64, Op { f, key, value }: &Op) -> String {
-    serde_json::to_string(&Request { id, f, key: *key, value }).expect("JSON can be written as JSON")
+fn write_line(lines: &mut Vec<u8>, id: u64, Op { f, key, value }: &Op) {
+    serde_json::to_writer(&mut *lines, &Request { id, f, key: *key, value })
+        .expect("JSON can be written as JSON");
+    lines.push(b'\n');
 }
 
 /// Keeps the place of an operation that is overdue, and ends its process if that hangs.
@@ -222,9 +229,11 @@ impl Process {
             return Ok(());
         };
         let writing = async {
+            let mut lines = Vec::new();
             loop {
                 self.wake.notified().await;
-                let lines = std::mem::take(&mut self.state.lock().input);
+                lines.clear();
+                std::mem::swap(&mut lines, &mut self.state.lock().input);
                 // If it has ended, its last lines are still to be read.
                 let _ = input.write_all(&lines).await;
             }
