@@ -65,9 +65,13 @@ pub(crate) async fn ensure(engine: &Engine, program: &Path) -> Result<NodeImage,
 /// Sends the image to those engines that do not have it.
 pub(crate) async fn send(image: &NodeImage, from: &Engine, to: &[Engine]) -> Result<(), DriverError> {
     let tag = &image.tag;
-    let mut lacking = Vec::new();
+    // A user's tag may name an earlier build there, and engines may compute different ids for the same image.
+    let content = async |engine: &Engine| {
+        engine.docker.inspect_image(tag).await.ok().map(|found| (found.root_fs, found.created))
+    };
+    let (wanted, mut lacking) = (content(from).await, Vec::new());
     for engine in to {
-        if engine.docker.inspect_image(tag).await.is_err() {
+        if content(engine).await != wanted {
             lacking.push(engine);
         }
     }
