@@ -46,6 +46,37 @@ fn the_first_broken_seed_is_kept_with_the_faults_that_it_takes() {
 }
 
 #[test]
+fn operations_are_answered_in_time_at_any_distance() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = include_str!("../../../../loadgen/scenarios/wide-area-chaos.toml");
+    let options = ["--seeds", "1..4", "--liveness", "--vary-load"];
+    let output = evaluation(folder.path(), scenario, "simulate", &options);
+    assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
+}
+
+#[test]
+fn a_late_answer_breaks_a_seed_only_if_liveness_is_checked() {
+    let slow = "version = 1
+        cluster = { simulated_work = '600ms' }
+        load = { clients = 2, timeout = '30s', arrival = 'constant', mix = { seal = 1 }, stages = [{ for = '6s', rate = 1 }] }
+        fault = [{ at = '5s', do = 'kill', target = 'n3', heal = '100ms' }]";
+    let folder = tempfile::tempdir().unwrap();
+    let simulate =
+        |scenario, options: &[&str]| json(&evaluation(folder.path(), scenario, "simulate", options));
+    assert_eq!(simulate(slow, &["--seed", "1"])["broken"], 0);
+    let first = &simulate(slow, &["--seed", "1", "--liveness"])["first"];
+    assert_eq!(
+        (&first["findings"][0]["by"], &first["kept"]["faults"]),
+        (&"liveness".into(), &0.into()),
+        "{first:#}"
+    );
+    let kept = Path::new(first["kept"]["run"].as_str().unwrap()).join("scenario.toml");
+    let kept = std::fs::read_to_string(kept).unwrap();
+    let again = &simulate(&kept, &["--seed", "1", "--liveness", "--all"])["first"];
+    assert_eq!((&again["history"], &again["findings"]), (&first["history"], &first["findings"]));
+}
+
+#[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn each_of_a_hundred_seeds_gives_the_same_history_twice() {
     let scenario = scenario(&fault("300ms", "kill", "leader", "200ms"));

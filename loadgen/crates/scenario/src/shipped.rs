@@ -13,7 +13,8 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5"
     "leader-kill-plain" "leader-pause" "majority-lost" "node-replaced" "overload" "overload-slow-disk"
     "partition" "policies" "quiet" "regression" "regression-failover" "rolling-restart" "rolling-upgrade"
-    "saturation" "scale" "short" "short-worlds" "slow-link" "steady" "throughput-systems" "unequal-nodes" "wide-area" "worlds"
+    "saturation" "scale" "short" "short-worlds" "slow-link" "steady" "throughput-systems" "unequal-nodes" "wide-area"
+    "wide-area-chaos" "worlds"
 };
 
 #[cfg(test)]

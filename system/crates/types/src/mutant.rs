@@ -114,6 +114,10 @@ mutants! {
     // These cost time, and nothing else.
     SlowSeal breaks none, needs Comparison: "a node takes a fifth longer to seal an image";
     DoubleSync breaks none, needs Comparison: "the log is synced twice after every write";
+    // These leave operations unanswered, or answer them late. Only `evaluation simulate --liveness` judges that.
+    DroppedLateAnswer breaks 14, needs BadLinks: "a leader drops answers to its probes that take more than 25 ms";
+    FixedConnectTimeout breaks 14, needs BadLinks: "a connection must open within 300 ms, at any distance";
+    ConfirmationAfterFlush breaks 14, needs Load: "a follower confirms the leader only after it has flushed its log";
 }
 
 /// The conditions under which a bug is revealed.

@@ -29,6 +29,7 @@ use veil_types::{
         CodecError,
         untrusted::{self, Malformed},
     },
+    mutant::{Mutant, is_planted},
 };
 
 use crate::{
@@ -158,6 +159,8 @@ where
         link: Link,
         timeout: Duration,
     ) -> Result<Self, CallError> {
+        let timeout =
+            if is_planted(Mutant::FixedConnectTimeout) { Duration::from_millis(300) } else { timeout };
         let connecting = async {
             let stream = network.dial(address).await.map_err(WireError::Dial)?;
             let dialled = Instant::now();

@@ -89,10 +89,14 @@ enum Scene {
     CatchingUp,
     /// Two leaders reach the same follower, and not each other.
     Bridge,
+    /// The remaining majority is far apart.
+    Distance,
+    /// The only remaining follower has a slow disk.
+    SlowDisk,
 }
 
 impl Scene {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::Load,
         Self::Crashes,
         Self::BadLinks,
@@ -100,11 +104,17 @@ impl Scene {
         Self::DiskErrors,
         Self::CatchingUp,
         Self::Bridge,
+        Self::Distance,
+        Self::SlowDisk,
     ];
 
     /// The scenario that should show a bug, if there is one.
     fn of(mutant: Mutant) -> Option<Self> {
         match mutant.needs() {
+            _ if matches!(mutant, Mutant::DroppedLateAnswer | Mutant::FixedConnectTimeout) => {
+                Some(Self::Distance)
+            }
+            _ if mutant == Mutant::ConfirmationAfterFlush => Some(Self::SlowDisk),
             Needs::Load => Some(Self::Load),
             Needs::Crashes => Some(Self::Crashes),
             Needs::BadLinks => Some(Self::BadLinks),
@@ -126,7 +136,14 @@ impl Scene {
             Self::DiskErrors => "disk-errors",
             Self::CatchingUp => "catching-up",
             Self::Bridge => "bridge",
+            Self::Distance => "distance",
+            Self::SlowDisk => "slow-disk",
         }
+    }
+
+    /// Whether its simulations check liveness.
+    fn checks_liveness(self) -> bool {
+        matches!(self, Self::Distance | Self::SlowDisk)
     }
 
     /// Whether it is always run in simulations.

@@ -56,6 +56,7 @@ impl Runner {
         };
         if let Some(seeds) = seeds {
             command.args(["--all", "--seeds", &format!("1..{seeds}")]);
+            command.args(scene.checks_liveness().then_some("--liveness"));
             let output = command.output().context("cannot start the simulation")?;
             let seeds = serde_json::from_slice::<Seeds>(&output.stdout);
             let said = || format!("there is no result: {}", String::from_utf8_lossy(&output.stderr));

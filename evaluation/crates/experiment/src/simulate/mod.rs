@@ -2,11 +2,13 @@
 //!
 //! Every seed has a process of its own: only a process that has done nothing before repeats a simulation exactly.
 
+mod liveness;
 mod progress;
 mod runner;
 mod seed;
 mod shrink;
 mod summary;
+mod vary;
 
 use std::{
     fs,
@@ -22,7 +24,7 @@ use clap::Args;
 use futures_util::TryStreamExt as _;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_run::cli::ScenarioArgs;
-use loadgen_scenario::{Driver, Scenario};
+use loadgen_scenario::{Arrival, Driver, Scenario};
 
 pub use self::seed::{Finding, SeedArgs, SeedResult, run_seed};
 use self::{
@@ -52,6 +54,12 @@ pub struct SimulateArgs {
     /// Run each seed twice. One that does not give the same history both times counts as broken.
     #[arg(long)]
     twice: bool,
+    /// Also check that, while a majority is connected, each operation is answered within a number of round trips.
+    #[arg(long)]
+    liveness: bool,
+    /// Let each seed draw a quiet spell of up to three minutes before one of the stages, and whether the load only reads.
+    #[arg(long)]
+    vary_load: bool,
     /// The folder in which the run directory is created.
     #[arg(short, long, alias = "out", default_value = "reports", value_name = "DIR")]
     output: PathBuf,
@@ -92,6 +100,10 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
     scenario.cluster.driver = Driver::Simulated;
     // Errors in the scenario are reported before anything is started.
     scenario.clone().settle()?;
+    anyhow::ensure!(
+        !args.vary_load || scenario.load.arrival != Arrival::Closed,
+        "--vary-load: a closed loop has no quiet spells; expected load.arrival = \"poisson\" or \"constant\""
+    );
     if !scenario.pass.limits.is_empty() {
         console::aside(
             "warning: `simulate` judges the checks, and no limits; `run --driver simulated` judges both",
@@ -103,7 +115,7 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
 
 async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<ExitCode> {
     let mut stops = Stops::listen().context("cannot wait for signals")?;
-    let (runner, began, mut summary) = (Runner::new(args.twice)?, Instant::now(), Summary::default());
+    let (runner, began, mut summary) = (Runner::new(args)?, Instant::now(), Summary::default());
     let ended = tokio::select! {
         biased;
         () = stops.next() => None,
@@ -124,7 +136,7 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
     }
     console::print(&match args.json {
         true => serde_json::to_string_pretty(&summary)? + "\n",
-        false => summary.in_words(args.scenario.file.as_deref()),
+        false => summary.in_words(args.scenario.file.as_deref(), args.liveness, args.vary_load),
     })?;
     ended.transpose()?;
     Ok(summary.verdict().into())
@@ -153,7 +165,7 @@ async fn run_seeds(
 
 /// Runs a seed once more, with a report, and finds the fewest faults that still break an invariant.
 async fn keep(runner: &Runner, scenario: &Scenario, result: &SeedResult, out: &Path) -> anyhow::Result<Kept> {
-    let settled = Scenario { seed: result.seed, ..scenario.clone() }.settle()?;
+    let settled = runner.draw(scenario, result.seed)?.settle()?;
     let run = runner.report(&settled, out).await?;
     let breaks =
         async |fewer: &Scenario| Ok(runner.run_seed(fewer, fewer.seed).await?.is_broken_like(result));

@@ -14,12 +14,12 @@ use std::{
 use anyhow::{Context as _, bail};
 use evaluation_analysis::verdict::EXIT_UNUSABLE;
 use futures_util::{Stream, StreamExt as _, future::ready, stream};
-use loadgen_scenario::Scenario;
+use loadgen_scenario::{Scenario, ScenarioError};
 use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::{process::Command, sync::Semaphore, time::timeout};
 
-use super::SeedResult;
+use super::{SeedResult, SimulateArgs, vary};
 
 /// The variable in which `cargo run` passes the path of the source tree. Asking git for the commit takes longer than
 /// running a seed.
@@ -43,13 +43,23 @@ pub(super) struct Runner {
     processors: Semaphore,
     /// Whether each seed is run a second time, and compared.
     twice: bool,
+    /// Whether liveness is checked.
+    liveness: bool,
+    /// Whether seeds vary the load.
+    vary_load: bool,
 }
 
 impl Runner {
-    pub(super) fn new(twice: bool) -> anyhow::Result<Self> {
+    pub(super) fn new(args: &SimulateArgs) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         let processors = Semaphore::new(thread::available_parallelism().map_or(1, std::num::NonZero::get));
-        Ok(Self { folder, count: Cell::new(0), processors, twice })
+        let SimulateArgs { twice, liveness, vary_load, .. } = *args;
+        Ok(Self { folder, count: Cell::new(0), processors, twice, liveness, vary_load })
+    }
+
+    /// The scenario of a seed.
+    pub(super) fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Scenario, ScenarioError> {
+        if self.vary_load { vary::draw(scenario, seed) } else { Ok(Scenario { seed, ..scenario.clone() }) }
     }
 
     /// Runs seeds on all processors, and yields them in order. None is begun once it is `late`.
@@ -64,7 +74,8 @@ impl Runner {
             if late.is_some_and(|late| Instant::now() >= late) {
                 return None;
             }
-            Some(self.run_seed(scenario, seed).await.with_context(|| format!("seed {seed} cannot be run")))
+            let run = async { self.run_seed(&self.draw(scenario, seed)?, seed).await };
+            Some(run.await.with_context(|| format!("seed {seed} cannot be run")))
         };
         let result = stream::iter(seeds).map(in_turn).buffered(AHEAD * self.processors.available_permits());
         result.take_while(|result| ready(result.is_some())).filter_map(ready)
@@ -85,6 +96,7 @@ impl Runner {
         fs::create_dir(&out).with_context(|| out.display().to_string())?;
         let mut command = this_program()?;
         command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
+        command.args(self.liveness.then_some("--liveness"));
         // In a group of its own, it does not get Ctrl-C, which would look like the end of its simulation.
         command.arg("--parent").arg(process::id().to_string()).process_group(0);
         let limit = hung_after(scenario);

@@ -20,6 +20,8 @@ use loadgen_run::{
 use loadgen_scenario::{Driver, Scenario};
 use serde::{Deserialize, Serialize};
 
+use super::liveness::{self, Liveness};
+
 /// The command line of the hidden subcommand that runs one seed.
 #[derive(Debug, Args)]
 pub struct SeedArgs {
@@ -32,6 +34,9 @@ pub struct SeedArgs {
     /// The process that has started this one. This one ends with it.
     #[arg(long, value_name = "PID")]
     parent: Option<u32>,
+    /// Check liveness, too.
+    #[arg(long)]
+    liveness: bool,
 }
 
 /// The result of a seed.
@@ -153,7 +158,7 @@ pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitC
     );
     let mut scenario = Scenario { seed: args.seed, ..Scenario::load(&args.scenario)? };
     scenario.cluster.driver = Driver::Simulated;
-    let result = judge(scenario, &args.out, reseed);
+    let result = judge(scenario, args, reseed);
     let can_write = if result.is_broken() { try_to_write(&args.out) } else { Ok(()) };
     // Whoever made the folder removes it in the end, too.
     let _ = fs::remove_dir_all(&args.out);
@@ -167,12 +172,12 @@ fn try_to_write(folder: &Path) -> io::Result<()> {
     fs::write(folder.join("room"), vec![1; 1 << 20])
 }
 
-fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> SeedResult {
+fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedResult {
     let seed = scenario.seed;
     let options = RunOptions {
         scenario,
         name: "seed".to_owned(),
-        out: out.to_owned(),
+        out: args.out.clone(),
         nodes: None,
         program: PathBuf::new(),
         keep_data: false,
@@ -182,12 +187,12 @@ fn judge(scenario: Scenario, out: &Path, reseed: Option<Reseed>) -> SeedResult {
     };
     let run = simulate(options, reseed).and_then(|folder| Ok(RunDirectory::open(&folder)?));
     match run {
-        Ok(run) => examine(&run),
+        Ok(run) => examine(&run, args.liveness),
         Err(error) => SeedResult::nothing(seed, console::sentence(&error)),
     }
 }
 
-fn examine(run: &RunDirectory) -> SeedResult {
+fn examine(run: &RunDirectory, with_liveness: bool) -> SeedResult {
     let (mut findings, mut undecided) = (Vec::new(), Vec::new());
     for report in evaluation_check::run_all(run) {
         let by = report.check.name().to_owned();
@@ -202,6 +207,11 @@ fn examine(run: &RunDirectory) -> SeedResult {
             CheckResult::Inconclusive { .. } if report.required => undecided.push(by),
             CheckResult::Pass | CheckResult::Inconclusive { .. } => {}
         }
+    }
+    match with_liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
+        Some(Liveness::Violated(finding)) => findings.push(finding),
+        Some(Liveness::Undecided) => undecided.push(liveness::NAME.to_owned()),
+        Some(Liveness::Holds) | None => {}
     }
     let silent = run.readback.iter().flat_map(|readback| &readback.silent);
     let silent =

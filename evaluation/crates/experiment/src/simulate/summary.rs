@@ -100,8 +100,8 @@ impl Summary {
         }
     }
 
-    /// The result for a terminal. `scenario` is the file that was run.
-    pub(super) fn in_words(&self, scenario: Option<&Path>) -> String {
+    /// The result for a terminal. `scenario` is the file that was run, with these flags.
+    pub(super) fn in_words(&self, scenario: Option<&Path>, liveness: bool, vary_load: bool) -> String {
         let Self { seeds, seconds, operations, faults, broken, undecided, .. } = self;
         let rate = *seeds as f64 * 60.0 / seconds.max(0.001);
         let mut text = format!("{seeds} seeds in {seconds:.0} s, {rate:.0} a minute: {broken} broken\n");
@@ -120,12 +120,22 @@ impl Summary {
             let listed = list(self.others.iter().map(|other| other.seed.to_string()).collect(), broken - 1);
             text += &format!("other broken seeds: {listed}\n");
         }
+        // `run` neither checks liveness nor varies the load.
+        let seed = format!("--seed {}{}", result.seed, if liveness { " --liveness" } else { "" });
         let Some(Kept { run, faults, least }) = kept else {
             let scenario = scenario.map(|path| format!(" {}", path.display())).unwrap_or_default();
-            let again = format!("evaluation run{scenario} --driver simulated --seed {}", result.seed);
+            let again = match (liveness, vary_load) {
+                (_, true) => format!("evaluation simulate{scenario} {seed} --vary-load"),
+                (true, false) => format!("evaluation simulate{scenario} {seed}"),
+                (false, false) => format!("evaluation run{scenario} --driver simulated {seed}"),
+            };
             return text + &format!("again, with the same options: {again}\n");
         };
-        text += &format!("again: evaluation run {}\n", run.join("scenario.toml").display());
+        let drawn = run.join("scenario.toml");
+        text += &match liveness {
+            true => format!("again: evaluation simulate {} {seed}\n", drawn.display()),
+            false => format!("again: evaluation run {}\n", drawn.display()),
+        };
         text += &format!("run directory: {}\n", run.display());
         text + &format!("{faults} of {} faults are enough: {}\n", result.faults, least.display())
     }
@@ -175,7 +185,7 @@ mod tests {
     fn the_first_finding_of_a_check_is_shown_and_other_seeds_are_listed() {
         let seeds =
             [broken(1, "run"), undecided(2), broken(3, "run"), broken(4, "inbox"), broken(5, "quota")];
-        let text = of(seeds).in_words(None);
+        let text = of(seeds).in_words(None, false, false);
         for line in
             ["seed 4: inbox (1): so it is\n", "other broken seeds: 1, 3, 5\n", "everything: 2 (quota)\n"]
         {
@@ -184,9 +194,19 @@ mod tests {
     }
 
     #[test]
+    fn the_command_that_repeats_a_seed_checks_liveness_and_varies_the_load_once() {
+        let mut summary = of([broken(4, "liveness")]);
+        let text = summary.in_words(Some(Path::new("a.toml")), true, true);
+        assert!(text.contains("evaluation simulate a.toml --seed 4 --liveness --vary-load\n"), "{text}");
+        summary.first.as_mut().unwrap().kept = Some(Kept { run: "b".into(), faults: 0, least: "c".into() });
+        let text = summary.in_words(Some(Path::new("a.toml")), true, true);
+        assert!(text.contains("evaluation simulate b/scenario.toml --seed 4 --liveness\n"), "{text}");
+    }
+
+    #[test]
     fn long_lists_say_how_many_seeds_they_leave_out() {
         let summary = of((1..=300).map(|seed| broken(seed, "quota")).chain((301..=450).map(undecided)));
-        let text = summary.in_words(None);
+        let text = summary.in_words(None, false, false);
         assert!(
             text.contains(" 101 and 199 more\n") && text.contains(" 400 (quota) and 50 more\n"),
             "{text}"

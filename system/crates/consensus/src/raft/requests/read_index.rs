@@ -13,7 +13,10 @@ use openraft::{
     errors::{LinearizableReadError, RaftError},
     raft::{AppendEntriesResponse, linearizable_read::LinearizerOption},
 };
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::{
+    sync::{Semaphore, mpsc, oneshot, watch},
+    time::Instant,
+};
 use veil_env::{executor, network::Network};
 use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::{client::Leadership, frame::Link, links::Links};
@@ -204,9 +207,11 @@ async fn confirmed_index(
 /// Asks a member until it confirms that it follows the leader with this vote.
 async fn still_follows(contacts: &Contacts, record: &MemberRecord, vote: Vote) {
     loop {
+        let asked = is_planted(Mutant::DroppedLateAnswer).then(Instant::now);
         if let Some(contact) = contacts.get(record.member.id, record)
             && let Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)) =
                 contact.call(&contacts.probe(record, vote)).await
+            && asked.is_none_or(|asked| asked.elapsed() <= Duration::from_millis(25))
         {
             return;
         }
