@@ -1,7 +1,8 @@
 //! A real browser for tests, and what keeps people from reading a page in it. Also used by the tests of `evaluation`.
 
 use std::{
-    io::{BufRead, BufReader},
+    io::{BufRead, BufReader, Read, Write},
+    net::TcpStream,
     path::PathBuf,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -51,11 +52,21 @@ impl Driver {
         let mut builder = ClientBuilder::new(HttpConnector::new());
         builder.capabilities(capabilities).connect(&self.address).await.unwrap()
     }
+
+    /// Has the driver end its browsers, and waits for its answer. They would outlive a driver that is only killed.
+    fn shut_down(&self) -> std::io::Result<()> {
+        let host = self.address.trim_start_matches("http://");
+        let mut stream = TcpStream::connect(host)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.write_all(format!("GET /shutdown HTTP/1.1\r\nHost: {host}\r\n\r\n").as_bytes())?;
+        stream.read_exact(&mut [0])
+    }
 }
 
 impl Drop for Driver {
     fn drop(&mut self) {
         // Whatever has ended need not be ended.
+        let _ = self.shut_down();
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
