@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio_util::task::LocalPoolHandle;
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
-use veil_peer::Event;
+use veil_peer::{Event, Locations};
 use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, QueuedChange, Submitted};
 
@@ -22,7 +22,7 @@ use crate::{
     problem::Problem,
     remembered::Remembered,
     session::access::Access,
-    words::text,
+    words::{text, with_count},
 };
 
 /// The header with which an open page updates itself.
@@ -119,17 +119,24 @@ impl App {
         Ok(Json(json!({ "said": sentence })))
     }
 
-    /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made.
+    /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made, and adds which
+    /// locations viewers get.
     pub async fn submit(
         &self,
         me: &LoggedIn,
         changes: Vec<QueuedChange>,
         done: String,
     ) -> Result<String, Problem> {
-        match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await? {
-            Submitted::Done => Ok(done),
-            Submitted::Queued => Ok(text("frame.queued").to_owned()),
-        }
+        let Locations { found, unknown, .. } = Locations::granted_by(me, &changes).await;
+        let said = match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await? {
+            Submitted::Done => done,
+            Submitted::Queued => text("frame.queued").to_owned(),
+        };
+        Ok(with_count(
+            with_count(said, "script.located", found.len()),
+            "gallery.maybe_located",
+            unknown.len(),
+        ))
     }
 }
 

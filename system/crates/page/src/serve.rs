@@ -2,12 +2,22 @@
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
-use axum::Router;
-use hyper::server::conn::http1;
+use axum::{
+    Router,
+    http::header::CONNECTION,
+    response::{IntoResponse, Response},
+};
+use hyper::{
+    Request,
+    body::Incoming,
+    server::conn::http1,
+    service::{Service as _, service_fn},
+};
 use hyper_util::{
     rt::{TokioIo, TokioTimer},
     service::TowerToHyperService,
 };
+use tokio_util::sync::CancellationToken;
 use veil_crypto::identity::Fingerprint;
 use veil_env::network::{Listener, Network as _, Opening, Tcp};
 use veil_user::{LoggedIn, UserError};
@@ -76,6 +86,22 @@ pub(crate) async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
     .await;
 }
 
+/// The end of the connection of a request. A program that ends after an answer waits for it.
+#[derive(Clone, Default)]
+pub(crate) struct Closed(CancellationToken);
+
+impl Closed {
+    /// An answer that closes its connection once it is sent.
+    pub(crate) fn after(answer: impl IntoResponse) -> Response {
+        ([(CONNECTION, "close")], answer).into_response()
+    }
+
+    /// Waits until such an answer is sent, or the browser is gone.
+    pub(crate) async fn wait(&self) {
+        self.0.cancelled().await;
+    }
+}
+
 async fn serve_connection(
     opening: Opening,
     entering: Entering,
@@ -83,10 +109,16 @@ async fn serve_connection(
 ) -> Result<(), ConnectionError> {
     let (stream, _) = opening.await?;
     let Some(mut slot) = entering.enter() else { return Err(ConnectionError::Crowded) };
+    let (closed, routes) = (Closed::default(), TowerToHyperService::new(routes));
+    let _open = closed.0.clone().drop_guard();
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(closed.clone());
+        routes.call(request)
+    });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes));
+        .serve_connection(TokioIo::new(stream), service);
     tokio::select! {
         ended = connection => Ok(ended?),
         () = slot.given_up() => Err(ConnectionError::Crowded),
@@ -102,4 +134,35 @@ enum ConnectionError {
     Broken(#[from] hyper::Error),
     #[error("too many connections are open")]
     Crowded,
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+
+    use axum::{Extension, routing::get};
+    use tokio::{sync::mpsc, time::timeout};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_last_answer_is_sent_when_its_connection_is_closed() {
+        let ((listener, place), (tell, mut told)) = (listen().await.unwrap(), mpsc::unbounded_channel());
+        let last = move |Extension(closed): Extension<Closed>| {
+            tell.send(closed).unwrap();
+            std::future::ready(Closed::after("farewell"))
+        };
+        // It would keep its connection, as browsers do.
+        let mut browser = std::net::TcpStream::connect(("127.0.0.1", place.port)).unwrap();
+        browser.write_all(b"GET / HTTP/1.1\r\nHost: here\r\n\r\n").unwrap();
+        tokio::select! {
+            () = serve_all(listener, Router::new().route("/", get(last))) => unreachable!(),
+            closed = timeout(HEAD_TIMEOUT / 2, async { told.recv().await.unwrap().wait().await }) => closed.unwrap(),
+        }
+        // The server does not run any more.
+        let mut answer = String::new();
+        browser.set_read_timeout(Some(HEAD_TIMEOUT)).unwrap();
+        browser.read_to_string(&mut answer).unwrap();
+        assert!(answer.ends_with("farewell"), "{answer}");
+    }
 }

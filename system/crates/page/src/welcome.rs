@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use axum::{
-    Json, Router,
+    Extension, Json, Router,
     extract::State,
-    response::Html,
+    response::{Html, Response},
     routing::{get, post},
 };
 use maud::html;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinHandle,
@@ -20,7 +20,7 @@ use veil_env::executor;
 use crate::{
     PageAddress, PageError,
     problem::Problem,
-    serve::{listen, serve_all},
+    serve::{Closed, listen, serve_all},
     session::access::Access,
     views::{entrance::behind_entrance, frame::document},
     words::text,
@@ -40,6 +40,7 @@ pub struct JoinForm {
     /// The name that the user wants; may be empty.
     pub name: String,
     answer: oneshot::Sender<Result<String, String>>,
+    closed: Closed,
 }
 
 impl Welcome {
@@ -90,6 +91,13 @@ impl JoinForm {
         // The browser may be gone.
         let _ = self.answer.send(result.map(PageAddress::entrance));
     }
+
+    /// Sends the browser to the page of the user's peer, and waits until that answer is sent.
+    pub async fn answer_and_wait(self, place: &PageAddress) {
+        let closed = self.closed.clone();
+        self.answer(Ok(place));
+        closed.wait().await;
+    }
 }
 
 fn page(access: &Access) -> String {
@@ -122,14 +130,15 @@ struct Entered {
 
 async fn join(
     State(tell): State<mpsc::Sender<JoinForm>>,
+    Extension(closed): Extension<Closed>,
     Json(entered): Json<Entered>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Response, Problem> {
     // People paste the whole command, or the link.
     let pasted = entered.invitation.trim();
     let invitation = pasted.trim_start_matches("veil join ").trim_start_matches("veil:").to_owned();
     let (name, (answer, answered)) = (entered.name.trim().to_lowercase(), oneshot::channel());
     let over = || Problem::bad(text("welcome.over"));
-    tell.send(JoinForm { invitation, name, answer }).await.map_err(|_| over())?;
+    tell.send(JoinForm { invitation, name, answer, closed }).await.map_err(|_| over())?;
     let entrance = answered.await.map_err(|_| over())?.map_err(Problem::bad)?;
-    Ok(Json(json!({ "then": entrance })))
+    Ok(Closed::after(Json(json!({ "then": entrance }))))
 }

@@ -60,6 +60,14 @@ pub fn listed(all: impl IntoIterator<Item = impl Display>) -> String {
     }
 }
 
+/// Adds a sentence about a number of photos to a message, unless there are none.
+pub fn with_count(said: String, key: &'static str, count: usize) -> String {
+    match count {
+        0 => said,
+        _ => format!("{said} {}", filled(key, &[("count", &photos(count))])),
+    }
+}
+
 /// The texts that the script needs, as JSON.
 pub fn for_script() -> String {
     serde_json::json!(TEXTS.get("script")).to_string()

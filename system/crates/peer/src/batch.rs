@@ -106,7 +106,7 @@ impl Batch {
         Self { grants, group_grants, sealer, extras }
     }
 
-    /// Seals a photo into the library. If this device has sealed it under this title before, that image is
+    /// Seals a photo into the library. If this device has sealed it under this name before, in any album, that image is
     /// [completed](Self::complete) instead.
     ///
     /// # Errors

@@ -18,6 +18,7 @@ mod lan;
 mod library;
 mod listed;
 pub(crate) mod live_library;
+mod locations;
 pub(crate) mod lock;
 mod notices;
 pub(crate) mod own_key;
@@ -40,6 +41,7 @@ pub use self::{
         files::about_file,
         store::{Extras, NotStored, ThumbnailFor, store_sealed},
     },
+    locations::Locations,
     receiving::{
         accept::Accept,
         download::{Downloaded, Downloads},

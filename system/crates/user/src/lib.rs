@@ -42,8 +42,8 @@ mod view;
 pub use self::close_account::removed;
 pub use self::{
     album::{
-        Album, AlbumName, InvalidAlbumName, NoticeGroup, Sharing, ViewerSummary, group_notices, overview,
-        requested_album, split_note, split_title,
+        Album, AlbumName, Approval, InvalidAlbumName, NoticeGroup, Sharing, ViewerSummary, group_notices,
+        overview, requested_album, split_note, split_title,
     },
     backup::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory},
     device::{

@@ -5,22 +5,23 @@
 use std::{
     fs::{self, DirBuilder},
     os::unix::fs::DirBuilderExt as _,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
 use stego::Cover;
-use veil_client::Sealed;
+use veil_client::{ClientError, Sealed};
 use veil_crypto::{
     ContentKey,
-    seal::{PermissionBlock, Scratch, SealError, SealedFile, Subject, seal_image},
+    seal::{PermissionBlock, Scratch, SealError, SealedFile, Subject, has_location, seal_image},
 };
+use veil_directory::Refusal;
 use veil_types::{ImageId, shown};
 
-use crate::{LoggedIn, Photo, UserError, device_sealer::on_a_thread};
+use crate::{LoggedIn, Photo, Reading, UserError, device_sealer::on_a_thread, split_title};
 
 impl LoggedIn {
-    fn hints(&self) -> PathBuf {
+    pub(crate) fn hints(&self) -> PathBuf {
         self.home.folder().join("sealed").join(self.user.as_str())
     }
 
@@ -29,32 +30,64 @@ impl LoggedIn {
         self.hints().join(&hash.to_hex()[..32])
     }
 
-    fn location_hint(&self, image: ImageId) -> PathBuf {
-        self.hints().join(format!("{image}.location"))
+    fn location_hint(&self, image: ImageId, has_location: bool) -> PathBuf {
+        self.hints().join(format!("{image}.{}", if has_location { "location" } else { "no-location" }))
+    }
+
+    /// A failure is only reported.
+    pub(crate) fn write_hint(&self, path: &Path, content: &str) {
+        let folder = DirBuilder::new().recursive(true).mode(0o700).create(self.hints());
+        if let Err(error) = folder.and_then(|()| fs::write(path, content)) {
+            veil_env::warn!("{} is not written: {error}", shown(path));
+        }
     }
 
     /// Remembers that a photo was sealed under this title. A failure is only reported.
     pub fn note_sealed(&self, photo: &Photo, title: &str, image: ImageId) {
-        let write = || {
-            DirBuilder::new().recursive(true).mode(0o700).create(self.hints())?;
-            if photo.has_location() {
-                fs::write(self.location_hint(image), "")?;
-            }
-            fs::write(self.hint_of(photo, title), image.to_string())
-        };
-        if let Err(error) = write() {
-            veil_env::warn!("{}: image {image} is not remembered: {error}", shown(&self.hints()));
-        }
+        self.write_hint(&self.location_hint(image, photo.has_location()), "");
+        self.write_hint(&self.hint_of(photo, split_title(title).1), &image.to_string());
     }
 
-    /// The image that this device has last made of a photo under this title. It may have been withdrawn since.
+    /// The image that this device has last made of a photo under the name in this title, in any album. It may have been
+    /// withdrawn since.
     pub fn sealed_before(&self, photo: &Photo, title: &str) -> Option<ImageId> {
-        fs::read_to_string(self.hint_of(photo, title)).ok()?.parse().ok()
+        // Earlier hints are named after the whole title.
+        let read = |name| fs::read_to_string(self.hint_of(photo, name)).ok()?.parse().ok();
+        read(split_title(title).1).or_else(|| read(title))
     }
 
-    /// Whether this device has sealed the image, and its viewers learn where the photo was taken.
+    /// Whether this device knows that the viewers of an image learn where the photo was taken.
     pub fn has_location(&self, image: ImageId) -> bool {
-        self.location_hint(image).is_file()
+        self.known_location(image) == Some(true)
+    }
+
+    /// Whether an image has a location. `None` unless this device has sealed it, or [looked](Self::look_for_location).
+    pub fn known_location(&self, image: ImageId) -> Option<bool> {
+        [true, false].into_iter().find(|has_location| self.location_hint(image, *has_location).is_file())
+    }
+
+    /// Finds out from its sealed file whether an own image has a location, and remembers that. `None` without a file. Uses
+    /// no view.
+    ///
+    /// # Errors
+    /// If the image is not the user's, the cluster does not answer, or the file does not open.
+    pub async fn look_for_location(
+        &self,
+        image: ImageId,
+        file: Option<&Path>,
+    ) -> Result<Option<bool>, UserError> {
+        if self.client.block(image).timeout(self.timeout).await?.unverified().owner != self.user {
+            return Err(ClientError::from(Refusal::NotOwner { image, user: self.user.clone() }).into());
+        }
+        let Some(path) = file.map(Path::to_owned) else { return Ok(None) };
+        let (key, timeout) = (self.key_of_own(image).await?, self.timeout);
+        let found = on_a_thread(move || -> Result<bool, UserError> {
+            let original = Reading::open(&path, timeout)?.read()?.open(&key)?;
+            Ok(has_location(&original))
+        });
+        let found = found.await?;
+        self.write_hint(&self.location_hint(image, found), "");
+        Ok(Some(found))
     }
 
     /// Whether a sealed file is an image of this user that contains this photo. Uses no view.

@@ -7,10 +7,13 @@ use clap::{Args, Subcommand, value_parser};
 use serde_json::{Value, json};
 use veil_directory::{AnswerRequest, MAX_VIEWS};
 use veil_env::moment;
+use veil_peer::Locations;
 use veil_types::{ImageId, UserName, count_of};
-use veil_user::{Album, AlbumName, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note};
+use veil_user::{
+    Album, AlbumName, Approval, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note,
+};
 
-use super::queue::Queued;
+use super::{queue::Queued, seal::tell_locations};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
     complain, say, say_json,
@@ -78,7 +81,7 @@ enum AlbumCommand {
         #[arg(long, value_name = "TEXT", default_value = "")]
         note: String,
     },
-    /// Approve a request for your album, for those of its photos that the user was ever granted.
+    /// Approve a request for your album, for those of its photos that the user was granted and you did not take back.
     Approve {
         #[command(flatten)]
         of: Named,
@@ -129,6 +132,7 @@ impl Named {
         mut json: Value,
     ) -> anyhow::Result<()> {
         json["album"] = json!(self.album.as_str());
+        tell_locations(&Locations::granted_by(me, &changes).await);
         let last = changes.last().cloned();
         match (me.submit_all(changes, complain).await?, last) {
             (Submitted::Queued, Some(change)) => Err(Queued::told(change, &self.who.cluster)),
@@ -152,7 +156,6 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
         }
         AlbumCommand::Grant { of, viewer, views } => {
             let (me, album) = of.find(None).await?;
-            album.images().into_iter().for_each(|image| super::seal::tell_if_located(&me, image));
             let changes: Vec<_> =
                 album.photos.iter().map(|line| me.grant(line.image, &viewer, views)).collect();
             let text =
@@ -187,9 +190,20 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
         }
         AlbumCommand::Approve { of, viewer, views } => {
             let (me, album) = of.find(None).await?;
-            let changes = me.approvals(requested(&me, &album, &viewer).await?, &viewer, views).await?;
-            let text = format!("the request of {viewer} for \"{}\" is approved", of.album);
-            of.submit(&me, changes, text, json!({ "viewer": viewer.as_str() })).await
+            let image = requested(&me, &album, &viewer).await?;
+            let Approval { changes, taken_back, uncertain, .. } = me.approval(image, &viewer, views).await?;
+            if uncertain > 0 {
+                let photos = photos(uncertain);
+                complain(format_args!(
+                    "this includes {photos} without views left, even if you took any back on another device"
+                ));
+            }
+            let mut text = format!("the request of {viewer} for \"{}\" is approved", of.album);
+            if taken_back > 0 {
+                text = format!("{text}, except for {} that you took back", photos(taken_back));
+            }
+            of.submit(&me, changes, text, json!({ "viewer": viewer.as_str(), "taken_back": taken_back }))
+                .await
         }
         AlbumCommand::Refuse { of, viewer } => {
             let (me, album) = of.find(None).await?;

@@ -53,9 +53,6 @@ pub(crate) async fn run(args: GrantArgs) -> anyhow::Result<()> {
     let GrantArgs { image, viewer, views, group, who } = args;
     let me = who.session().await?;
     let (image, owner) = (image_of(&me, &image, &me.user).await?, me.user.clone());
-    if views > 0 {
-        super::seal::tell_if_located(&me, image);
-    }
     let left = format!("{} of {image} left", count_of(views, "view"));
     if group {
         let group = GroupName::typed(&viewer)?;

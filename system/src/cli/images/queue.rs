@@ -5,8 +5,10 @@ use std::{fmt, process::ExitCode};
 use clap::Args;
 use serde_json::{Value, json};
 use veil_env::moment;
+use veil_peer::Locations;
 use veil_user::{LoggedIn, QueuedChange, Submitted, Waiting};
 
+use super::seal::tell_locations;
 use crate::cli::{ClusterArgs, args::session::UserArgs, complain, fail, say, say_json};
 
 /// The exit code if a change waits for the cluster: that of sysexits.h for a temporary failure. It is not 0, so that no
@@ -47,6 +49,7 @@ pub(crate) async fn submit(
     text: impl fmt::Display,
     json: Value,
 ) -> anyhow::Result<()> {
+    tell_locations(&Locations::granted_by(me, std::slice::from_ref(&change)).await);
     match me.submit(change.clone(), complain).await? {
         Submitted::Done => cluster.done(text, json),
         Submitted::Queued => Err(Queued::told(change, cluster)),

@@ -202,9 +202,6 @@ async fn settle(
         None => format!("{user} is refused views of {image}"),
     };
     let json = json!({ "image": image.to_string(), "viewer": user.as_str(), "views_left": views });
-    if views.is_some() {
-        super::seal::tell_if_located(me, image);
-    }
     let answer = AnswerRequest { owner: me.user.clone(), image, user, views };
     submit(me, &who.cluster, QueuedChange::Answer(answer), text, json).await
 }

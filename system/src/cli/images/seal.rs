@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 pub(crate) use self::{batch::files_in, options::SealOptions};
 use veil_client::Sealed;
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
-use veil_directory::{MAX_VIEWS, check_title};
+use veil_directory::{MAX_VIEWS, check_title, title_of};
 use veil_env::{files::Readers, os_error::with_causes};
-use veil_peer::{Batch, BatchError, Library};
+use veil_peer::{Batch, BatchError, Library, Locations};
 use veil_types::{GroupName, ImageId, UserName};
 use veil_user::{LoggedIn, Photo, Sealer};
 
@@ -104,18 +104,21 @@ pub(crate) fn sealed_name(photo: &Path) -> PathBuf {
     photo.with_extension("sealed.png")
 }
 
+/// How an owner keeps a location from viewers.
+const AVOID_LOCATION: &str =
+    "to avoid that, `veil withdraw` the image, and seal the photo with --strip-metadata";
+
 /// Tells the owner what viewers learn, and how to avoid it.
 fn tell_location(what: impl Display) {
     complain(format_args!(
-        "{what} contains the location where it was taken, which its viewers get: to avoid that, `veil withdraw` the image, and \
-         seal the photo with --strip-metadata"
+        "{what} contains the location where it was taken, which its viewers get: {AVOID_LOCATION}"
     ));
 }
 
-/// The same for an image that is granted after it was sealed.
-pub(crate) fn tell_if_located(me: &LoggedIn, image: ImageId) {
-    if me.has_location(image) {
-        tell_location(format_args!("image {image}"));
+/// The same for images that are granted after they were sealed.
+pub(crate) fn tell_locations(locations: &Locations) {
+    if !locations.is_empty() {
+        complain(format_args!("{locations}: {AVOID_LOCATION}"));
     }
 }
 
@@ -182,7 +185,9 @@ impl Sealing {
     /// The title of a photo's image.
     fn title(&self, path: &Path, photo: &Photo) -> anyhow::Result<String> {
         let name = path.file_name().filter(|_| path.as_os_str() != STANDARD).unwrap_or_default();
-        let title = self.options.title.clone().unwrap_or_else(|| photo.title(&name.to_string_lossy()));
+        let name = name.to_string_lossy();
+        let default = || if self.options.keep_names { title_of(&name) } else { photo.title(&name) };
+        let title = self.options.title.clone().unwrap_or_else(default);
         check_title(&title)?;
         Ok(self.options.album.as_ref().map_or_else(|| title.clone(), |album| album.fitting_title(&title)))
     }

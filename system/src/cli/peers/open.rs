@@ -5,7 +5,6 @@ use std::{
     io,
     os::unix::fs::DirBuilderExt as _,
     process::{Command, Stdio},
-    time::Duration,
 };
 
 use anyhow::Context;
@@ -25,9 +24,6 @@ use veil_user::{Home, LoggedIn, UserError};
 
 use super::peer::keep;
 use crate::cli::{args::session::UserArgs, complain, users::join::Joining};
-
-/// How long the page for joining is served after its last answer.
-const FAREWELL: Duration = Duration::from_secs(2);
 
 /// Open your images, and those of others for you, in the browser.
 ///
@@ -99,8 +95,7 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
         };
         if let Some(place) = PageAddress::of(&me.home, &me.user).await? {
             // The browser has to get its answer before this program ends.
-            form.answer(Ok(&place));
-            tokio::time::sleep(FAREWELL).await;
+            form.answer_and_wait(&place).await;
             return Ok(());
         }
         welcome.close();

@@ -15,7 +15,7 @@ use serde_json::json;
 use veil_crypto::seal::SealedFile;
 use veil_env::{files::interrupt::watch_and_tell, os_error::with_causes};
 use veil_peer::{
-    Delivery, Event, Library, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer,
+    Delivery, Event, Library, Locations, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer,
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, Photo, PhotoError};
@@ -180,7 +180,7 @@ async fn prepare(
         }
     };
     let details = offered.map_err(with_advice)?;
-    seal::tell_if_located(me, details.image);
+    seal::tell_locations(&Locations::of(me, [details.image]).await);
     reached.set(SendStage::Granting);
     let viewers = grant_views(me, &details, grants, complain).await.map_err(with_advice)?;
     Ok((details.image, viewers))

@@ -16,6 +16,11 @@ fn photo(number: u8, format: ImageFormat) -> Vec<u8> {
     file.into_inner()
 }
 
+/// A JPEG that tells where it was taken.
+pub fn located_photo() -> Vec<u8> {
+    [&photo(1, ImageFormat::Jpeg), POSITION].concat()
+}
+
 /// Seals a file for ben, and returns what he opens, and its name.
 fn shared(scene: &Scene, name: &str, content: &[u8]) -> (Vec<u8>, String) {
     fs::write(scene.at(name), content).unwrap();
@@ -65,17 +70,27 @@ fn a_heic_is_shared_without_libheif() {
 #[test]
 fn the_owner_is_told_whenever_a_viewer_gets_a_location() {
     let scene = Scene::new();
-    fs::write(scene.at("home.jpg"), [&photo(1, ImageFormat::Jpeg), POSITION].concat()).unwrap();
+    fs::write(scene.at("home.jpg"), located_photo()).unwrap();
     for (command, is_told) in [
         ("seal home.jpg -o exact.png", true),
         ("grant exact.png ben 1", true),
         ("revoke exact.png ben", false),
+        ("album add Home exact.png", false),
+        ("album grant Home ben 1", true),
         ("seal home.jpg -o clean.png --strip-metadata", false),
         ("grant clean.png ben 1", false),
+        ("seal home.jpg -o named.png --strip-metadata --keep-names --album Kept", false),
     ] {
         let ended = scene.run(command.split(' ').chain(["--user", "anna"]));
         assert_eq!((ended.code, ended.err.contains("location")), (Some(0), is_told), "{command}: {ended:?}");
     }
+    assert!(scene.done(["list", "--user", "anna"]).contains("Kept › home.jpg"));
+    scene.done("album request anna Home --views 2 --user ben".split(' '));
+    let told = |command: &str| scene.run(command.split(' ').chain(["--user", "anna"])).err;
+    assert!(told("album approve Home ben").contains("viewers get the location of image"));
+    // As on a device that has neither sealed the photo, nor has it in a library.
+    fs::remove_dir_all(scene.home().join("sealed")).unwrap();
+    assert!(told("grant clean.png ben 2").contains("cannot check whether viewers get the location"));
 }
 
 #[test]

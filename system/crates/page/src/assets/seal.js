@@ -15,6 +15,8 @@ let [batches, sealing] = [0, Promise.resolve()];
 
 const isSealing = () => batches > 0;
 const isFilm = (file) => file.type.startsWith("video/");
+/** Whether the name of a file has a date in it, like `PXL_20240612_153012.jpg`. */
+const tellsTime = (file) => /(19|20)\d\d[-_.]?[01]\d[-_.]?[0-3]\d/.test(file.name);
 
 /** The files in what was dropped, including those in folders. */
 async function filesIn(entry) {
@@ -47,6 +49,8 @@ function choose(files, folder) {
   const wanted = files.filter((file) => !isHidden(file));
   if (wanted.every(isFilm)) return say(word("script.no_photos"), true);
   if (!find("#add").open) find("#seal").reset();
+  // Otherwise, the titles would tell what the user wants removed.
+  if (find("#strip").checked && wanted.some(tellsTime)) find("#names").checked = false;
   find("#album").value = albumFor(wanted, folder);
   offer(wanted.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
 }
@@ -105,7 +109,7 @@ async function sealOne(file, settings, cover) {
 
 /** Seals files until all are done, or one fails for a reason that is not in the file. */
 async function sealAll(files, settings, cover) {
-  const result = { sealed: 0, before: 0, located: 0, leftOut: [], waiting: [...files], error: undefined };
+  const result = { sealed: 0, before: 0, elsewhere: 0, located: 0, leftOut: [], waiting: [...files], error: undefined };
   const [progress, count] = [find("#toast progress"), files.filter((file) => !isFilm(file)).length];
   const tell = () => {
     const done = result.sealed + result.before;
@@ -119,6 +123,7 @@ async function sealAll(files, settings, cover) {
       try {
         const done = await sealOne(file, settings, cover);
         result[done.is_new ? "sealed" : "before"] += 1;
+        result.elsewhere += Number(done.is_elsewhere);
         result.located += Number(done.has_location);
       } catch ({ message, status }) {
         if (status === BAD_FILE) result.leftOut.push(`${file.name}: ${message}`);
@@ -131,11 +136,12 @@ async function sealAll(files, settings, cover) {
 }
 
 /** Says in one line what has become of a batch. What has not been tried is put back into the form. */
-function report({ sealed, before, located, leftOut, waiting, error }, settings) {
+function report({ sealed, before, elsewhere, located, leftOut, waiting, error }, settings) {
   const whom = namesIn(settings.whom).join(", ");
   const parts = [
     sealed && word(whom ? "script.shared" : "script.kept", { photos: photos(sealed), whom }),
     before && word(whom ? "script.before_shared" : "script.before", { count: photos(before) }),
+    elsewhere && word("script.elsewhere", { count: photos(elsewhere) }),
     leftOut.length && word("script.left_out", { count: leftOut.length }),
     located && whom && word("script.located", { count: photos(located) }),
   ];

@@ -1,12 +1,12 @@
 //! The user's devices, and the end of the account.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use axum::{Json, extract::State, response::Response};
+use axum::{Extension, Json, extract::State, response::Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::{sync::oneshot, time::sleep};
+use tokio::sync::oneshot;
 use veil_client::Credential;
 use veil_env::executor;
 use veil_types::one_line;
@@ -19,6 +19,7 @@ use super::{
 use crate::{
     app::App,
     problem::Problem,
+    serve::Closed,
     words::{filled, text},
 };
 
@@ -72,9 +73,6 @@ pub async fn pair(State(app): State<Arc<App>>) -> Result<Json<Value>, Problem> {
     Ok(Json(json!({ "said": text("account.code_made"), "invitation": drawn.into_string() })))
 }
 
-/// How long the page outlasts a deleted account, so that its answer is sent.
-const LAST_ANSWER: Duration = Duration::from_secs(2);
-
 /// The name that the user has typed to confirm.
 #[derive(Deserialize)]
 pub struct Confirmed {
@@ -83,8 +81,9 @@ pub struct Confirmed {
 
 pub async fn delete(
     State(app): State<Arc<App>>,
+    Extension(closed): Extension<Closed>,
     Json(confirmed): Json<Confirmed>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Response, Problem> {
     if confirmed.name.trim() != app.user().as_str() {
         return Err(Problem::bad(filled("account.other_name", &[("user", app.user())])));
     }
@@ -97,8 +96,8 @@ pub async fn delete(
         });
         // The browser may be gone.
         let _ = answer.send(deleting.await);
-        sleep(LAST_ANSWER).await;
+        closed.wait().await;
     });
-    deleted.await.map_err(Problem::broken)??;
-    Ok(Json(json!({ "said": text("account.deleted"), "ended": true })))
+    let deleted = deleted.await.map_err(Problem::broken)?;
+    Ok(Closed::after(deleted.map(|_| Json(json!({ "said": text("account.deleted"), "ended": true })))))
 }

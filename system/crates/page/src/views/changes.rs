@@ -42,19 +42,8 @@ pub async fn grant(State(app): State<Arc<App>>, Json(given): Json<Given>) -> Ans
     let whom: UserOrGroup = given.whom.trim().parse().map_err(Problem::bad)?;
     let done = filled("image.granted", &[("whom", &whom), ("views", &views(given.views))]);
     app.clone()
-        .change(async move |me| {
-            let done = with_location(&me, done, &Vec::from_iter((given.views > 0).then_some(given.image)));
-            app.submit(&me, vec![me.grant(given.image, &whom, given.views)], done).await
-        })
+        .change(async move |me| app.submit(&me, vec![me.grant(given.image, &whom, given.views)], done).await)
         .await
-}
-
-/// Adds to a message how many of these images tell their viewers where they were taken.
-fn with_location(me: &veil_user::LoggedIn, done: String, images: &[ImageId]) -> String {
-    match images.iter().filter(|image| me.has_location(**image)).count() {
-        0 => done,
-        count => format!("{done} {}", filled("script.located", &[("count", &photos(count))])),
-    }
 }
 
 /// Several images, and what the form for them contains.
@@ -84,7 +73,7 @@ pub async fn share(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> A
         .change(async move |me| {
             let grants =
                 all.iter().flat_map(|whom| images.iter().map(|image| me.grant(*image, whom, form.views)));
-            app.submit(&me, grants.collect(), with_location(&me, done, &images)).await
+            app.submit(&me, grants.collect(), done).await
         })
         .await
 }

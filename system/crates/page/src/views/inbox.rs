@@ -24,7 +24,7 @@ use super::{
 use crate::{
     app::App,
     problem::Problem,
-    words::{filled, listed, photos, spoken, text, title, views},
+    words::{filled, listed, photos, spoken, text, title, views, with_count},
 };
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
@@ -121,13 +121,13 @@ impl Requests {
                     @for (image, (title, asks)) in meant {
                         @for (user, ask) in asks {
                             @let sentence = asks_for(user, ask.views, &ask.note, title);
-                            @let (_, message) = split_note(&ask.note);
+                            @let (is_album, message) = split_note(&ask.note);
                             li {
                                 img src={ "thumbnail/" (image) } alt="" loading="lazy";
                                 span { (sentence) small { @if !message.is_empty() { q { (one_line(message)) } " " } (time(ask.asked_ms)) } }
                                 div.actions {
-                                    (answer_form(*image, user, Some(ask.views), &sentence))
-                                    (answer_form(*image, user, None, &sentence))
+                                    (answer_form(*image, user, Some(ask.views), is_album, &sentence))
+                                    (answer_form(*image, user, None, is_album, &sentence))
                                 }
                             }
                         }
@@ -148,12 +148,13 @@ fn asks_for(user: &UserName, count: u32, note: &str, of: &str) -> String {
 }
 
 /// A form that grants views, or refuses them if there is no number. `asks` is the request in words.
-fn answer_form(image: ImageId, user: &UserName, views: Option<u32>, asks: &str) -> Markup {
+fn answer_form(image: ImageId, user: &UserName, views: Option<u32>, is_album: bool, asks: &str) -> Markup {
     let answer = text(if views.is_some() { "inbox.grant" } else { "inbox.refuse" });
     html! {
         form data-to="answer" {
             input type="hidden" name="image" value=(image);
             input type="hidden" name="user" value=(user);
+            @if is_album { input type="hidden" name="is_album" value="true" data-json; }
             @if let Some(views) = views { input type="hidden" name="views" value=(views) data-json; }
             button.primary[views.is_some()] aria-label=(spoken(answer, &asks)) { (answer) }
         }
@@ -209,21 +210,27 @@ pub struct AnswerForm {
     user: UserName,
     /// Without a number, the request is refused.
     views: Option<u32>,
+    /// Whether the request is for an album. Without the cluster, it is not known which photos that covers.
+    #[serde(default)]
+    is_album: bool,
 }
 
 pub async fn answer(
     State(app): State<Arc<App>>,
     Json(answer): Json<AnswerForm>,
 ) -> Result<Json<Value>, Problem> {
-    let AnswerForm { image, user, views: count } = answer;
+    let AnswerForm { image, user, views: count, is_album } = answer;
     app.clone()
         .change(async move |me| {
             let alone = AnswerRequest { owner: me.user.clone(), image, user: user.clone(), views: count };
-            let changes = match count {
-                None => vec![QueuedChange::Answer(alone)],
-                Some(_) => match me.approvals(image, &user, count).await {
-                    Err(error) if error.is_unanswered() => vec![QueuedChange::Answer(alone)],
-                    changes => changes?,
+            let (changes, taken_back, uncertain) = match count {
+                None => (vec![QueuedChange::Answer(alone)], 0, 0),
+                Some(_) => match me.approval(image, &user, count).await {
+                    Ok(approval) => (approval.changes, approval.taken_back, approval.uncertain),
+                    Err(error) if error.is_unanswered() && !is_album => {
+                        (vec![QueuedChange::Answer(alone)], 0, 0)
+                    }
+                    Err(error) => return Err(error.into()),
                 },
             };
             let done = match changes.as_slice() {
@@ -233,8 +240,13 @@ pub async fn answer(
                 [QueuedChange::Answer(AnswerRequest { views: Some(left), .. })] => {
                     filled("inbox.answered", &[("user", &user), ("views", &views(*left))])
                 }
-                all => filled("inbox.approved", &[("user", &user), ("photos", &photos(all.len()))]),
+                all => {
+                    let granted = all.iter().filter_map(QueuedChange::granted_image).count();
+                    filled("inbox.approved", &[("user", &user), ("photos", &photos(granted))])
+                }
             };
+            let done =
+                with_count(with_count(done, "inbox.left_out", taken_back), "inbox.uncertain", uncertain);
             app.submit(&me, changes, done).await
         })
         .await

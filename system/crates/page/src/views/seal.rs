@@ -15,7 +15,7 @@ use veil_crypto::seal::MAX_ORIGINAL_BYTES;
 use veil_directory::title_of;
 use veil_env::os_error::with_causes;
 use veil_peer::{Batch, BatchError, Extras, ThumbnailFor};
-use veil_user::{LoggedIn, Photo, PhotoError, Sealer, UserOrGroup};
+use veil_user::{LoggedIn, Photo, PhotoError, Sealer, UserOrGroup, split_title};
 
 use super::changes::{album_named, viewers};
 use crate::{
@@ -121,6 +121,15 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
     if let Some(reason) = &sealed.no_thumbnail {
         veil_env::warn!("{reason}");
     }
-    let said = filled("seal.sealed", &[("title", &title(&named))]);
-    Ok(json!({ "said": said, "is_new": sealed.is_new, "has_location": photo.has_location() }))
+    // The page proposes an album for whatever is dropped, which must not undo a move.
+    let now = match sealed.is_new {
+        true => named.clone(),
+        false => me.client.image(me.user.clone(), sealed.image).timeout(me.timeout).await?.title,
+    };
+    Ok(json!({
+        "said": filled("seal.sealed", &[("title", &title(&now))]),
+        "is_new": sealed.is_new,
+        "is_elsewhere": split_title(&now).0 != split_title(&named).0,
+        "has_location": photo.has_location(),
+    }))
 }

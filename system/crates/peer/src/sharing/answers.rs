@@ -7,23 +7,21 @@
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use tokio::{sync::Notify, time::timeout};
-use veil_client::{Client, ClientError};
+use veil_client::ClientError;
 use veil_directory::{AnswerRequest, Ask, Refusal};
 use veil_env::os_error::with_causes;
 use veil_types::{ImageId, UserName};
-use veil_user::{Home, LoggedIn, Queue, UserError};
+use veil_user::{LoggedIn, Queue, UserError};
 
 use super::outbox::deliver;
-use crate::{Event, OnEvent, event::Subject, listed::members_of};
+use crate::{Event, Locations, OnEvent, event::Subject, listed::members_of};
 
 /// How often requests are checked without news, because the rules may have changed.
 const LOOK: Duration = Duration::from_secs(60);
 
 /// Answers requests.
 pub struct Answers {
-    client: Client,
-    user: UserName,
-    home: Home,
+    me: LoggedIn,
     queue: Queue,
     on_event: OnEvent,
     news: Notify,
@@ -34,8 +32,7 @@ type Key = (ImageId, UserName, u64);
 
 impl Answers {
     pub fn new(me: &LoggedIn, on_event: OnEvent) -> Self {
-        let (client, user, home) = (me.client.clone(), me.user.clone(), me.home.clone());
-        Self { client, user, home, queue: me.queue(), on_event, news: Notify::new() }
+        Self { me: me.clone(), queue: me.queue(), on_event, news: Notify::new() }
     }
 
     /// Makes the peer check the requests soon.
@@ -61,7 +58,7 @@ impl Answers {
     }
 
     async fn answer(&self, left_alone: &mut BTreeSet<Key>) -> Result<(), UserError> {
-        let rules = self.home.answer_rules(&self.user)?;
+        let rules = self.me.home.answer_rules(&self.me.user)?;
         if rules.is_empty() {
             return Ok(());
         }
@@ -69,13 +66,13 @@ impl Answers {
         deliver(&self.queue, &self.on_event).await?;
         let requests = self.requests().await?;
         // Read after the requests, because a refused user may have asked again.
-        let refused: BTreeSet<_> = self.home.refused(&self.user)?.into_iter().collect();
+        let refused: BTreeSet<_> = self.me.home.refused(&self.me.user)?.into_iter().collect();
         let key = |(image, user, ask): &(ImageId, UserName, Ask)| (*image, user.clone(), ask.asked_ms);
         let waiting: BTreeSet<Key> = requests.iter().map(key).collect();
         left_alone.retain(|key| waiting.contains(key));
         let members = match requests.iter().all(|request| left_alone.contains(&key(request))) {
             true => return Ok(()),
-            false => members_of(&self.client, &self.user, rules.groups.keys().collect()).await?,
+            false => members_of(&self.me.client, &self.me.user, rules.groups.keys().collect()).await?,
         };
         for request in requests {
             let key = key(&request);
@@ -94,10 +91,10 @@ impl Answers {
 
     /// Grants views to the user who has asked, unless they were ever granted some before, directly or through a group.
     async fn grant(&self, image: ImageId, user: UserName, views: u32) -> Result<bool, ClientError> {
-        let (owner, client) = (self.user.clone(), &self.client);
+        let (owner, client) = (self.me.user.clone(), &self.me.client);
         let details = client.image(owner.clone(), image).await?;
         let groups = details.group_grants.iter().map(|(group, _)| group).collect();
-        let groups = members_of(client, &self.user, groups).await?;
+        let groups = members_of(client, &self.me.user, groups).await?;
         // The user may be a member of a group that the owner has left.
         let is_unknown = groups.len() < details.group_grants.len();
         if is_unknown
@@ -116,6 +113,10 @@ impl Answers {
             }
             answered => {
                 answered?;
+                let locations = Locations::of(&self.me, [image]).await;
+                if !locations.is_empty() {
+                    veil_env::warn!("{user} is granted views by your rules: {locations}");
+                }
                 let subject = Subject { image, title: details.title, owner };
                 self.on_event.call(Event::Answered { subject, user, views });
                 Ok(true)
@@ -127,7 +128,7 @@ impl Answers {
         let mut requests: Vec<(ImageId, UserName, Ask)> = Vec::new();
         loop {
             let after = requests.last().map(|(image, user, _)| (*image, user.clone()));
-            let page = self.client.requests(self.user.clone(), after).await?;
+            let page = self.me.client.requests(self.me.user.clone(), after).await?;
             if page.is_empty() {
                 return Ok(requests);
             }

@@ -5,6 +5,7 @@
 //! albums show something sensible.
 
 mod overview;
+mod revoked;
 mod sharing;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
@@ -12,7 +13,10 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use veil_directory::{Ask, Listing, Notice, Posted, check_title, title_of};
 use veil_types::{ImageId, UserName};
 
-pub use self::overview::{Sharing, ViewerSummary, overview};
+pub use self::{
+    overview::{Sharing, ViewerSummary, overview},
+    sharing::Approval,
+};
 
 /// What follows the name of the album in a title. It is rare in names of files, unlike a dash, and no part of a path.
 const SEPARATOR: &str = " ›";

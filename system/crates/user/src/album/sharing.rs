@@ -13,6 +13,18 @@ use veil_types::{ImageId, UserName};
 use super::{Album, AlbumName, Sharing, WHOLE_ALBUM, split_note, split_title};
 use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::several::AT_A_TIME};
 
+/// What approving a request does.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Approval {
+    /// The changes. The last one answers the request.
+    pub changes: Vec<QueuedChange>,
+    /// Number of photos of the album that are left out, because the owner took them back.
+    pub taken_back: usize,
+    /// Number of photos that get views again, although the owner may have taken them back on another device.
+    pub uncertain: usize,
+}
+
 /// Methods fail if the cluster refuses or does not answer. The changes that they return are for
 /// [`submit_all`](Self::submit_all).
 impl LoggedIn {
@@ -74,14 +86,24 @@ impl LoggedIn {
         Some(QueuedChange::Ask(AskForViews { user: self.user.clone(), image, views, note }))
     }
 
-    /// The changes that approve the request of `user` for `image`, with `views` or else what was asked for. A request
-    /// for an album covers those of its photos that the user was ever granted. Nobody is left with fewer views.
+    /// The changes of an [approval](Self::approval).
     pub async fn approvals(
         &self,
         image: ImageId,
         user: &UserName,
         views: Option<u32>,
     ) -> Result<Vec<QueuedChange>, ClientError> {
+        Ok(self.approval(image, user, views).await?.changes)
+    }
+
+    /// What approves the request of `user` for `image`, with `views` or else what was asked for. A request for an album
+    /// covers those of its photos that the user was granted, unless they were taken back. Nobody is left with fewer views.
+    pub async fn approval(
+        &self,
+        image: ImageId,
+        user: &UserName,
+        views: Option<u32>,
+    ) -> Result<Approval, ClientError> {
         let mut requests = self.view_requests().await?.into_iter();
         let found = requests.find(|(of, by, _)| (*of, by) == (image, user));
         let (_, _, ask) = found.ok_or_else(|| Refusal::NoRequest { image, user: user.clone() })?;
@@ -89,22 +111,41 @@ impl LoggedIn {
             (true, _) => Album::with(image, self.own_images().await?),
             (false, _) => None,
         };
+        let (is_album, views) = (album.is_some(), views.unwrap_or(ask.views));
         let photos = self.sharing(&album.map_or_else(|| vec![image], |album| album.images())).await?;
         let (viewer, names) = (UserOrGroup::User(user.clone()), self.names_of(user, &photos).await?);
-        let (mut changes, mut answer) = (Vec::new(), None);
+        let (mut approval, mut answer) = (Approval::default(), None);
         for photo in &photos {
-            let left = photo.grants().find(|(whom, _)| *whom == viewer).map_or(0, |(_, grant)| grant.left);
-            let views = views.unwrap_or(ask.views);
-            if photo.details.image == image {
-                let (owner, user, views) = (self.user.clone(), user.clone(), Some(views.max(left)));
+            let id = photo.details.image;
+            let own = photo.grants().find(|(whom, _)| *whom == viewer);
+            let left = own.as_ref().map_or(0, |(_, grant)| grant.left);
+            // The grants of groups only count if the user has none.
+            let grants: Vec<_> = match own {
+                Some(own) => vec![own],
+                None => photo.grants().filter(|(whom, _)| names.contains(whom)).collect(),
+            };
+            let has_run_out =
+                is_album && !grants.is_empty() && grants.iter().all(|(_, grant)| grant.left == 0);
+            let is_taken_back =
+                has_run_out && grants.iter().all(|(whom, grant)| self.is_revoked(id, whom, *grant));
+            approval.taken_back += usize::from(is_taken_back);
+            approval.uncertain += usize::from(has_run_out && !is_taken_back);
+            if id == image {
+                let (owner, user) = (self.user.clone(), user.clone());
+                let views = (!is_taken_back).then_some(views.max(left));
                 answer = Some(QueuedChange::Answer(AnswerRequest { owner, image, user, views }));
-            } else if left < views && photo.grants().any(|(whom, _)| names.contains(&whom)) {
-                changes.push(self.grant(photo.details.image, &viewer, views));
+            } else if left < views && !grants.is_empty() && !is_taken_back {
+                approval.changes.push(self.grant(id, &viewer, views));
             }
         }
         // Last, so that an approval that is interrupted can be repeated.
-        changes.extend(answer);
-        Ok(changes)
+        approval.changes.extend(answer);
+        if approval.uncertain > 0
+            && self.client.sessions(self.user.clone()).timeout(self.timeout).await?.len() == 1
+        {
+            approval.uncertain = 0;
+        }
+        Ok(approval)
     }
 
     /// A user, and those of their groups to which one of these photos was granted.

@@ -8,7 +8,7 @@ use veil_client::{Client, ClientError};
 use veil_directory::{AnswerRequest, Ask, AskForViews, Refusal, SetGrant, SetGroupGrant};
 use veil_types::{ImageId, UserName, count_of};
 
-use crate::device::pending::Turn;
+use crate::{UserOrGroup, device::pending::Turn};
 
 /// A change that can wait for the cluster. It is displayed as what the user wants, such as `grant ben 3 views of image …`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +24,25 @@ pub enum QueuedChange {
 }
 
 impl QueuedChange {
+    /// The image of which this grants views, if it does.
+    pub fn granted_image(&self) -> Option<ImageId> {
+        self.views_set().filter(|(_, _, views)| *views > 0).map(|(image, ..)| image)
+    }
+
+    /// The image whose views this sets, for whom, and to how many.
+    pub(crate) fn views_set(&self) -> Option<(ImageId, UserOrGroup, u32)> {
+        match self {
+            Self::Grant(SetGrant { image, viewer: user, views, .. })
+            | Self::Answer(AnswerRequest { image, user, views: Some(views), .. }) => {
+                Some((*image, UserOrGroup::User(user.clone()), *views))
+            }
+            Self::GroupGrant(SetGroupGrant { image, group, views, .. }) => {
+                Some((*image, UserOrGroup::Group(group.clone()), *views))
+            }
+            Self::Ask(_) | Self::Answer(_) => None,
+        }
+    }
+
     /// Asks the cluster for it.
     pub(super) async fn ask(
         &self,

@@ -97,6 +97,7 @@ impl LoggedIn {
             // Before the other user can learn of it and ask again.
             self.home.note_refused(&self.user, [(*image, user.clone())])?;
         }
+        self.note_revocation(&change);
         let queue = self.queue();
         match queue.deliver(self.timeout, on_settled).await {
             Ok(()) => {}
@@ -106,7 +107,10 @@ impl LoggedIn {
         }
         let turn = Turn { request: self.client.request_id(), again: false };
         match change.ask(&self.client, turn, Instant::now() + self.timeout).await {
-            Ok(()) => Ok(Submitted::Done),
+            Ok(()) => {
+                self.forget_revocation(&change);
+                Ok(Submitted::Done)
+            }
             Err(error) if error.is_unanswered() => {
                 let is_open = matches!(error, ClientError::OutcomeUnknown { .. });
                 queue.add(change, is_open.then_some(turn.request))

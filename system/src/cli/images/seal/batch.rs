@@ -17,6 +17,7 @@ use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
 use veil_directory::Refusal;
 use veil_env::files::Existing;
 use veil_peer::{Batch, Counts, Library};
+use veil_types::ImageId;
 use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name};
 
 use super::{Done, Sealing, report, sealed_name};
@@ -203,9 +204,7 @@ impl Sealing {
             };
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
             let sealed = completed.ok_or_else(withdrawn)?;
-            if let Some(album) = &self.options.album {
-                me.move_to_album(&[image], Some(album)).await.context(shown(path))?;
-            }
+            self.move_to_album(me, image).await.context(shown(path))?;
             return done_before(path, &photo, &sealed, &title, output);
         }
         let prepared = self.prepare_output(path, photo.clone(), output)?;
@@ -214,9 +213,18 @@ impl Sealing {
             && let Some(sealed) = self.batch.complete(me, image, &photo, None).await.context(shown(path))?
         {
             prepared.output.write(&sealed.png)?;
+            self.move_to_album(me, image).await.context(shown(path))?;
             return done_before(path, &photo, &sealed, &title, output);
         }
         prepared.seal(me).await
+    }
+
+    /// Moves an image that was sealed before into the album, if one is named.
+    async fn move_to_album(&self, me: &LoggedIn, image: ImageId) -> Result<(), ClientError> {
+        match &self.options.album {
+            Some(album) => me.move_to_album(&[image], Some(album)).await,
+            None => Ok(()),
+        }
     }
 }
 

@@ -36,6 +36,9 @@ pub(crate) struct SealOptions {
     /// orientation and colour profile stay. The file name is not used as the title.
     #[arg(long)]
     pub(super) strip_metadata: bool,
+    /// Use file names as titles in spite of --strip-metadata. Some cameras write the time into them.
+    #[arg(long)]
+    pub(super) keep_names: bool,
     /// The cover picture that everybody else sees, PNG or JPEG. The default is the standard cover. Implies
     /// --local.
     #[arg(long, value_name = "FILE", conflicts_with = "by_node")]

@@ -5,7 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{Peer, seal};
-use crate::commands::scene::{Scene, until};
+use crate::commands::{
+    photos::located_photo,
+    scene::{Scene, until},
+};
 
 /// Runs a command line without quotes that must succeed.
 fn done(scene: &Scene, line: &str) -> String {
@@ -51,6 +54,19 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
     assert_eq!(json_of(&scene, "album list --user ben")[0]["images"], json!(images[..3]));
     scene.refused("album refuse Trip ben --user anna".split(' '), "ben has not asked for this album");
 
+    // What was taken back stays so, whether it was opened or not. What was used up gets views.
+    done(&scene, "grant c.png ben 1 --user anna");
+    done(&scene, "view c.png --user ben -o last.png");
+    for sealed in ["a.png", "b.png"] {
+        done(&scene, &format!("revoke {sealed} ben --user anna"));
+    }
+    done(&scene, "album request anna Trip --views 3 --user ben");
+    assert!(
+        done(&scene, "album approve Trip ben --user anna").contains("except for 2 photos that you took back")
+    );
+    assert_eq!(scene.images("ben"), [Some(0), Some(0), Some(3)]);
+    assert_eq!(json_of(&scene, "requests --user anna"), json!([]));
+
     scene.refused("album revoke Trip bne --user anna".split(' '), "bne was never granted");
     done(&scene, "album revoke Trip --user anna");
     assert_eq!(scene.images("ben"), [Some(0); 3]);
@@ -87,6 +103,14 @@ fn a_paired_device_gets_the_photos_and_neither_device_disturbs_the_other() {
             done(&scene, &format!("library --user {user}")).matches(" anna").count() == count
         });
     }
+
+    // This device has not sealed it, and looks into its copy.
+    let located = located_photo();
+    fs::write(scene.at("home.jpg"), located).unwrap();
+    succeeds("seal home.jpg --title home");
+    until("the photo arrives", || done(&scene, "library --user anna").matches(" anna").count() == 4);
+    let granted = scene.run("grant home ben 1 --user anna".split(' '));
+    assert!(granted.err.contains("veil: viewers get the location of image"), "{granted:?}");
     succeeds("logout");
     done(&scene, "list --user anna");
 }

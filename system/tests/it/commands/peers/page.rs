@@ -22,7 +22,10 @@ use serde_json::json;
 
 use self::client::{Page, ask, entrance};
 use super::{Peer, seal};
-use crate::commands::scene::{Scene, signal, until};
+use crate::commands::{
+    photos::located_photo,
+    scene::{Scene, signal, until},
+};
 
 #[test]
 fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
@@ -96,6 +99,43 @@ fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
 }
 
 #[test]
+fn the_page_tells_of_locations_removes_them_like_the_command_line_and_seals_nothing_twice() {
+    let scene = Scene::new();
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let page = Page::open(&scene, "anna");
+    let dropped = |name: &str, album: &str, strip: bool| {
+        let photo = STANDARD.encode(located_photo());
+        let form = json!({
+            "photo": photo, "name": name, "album": album, "whom": "", "views": 1, "strip": strip, "thumbnail": false,
+        });
+        page.post("seal", &form).json()
+    };
+    assert_eq!(dropped("home.jpg", "Monday", false)["has_location"], true);
+    let listed: serde_json::Value =
+        serde_json::from_str(&scene.done(["list", "--user", "anna", "--json"])).unwrap();
+    let image = listed[0]["image"].as_str().unwrap();
+    page.post("move", &json!({ "images": [image], "album": "Trip" })).json();
+    for (album, is_elsewhere) in [("Monday", true), ("Tuesday", true), ("Trip", false)] {
+        let again = dropped("home.jpg", album, false);
+        assert_eq!([&again["is_new"], &again["is_elsewhere"]], [false, is_elsewhere], "{album}");
+    }
+    assert_eq!(scene.images("anna").len(), 1);
+
+    scene.done(["request", "anna", image, "--views", "1", "--user", "ben"]);
+    let answered = page.post("answer", &json!({ "image": image, "user": "ben", "views": 1 })).json();
+    assert_eq!(answered["said"], "ben has 1 view left. Viewers get the location of 1 photo.");
+
+    dropped("page.jpg", "", true);
+    fs::write(scene.at("typed.jpg"), located_photo()).unwrap();
+    scene.done("seal typed.jpg -o s.png --strip-metadata --keep-names --user anna".split(' '));
+    let [on_page, typed] = [("page.jpg", "1.jpg"), ("s.png", "2.jpg")].map(|(image, opened)| {
+        scene.done(["view", image, "-o", opened, "--user", "anna"]);
+        fs::read(scene.at(opened)).unwrap()
+    });
+    assert!(on_page == typed && typed != located_photo());
+}
+
+#[test]
 fn the_browser_finds_the_page_in_a_file_that_nobody_else_can_read() {
     let scene = Scene::new();
     let (_anna, _) = Peer::start(&scene, "anna", &[]);
@@ -128,6 +168,9 @@ fn own_images_open_on_the_page_while_the_cluster_is_away() {
     let viewed = page.post("view", &json!({ "image": image })).json();
     let picture = page.get(viewed["picture"].as_str().unwrap());
     assert_eq!(picture.body, fs::read(scene.at("photo.png")).unwrap());
+    // An album is not approved blindly: this photo may have been taken back.
+    let approval = json!({ "image": image, "user": "ben", "views": 1, "is_album": true });
+    assert_ne!(page.post("answer", &approval).status, 200);
     signal(&nodes, Signal::CONT);
 }
 

@@ -202,6 +202,11 @@ async fn a_folder_becomes_an_album_whose_photos_are_searched_selected_and_delete
     until_true(&annas, &shows("lake 11.png")).await;
     assert!(scene.images("ben").is_empty());
     assert_eq!(scene.done(["library", "--user", "anna"]).matches("lake").count(), 1);
+
+    // A name that tells the time is removed with the metadata.
+    let keeps_name =
+        "drop([new File([''], 'PXL_20240612_153012.jpg')]); return document.querySelector('#names').checked";
+    assert_eq!(run(&annas, keeps_name).await, json!(false));
     annas.close().await.unwrap();
 }
 
@@ -251,6 +256,17 @@ async fn a_newcomer_joins_and_a_second_device_is_paired_without_a_terminal() {
     click(&browser, "#sure [value=yes]").await;
     text(&browser, "h1", |text| text == "Your account is deleted.").await;
     browser.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_browser_that_a_test_has_not_closed_ends_with_its_driver() {
+    let Some(driver) = Driver::start() else { return };
+    let marker = tempfile::tempdir().unwrap();
+    let _browser = driver.browser(&[&format!("--marker={}", marker.path().display())]).await;
+    let is_running = || !test_support::processes::processes(marker.path(), |_| true).is_empty();
+    assert!(is_running());
+    drop(driver);
+    until("the browser ends", || !is_running());
 }
 
 #[test]
