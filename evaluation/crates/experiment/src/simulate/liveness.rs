@@ -36,8 +36,8 @@ struct Bound {
 
 impl Bound {
     fn of(kind: OperationKind, during_fault: bool) -> Self {
-        use OperationKind::{Approve, DiscoverStale, Seal, Session};
-        let usual = if matches!(kind, Seal | Session | Approve) { REQUESTS } else { REQUEST };
+        use OperationKind::{DiscoverStale, Seal, Session};
+        let usual = if matches!(kind, Seal | Session) { REQUESTS } else { REQUEST };
         if !(during_fault && matches!(kind, Seal | DiscoverStale)) {
             return usual;
         }
