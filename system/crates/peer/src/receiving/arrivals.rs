@@ -24,8 +24,9 @@ use crate::{
     transfer::FetchProgress,
 };
 
-/// How many images are fetched at a time.
-const AT_ONCE: usize = 4;
+/// How many images are fetched at a time. Files of one size that share a link end together, and then the link is idle for
+/// two round trips and the syncs. More would hide that better, but each would look slow, and get further sources.
+const AT_ONCE: usize = 6;
 /// How many of them may be of strangers, who could keep the others waiting.
 const OF_STRANGERS_AT_ONCE: usize = 1;
 /// How long an image is fetched before it is another one's turn. The transfer continues later from the same position.

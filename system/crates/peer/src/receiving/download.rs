@@ -2,7 +2,10 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt as _, future::BoxFuture};
+use futures_util::{
+    FutureExt as _,
+    future::{BoxFuture, OptionFuture},
+};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use veil_client::{Client, ClientError};
@@ -158,9 +161,19 @@ impl Downloads {
     ) -> Result<Downloaded, DownloadError> {
         let Self { client, user, timeout, .. } = self;
         let own = self.key.read()?;
-        // A peer may repeat this for many images for a long time, so it has to be cheap.
         let is_asked = |holder: &Holder| !self.bans.include(holder, Instant::now());
-        let mut holders = who_has(client, image, *timeout, is_asked).await?;
+        let ticket_and_block = || async move {
+            tokio::try_join!(
+                client.ticket(user.clone(), image).timeout(*timeout).into_future(),
+                client.block(image).timeout(*timeout).into_future(),
+            )
+        };
+        // A peer may repeat this for many images for a long time, so it has to be cheap if nobody is online. But right
+        // after a transfer, somebody probably is, and asking for everything at once saves a round trip.
+        let is_likely = self.spare.as_ref().is_some_and(|spare| spare.has_fresh());
+        let early = OptionFuture::from(is_likely.then(ticket_and_block));
+        let (holders, early) = tokio::join!(who_has(client, image, *timeout, is_asked), early);
+        let mut holders = holders?;
         let mut anybody = !holders.is_empty();
         let is_alone = self.lan.as_ref().is_none_or(Lan::is_empty);
         if holders.is_empty() && is_alone {
@@ -170,10 +183,10 @@ impl Downloads {
         if holders.is_empty() && is_alone {
             return Err(DownloadError::AllBanned { image });
         }
-        let (ticket, block) = tokio::try_join!(
-            client.ticket(user.clone(), image).timeout(*timeout).into_future(),
-            client.block(image).timeout(*timeout).into_future(),
-        )?;
+        let (ticket, block) = match early {
+            Some(answers) => answers?,
+            None => ticket_and_block().await?,
+        };
         let permit = Ticket::verify(&ticket, &self.cluster)?;
         if let Some(lan) = &self.lan {
             holders = lan.complete(holders, &permit);

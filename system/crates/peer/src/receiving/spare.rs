@@ -8,8 +8,9 @@ use veil_crypto::identity::PublicKey;
 
 use crate::transfer::Connection;
 
-/// How long a connection is used again. After that, the way to the peer may be another one.
-const FRESH: Duration = Duration::from_secs(2);
+/// How long a connection is used again. After that, the way to the peer may be another one. Between two images, it is idle
+/// while the first is synced and the cluster is asked about the second.
+const FRESH: Duration = Duration::from_secs(10);
 /// How many are kept.
 const MAX_SPARE: usize = 8;
 
@@ -35,6 +36,11 @@ impl Spare {
             all.remove(0);
         }
         all.push(Kept { ends, since: Instant::now(), connection, reached });
+    }
+
+    /// Whether a transfer has just ended, and left its connection.
+    pub fn has_fresh(&self) -> bool {
+        self.0.lock().iter().any(|kept| kept.since.elapsed() < FRESH)
     }
 
     /// A connection that the other side has not closed, and the address at which that was reached.
@@ -65,6 +71,7 @@ mod tests {
             spare.keep(ends(1), near.unwrap(), String::new());
             let _far = far.ok().filter(|_| !is_closed);
             tokio::time::sleep(FRESH * pause).await;
+            assert_eq!(spare.has_fresh(), pause == 0);
             assert_eq!(spare.take(&ends(key)).is_some(), is_used);
         }
     }
