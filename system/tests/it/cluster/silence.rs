@@ -202,6 +202,28 @@ async fn complaints_depose_no_leader_that_answers_and_a_stranger_does_not_shorte
 }
 
 #[test_support::simulated]
+async fn followers_whose_turns_overlap_need_one_term() {
+    for later in 19..=27 {
+        let scene = Scene::calm().await;
+        scene.cluster.wires.cut_off(scene.leader);
+        let followers: Vec<u64> = scene.followers().collect();
+        // The second in turn learns of the user first.
+        for id in followers.into_iter().rev() {
+            let address = member(id).client;
+            let follower: Connection<Asked, Answer> =
+                Connection::open(&scene.cluster.network, &address, Link::Client, TIMEOUT).await.unwrap();
+            assert_eq!(
+                follower.call(&Asked::unauthenticated(Request::Overdue)).await.unwrap(),
+                Ok(Reply::Done)
+            );
+            sleep(ms(later)).await;
+        }
+        sleep(ms(500)).await;
+        assert_eq!(scene.anna.leader().await.unwrap().0, scene.term + 1, "{later} ms later");
+    }
+}
+
+#[test_support::simulated]
 async fn a_long_lease_stays_long() {
     let scene = Scene::of(3, RaftConfig { lease: ms(600), ..RaftConfig::default() }, ms(2), None).await;
     assert!(scene.survives_complaints(None, ms(400)).await);

@@ -18,7 +18,7 @@ use crate::{
     raft::{
         Consensus,
         network::message::ClusterAnswer,
-        tracking::suspicion::{Attention, REFUSED_PAUSE, UNANSWERED_PAUSE, Verdict, until_next_try},
+        tracking::suspicion::{Attention, REFUSED_PAUSE, SLOT, UNANSWERED_PAUSE, Verdict, until_next_try},
         types::{TypeConfig, Vote},
     },
 };
@@ -113,8 +113,7 @@ impl Consensus {
                 });
                 let turn = until_next_try(situation.rank, ranks, now - began, pace + round_trip.smoothed);
                 let wait = paused.max(turn);
-                if wait.is_zero() {
-                    self.stand(&situation).await;
+                if wait.is_zero() && self.stand(&situation).await {
                     last_try = Some((now, refusals));
                 }
                 wait.clamp(REFUSED_PAUSE, Attention::STEP)
@@ -151,20 +150,27 @@ impl Consensus {
         Some(Situation { vote: metrics.vote, leader, rank: rank as u32, candidates, round_trip })
     }
 
-    /// Starts a Pre-Vote. If a majority would vote for this node, openraft holds the election.
-    async fn stand(&self, situation: &Situation) {
+    /// Starts a Pre-Vote. If a majority would vote for this node, openraft holds the election. Returns false if another
+    /// candidate goes first.
+    async fn stand(&self, situation: &Situation) -> bool {
         // Raft may be writing a vote, which it publishes only afterwards. Standing again would undo the
         // election that this vote is for. Once Raft has answered, the published vote is current.
         let answered = self.raft.with_raft_state(|_| ()).await;
         if answered.is_err() || self.situation().is_none_or(|now| now.vote != situation.vote) {
-            return;
+            return true;
         }
         if let Some(leader) = situation.leader {
             self.lift_lease(situation.vote, leader).await;
         }
+        let (term, now) = (situation.vote.leader_id.term + 1, Instant::now());
+        let answered_by = now + situation.round_trip.bound() + SLOT;
+        if !self.contacts.record(|evidence| evidence.stand(term, now, answered_by)) {
+            return false;
+        }
         if let Err(error) = self.raft.trigger().elect(true).await {
             veil_env::debug!(%error, "no election");
         }
+        true
     }
 
     /// Cancels the lease that openraft has granted the leader. It lasts for [`LONGEST_ELECTION`]; here,
@@ -210,6 +216,29 @@ impl Consensus {
                 None
             }
         }
+    }
+
+    /// Decides who goes first, this node or a candidate that asks for a Pre-Vote. Returns a refusal if this node does.
+    /// Followers give up their leader at different times, so their turns can overlap. If each granted the other's
+    /// Pre-Vote, the vote would be split.
+    pub(crate) fn contest(&self, asked: &VoteRequest<TypeConfig>) -> Option<ClusterAnswer> {
+        let vote = self.raft.server_metrics().borrow_watched().vote;
+        let last_log = self.raft.data_metrics().borrow_watched().last_log;
+        let (candidate, term, now) =
+            (asked.vote.leader_id.voted_for, asked.vote.leader_id.term, Instant::now());
+        if asked.last_log_id < last_log {
+            // Raft refuses it anyway.
+            return None;
+        }
+        let is_ahead = *self.raft.node_id() < candidate && last_log == asked.last_log_id;
+        let pace = self.slowest_pace(now);
+        self.contacts.record(|evidence| {
+            if is_ahead && evidence.contests(term, now) {
+                return Some(ClusterAnswer::Vote(VoteResponse::new(vote, None, false)));
+            }
+            evidence.defer(term, now, pace + evidence.round_trip_among(&[candidate]).smoothed);
+            None
+        })
     }
 
     /// Whether this node leads but should be replaced. Without this, openraft would refuse other candidates

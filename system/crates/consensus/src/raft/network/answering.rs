@@ -172,7 +172,10 @@ impl Consensus {
                 // No later leader is elected by this node before it has another vote on its disk.
                 let is_probe =
                     append.entries.is_empty() && append.prev_log_id.or(append.leader_commit).is_none();
-                if is_probe && self.housekeeping.log.vote() == Some(append.vote) {
+                if is_probe
+                    && !is_planted(Mutant::ConfirmationAfterFlush)
+                    && self.housekeeping.log.vote() == Some(append.vote)
+                {
                     return ClusterAnswer::Append(AppendEntriesResponse::Success);
                 }
                 let now = Instant::now();
@@ -199,7 +202,7 @@ impl Consensus {
                     self.vote(vote).await
                 }
             },
-            RaftMessage::PreVote(vote) => match self.defend_leader().await {
+            RaftMessage::PreVote(vote) => match self.defend_leader().await.or_else(|| self.contest(&vote)) {
                 Some(refused) => refused,
                 None if self.lets_go() => ClusterAnswer::Vote(self.would_vote(&vote)),
                 None => or_failed(self.raft.pre_vote(vote).await, ClusterAnswer::Vote),

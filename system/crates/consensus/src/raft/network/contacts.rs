@@ -160,8 +160,8 @@ impl Contacts {
     }
 
     /// Adds evidence that nobody has to act on at once.
-    pub(crate) fn record(&self, change: impl FnOnce(&mut Evidence)) {
-        change(&mut self.evidence.lock());
+    pub(crate) fn record<T>(&self, change: impl FnOnce(&mut Evidence) -> T) -> T {
+        change(&mut self.evidence.lock())
     }
 
     /// `leader` has withdrawn its resignation in this term.

@@ -20,7 +20,7 @@ use veil_wire::round_trip::RoundTrip;
 use super::stalls::Stalls;
 
 /// How long a candidate may try before the next one does: enough for several round trips between busy nodes.
-const SLOT: Duration = Duration::from_millis(20);
+pub(crate) const SLOT: Duration = Duration::from_millis(20);
 /// Number of writes, one after the other, before a candidate has its votes: its own vote and those of the
 /// others.
 const WRITES_A_SLOT: u32 = 2;
@@ -74,6 +74,12 @@ pub(crate) struct Evidence {
     overdue: Option<(NodeId, u64)>,
     /// The last term in which this node stood, and for whom the others have voted in it.
     votes: (u64, BTreeMap<NodeId, NodeId>),
+    /// The term of this node's last Pre-Vote, and until when it is under way.
+    standing: Option<(u64, Instant)>,
+    /// The last term in which this node has [contested](Self::contests) another Pre-Vote.
+    contested: u64,
+    /// The last term in which this node has let another candidate go first, and until when.
+    deferred: Option<(u64, Instant)>,
     pub stalls: Stalls,
 }
 
@@ -93,6 +99,8 @@ impl Evidence {
         self.heard.insert(leader, now);
         self.leader_connections.insert(connection, leader);
         self.overdue.take_if(|(overdue, _)| *overdue == leader);
+        // A failed Pre-Vote leaves the term as it is, and the next one needs these again.
+        (self.contested, self.deferred) = (0, None);
     }
 
     /// Records which leader of which term is overdue, if any.
@@ -118,6 +126,29 @@ impl Evidence {
     pub(crate) fn silent_since(&self, leader: NodeId, term: u64) -> Option<Instant> {
         let rest = self.rest.filter(|(of, _)| *of == (leader, term));
         self.last_heard(leader).max(rest.map(|(_, until)| until))
+    }
+
+    /// Whether this node may ask for Pre-Votes for `term`. If so, that is under way until `until`.
+    pub(crate) fn stand(&mut self, term: u64, now: Instant, until: Instant) -> bool {
+        let defers = self.deferred.is_some_and(|(of, until)| of == term && now < until);
+        if !defers {
+            self.standing = Some((term, until));
+        }
+        !defers
+    }
+
+    /// Lets another candidate for `term` go first for one turn. That happens once a term at most, so that a node that
+    /// cannot win does not block this one.
+    pub(crate) fn defer(&mut self, term: u64, now: Instant, pace: Duration) {
+        if self.deferred.is_none_or(|(of, _)| of != term) {
+            self.deferred = Some((term, now + turn(pace)));
+        }
+    }
+
+    /// Whether to refuse a Pre-Vote for `term` because it has crossed this node's own. This too happens once a term.
+    pub(crate) fn contests(&mut self, term: u64, now: Instant) -> bool {
+        let crossed = self.standing.is_some_and(|(own, until)| own == term && now <= until);
+        crossed && std::mem::replace(&mut self.contested, term) != term
     }
 
     /// This node stands in `term`, in which `voter` has voted for `candidate`.
@@ -274,11 +305,16 @@ impl Evidence {
     }
 }
 
+/// The length of a candidate's turn.
+fn turn(pace: Duration) -> Duration {
+    SLOT.max(WRITES_A_SLOT * pace)
+}
+
 /// How long the candidate with this `rank` still has to wait, `waited` after the leader was given up. The
 /// candidates take turns to avoid split votes; after the last one, the first tries again. `pace` is the
 /// duration of a write on the slowest disk, and of a round trip to it.
 pub(crate) fn until_next_try(rank: u32, ranks: u32, waited: Duration, pace: Duration) -> Duration {
-    let turn = SLOT.max(WRITES_A_SLOT * pace);
+    let turn = turn(pace);
     let round = turn * ranks.max(1);
     let into = Duration::from_nanos((waited.as_nanos() % round.as_nanos()) as u64);
     let slot = turn * rank..turn * (rank + 1);

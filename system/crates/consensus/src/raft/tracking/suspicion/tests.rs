@@ -184,3 +184,27 @@ fn a_vote_is_split_when_nobody_can_win_without_the_former_leader() {
     assert!(!is_split(3, &[(2, 2), (3, 2)], Some(3)), "lost");
     assert!(!is_split(5, &[(2, 2), (3, 1)], Some(5)), "the fourth decides");
 }
+
+#[test]
+fn a_pre_vote_that_crosses_the_own_one_is_refused_once_a_term() {
+    let (mut evidence, now) = (Evidence::default(), Instant::now());
+    assert!(!evidence.contests(TERM, now));
+    assert!(evidence.stand(TERM, now, now + ms(2)));
+    assert!(!evidence.contests(TERM, now + ms(3)) && !evidence.contests(TERM + 1, now));
+    assert!(evidence.contests(TERM, now));
+    assert!(evidence.stand(TERM, now, now + ms(2)));
+    assert!(!evidence.contests(TERM, now));
+}
+
+#[test]
+fn another_candidate_goes_first_for_one_turn_a_term() {
+    let (mut evidence, now) = (Evidence::default(), Instant::now());
+    evidence.defer(TERM, now, ms(1));
+    assert!(!evidence.stand(TERM, now + ms(19), now + ms(30)));
+    assert!(evidence.stand(TERM + 1, now, now + ms(30)));
+    evidence.defer(TERM, now + ms(19), ms(1));
+    assert!(evidence.stand(TERM, now + ms(20), now + ms(30)));
+    evidence.hear(1, 1, now + ms(40));
+    evidence.defer(TERM, now + ms(50), ms(1));
+    assert!(!evidence.stand(TERM, now + ms(50), now + ms(60)), "the leader was back in between");
+}
