@@ -44,8 +44,21 @@ pub(crate) struct Liveness {
     began: Instant,
     /// How long a follower may go without a message from its leader.
     pub(crate) timeout: Duration,
-    /// The term and the applied index of this leader, and since when entries after it have been waiting.
-    waiting: Mutex<Option<((u64, u64), Instant)>>,
+    backlog: Mutex<Backlog>,
+}
+
+/// The term and the applied index of this leader, and since when entries after it have been waiting.
+#[derive(Default)]
+struct Backlog(Option<((u64, u64), Instant)>);
+
+impl Backlog {
+    /// How long entries have been waiting without any being applied.
+    fn age(&mut self, term: u64, applied: u64, last_log: u64, now: Instant) -> Duration {
+        let at = (term, applied);
+        self.0 =
+            (last_log > applied).then(|| self.0.filter(|(before, _)| *before == at).unwrap_or((at, now)));
+        self.0.map_or(Duration::ZERO, |(_, since)| now - since)
+    }
 }
 
 impl Liveness {
@@ -55,7 +68,7 @@ impl Liveness {
             consensus,
             began: Instant::now(),
             timeout: LEAST_SILENCE.max(2 * lease),
-            waiting: Mutex::default(),
+            backlog: Mutex::default(),
         }
     }
 
@@ -79,16 +92,11 @@ impl Liveness {
     /// Checks that this leader commits. Followers confirm it even while their disks hang.
     fn commits(&self) -> Result<(), NotServing> {
         let Progress { last_log, applied, .. } = self.consensus.progress();
-        let (at, limit) = (
-            (self.consensus.leadership().borrow().term, applied),
-            COMMIT_TIMEOUT + self.consensus.round_trip(),
-        );
-        let mut waiting = self.waiting.lock();
-        *waiting = (last_log > applied)
-            .then(|| waiting.filter(|(before, _)| *before == at).unwrap_or((at, Instant::now())));
-        match waiting.map(|(_, since)| since.elapsed()) {
-            Some(waited) if waited > limit => Err(NotServing::Stuck(waited)),
-            _ => Ok(()),
+        let term = self.consensus.leadership().borrow().term;
+        let waited = self.backlog.lock().age(term, applied, last_log, Instant::now());
+        match waited > COMMIT_TIMEOUT + self.consensus.round_trip() {
+            true => Err(NotServing::Stuck(waited)),
+            false => Ok(()),
         }
     }
 
@@ -118,6 +126,29 @@ impl Liveness {
         match silence <= self.timeout {
             true => Ok(()),
             false => Err(NotServing::Silent { leader, silence }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backlog_ages_only_while_nothing_is_applied_in_one_term() {
+        let (mut backlog, began) = (Backlog::default(), Instant::now());
+        // The second, the term, the applied index and the last one, and the age.
+        let looks = [
+            (0, 1, 5, 5, 0),
+            (9, 1, 5, 6, 0),
+            (16, 1, 5, 9, 7),
+            (17, 1, 6, 9, 0),
+            (30, 2, 6, 9, 0),
+            (40, 2, 9, 9, 0),
+        ];
+        for (second, term, applied, last_log, age) in looks {
+            let now = began + Duration::from_secs(second);
+            assert_eq!(backlog.age(term, applied, last_log, now).as_secs(), age, "at {second} s");
         }
     }
 }
