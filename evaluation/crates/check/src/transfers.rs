@@ -6,9 +6,10 @@
 //! certainly
 //! revoked. `linearizable` decides whether all had been used by then.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use evaluation_run::{
+    Call, Exchange, Observed, Reply,
+    hash::{HashMap, HashSet},
+};
 use veil_types::ImageId;
 
 use crate::{

@@ -1,13 +1,12 @@
 //! Joins the two records that a history has of each operation, and tells whether the history is complete.
 
-use std::collections::HashMap;
-
 use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use crate::{
     errors::{ErrorCount, Errors},
     exchange::{self, Exchanges},
+    hash::HashMap,
     listings::{self, Asked, Listings},
     release::Release,
     sort::sort,

@@ -10,6 +10,12 @@ mod errors;
 pub mod escape;
 #[doc(hidden)]
 mod exchange;
+/// Tables with a faster hash function than the standard one. The checks look up every operation many times.
+#[doc(hidden)]
+pub mod hash {
+    pub type HashMap<K, V> = std::collections::HashMap<K, V, foldhash::fast::RandomState>;
+    pub type HashSet<T> = std::collections::HashSet<T, foldhash::fast::RandomState>;
+}
 mod history;
 mod listings;
 mod log;

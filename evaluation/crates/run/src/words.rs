@@ -1,8 +1,10 @@
 //! The names and images in calls. Each is stored once, and calls refer to it by number.
 
-use std::{collections::HashMap, hash::Hash};
+use std::hash::Hash;
 
 use veil_types::ImageId;
+
+use crate::hash::HashMap;
 
 /// Numbers values in the order in which they first occur.
 #[derive(Debug)]
@@ -10,7 +12,7 @@ pub(crate) struct Numbering<T>(HashMap<T, u32>);
 
 impl<T> Default for Numbering<T> {
     fn default() -> Self {
-        Self(HashMap::new())
+        Self(HashMap::default())
     }
 }
 

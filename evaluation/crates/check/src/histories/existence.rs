@@ -1,8 +1,10 @@
 //! The existence of users, groups and images: each is created once, and never deleted.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Exchange, escape::line};
+use evaluation_run::{
+    Call, Exchange,
+    escape::line,
+    hash::{HashMap, HashSet},
+};
 use veil_types::ImageId;
 
 use super::{Content, Histories, in_order, operation, short, sorted};
@@ -227,7 +229,7 @@ pub(crate) struct Contents<'a> {
 
 impl<'a> Contents<'a> {
     pub(crate) fn of(histories: &Histories<'a>) -> Self {
-        let mut contents = Self { places: HashMap::new(), words: Vec::new() };
+        let mut contents = Self { places: HashMap::default(), words: Vec::new() };
         let sealings = histories.images.values().flat_map(|traces| &traces.created);
         let sealings = sealings.filter_map(|place| content_of(histories.exchange(*place)));
         let held = histories.nodes.iter().flat_map(|node| node.images.values());

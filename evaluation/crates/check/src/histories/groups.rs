@@ -1,8 +1,8 @@
 //! Who belongs to which group.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Exchange, Exchanges, Observed, Reply};
+use evaluation_run::{Call, Exchange, Exchanges, Observed, Reply, hash::HashSet};
 use veil_directory::{MAX_JOIN_REQUESTS, Refusal};
 
 use super::{Histories, existence::Traces, in_order, operation, sorted};

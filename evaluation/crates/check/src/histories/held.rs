@@ -1,7 +1,6 @@
 //! The final state of the nodes, indexed.
 
-use std::collections::{HashMap, HashSet};
-
+use evaluation_run::hash::{HashMap, HashSet};
 use loadgen_record::{GrantState, GroupState, ImageState, NodeReadback};
 use veil_types::ImageId;
 

@@ -1,8 +1,8 @@
 //! What listings show about grants and images: those that they name, and those that they do not.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Listing, Listings};
+use evaluation_run::{Listing, Listings, hash::HashMap};
 use veil_types::ImageId;
 
 use super::{Histories, grants::Line};

@@ -15,12 +15,12 @@ mod listed;
 mod sessions;
 mod shared;
 
-use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    sync::OnceLock,
-};
+use std::{collections::BTreeMap, sync::OnceLock};
 
-use evaluation_run::{Exchange, Exchanges, Listings, Observed};
+use evaluation_run::{
+    Exchange, Exchanges, Listings, Observed,
+    hash::{HashMap, HashSet},
+};
 use veil_types::ImageId;
 
 use self::{existence::Traces, grants::Touches, groups::Parts, held::Held, shared::Shared};
@@ -84,16 +84,16 @@ impl<'a> Histories<'a> {
             listings,
             own: evidence.own,
             operations: 0,
-            users: HashMap::new(),
+            users: HashMap::default(),
             groups: BTreeMap::new(),
             images: BTreeMap::new(),
-            unnamed: HashMap::new(),
-            grants: HashMap::new(),
+            unnamed: HashMap::default(),
+            grants: HashMap::default(),
             group_grants: BTreeMap::new(),
             parts: Parts::default(),
             sessions: BTreeMap::new(),
-            steady: HashSet::new(),
-            vague: HashSet::new(),
+            steady: HashSet::default(),
+            vague: HashSet::default(),
             shared: Shared::default(),
             nodes: Held::all(nodes),
             first_ns: first_ns.saturating_sub(1),

@@ -1,8 +1,9 @@
 //! The keys and sessions of users.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Exchange, Observed};
+use evaluation_run::{
+    Call, Exchange, Observed,
+    hash::{HashMap, HashSet},
+};
 use veil_directory::{MAX_SESSIONS, Refusal};
 
 use super::{Histories, operation, sorted};
@@ -53,8 +54,8 @@ fn session_of(exchange: Exchange<'_>) -> Option<u32> {
 
 /// The maximum number of sessions that a user can have had at the same time, with the one that every user has.
 fn max_sessions<'e>(exchanges: impl Iterator<Item = Exchange<'e>>) -> usize {
-    let (mut begun, mut ended) = (Vec::new(), HashMap::new());
-    let (mut key_changes, mut changed_from) = (Vec::new(), HashMap::new());
+    let (mut begun, mut ended) = (Vec::new(), HashMap::default());
+    let (mut key_changes, mut changed_from) = (Vec::new(), HashMap::default());
     for exchange in exchanges {
         let done_ns = exchange.done_ns.filter(|_| exchange.is_done());
         match exchange.call {

@@ -2,9 +2,12 @@
 //! possible, an
 //! answer shows nothing about either.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
-use evaluation_run::Call;
+use evaluation_run::{
+    Call,
+    hash::{HashMap, HashSet},
+};
 use veil_directory::{MAX_ASKS, MAX_GROUP_GRANTS};
 use veil_types::ImageId;
 

@@ -1,9 +1,13 @@
 //! The events that notices report: which operations may have caused them, and whether notices are in the order of their
 //! causes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Exchange, Reply, escape::line};
+use evaluation_run::{
+    Call, Exchange, Reply,
+    escape::line,
+    hash::{HashMap, HashSet},
+};
 use veil_directory::Notice;
 use veil_types::ImageId;
 
@@ -98,7 +102,7 @@ struct Possible {
 pub(super) struct Causes<'a> {
     possible: HashMap<Cause<'a>, Option<Possible>>,
     /// Images whose sealing was acknowledged.
-    sealed: std::collections::HashSet<ImageId>,
+    sealed: HashSet<ImageId>,
 }
 
 impl<'a> Causes<'a> {
@@ -154,7 +158,7 @@ impl<'a> Causes<'a> {
         violations: &mut Violations,
     ) {
         let mut latest: Option<(u64, SeenNotice<'a>, Span)> = None;
-        let mut told: HashMap<Cause<'_>, usize> = HashMap::new();
+        let mut told: HashMap<Cause<'_>, usize> = HashMap::default();
         for (number, shown) in &seen_inbox.notices {
             if let Some(but) = contradicts(shown.notice, user, evidence) {
                 violations.add(|| {

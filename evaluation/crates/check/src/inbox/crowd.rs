@@ -3,9 +3,10 @@
 //! A later notice replaces an earlier one about the same subject. So the number of subjects counts, and not that of
 //! events.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Observed, Reply};
+use evaluation_run::{
+    Call, Observed, Reply,
+    hash::{HashMap, HashSet},
+};
 use veil_directory::{MAX_NOTICES, MAX_NOTICES_OF_ONE};
 use veil_types::ImageId;
 
@@ -51,7 +52,7 @@ impl<'a> Crowd<'a> {
     pub(super) fn of(evidence: &Evidence<'a>, users: &HashSet<&'a str>) -> Self {
         let histories = evidence.histories();
         let mut crowd = Self::default();
-        let mut subjects = HashSet::new();
+        let mut subjects = HashSet::default();
         let mut tell = |user: &'a str, sender: Option<&'a str>, subject: Subject<'a>| {
             if users.contains(user) && subjects.insert((user, subject)) {
                 *crowd.to.entry(user).or_default() += 1;
@@ -60,8 +61,8 @@ impl<'a> Crowd<'a> {
                 }
             }
         };
-        let mut to_anybody: HashSet<(ImageId, &str)> = HashSet::new();
-        let mut of_groups: HashMap<&str, HashSet<GroupSubject<'_>>> = HashMap::new();
+        let mut to_anybody: HashSet<(ImageId, &str)> = HashSet::default();
+        let mut of_groups: HashMap<&str, HashSet<GroupSubject<'_>>> = HashMap::default();
         for exchange in evidence.history.exchanges.iter().filter(|one| Span::of(one).is_some()) {
             match exchange.call {
                 Call::Seal { owner, grants, .. } => {

@@ -4,9 +4,7 @@
 //! certainly made a
 //! difference, because the number was certainly higher or lower before.
 
-use std::collections::HashMap;
-
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_types::ImageId;
 
 use super::subject::Subject;
@@ -90,7 +88,7 @@ fn due_to<'a>(
 }
 
 fn changes<'a>(evidence: &Evidence<'a>) -> HashMap<(ImageId, &'a str), Changes> {
-    let mut changes: HashMap<(ImageId, &str), Changes> = HashMap::new();
+    let mut changes: HashMap<(ImageId, &str), Changes> = HashMap::default();
     for exchange in evidence.history.exchanges.iter().filter(|one| Span::of(one).is_some()) {
         let mut change = |image: ImageId, user: &'a str, set: Option<u32>| {
             let changes = changes.entry((image, user)).or_default();

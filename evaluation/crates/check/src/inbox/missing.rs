@@ -1,8 +1,8 @@
 //! Notices that were never shown, or that disappeared before anybody had read them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Call, escape::line};
+use evaluation_run::{Call, escape::line, hash::HashMap};
 use veil_directory::Notice;
 
 use super::{
@@ -172,7 +172,7 @@ impl<'a> Inbox<'a> {
 
 impl<'a> Settled<'a> {
     fn of(evidence: &Evidence<'a>) -> Self {
-        let mut settled: HashMap<Subject<'_>, Vec<Span>> = HashMap::new();
+        let mut settled: HashMap<Subject<'_>, Vec<Span>> = HashMap::default();
         for exchange in evidence.history.exchanges.iter() {
             let Some(span) = Span::of(&exchange) else { continue };
             let subject = match exchange.call {

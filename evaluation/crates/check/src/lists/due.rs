@@ -1,8 +1,10 @@
 //! Images that users have sealed or were granted in person. Every complete list has them from then on.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Observed, Reply, escape::line};
+use evaluation_run::{
+    Call, Observed, Reply,
+    escape::line,
+    hash::{HashMap, HashSet},
+};
 use veil_types::ImageId;
 
 use super::Lists;
@@ -35,7 +37,7 @@ pub(super) fn examine<O: Principals>(
     let (due, sealed) = due(evidence);
     let mut named_in = vec![NEVER; listings.images.len()];
     // Each is told once.
-    let mut accused: HashSet<(u32, ImageId)> = HashSet::new();
+    let mut accused: HashSet<(u32, ImageId)> = HashSet::default();
     for (at, listing) in (0..).zip(&listings.all) {
         let user = listings.users[listing.user as usize].as_str();
         let asked = (listing.sent_ns, listing.done_ns);
@@ -87,7 +89,7 @@ fn due<'a>(evidence: &Evidence<'a>) -> (Vec<Vec<Due>>, Sealed<'a>) {
     let listings = &evidence.history.listings;
     let users: HashMap<&str, usize> = listings.users.iter().map(String::as_str).zip(0..).collect();
     let places: HashMap<ImageId, u32> = listings.images.iter().copied().zip(0..).collect();
-    let (mut sealed, mut since) = (Sealed::new(), HashMap::<(usize, ImageId), i64>::new());
+    let (mut sealed, mut since) = (Sealed::default(), HashMap::<(usize, ImageId), i64>::default());
     for exchange in evidence.history.exchanges.iter() {
         let Some(span) = Span::of(&exchange).filter(|span| span.is_certain()) else { continue };
         let mut give = |user: &str, image: ImageId| {

@@ -13,9 +13,7 @@ mod due;
 mod shared;
 mod values;
 
-use std::collections::HashMap;
-
-use evaluation_run::escape::line;
+use evaluation_run::{escape::line, hash::HashMap};
 use veil_types::ImageId;
 
 use self::values::Values;
@@ -47,12 +45,12 @@ pub(crate) struct Lists {
 impl Lists {
     /// For exact lists.
     pub(crate) fn exact() -> Self {
-        Self { stale: false, windows: HashMap::new() }
+        Self { stale: false, windows: HashMap::default() }
     }
 
     /// For stale lists.
     pub(crate) fn stale() -> Self {
-        Self { stale: true, windows: HashMap::new() }
+        Self { stale: true, windows: HashMap::default() }
     }
 
     /// All operations on the views of an image, with what lists show about it.

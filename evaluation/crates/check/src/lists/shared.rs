@@ -1,11 +1,12 @@
 //! Images of which a group has views left. They are in every complete list of all certain members.
 
-use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    rc::Rc,
-};
+use std::{collections::BTreeMap, rc::Rc};
 
-use evaluation_run::{Call, Listing, escape::line};
+use evaluation_run::{
+    Call, Listing,
+    escape::line,
+    hash::{HashMap, HashSet},
+};
 use loadgen_record::quantity::thousands;
 use veil_types::ImageId;
 
@@ -40,7 +41,7 @@ pub(super) fn examine<O: Principals>(evidence: &Evidence<'_>, examination: &mut 
     let looks: usize =
         whole.iter().map(|listing| of(listing).map(|(_, group)| images(group)).sum::<usize>()).sum();
     let one_in = looks.div_ceil(MAX_LOOKS).max(1);
-    let mut accused: HashSet<(u32, ImageId)> = HashSet::new();
+    let mut accused: HashSet<(u32, ImageId)> = HashSet::default();
     for listing in whole.into_iter().step_by(one_in) {
         let asked = (listing.sent_ns, listing.done_ns);
         let mut named: Option<HashSet<ImageId>> = None;
@@ -82,7 +83,7 @@ impl<'a> Groups<'a> {
     fn of(evidence: &Evidence<'a>) -> Self {
         let histories = evidence.histories();
         let mut views: BTreeMap<(&str, ImageId), LeftBuilder> = BTreeMap::new();
-        let mut members: HashMap<Part<'_>, MembershipBuilder> = HashMap::new();
+        let mut members: HashMap<Part<'_>, MembershipBuilder> = HashMap::default();
         for exchange in evidence.history.exchanges.iter() {
             let Some(span) = Span::of(&exchange) else { continue };
             if let Some((part, change)) = part::change(exchange.call) {
@@ -95,7 +96,8 @@ impl<'a> Groups<'a> {
             }
         }
         let taken = taken(evidence, views.keys().map(|(_, image)| *image));
-        let mut groups = Self { views: BTreeMap::new(), members: HashMap::new(), of_user: HashMap::new() };
+        let mut groups =
+            Self { views: BTreeMap::new(), members: HashMap::default(), of_user: HashMap::default() };
         for ((group, image), changes) in views {
             groups.views.entry(group).or_default().push((image, changes.finish_with(&taken[&image])));
         }

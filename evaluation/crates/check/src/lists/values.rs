@@ -1,6 +1,6 @@
 //! When a user can have had a given number of views left of an image.
 
-use std::collections::HashMap;
+use evaluation_run::hash::HashMap;
 
 use crate::{
     models::views::{Call, Reply, Views},
@@ -55,7 +55,7 @@ impl Values {
         for at in (1..ended_ns.len()).rev() {
             ended_ns[at - 1] = ended_ns[at - 1].min(ended_ns[at]);
         }
-        let mut held: HashMap<u32, Vec<(i64, i64)>> = HashMap::new();
+        let mut held: HashMap<u32, Vec<(i64, i64)>> = HashMap::default();
         let mut unknown_ns = None;
         for (span, left) in &all {
             let Some(left) = left else {

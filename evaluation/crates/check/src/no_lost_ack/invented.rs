@@ -2,9 +2,10 @@
 //! the run has
 //! started the cluster itself, because it was empty then.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Observed, Reply};
+use evaluation_run::{
+    Call, Observed, Reply,
+    hash::{HashMap, HashSet},
+};
 use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 
@@ -21,7 +22,8 @@ pub(super) struct Explained<'a> {
 
 impl<'a> Explained<'a> {
     pub(super) fn by(evidence: &Evidence<'a>) -> Self {
-        let (mut users, mut images, mut unnamed) = (HashSet::new(), HashSet::new(), HashMap::new());
+        let (mut users, mut images, mut unnamed) =
+            (HashSet::default(), HashSet::default(), HashMap::default());
         for exchange in evidence.history.exchanges.iter().filter(|e| e.is_done() || e.is_unknown()) {
             match (exchange.call, exchange.shown) {
                 (Call::Register { user }, _) => {

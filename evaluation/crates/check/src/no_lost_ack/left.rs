@@ -5,9 +5,10 @@
 //! its sending and its answer; one of unknown outcome may take effect at any time after its sending, or
 //! never.
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use evaluation_run::{
+    Call, Exchange, Observed, Reply,
+    hash::{HashMap, HashSet},
+};
 use loadgen_record::{GrantState, ImageState, NodeReadback};
 use veil_types::ImageId;
 
@@ -58,7 +59,8 @@ pub(super) struct Left<'a> {
 
 impl<'a> Left<'a> {
     pub(super) fn of(evidence: &Evidence<'a>) -> Self {
-        let mut left = Self { histories: HashMap::new(), sealed: HashSet::new(), unnamed: HashMap::new() };
+        let mut left =
+            Self { histories: HashMap::default(), sealed: HashSet::default(), unnamed: HashMap::default() };
         let exchanges = evidence.history.exchanges.iter();
         let happened = exchanges.filter_map(|exchange| Some((exchange, Span::of(&exchange)?)));
         for (exchange, span) in happened.clone() {

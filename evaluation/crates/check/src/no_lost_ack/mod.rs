@@ -9,9 +9,10 @@
 mod invented;
 mod left;
 
-use std::collections::{HashMap, HashSet};
-
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use evaluation_run::{
+    Call, Exchange, Observed, Reply,
+    hash::{HashMap, HashSet},
+};
 use loadgen_record::{ImageState, NodeReadback, quantity::thousands};
 use veil_types::ImageId;
 

@@ -15,9 +15,9 @@
 
 mod shared;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Call, Observed, Reply};
+use evaluation_run::{Call, Observed, Reply, hash::HashMap};
 use loadgen_record::{ImageState, NodeReadback};
 use veil_types::ImageId;
 
@@ -48,9 +48,9 @@ type Unnamed<'a> = (&'a str, &'a [u8; 32]);
 fn examine(evidence: &Evidence<'_>) -> Examined {
     let mut violations = Violations::default();
     let mut operations = 0;
-    let mut histories: HashMap<GrantKey<'_>, GrantHistory> = HashMap::new();
-    let mut unnamed: HashMap<Unnamed<'_>, HashMap<&str, u64>> = HashMap::new();
-    let mut sealed_here: HashMap<ImageId, &str> = HashMap::new();
+    let mut histories: HashMap<GrantKey<'_>, GrantHistory> = HashMap::default();
+    let mut unnamed: HashMap<Unnamed<'_>, HashMap<&str, u64>> = HashMap::default();
+    let mut sealed_here: HashMap<ImageId, &str> = HashMap::default();
 
     for exchange in evidence.history.exchanges.iter() {
         if matches!(exchange.shown, Observed::Nothing | Observed::Refused(_)) {

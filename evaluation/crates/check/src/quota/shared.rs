@@ -6,9 +6,13 @@
 //! than it was
 //! granted.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
-use evaluation_run::{Call, escape::line};
+use evaluation_run::{
+    Call,
+    escape::line,
+    hash::{HashMap, HashSet},
+};
 use loadgen_record::NodeReadback;
 use veil_types::ImageId;
 
@@ -29,7 +33,8 @@ pub(super) fn examine(
     let views = evidence.histories();
     // Views of owners are not counted. The past of existing images is unknown.
     let shared = |image: &ImageId| shared.contains(image) && views.owner(*image).is_some();
-    let (mut acknowledged, mut unknown) = (HashMap::<ImageId, u64>::new(), HashMap::<ImageId, u64>::new());
+    let (mut acknowledged, mut unknown) =
+        (HashMap::<ImageId, u64>::default(), HashMap::<ImageId, u64>::default());
     for ((image, viewer), history) in histories.iter().filter(|((image, _), _)| shared(image)) {
         if views.owner(*image) != Some(*viewer) {
             *acknowledged.entry(*image).or_default() += history.acknowledged;
@@ -78,7 +83,7 @@ pub(super) fn examine(
 
 /// All views that were ever granted to groups, acknowledged or unknown.
 fn granted<'a>(evidence: &Evidence<'a>) -> HashMap<GrantKey<'a>, u64> {
-    let mut granted = HashMap::new();
+    let mut granted = HashMap::default();
     for exchange in evidence.history.exchanges.iter().filter(|one| Span::of(one).is_some()) {
         if let Call::GrantToGroup { image, group, views, .. } = exchange.call {
             *granted.entry((image, group)).or_default() += u64::from(views);

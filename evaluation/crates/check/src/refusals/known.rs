@@ -1,8 +1,6 @@
 //! What had certainly happened before a refusal, and what cannot have happened.
 
-use std::collections::HashMap;
-
-use evaluation_run::{Call, Exchange, Observed, Reply};
+use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
@@ -69,13 +67,13 @@ impl<'a> Known<'a> {
         let mut known = Self {
             own: evidence.own,
             whole: evidence.whole,
-            users: HashMap::new(),
-            images: HashMap::new(),
-            grants: HashMap::new(),
-            group_grants: HashMap::new(),
-            parts: HashMap::new(),
-            names: HashMap::new(),
-            accounts: HashMap::new(),
+            users: HashMap::default(),
+            images: HashMap::default(),
+            grants: HashMap::default(),
+            group_grants: HashMap::default(),
+            parts: HashMap::default(),
+            names: HashMap::default(),
+            accounts: HashMap::default(),
         };
         for exchange in evidence.history.exchanges.iter() {
             let Some(span) = Span::of(&exchange) else { continue };
