@@ -13,10 +13,10 @@ use veil_client::{ClientError, Sealed};
 use veil_directory::{ImageDetails, Refusal, SetGrant, SetGroupGrant};
 use veil_env::os_error::with_causes;
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Photo, Reading, Sealer, UserError};
+use veil_user::{LoggedIn, Photo, Reading, Sealer, UserError, split_title};
 use veil_wire::client::NewImage;
 
-use crate::{Extras, Library, NotStored, PeerError, live_library::off_thread, store_sealed};
+use crate::{Extras, Library, NotStored, PeerError, ThumbnailFor, live_library::off_thread, store_sealed};
 
 /// How many bytes of photos a process seals at a time. Sealing takes about six times as much memory.
 const MAX_BYTES: u32 = 64 << 20;
@@ -106,8 +106,8 @@ impl Batch {
         Self { grants, group_grants, sealer, extras }
     }
 
-    /// Seals a photo into the library. If this device has sealed it under this name before, in any album, that image is
-    /// [completed](Self::complete) instead.
+    /// Seals a photo into the library. If this device has sealed it under this name before, and that image
+    /// [may be reused](Self::may_reuse), it is [completed](Self::complete) instead.
     ///
     /// # Errors
     /// If the library is not there, the cluster refuses or does not answer, or a file cannot be written.
@@ -117,6 +117,7 @@ impl Batch {
         let request = loop {
             let before = me.sealed_before(photo, title);
             if let Some(image) = before
+                && self.may_reuse(me, image, title).await?
                 && self.complete(me, image, photo, None).await?.is_some()
             {
                 return Ok(Outcome { image, is_new: false, no_thumbnail: None });
@@ -131,6 +132,29 @@ impl Batch {
         let sealed = request.seal(self.sealer()).await?;
         let no_thumbnail = self.store(me, &sealed.answer, photo, title).await?;
         Ok(Outcome { image: sealed.settle()?.image, is_new: true, no_thumbnail })
+    }
+
+    /// Whether an image can stand for a photo that is to have this title. One that is not in the title's album can only if it
+    /// gets no new viewer, preview or original: taking the album back would miss it, and its own viewers would be affected.
+    ///
+    /// # Errors
+    /// If the library is not there, or the cluster refuses or does not answer.
+    pub async fn may_reuse(&self, me: &LoggedIn, image: ImageId, title: &str) -> Result<bool, BatchError> {
+        let details = match me.client.image(me.user.clone(), image).timeout(me.timeout).await {
+            Err(ClientError::Refused(Refusal::UnknownImage { .. })) => return Ok(false),
+            details => details?,
+        };
+        let mut extras = self.extras;
+        if extras.thumbnail == ThumbnailFor::Owner {
+            extras.thumbnail = ThumbnailFor::Nobody;
+        }
+        Ok(split_title(&details.title).0 == split_title(title).0
+            || (self.grants.keys().all(|new| details.grants.iter().any(|(old, _)| old == new))
+                && self
+                    .group_grants
+                    .keys()
+                    .all(|new| details.group_grants.iter().any(|(old, _)| old == new))
+                && Library::of(&me.home, &me.user)?.has_extras(image, extras)))
     }
 
     /// Waits until there is memory for sealing a photo of this size.

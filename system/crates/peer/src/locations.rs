@@ -7,12 +7,17 @@ use std::{
     path::PathBuf,
 };
 
+use futures_util::future::join_all;
 use veil_client::ClientError;
+use veil_directory::Refusal;
 use veil_env::os_error::with_causes;
 use veil_types::{ImageId, count_of};
 use veil_user::{LoggedIn, QueuedChange, UserError};
 
 use crate::Library;
+
+/// How many images are opened at a time. Each is in memory meanwhile.
+const AT_A_TIME: usize = 4;
 
 /// What the owner has to be told before others get some images. It is displayed as a sentence, unless it is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,26 +39,45 @@ impl Locations {
     /// Those of these images. One that was sealed on another device, or by an earlier release, is opened once from the
     /// library. That uses no view.
     pub async fn of(me: &LoggedIn, images: impl IntoIterator<Item = ImageId>) -> Self {
-        let (mut all, mut files, mut is_away) = (Self::default(), None, false);
+        let (mut all, mut rest) = (Self::default(), Vec::new());
         for image in images {
-            let mut has_location = me.known_location(image);
-            if has_location.is_none() && !is_away {
-                let file = files.get_or_insert_with(|| files_of(me)).get(&image);
-                match me.look_for_location(image, file.map(PathBuf::as_path)).await {
-                    Ok(found) => has_location = found,
-                    // It cannot be granted either.
-                    Err(UserError::Client(ClientError::Refused(_))) => continue,
-                    Err(UserError::Client(_)) => is_away = true,
-                    Err(error) => veil_env::debug!("image {image} is not opened: {}", with_causes(&error)),
-                }
+            match me.known_location(image) {
+                Some(has_location) => all.found.extend(has_location.then_some(image)),
+                None => rest.push(image),
             }
-            match has_location {
-                Some(true) => all.found.push(image),
-                Some(false) => {}
-                None => all.unknown.push(image),
+        }
+        if rest.is_empty() {
+            return all;
+        }
+        let (files, mut is_away) = (files_of(me), me.is_cluster_away().await);
+        for some in rest.chunks(AT_A_TIME) {
+            if is_away {
+                all.unknown.extend(some);
+                continue;
+            }
+            let look = |image: &ImageId| me.look_for_location(*image, files.get(image).map(PathBuf::as_path));
+            let results = join_all(some.iter().map(look)).await;
+            for (image, result) in some.iter().zip(results) {
+                is_away |= matches!(&result, Err(UserError::Client(error)) if error.is_unanswered());
+                all.add(*image, result);
             }
         }
         all
+    }
+
+    fn add(&mut self, image: ImageId, has_location: Result<Option<bool>, UserError>) {
+        match has_location {
+            Ok(Some(has_location)) => self.found.extend(has_location.then_some(image)),
+            Ok(None) => self.unknown.push(image),
+            // It cannot be granted either.
+            Err(UserError::Client(ClientError::Refused(
+                Refusal::UnknownImage { .. } | Refusal::NotOwner { .. },
+            ))) => {}
+            Err(error) => {
+                veil_env::debug!("image {image} is not opened: {}", with_causes(&error));
+                self.unknown.push(image);
+            }
+        }
     }
 
     /// Whether there is nothing to tell.
@@ -78,5 +102,20 @@ impl fmt::Display for Locations {
         let unknown = named(&self.unknown)
             .map(|images| format!("this device cannot check whether viewers get the location of {images}"));
         f.write_str(&Vec::from_iter(found.into_iter().chain(unknown)).join(", and "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_hides_the_warning_only_if_the_image_cannot_be_granted() {
+        let (mut all, image) = (Locations::default(), ImageId(1));
+        let refused = |refusal| Err(UserError::Client(ClientError::Refused(refusal)));
+        all.add(image, refused(Refusal::NotOwner { image, user: "ben".parse().unwrap() }));
+        assert!(all.is_empty());
+        all.add(image, refused(Refusal::NoSession));
+        assert_eq!(all.unknown, [image]);
     }
 }

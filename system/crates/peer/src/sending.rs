@@ -10,7 +10,7 @@ use veil_client::ClientError;
 use veil_crypto::seal::SealedFile;
 use veil_directory::{ImageDetails, SetGrant};
 use veil_types::{ImageId, UserName};
-use veil_user::{LoggedIn, Settled, UserError};
+use veil_user::{LoggedIn, QueuedChange, Settled, UserError};
 
 use crate::{Accept, Delivery, KeepError, Library, OnEvent, PeerError, Settings, deliveries, run};
 
@@ -93,7 +93,8 @@ pub async fn grant_views(
     me.queue().deliver(me.timeout, on_settled).await?;
     for (viewer, views) in grants {
         let grant = SetGrant { owner: me.user.clone(), image, viewer: viewer.clone(), views: *views };
-        me.client.set_grant(grant).timeout(me.timeout).await?;
+        me.client.set_grant(grant.clone()).timeout(me.timeout).await?;
+        me.queue().note_done(&QueuedChange::Grant(grant));
     }
     Ok(grants.keys().cloned().collect())
 }

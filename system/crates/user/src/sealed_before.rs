@@ -20,6 +20,14 @@ use veil_types::{ImageId, shown};
 
 use crate::{LoggedIn, Photo, Reading, UserError, device_sealer::on_a_thread, split_title};
 
+/// A failure is only reported.
+pub(crate) fn write_hint(path: &Path, content: &str) {
+    let folder = DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""));
+    if let Err(error) = folder.and_then(|()| fs::write(path, content)) {
+        veil_env::warn!("{} is not written: {error}", shown(path));
+    }
+}
+
 impl LoggedIn {
     pub(crate) fn hints(&self) -> PathBuf {
         self.home.folder().join("sealed").join(self.user.as_str())
@@ -34,26 +42,22 @@ impl LoggedIn {
         self.hints().join(format!("{image}.{}", if has_location { "location" } else { "no-location" }))
     }
 
-    /// A failure is only reported.
-    pub(crate) fn write_hint(&self, path: &Path, content: &str) {
-        let folder = DirBuilder::new().recursive(true).mode(0o700).create(self.hints());
-        if let Err(error) = folder.and_then(|()| fs::write(path, content)) {
-            veil_env::warn!("{} is not written: {error}", shown(path));
+    /// Remembers that a photo was sealed under this title. A failure is only reported.
+    pub fn note_sealed(&self, photo: &Photo, title: &str, image: ImageId) {
+        write_hint(&self.location_hint(image, photo.has_location()), "");
+        write_hint(&self.hint_of(photo, title), &image.to_string());
+        // An image outside of albums has no other hint than this, and must keep it.
+        let by_name = self.hint_of(photo, split_title(title).1);
+        if !by_name.exists() {
+            write_hint(&by_name, &image.to_string());
         }
     }
 
-    /// Remembers that a photo was sealed under this title. A failure is only reported.
-    pub fn note_sealed(&self, photo: &Photo, title: &str, image: ImageId) {
-        self.write_hint(&self.location_hint(image, photo.has_location()), "");
-        self.write_hint(&self.hint_of(photo, split_title(title).1), &image.to_string());
-    }
-
-    /// The image that this device has last made of a photo under the name in this title, in any album. It may have been
-    /// withdrawn since.
+    /// The image that this device has last made of a photo under this title, or else one under its name in any album. It
+    /// may have been withdrawn since.
     pub fn sealed_before(&self, photo: &Photo, title: &str) -> Option<ImageId> {
-        // Earlier hints are named after the whole title.
         let read = |name| fs::read_to_string(self.hint_of(photo, name)).ok()?.parse().ok();
-        read(split_title(title).1).or_else(|| read(title))
+        read(title).or_else(|| read(split_title(title).1))
     }
 
     /// Whether this device knows that the viewers of an image learn where the photo was taken.
@@ -86,7 +90,7 @@ impl LoggedIn {
             Ok(has_location(&original))
         });
         let found = found.await?;
-        self.write_hint(&self.location_hint(image, found), "");
+        write_hint(&self.location_hint(image, found), "");
         Ok(Some(found))
     }
 

@@ -195,13 +195,16 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             if uncertain > 0 {
                 let photos = photos(uncertain);
                 complain(format_args!(
-                    "this includes {photos} without views left, even if you took any back on another device"
+                    "this includes {photos} without views left, which you may have taken back"
                 ));
             }
-            let mut text = format!("the request of {viewer} for \"{}\" is approved", of.album);
-            if taken_back > 0 {
-                text = format!("{text}, except for {} that you took back", photos(taken_back));
-            }
+            let is_granted = changes.iter().any(|change| change.granted_image().is_some());
+            let answer = match (is_granted, taken_back) {
+                (_, 0) => "approved".to_owned(),
+                (true, _) => format!("approved, except for {} that you took back", photos(taken_back)),
+                (false, _) => format!("refused, because you took back {}", photos(taken_back)),
+            };
+            let text = format!("the request of {viewer} for \"{}\" is {answer}", of.album);
             of.submit(&me, changes, text, json!({ "viewer": viewer.as_str(), "taken_back": taken_back }))
                 .await
         }

@@ -39,7 +39,7 @@ use crate::cli::{
 ///
 /// This device encrypts each photo and hides it in a cover picture. The cluster gets the key, but not the
 /// photo, unless it wants its nodes to seal. The result is a PNG that you can pass to viewers. If you have ever
-/// run `veil peer`, it is also put into your library, and your peer hands it to them. Users who are granted
+/// run `veil peer`, it is also put into your library, and your peer sends it to them. Users who are granted
 /// views are notified (`veil inbox`). If there was no answer, or the file could not be saved, repeat the
 /// command within five minutes to get the same image.
 ///

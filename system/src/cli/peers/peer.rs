@@ -32,7 +32,7 @@ use crate::cli::{
     terminal::{log, print::Form},
 };
 
-/// Keep your sealed images, hand them to those who may have them, and fetch what others grant you.
+/// Keep your sealed images, serve them to those who may have them, and fetch what others grant you.
 ///
 /// Runs until Ctrl-C, SIGTERM or the end of the terminal. Images that are granted to you arrive by themselves, and
 /// `veil view` opens them. What you seal goes to the viewers' peers at once, or as soon as they are online.

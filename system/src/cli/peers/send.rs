@@ -36,7 +36,7 @@ use crate::cli::{
 ///
 /// Photos are sealed first. The command ends when each viewer's peer has the complete files, or one of your keepers
 /// (`veil keepers`) has them for the viewer. Your own peer need not run meanwhile. After Ctrl-C, viewers still get the
-/// images whenever your peer runs. If one of several images cannot be handed over, the others are, and the command exits
+/// images whenever your peer runs. If one of several images cannot be sent, the others are, and the command exits
 /// with 1.
 #[derive(Debug, Args)]
 pub(crate) struct SendArgs {

@@ -15,8 +15,6 @@ let [batches, sealing] = [0, Promise.resolve()];
 
 const isSealing = () => batches > 0;
 const isFilm = (file) => file.type.startsWith("video/");
-/** Whether the name of a file has a date in it, like `PXL_20240612_153012.jpg`. */
-const tellsTime = (file) => /(19|20)\d\d[-_.]?[01]\d[-_.]?[0-3]\d/.test(file.name);
 
 /** The files in what was dropped, including those in folders. */
 async function filesIn(entry) {
@@ -49,8 +47,6 @@ function choose(files, folder) {
   const wanted = files.filter((file) => !isHidden(file));
   if (wanted.every(isFilm)) return say(word("script.no_photos"), true);
   if (!find("#add").open) find("#seal").reset();
-  // Otherwise, the titles would tell what the user wants removed.
-  if (find("#strip").checked && wanted.some(tellsTime)) find("#names").checked = false;
   find("#album").value = albumFor(wanted, folder);
   offer(wanted.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
 }

@@ -5,31 +5,30 @@ use std::{fs, path::PathBuf};
 use veil_directory::Grant;
 use veil_types::ImageId;
 
-use crate::{LoggedIn, QueuedChange, UserOrGroup, removed};
+use crate::{Queue, QueuedChange, UserOrGroup, removed, sealed_before::write_hint};
 
-impl LoggedIn {
+impl Queue {
     fn revoked_hint(&self, image: ImageId, whom: &UserOrGroup) -> PathBuf {
-        self.hints().join(format!("{image}.{whom}.revoked"))
+        self.hints.join(format!("{image}.{whom}.revoked"))
     }
 
-    /// Remembers a change if it is a revocation. It counts from when it is wanted, because it may be queued.
-    pub(crate) fn note_revocation(&self, change: &QueuedChange) {
-        if let Some((image, whom, 0)) = change.views_set() {
-            self.write_hint(&self.revoked_hint(image, &whom), "");
-        }
-    }
-
-    /// Forgets the revocation that a change has undone.
-    pub(crate) fn forget_revocation(&self, done: &QueuedChange) {
-        if let Some((image, whom, 1..)) = done.views_set()
-            && let Err(error) = removed(&self.revoked_hint(image, &whom), |path| fs::remove_file(path))
-        {
+    /// Remembers a revocation that the cluster has made, or forgets the one that a grant has undone. Call it for changes
+    /// that were not [submitted](crate::LoggedIn::submit). A failure is only reported.
+    pub fn note_done(&self, change: &QueuedChange) {
+        let Some((image, whom, views)) = change.views_set() else { return };
+        let hint = self.revoked_hint(image, &whom);
+        if views == 0 {
+            write_hint(&hint, "");
+        } else if let Err(error) = removed(&hint, |path| fs::remove_file(path)) {
             veil_env::warn!("{}", veil_env::os_error::with_causes(&error));
         }
     }
 
-    /// Whether a grant is known to be revoked: it was never used, or was revoked on this device.
-    pub(super) fn is_revoked(&self, image: ImageId, whom: &UserOrGroup, grant: Grant) -> bool {
-        grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file())
+    /// Whether a grant is known to be revoked: it was never used, or its revocation was made or waits on this device.
+    pub(crate) fn is_revoked(&self, image: ImageId, whom: &UserOrGroup, grant: Grant) -> bool {
+        let revocation = Some((image, whom.clone(), 0));
+        let waits =
+            || self.waiting().is_ok_and(|all| all.iter().any(|one| one.change.views_set() == revocation));
+        grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file() || waits())
     }
 }

@@ -21,7 +21,7 @@ pub struct Approval {
     pub changes: Vec<QueuedChange>,
     /// Number of photos of the album that are left out, because the owner took them back.
     pub taken_back: usize,
-    /// Number of photos that get views again, although the owner may have taken them back on another device.
+    /// Number of photos that get views again, although the owner may have taken them back without this device knowing.
     pub uncertain: usize,
 }
 
@@ -127,7 +127,7 @@ impl LoggedIn {
             let has_run_out =
                 is_album && !grants.is_empty() && grants.iter().all(|(_, grant)| grant.left == 0);
             let is_taken_back =
-                has_run_out && grants.iter().all(|(whom, grant)| self.is_revoked(id, whom, *grant));
+                has_run_out && grants.iter().all(|(whom, grant)| self.queue().is_revoked(id, whom, *grant));
             approval.taken_back += usize::from(is_taken_back);
             approval.uncertain += usize::from(has_run_out && !is_taken_back);
             if id == image {
@@ -140,11 +140,6 @@ impl LoggedIn {
         }
         // Last, so that an approval that is interrupted can be repeated.
         approval.changes.extend(answer);
-        if approval.uncertain > 0
-            && self.client.sessions(self.user.clone()).timeout(self.timeout).await?.len() == 1
-        {
-            approval.uncertain = 0;
-        }
         Ok(approval)
     }
 

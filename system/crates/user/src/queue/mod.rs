@@ -29,6 +29,8 @@ use crate::{
 pub struct Queue {
     client: Client,
     folder: PathBuf,
+    /// The folder in which revocations are remembered.
+    pub(crate) hints: PathBuf,
 }
 
 /// What has happened to a change.
@@ -80,7 +82,7 @@ impl LoggedIn {
     /// The user's queue.
     pub fn queue(&self) -> Queue {
         let folder = self.home.folder().join("queue").join(self.user.as_str());
-        Queue { client: self.client.clone(), folder }
+        Queue { client: self.client.clone(), folder, hints: self.hints() }
     }
 
     /// Requests a change, after those in the queue. If the cluster does not answer, queues it. `on_settled` is called
@@ -97,7 +99,6 @@ impl LoggedIn {
             // Before the other user can learn of it and ask again.
             self.home.note_refused(&self.user, [(*image, user.clone())])?;
         }
-        self.note_revocation(&change);
         let queue = self.queue();
         match queue.deliver(self.timeout, on_settled).await {
             Ok(()) => {}
@@ -108,7 +109,7 @@ impl LoggedIn {
         let turn = Turn { request: self.client.request_id(), again: false };
         match change.ask(&self.client, turn, Instant::now() + self.timeout).await {
             Ok(()) => {
-                self.forget_revocation(&change);
+                queue.note_done(&change);
                 Ok(Submitted::Done)
             }
             Err(error) if error.is_unanswered() => {
@@ -230,6 +231,7 @@ impl Queue {
                 return Ok(None);
             }
             let Err(error) = ask(change, Turn { request, again: earlier.is_some() }).await else {
+                self.note_done(change);
                 return Ok(Some(SettledAs::Done));
             };
             match (outcome(&error, earlier), error) {

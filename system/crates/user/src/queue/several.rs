@@ -31,10 +31,7 @@ impl LoggedIn {
         let on_settled = RefCell::new(on_settled);
         let each = stream::iter(changes).map(async |change| {
             let submitted = match waits.get() {
-                true => {
-                    self.note_revocation(&change);
-                    queue.add(change, None)?
-                }
+                true => queue.add(change, None)?,
                 false => self.submit(change, |settled| on_settled.borrow_mut()(settled)).await?,
             };
             waits.set(waits.get() || submitted == Submitted::Queued);

@@ -26,7 +26,11 @@ impl Scene {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let client = Client::new(Arc::new(Pipes::default()), vec!["n1".to_owned()], 1).unwrap();
-        let queue = Queue { client, folder: folder.path().join("queue/anna") };
+        let queue = Queue {
+            client,
+            folder: folder.path().join("queue/anna"),
+            hints: folder.path().join("sealed/anna"),
+        };
         Self { folder, queue }
     }
 
@@ -207,5 +211,20 @@ async fn an_old_attempt_is_forgotten_if_the_viewer_was_never_granted_views() {
         scene.add(3, long_ago);
         scene.queue.compare_with_directory(Instant::now() + TIMEOUT).await.unwrap();
         assert_eq!(scene.attempts(), [attempt]);
+    }
+}
+
+#[tokio::test]
+async fn a_revocation_counts_until_it_is_cancelled_or_a_grant_is_delivered() {
+    let (scene, ben) = (Scene::new(), crate::UserOrGroup::User("ben".parse().unwrap()));
+    let is_revoked = || scene.queue.is_revoked(ImageId(9), &ben, Grant { left: 0, used: 1 });
+    scene.add(0, None);
+    assert!(is_revoked());
+    scene.queue.cancel(1).unwrap().unwrap();
+    assert!(!is_revoked());
+    for views in [0, 2] {
+        scene.add(views, None);
+        scene.deliver(vec![Ok(())]).await.2.unwrap();
+        assert_eq!(is_revoked(), views == 0);
     }
 }

@@ -18,7 +18,7 @@ use veil_directory::Refusal;
 use veil_env::files::Existing;
 use veil_peer::{Batch, Counts, Library};
 use veil_types::ImageId;
-use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name};
+use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name, split_title};
 
 use super::{Done, Sealing, report, sealed_name};
 use crate::cli::{
@@ -200,6 +200,12 @@ impl Sealing {
                 Ok(false) => continue,
                 Err(UserError::Client(ClientError::Refused(Refusal::UnknownImage { .. }))) => None,
                 Err(error) => return Err(error).context(shown(path)),
+                Ok(true)
+                    if self.is_elsewhere(me, image).await.context(shown(path))?
+                        && !self.batch.may_reuse(me, image, &title).await.context(shown(path))? =>
+                {
+                    continue;
+                }
                 Ok(true) => self.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
             };
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
@@ -210,6 +216,7 @@ impl Sealing {
         let prepared = self.prepare_output(path, photo.clone(), output)?;
         // Its sealed file may have been moved or deleted.
         if let Some(image) = me.sealed_before(&photo, &title).filter(|_| !is_forced)
+            && self.batch.may_reuse(me, image, &title).await.context(shown(path))?
             && let Some(sealed) = self.batch.complete(me, image, &photo, None).await.context(shown(path))?
         {
             prepared.output.write(&sealed.png)?;
@@ -219,12 +226,25 @@ impl Sealing {
         prepared.seal(me).await
     }
 
-    /// Moves an image that was sealed before into the album, if one is named.
+    /// Whether an album is named, and the image is in another one.
+    async fn is_elsewhere(&self, me: &LoggedIn, image: ImageId) -> Result<bool, ClientError> {
+        let Some(album) = &self.options.album else { return Ok(false) };
+        let found = me.sharing(&[image]).await?;
+        Ok(found
+            .iter()
+            .filter_map(|photo| split_title(&photo.details.title).0)
+            .any(|now| now != album.as_str()))
+    }
+
+    /// Moves an image that was sealed before into the album, if one is named. It does not leave another album, because
+    /// taking that back would miss it.
     async fn move_to_album(&self, me: &LoggedIn, image: ImageId) -> Result<(), ClientError> {
-        match &self.options.album {
-            Some(album) => me.move_to_album(&[image], Some(album)).await,
-            None => Ok(()),
+        if self.is_elsewhere(me, image).await? {
+            complain(format_args!("image {image} stays in another album: `veil album add` moves it"));
+        } else if let Some(album) = &self.options.album {
+            me.move_to_album(&[image], Some(album)).await?;
         }
+        Ok(())
     }
 }
 

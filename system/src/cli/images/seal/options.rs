@@ -57,7 +57,7 @@ pub(crate) struct SealOptions {
     #[arg(long)]
     no_thumbnail: bool,
     /// Also keep the photo in your library, in the folder `originals`, as it was sealed. Any program of yours can open it
-    /// there. Your peer does not hand it on.
+    /// there. Your peer does not serve it.
     #[arg(long)]
     keep_original: bool,
     #[command(flatten)]

@@ -61,16 +61,41 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
         done(&scene, &format!("revoke {sealed} ben --user anna"));
     }
     done(&scene, "album request anna Trip --views 3 --user ben");
-    assert!(
-        done(&scene, "album approve Trip ben --user anna").contains("except for 2 photos that you took back")
-    );
+    let approved = scene.run("album approve Trip ben --user anna".split(' '));
+    assert!(approved.out.contains("approved, except for 2 photos that you took back"), "{approved:?}");
+    assert!(approved.err.contains("includes 1 photo without views left"), "{approved:?}");
     assert_eq!(scene.images("ben"), [Some(0), Some(0), Some(3)]);
     assert_eq!(json_of(&scene, "requests --user anna"), json!([]));
 
     scene.refused("album revoke Trip bne --user anna".split(' '), "bne was never granted");
     done(&scene, "album revoke Trip --user anna");
+    done(&scene, "album request anna Trip --views 1 --user ben");
+    assert!(
+        done(&scene, "album approve Trip ben --user anna").contains("is refused, because you took back 3")
+    );
     assert_eq!(scene.images("ben"), [Some(0); 3]);
     scene.refused("album grant Trip anna 1 --user ben".split(' '), "ben has no album \"Trip\"");
+}
+
+#[test]
+fn sealing_into_an_album_leaves_other_albums_as_they_are() {
+    let scene = Scene::new();
+    for folder in ["in", "out"] {
+        fs::create_dir(scene.at(folder)).unwrap();
+    }
+    fs::copy(scene.at("photo.png"), scene.at("in/lake.png")).unwrap();
+    for (options, expected) in [
+        ("--album A", "1 sealed"),
+        ("--album B --output out", "stays in another album"),
+        ("--album B --for ben=1", "1 sealed"),
+        ("--album B --for ben=1", "1 sealed before"),
+    ] {
+        let ended = scene.run(format!("seal in {options} --user anna").split(' '));
+        assert!(ended.code == Some(0) && ended.err.contains(expected), "{options}: {ended:?}");
+    }
+    let [annas, bens] = ["anna", "ben"].map(|user| done(&scene, &format!("list --user {user}")));
+    assert!(annas.contains("A › lake.png") && annas.contains("B › lake.png"), "{annas}");
+    assert!(bens.contains("B › lake.png") && !bens.contains("A › lake.png"), "{bens}");
 }
 
 #[test]

@@ -125,6 +125,20 @@ fn the_page_tells_of_locations_removes_them_like_the_command_line_and_seals_noth
     let answered = page.post("answer", &json!({ "image": image, "user": "ben", "views": 1 })).json();
     assert_eq!(answered["said"], "ben has 1 view left. Viewers get the location of 1 photo.");
 
+    // A new viewer in another album gets a new image, once. The first album keeps its own.
+    let shared = |album: &str| {
+        let photo = STANDARD.encode(located_photo());
+        let form = json!({
+            "photo": photo, "name": "two.jpg", "album": album, "whom": "ben", "views": 1, "strip": false, "thumbnail": false,
+        });
+        page.post("seal", &form).json()
+    };
+    dropped("two.jpg", "A", false);
+    for (album, is_new) in [("B", true), ("B", false), ("A", false)] {
+        let again = shared(album);
+        assert_eq!([&again["is_new"], &again["is_elsewhere"]], [is_new, false], "{album}");
+    }
+
     dropped("page.jpg", "", true);
     fs::write(scene.at("typed.jpg"), located_photo()).unwrap();
     scene.done("seal typed.jpg -o s.png --strip-metadata --keep-names --user anna".split(' '));

@@ -85,7 +85,7 @@ async fn twenty_photos_are_shared_opened_asked_for_and_taken_back_with_a_few_cli
     let requests = text(&annas, "section .requests", |text| text.contains("each photo")).await;
     assert_eq!(requests.matches("ben asks").count(), 1, "{requests}");
     click(&annas, "form[data-to=answer] button").await;
-    text(&annas, "#said", |text| text == "ben has more views of 20 photos.").await;
+    text(&annas, "#said", |text| text.starts_with("ben has more views of 20 photos. This includes")).await;
     assert_eq!(scene.images("ben"), [Some(1); 20]);
     text(&bens, ".gallery li", |text| text.ends_with("1 view left")).await;
 
@@ -203,10 +203,10 @@ async fn a_folder_becomes_an_album_whose_photos_are_searched_selected_and_delete
     assert!(scene.images("ben").is_empty());
     assert_eq!(scene.done(["library", "--user", "anna"]).matches("lake").count(), 1);
 
-    // A name that tells the time is removed with the metadata.
+    // One name does not change the setting, or the other photos of a folder would not be recognised.
     let keeps_name =
         "drop([new File([''], 'PXL_20240612_153012.jpg')]); return document.querySelector('#names').checked";
-    assert_eq!(run(&annas, keeps_name).await, json!(false));
+    assert_eq!(run(&annas, keeps_name).await, json!(true));
     annas.close().await.unwrap();
 }
 
