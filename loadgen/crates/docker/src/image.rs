@@ -67,11 +67,12 @@ pub(crate) async fn send(image: &NodeImage, from: &Engine, to: &[Engine]) -> Res
     let tag = &image.tag;
     // A user's tag may name an earlier build there, and engines may compute different ids for the same image.
     let content = async |engine: &Engine| {
-        engine.docker.inspect_image(tag).await.ok().map(|found| (found.root_fs, found.created))
+        engine.docker.inspect_image(tag).await.map(|found| (found.root_fs, found.created))
     };
-    let (wanted, mut lacking) = (content(from).await, Vec::new());
+    let wanted = content(from).await.map_err(failed(format!("find the image {tag}")))?;
+    let mut lacking = Vec::new();
     for engine in to {
-        if content(engine).await != wanted {
+        if !content(engine).await.is_ok_and(|found| found == wanted) {
             lacking.push(engine);
         }
     }
