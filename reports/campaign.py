@@ -1,0 +1,200 @@
+#!/usr/bin/env python3
+"""Measures the headline figures of Veil beside etcd, and writes their tables and plots to reports/reference.
+
+    reports/campaign.py [--output DIR]
+
+It takes half an hour, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
+loadgen/scenarios/campaign, and docs/performance.md explains the method.
+"""
+
+import argparse
+import csv
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from statistics import mean
+
+ROOT = Path(__file__).resolve().parent.parent
+
+# The figures that each scenario is run for, as experiment.csv names them.
+PAUSE, KILL, CUT = ([f"{fault}.unavailable.{q}" for q in ("p50", "p99")] for fault in ("pause", "kill", "ignore"))
+SCENARIOS = {
+    "failover": PAUSE + KILL,
+    "etcd-defaults": PAUSE + KILL,
+    "cut": CUT,
+    "distance": ["discover.p50", "grant.p50", *PAUSE],
+    "throughput": ["goodput", "p99", "cpu", "generator cpu"],
+}
+PLOTS = "figures/experiment-ecdf*.png"
+# What reports/reference keeps of a run directory; the rest is large.
+KEPT = ("*.csv", "*.md", "*.html", "*.json", "*.toml", "*.hlog", "figures/*.png")
+IDLE_S = 20
+
+
+def output_of(*command: str | Path) -> str:
+    """What a command prints."""
+    return subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout.strip()
+
+
+def rows(path: Path) -> list[dict[str, str]]:
+    """The rows of a CSV file."""
+    with path.open(newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def table(head: list[str], body: list[list[str]]) -> str:
+    """A table in Markdown."""
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in [head, ["---"] * len(head), *body])
+
+
+def number(value: str | float) -> str:
+    """A number with three significant digits, or all of its whole part."""
+    value = float(value)
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def run(scenario: str, runs: Path) -> Path:
+    """Runs a scenario, and returns its folder. A verdict other than pass is a result, too."""
+    command = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--", "run", scenario, "--output", str(runs)]
+    if subprocess.run(command, cwd=ROOT, check=False).returncode not in (0, 1, 3):
+        sys.exit(f"campaign: {scenario} could not be run")
+    return next(runs.iterdir())
+
+
+def keep(folder: Path, to: Path, patterns: tuple[str, ...]) -> None:
+    """Replaces a folder with some files of another."""
+    shutil.rmtree(to, ignore_errors=True)
+    for path in (path for pattern in patterns for path in folder.glob(pattern)):
+        copy = to / path.relative_to(folder)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(path, copy)
+
+
+def generator_cpu(experiment: Path) -> dict[str, float]:
+    """The processor time in ms that the load generator needs for an operation, by combination."""
+    times: dict[str, list[float]] = defaultdict(list)
+    for row in rows(experiment / "runs.csv"):
+        if row["figure"] != "goodput":
+            continue
+        folder = experiment / "runs" / row["run"]
+        manifest = json.loads((folder / "run.json").read_text())
+        # The seconds after the first, which is the warm-up.
+        machine = [one for one in rows(folder / "machine.csv") if one["metric"] == "own_cpu_percent"]
+        whole = [float(one["value"]) for one in machine if 1.5 < float(one["to_s"]) < manifest["load_s"] + 0.1]
+        nodes = [one for one in rows(folder / "nodes.csv") if 1.5 < float(one["at_s"]) < manifest["load_s"] + 0.1]
+        percent = mean(whole) * manifest["machine"]["cores"]
+        percent -= mean(float(one["cpu_percent"]) for one in nodes) * len(manifest["nodes"])
+        times[row["combination"]].append(10 * percent / float(row["value"]))
+    return {combination: mean(all_runs) for combination, all_runs in times.items()}
+
+
+def section(name: str, experiment: Path) -> str:
+    """The table and the plots of a scenario."""
+    cells: dict[str, dict[str, str]] = defaultdict(dict)
+    for row in rows(experiment / "experiment.csv"):
+        interval = f" ({number(row['low'])} to {number(row['high'])})" if row["low"] else ""
+        cells[row["combination"]][row["figure"]] = f"{number(row['value'])} {row['unit']}{interval}"
+    figures = SCENARIOS[name]
+    if "generator cpu" in figures:
+        for combination, time_ms in generator_cpu(experiment).items():
+            cells[combination]["generator cpu"] = f"{number(time_ms)} ms"
+    body = [[f"`{label}`", *(found.get(figure, "") for figure in figures)] for label, found in cells.items()]
+    verdict = (experiment / "experiment.md").read_text().splitlines()[0].removeprefix("# ")
+    plots = "".join(f"\n![{plot.stem}]({name}/figures/{plot.name})\n" for plot in sorted(experiment.glob(PLOTS)))
+    return f"\n## {name}\n\n{verdict}\n\n{table(['combination', *figures], body)}{plots}"
+
+
+@contextmanager
+def started(command: list[str]) -> Iterator[int]:
+    """Runs a command for a while. Yields its process id."""
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield process.pid
+        finally:
+            process.terminate()
+
+
+def etcd_commands(folder: Path) -> list[list[str]]:
+    """The commands of three members with the default settings, on free ports."""
+    with ExitStack() as sockets:
+        ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(6)]
+    urls = [f"http://127.0.0.1:{port}" for port in ports]
+    cluster = ",".join(f"n{node}={urls[node]}" for node in range(3))
+    return [
+        ["etcd", f"--name=n{node}", f"--data-dir={folder}/n{node}", f"--initial-cluster={cluster}"]
+        + [f"--{flag}-peer-urls={urls[node]}" for flag in ("listen", "initial-advertise")]
+        + [f"--{flag}-client-urls={urls[3 + node]}" for flag in ("listen", "advertise")]
+        for node in range(3)
+    ]
+
+
+def counters(pids: list[int]) -> tuple[int, int]:
+    """The processor time of some processes in ns, and the packets on loopback."""
+    threads = [thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()]
+    loopback = next(line for line in Path("/proc/net/dev").read_text().splitlines() if line.split()[0] == "lo:")
+    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads), int(loopback.split()[2])
+
+
+def idle(name: str, commands: list[list[str]]) -> list[str]:
+    """What three idle nodes use. They are the commands, or else the children of the only one."""
+    with ExitStack() as processes:
+        pids = [processes.enter_context(started(command)) for command in commands]
+        time.sleep(10)
+        if len(pids) == 1:
+            children = Path(f"/proc/{pids[0]}/task").glob("*/children")
+            pids = [int(pid) for path in children for pid in path.read_text().split()]
+        if len(pids) != 3:
+            sys.exit(f"campaign: {name} has {len(pids)} nodes, not 3")
+        before = counters(pids)
+        time.sleep(IDLE_S)
+        busy_ns, packets = (now - then for now, then in zip(counters(pids), before, strict=True))
+        pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
+    memory = pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+    return [name, f"{number(busy_ns / IDLE_S / 1e7)} %", number(packets / IDLE_S), f"{number(memory)} MB"]
+
+
+def main() -> None:
+    """Runs the campaign."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--output", type=Path, default=ROOT / "reports/reference", metavar="DIR")
+    output: Path = parser.parse_args().output
+    if shutil.which("etcd") is None:
+        sys.exit("campaign: etcd is not in PATH; on Debian, install etcd-server")
+    etcd = output_of("etcd", "--version").splitlines()[0].split()[-1]
+    for package in ("evaluation", "veil"):
+        subprocess.run(["cargo", "build", "--release", "-p", package], cwd=ROOT, check=True)
+    # Not in /tmp, which may be memory: a sync costs nothing there.
+    runs = Path(tempfile.mkdtemp(prefix="campaign-", dir=ROOT / "reports"))
+
+    experiments = {name: run(f"loadgen/scenarios/campaign/{name}.toml", runs / name) for name in SCENARIOS}
+    example = run("leader-kill", runs / "leader-kill")
+    manifest = json.loads((example / "run.json").read_text())
+    veil = ["cargo", "run", "--release", "--manifest-path", str(ROOT / "Cargo.toml"), "-p", "veil", "--", "dev"]
+    resting = [idle("Veil", [veil]), idle("etcd", etcd_commands(runs / "idle"))]
+
+    machine = manifest["machine"]
+    page = (
+        "# Campaign\n\nGenerated from the runs of `reports/campaign.py`. Intervals are at 95 %.\n\n"
+        f"Commit {manifest['commit']}, etcd {etcd}, {manifest['started'][:10]}. {machine['cpu']}, {machine['cores']} "
+        f"cores, {machine['memory_bytes'] / 2**30:.0f} GiB, {machine['os']}.\n"
+    )
+    page += "".join(section(name, experiment) for name, experiment in experiments.items())
+    page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "resident memory"], resting)
+    keep(example, output / "leader-kill", KEPT)
+    for name, experiment in experiments.items():
+        keep(experiment, output / "campaign" / name, ("experiment.csv", "outages.csv", PLOTS))
+    (output / "campaign/README.md").write_text(page)
+    print(f"tables: {output / 'campaign/README.md'}\nruns: {runs}")
+
+
+if __name__ == "__main__":
+    main()
