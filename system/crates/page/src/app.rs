@@ -6,10 +6,14 @@ use std::{
     time::Duration,
 };
 
-use axum::{Json, http::HeaderMap};
+use axum::{
+    Json,
+    http::{HeaderMap, header::CONNECTION},
+    response::{IntoResponse, Response},
+};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tokio_util::task::LocalPoolHandle;
+use tokio_util::{sync::CancellationToken, task::LocalPoolHandle};
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
 use veil_peer::{Event, Locations};
@@ -137,6 +141,22 @@ impl App {
             "gallery.maybe_located",
             unknown.len(),
         ))
+    }
+}
+
+/// The end of the connection of a request. A program that ends after an answer waits for it.
+#[derive(Clone, Default)]
+pub(crate) struct Closed(pub(crate) CancellationToken);
+
+impl Closed {
+    /// An answer that closes its connection once it is sent.
+    pub(crate) fn after(answer: impl IntoResponse) -> Response {
+        ([(CONNECTION, "close")], answer).into_response()
+    }
+
+    /// Waits until such an answer is sent, or the browser is gone.
+    pub(crate) async fn wait(&self) {
+        self.0.cancelled().await;
     }
 }
 

@@ -2,11 +2,7 @@
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
-use axum::{
-    Router,
-    http::header::CONNECTION,
-    response::{IntoResponse, Response},
-};
+use axum::Router;
 use hyper::{
     Request,
     body::Incoming,
@@ -17,7 +13,6 @@ use hyper_util::{
     rt::{TokioIo, TokioTimer},
     service::TowerToHyperService,
 };
-use tokio_util::sync::CancellationToken;
 use veil_crypto::identity::Fingerprint;
 use veil_env::network::{Listener, Network as _, Opening, Tcp};
 use veil_user::{LoggedIn, UserError};
@@ -28,7 +23,7 @@ use veil_wire::{
 };
 
 use crate::{
-    app::App,
+    app::{App, Closed},
     news::News,
     routes::routes,
     session::{access::Access, address::PageAddress, key::PageKey},
@@ -84,22 +79,6 @@ pub(crate) async fn serve_all(listener: Box<dyn Listener>, routes: Router) {
         serve_connection(opening, entering, routes.clone())
     })
     .await;
-}
-
-/// The end of the connection of a request. A program that ends after an answer waits for it.
-#[derive(Clone, Default)]
-pub(crate) struct Closed(CancellationToken);
-
-impl Closed {
-    /// An answer that closes its connection once it is sent.
-    pub(crate) fn after(answer: impl IntoResponse) -> Response {
-        ([(CONNECTION, "close")], answer).into_response()
-    }
-
-    /// Waits until such an answer is sent, or the browser is gone.
-    pub(crate) async fn wait(&self) {
-        self.0.cancelled().await;
-    }
 }
 
 async fn serve_connection(

@@ -19,8 +19,9 @@ use veil_env::executor;
 
 use crate::{
     PageAddress, PageError,
+    app::Closed,
     problem::Problem,
-    serve::{Closed, listen, serve_all},
+    serve::{listen, serve_all},
     session::access::Access,
     views::{entrance::behind_entrance, frame::document},
     words::text,

@@ -17,6 +17,7 @@ mod error;
 mod folder;
 mod formats;
 mod group;
+mod hint;
 mod inbox;
 mod invitation;
 mod join;

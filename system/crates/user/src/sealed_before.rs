@@ -3,8 +3,7 @@
 //! These files are hints. The cluster says whether an image still exists, and its key shows what it contains.
 
 use std::{
-    fs::{self, DirBuilder},
-    os::unix::fs::DirBuilderExt as _,
+    fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -16,17 +15,9 @@ use veil_crypto::{
     seal::{PermissionBlock, Scratch, SealError, SealedFile, Subject, has_location, seal_image},
 };
 use veil_directory::Refusal;
-use veil_types::{ImageId, shown};
+use veil_types::ImageId;
 
-use crate::{LoggedIn, Photo, Reading, UserError, device_sealer::on_a_thread, split_title};
-
-/// A failure is only reported.
-pub(crate) fn write_hint(path: &Path, content: &str) {
-    let folder = DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""));
-    if let Err(error) = folder.and_then(|()| fs::write(path, content)) {
-        veil_env::warn!("{} is not written: {error}", shown(path));
-    }
-}
+use crate::{LoggedIn, Photo, Reading, UserError, device_sealer::on_a_thread, hint::write_hint, split_title};
 
 impl LoggedIn {
     pub(crate) fn hints(&self) -> PathBuf {

@@ -9,8 +9,6 @@ use std::{collections::BTreeSet, time::Duration};
 use loadgen_record::{Event, EventKind, Operation};
 use loadgen_scenario::{OperationKind, OutcomeKind, Scenario, Target, fault::FaultKind};
 
-use super::Finding;
-
 /// The name of this check.
 pub(super) const NAME: &str = "liveness";
 /// The kinds that never write.
@@ -121,8 +119,8 @@ pub(super) enum Liveness {
     Holds,
     /// No operation was late, but none was answered either: faults or a short `timeout` excuse all.
     Undecided,
-    /// Some were late.
-    Violated(Finding),
+    /// So many were late; the first of them in words.
+    Violated(u64, String),
 }
 
 /// Judges the operations of the load. A slow disk may delay writes, so only reads are judged if there is one.
@@ -160,11 +158,7 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
     });
     let mut violations = judged.clone().filter_map(violation);
     match violations.next() {
-        Some(example) => Liveness::Violated(Finding {
-            by: NAME.to_owned(),
-            violations: 1 + violations.count() as u64,
-            example,
-        }),
+        Some(example) => Liveness::Violated(1 + violations.count() as u64, example),
         None if judged.any(|operation| operation.outcome == OutcomeKind::Ok) => Liveness::Holds,
         None => Liveness::Undecided,
     }
@@ -201,7 +195,7 @@ mod tests {
                 .map(|(kind, at_s)| fault_event(kind, fault, *node, at_s))
         };
         let events: Vec<_> = nodes.iter().flat_map(events).collect();
-        matches!(check(&scenario(), &events, &[operation]), Liveness::Violated(_))
+        matches!(check(&scenario(), &events, &[operation]), Liveness::Violated(..))
     }
 
     #[test]
@@ -211,8 +205,7 @@ mod tests {
         assert_eq!(check(&scenario(), &[], &operations[..2]), Liveness::Holds);
         let example = "discover due at 1.000 s was answered after 1.500 s; the bound is 1.050 s (8 round trips of 100ms + \
                        250ms) from 1.000 s on";
-        let finding = Finding { by: NAME.to_owned(), violations: 2, example: example.to_owned() };
-        assert_eq!(check(&scenario(), &[], &operations), Liveness::Violated(finding));
+        assert_eq!(check(&scenario(), &[], &operations), Liveness::Violated(2, example.to_owned()));
     }
 
     #[test]
@@ -259,6 +252,6 @@ mod tests {
         scenario.cluster.slow_disk = Some(SlowDisk { node: 2, sync: Duration::from_secs(1) });
         let slow = |kind| check(&scenario, &[], &[operation(kind, Ok, 1.0, 3.0)]);
         assert_eq!(slow(View), Liveness::Undecided);
-        assert!(matches!(slow(Discover), Liveness::Violated(_)));
+        assert!(matches!(slow(Discover), Liveness::Violated(..)));
     }
 }

@@ -209,7 +209,9 @@ fn examine(run: &RunDirectory, with_liveness: bool) -> SeedResult {
         }
     }
     match with_liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
-        Some(Liveness::Violated(finding)) => findings.push(finding),
+        Some(Liveness::Violated(violations, example)) => {
+            findings.push(Finding { by: liveness::NAME.to_owned(), violations, example });
+        }
         Some(Liveness::Undecided) => undecided.push(liveness::NAME.to_owned()),
         Some(Liveness::Holds) | None => {}
     }

@@ -17,9 +17,8 @@ use super::{
     parts::time,
 };
 use crate::{
-    app::App,
+    app::{App, Closed},
     problem::Problem,
-    serve::Closed,
     words::{filled, text},
 };
 
