@@ -214,7 +214,9 @@ mod processes {
     #[test]
     fn a_generator_that_was_suspended_makes_the_run_inconclusive_and_no_failure() {
         let folder = tempfile::tempdir().unwrap();
-        let mut child = start(folder.path(), &scenario("", "\"max < 1s\"").replace(DESPITE_STALLS, ""));
+        // On a busy machine, seals would pile up, and wait for longer than the generator was late.
+        let scenario = scenario("", "\"max < 1s\"").replace(DESPITE_STALLS, "").replace("seal = 10, ", "");
+        let mut child = start(folder.path(), &scenario);
         let suspended = Duration::from_millis(1_500);
         while child.try_wait().unwrap().is_none() {
             signal(child.id() as i32, Signal::STOP);

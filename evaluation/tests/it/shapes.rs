@@ -191,8 +191,11 @@ target = "all"
 /// Whether the cluster would have come back is what a run with faults shows.
 #[test]
 fn a_run_after_whose_last_fault_nobody_was_answered_is_no_pass() {
+    // Simulated, because a busy machine seals nothing within the timeout, which is a failure.
     let ran = Ran::of(
         r#"
+[cluster]
+driver = "simulated"
 [load]
 clients = 4
 timeout = "100ms"

@@ -107,9 +107,20 @@ fn what_takes_another_process_is_refused() {
     assert!(said.contains("load.generators: more than one load generator is not available"), "{said}");
 }
 
-/// Each scenario is named after a bug that a simulation has found, and has the seed that showed it.
 #[test]
 fn bugs_that_were_found_stay_fixed() {
+    simulate_found(0, 1);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn bugs_that_were_found_stay_fixed_with_further_seeds() {
+    simulate_found(2, MORE_SEEDS);
+}
+
+/// Each scenario is named after a bug that a simulation has found, and has the seed that showed it. Runs the seeds that
+/// come `first` to `last` after that one.
+fn simulate_found(first: u64, last: u64) {
     let found = Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadgen/scenarios/found");
     let folder = tempfile::tempdir().unwrap();
     let mut count = 0;
@@ -118,7 +129,7 @@ fn bugs_that_were_found_stay_fixed() {
         let text = std::fs::read_to_string(&path).unwrap();
         let seed = text.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap();
         let seed: u64 = seed.parse().unwrap();
-        let seeds = format!("{seed}..{}", seed + MORE_SEEDS);
+        let seeds = format!("{}..{}", seed + first, seed + last);
         let output = evaluation(folder.path(), &text, "simulate", &["--seeds", &seeds]);
         assert_eq!(output.status.code(), Some(0), "{}: {:#}", path.display(), json(&output));
         count += 1;

@@ -103,9 +103,16 @@ pub async fn text(browser: &Client, css: &str, expected: impl Fn(&str) -> bool) 
 }
 
 /// Waits until a script returns `true`. Browsers handle some events only after the command that causes them has ended.
-pub async fn until_true(browser: &Client, script: &str) {
-    let began = Instant::now();
-    while browser.execute(script, Vec::new()).await.unwrap() != json!(true) {
-        assert!(began.elapsed() < TIMEOUT, "{script} does not become true");
+#[track_caller]
+pub fn until_true(browser: &Client, script: &str) -> impl Future<Output = ()> {
+    let caller = std::panic::Location::caller();
+    async move {
+        let began = Instant::now();
+        while browser.execute(script, Vec::new()).await.unwrap() != json!(true) {
+            if began.elapsed() >= TIMEOUT {
+                let shown = browser.execute("return document.body.innerText", Vec::new()).await;
+                panic!("{caller}: {script} does not become true; the page says {shown:?}");
+            }
+        }
     }
 }
