@@ -24,6 +24,7 @@ from pathlib import Path
 from statistics import mean
 
 ROOT = Path(__file__).resolve().parent.parent
+EVALUATION = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--"]
 
 # The figures that each scenario is run for, as experiment.csv names them.
 PAUSE, KILL, CUT = ([f"{fault}.unavailable.{q}" for q in ("p50", "p99")] for fault in ("pause", "kill", "ignore"))
@@ -62,9 +63,9 @@ def number(value: str | float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def run(scenario: str, runs: Path) -> Path:
+def run(scenario: str, runs: Path, *options: str) -> Path:
     """Runs a scenario, and returns its folder. A verdict other than pass is a result, too."""
-    command = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--", "run", scenario, "--output", str(runs)]
+    command = [*EVALUATION, "run", scenario, "--output", str(runs), *options]
     if subprocess.run(command, cwd=ROOT, check=False).returncode not in (0, 1, 3):
         sys.exit(f"campaign: {scenario} could not be run")
     return next(runs.iterdir())
@@ -116,11 +117,17 @@ def section(name: str, experiment: Path) -> str:
 @contextmanager
 def started(command: list[str]) -> Iterator[int]:
     """Runs a command for a while. Yields its process id."""
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         try:
             yield process.pid
         finally:
             process.terminate()
+
+
+def veil_commands(folder: Path) -> list[list[str]]:
+    """The commands that start the three nodes of a short run again, without the run that would poll them."""
+    nodes = run("default", folder, "--keep-data", "--duration", "1s", "--rate", "10").glob("nodes/n*/node.toml")
+    return [[*EVALUATION, "child", "--config", str(node)] for node in nodes]
 
 
 def etcd_commands(folder: Path) -> list[list[str]]:
@@ -145,20 +152,17 @@ def counters(pids: list[int]) -> tuple[int, int]:
 
 
 def idle(name: str, commands: list[list[str]]) -> list[str]:
-    """What three idle nodes use. They are the commands, or else the children of the only one."""
+    """What the idle nodes use that these commands start."""
     with ExitStack() as processes:
         pids = [processes.enter_context(started(command)) for command in commands]
         time.sleep(10)
-        if len(pids) == 1:
-            children = Path(f"/proc/{pids[0]}/task").glob("*/children")
-            pids = [int(pid) for path in children for pid in path.read_text().split()]
-        if len(pids) != 3:
-            sys.exit(f"campaign: {name} has {len(pids)} nodes, not 3")
         before = counters(pids)
         time.sleep(IDLE_S)
         busy_ns, packets = (now - then for now, then in zip(counters(pids), before, strict=True))
-        pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
-    memory = pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+        pages = [int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids]
+    if 0 in pages:
+        sys.exit(f"campaign: a node of {name} has ended")
+    memory = sum(pages) * os.sysconf("SC_PAGE_SIZE") / 1e6
     return [name, f"{number(busy_ns / IDLE_S / 1e7)} %", number(packets / IDLE_S), f"{number(memory)} MB"]
 
 
@@ -170,16 +174,14 @@ def main() -> None:
     if shutil.which("etcd") is None:
         sys.exit("campaign: etcd is not in PATH; on Debian, install etcd-server")
     etcd = output_of("etcd", "--version").splitlines()[0].split()[-1]
-    for package in ("evaluation", "veil"):
-        subprocess.run(["cargo", "build", "--release", "-p", package], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--release", "-p", "evaluation"], cwd=ROOT, check=True)
     # Not in /tmp, which may be memory: a sync costs nothing there.
     runs = Path(tempfile.mkdtemp(prefix="campaign-", dir=ROOT / "reports"))
 
     experiments = {name: run(f"loadgen/scenarios/campaign/{name}.toml", runs / name) for name in SCENARIOS}
     example = run("leader-kill", runs / "leader-kill")
     manifest = json.loads((example / "run.json").read_text())
-    veil = ["cargo", "run", "--release", "--manifest-path", str(ROOT / "Cargo.toml"), "-p", "veil", "--", "dev"]
-    resting = [idle("Veil", [veil]), idle("etcd", etcd_commands(runs / "idle"))]
+    resting = [idle("Veil", veil_commands(runs / "veil")), idle("etcd", etcd_commands(runs / "etcd"))]
 
     machine = manifest["machine"]
     page = (

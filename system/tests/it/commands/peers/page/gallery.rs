@@ -1,13 +1,13 @@
 //! Albums in a real browser: how many clicks they take, and what uses a view.
 
-use std::{fs, process::Stdio, sync::mpsc::channel};
+use std::{fs, process::Stdio, sync::mpsc::channel, time::Instant};
 
 use fantoccini::{Client, Locator, key::Key};
 use serde_json::{Value, json};
 use test_support::browser::{Driver, text, until_true};
 
 use super::{
-    super::{Peer, seal},
+    super::{Peer, noise, seal},
     in_a_browser::{click, fill, go, open},
 };
 use crate::commands::scene::{Scene, until};
@@ -275,4 +275,41 @@ fn a_device_without_the_key_says_how_to_get_it() {
     fs::remove_file(scene.home().join("users/anna.key")).unwrap();
     let ended = scene.run(["open", "--print", "--user", "anna"]);
     assert!(ended.code == Some(1) && ended.out.is_empty() && ended.err.contains("`veil pair`"), "{ended:?}");
+}
+
+#[tokio::test]
+#[ignore = "prints figures"]
+async fn two_hundred_photos_on_the_page_and_on_the_command_line() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    // 1 MB.
+    noise(&scene, 600, 600);
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let annas = driver.browser(&[]).await;
+    for round in 0..3 {
+        let [page, line] = ["page", "line"].map(|way| {
+            let folder = scene.at(&format!("{way}-{round}"));
+            fs::create_dir(&folder).unwrap();
+            for number in 0..200 {
+                fs::copy(scene.at("photo.png"), folder.join(format!("{way}-{round}-{number}.png"))).unwrap();
+            }
+            folder.to_str().unwrap().to_owned()
+        });
+        open(&annas, &scene, "anna").await;
+        annas.find(Locator::Css("#folder")).await.unwrap().send_keys(&page).await.unwrap();
+        let began = Instant::now();
+        click(&annas, "#seal button").await;
+        // Asking the browser all the time would slow it down.
+        let done =
+            "const isDone = () => document.querySelector('#said').textContent.startsWith('200 photos');
+            return new Promise((done) => setTimeout(() => done(isDone()), 200))";
+        until_true(&annas, done).await;
+        let on_page = began.elapsed();
+        annas.goto("about:blank").await.unwrap();
+        let began = Instant::now();
+        scene.done(["seal", &line, "--user", "anna"]);
+        let on_line = began.elapsed();
+        println!("page {on_page:.1?}, command line {on_line:.1?}: {:.2}", on_page.div_duration_f64(on_line));
+    }
+    annas.close().await.unwrap();
 }
