@@ -10,7 +10,6 @@ loadgen/scenarios/campaign, and docs/performance.md explains the method.
 import argparse
 import csv
 import json
-import os
 import shutil
 import socket
 import subprocess
@@ -22,6 +21,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from statistics import mean
+from subprocess import DEVNULL, PIPE
 
 ROOT = Path(__file__).resolve().parent.parent
 EVALUATION = ["cargo", "run", "--quiet", "--release", "-p", "evaluation", "--"]
@@ -117,7 +117,7 @@ def section(name: str, experiment: Path) -> str:
 @contextmanager
 def started(command: list[str]) -> Iterator[int]:
     """Runs a command for a while. Yields its process id."""
-    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(command, cwd=ROOT, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL) as process:
         try:
             yield process.pid
         finally:
@@ -159,11 +159,11 @@ def idle(name: str, commands: list[list[str]]) -> list[str]:
         before = counters(pids)
         time.sleep(IDLE_S)
         busy_ns, packets = (now - then for now, then in zip(counters(pids), before, strict=True))
-        pages = [int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids]
-    if 0 in pages:
-        sys.exit(f"campaign: a node of {name} has ended")
-    memory = sum(pages) * os.sysconf("SC_PAGE_SIZE") / 1e6
-    return [name, f"{number(busy_ns / IDLE_S / 1e7)} %", number(packets / IDLE_S), f"{number(memory)} MB"]
+        memory = [Path(f"/proc/{pid}/smaps_rollup").read_text().split() for pid in pids]
+    # In KiB. PSS counts the pages of the executable once, and RSS for each node.
+    sizes = (sum(int(words[words.index(kind) + 1]) for words in memory) for kind in ("Pss:", "Rss:"))
+    used = [f"{number(busy_ns / IDLE_S / 1e7)} %", number(packets / IDLE_S)]
+    return [name, *used, *(f"{number(size * 1024 / 1e6)} MB" for size in sizes)]
 
 
 def main() -> None:
@@ -190,7 +190,7 @@ def main() -> None:
         f"cores, {machine['memory_bytes'] / 2**30:.0f} GiB, {machine['os']}.\n"
     )
     page += "".join(section(name, experiment) for name, experiment in experiments.items())
-    page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "resident memory"], resting)
+    page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "PSS", "RSS"], resting)
     keep(example, output / "leader-kill", KEPT)
     for name, experiment in experiments.items():
         keep(experiment, output / "campaign" / name, ("experiment.csv", "outages.csv", PLOTS))
