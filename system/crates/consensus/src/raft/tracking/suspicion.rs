@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use veil_types::NodeId;
 use veil_wire::round_trip::RoundTrip;
 
-use super::stalls::Stalls;
+use super::stalls::{FAULT, Stalls};
 
 /// How long a candidate may try before the next one does: enough for several round trips between busy nodes.
 pub(crate) const SLOT: Duration = Duration::from_millis(20);
@@ -68,6 +68,8 @@ pub(crate) struct Evidence {
     paces: BTreeMap<NodeId, Duration>,
     /// The round trip to each connected node.
     round_trips: BTreeMap<NodeId, RoundTrip>,
+    /// The nodes whose last round trip was far longer than usual.
+    outliers: BTreeSet<NodeId>,
     /// The leader that rests, with its term, and until when.
     rest: Option<((NodeId, u64), Instant)>,
     /// The leader that has not answered a ping in time, with its term.
@@ -223,8 +225,15 @@ impl Evidence {
         self.paces.values().copied().max().unwrap_or_default()
     }
 
-    /// Records a measured round trip to `node`, or forgets them all.
+    /// Records a measured round trip to `node`, or forgets them all. One that is longer than usual by a [`FAULT`] counts
+    /// only if the one before was, too. Otherwise a node that was paused would look distant for seconds.
     pub(crate) fn measure(&mut self, node: NodeId, measured: Option<Duration>) {
+        let usual = self.round_trips.get(&node).map(|usual| usual.smoothed);
+        if measured.zip(usual).is_none_or(|(measured, usual)| measured < usual + FAULT) {
+            self.outliers.remove(&node);
+        } else if self.outliers.insert(node) {
+            return;
+        }
         let known = self.round_trips.remove(&node);
         self.round_trips.extend(measured.map(|measured| (node, RoundTrip::after(known, measured))));
     }

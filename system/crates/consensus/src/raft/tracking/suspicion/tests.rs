@@ -208,3 +208,14 @@ fn another_candidate_goes_first_for_one_turn_a_term() {
     evidence.defer(TERM, now + ms(50), ms(1));
     assert!(!evidence.stand(TERM, now + ms(50), now + ms(60)), "the leader was back in between");
 }
+
+#[test]
+fn one_pause_is_no_distance_but_two_late_answers_in_a_row_are() {
+    let mut evidence = Evidence::default();
+    let mut smoothed_after = |measured| {
+        evidence.measure(1, Some(ms(measured)));
+        evidence.round_trip().smoothed
+    };
+    assert_eq!([2, 600, 2, 600].map(&mut smoothed_after), [ms(2); 4]);
+    assert!(smoothed_after(600) > ms(50));
+}
