@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the headline figures of Veil beside etcd, and writes their tables and plots to reports/reference.
 
-    reports/campaign.py [--output DIR]
+    reports/campaign.py [--output DIR] [--resume RUNS]
 
 It takes half an hour, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
 loadgen/scenarios/campaign, and docs/performance.md explains the method.
@@ -64,7 +64,9 @@ def number(value: str | float) -> str:
 
 
 def run(scenario: str, runs: Path, *options: str) -> Path:
-    """Runs a scenario, and returns its folder. A verdict other than pass is a result, too."""
+    """Runs a scenario, unless it was run before, and returns its folder. Any verdict is a result."""
+    if runs.exists():
+        return next(runs.iterdir())
     command = [*EVALUATION, "run", scenario, "--output", str(runs), *options]
     if subprocess.run(command, cwd=ROOT, check=False).returncode not in (0, 1, 3):
         sys.exit(f"campaign: {scenario} could not be run")
@@ -170,13 +172,15 @@ def main() -> None:
     """Runs the campaign."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--output", type=Path, default=ROOT / "reports/reference", metavar="DIR")
-    output: Path = parser.parse_args().output
+    parser.add_argument("--resume", type=Path, metavar="RUNS", help="run only the scenarios that this folder lacks")
+    arguments = parser.parse_args()
+    output: Path = arguments.output
     if shutil.which("etcd") is None:
         sys.exit("campaign: etcd is not in PATH; on Debian, install etcd-server")
     etcd = output_of("etcd", "--version").splitlines()[0].split()[-1]
     subprocess.run(["cargo", "build", "--release", "-p", "evaluation"], cwd=ROOT, check=True)
     # Not in /tmp, which may be memory: a sync costs nothing there.
-    runs = Path(tempfile.mkdtemp(prefix="campaign-", dir=ROOT / "reports"))
+    runs = Path(arguments.resume or tempfile.mkdtemp(prefix="campaign-", dir=ROOT / "reports")).resolve()
 
     experiments = {name: run(f"loadgen/scenarios/campaign/{name}.toml", runs / name) for name in SCENARIOS}
     example = run("leader-kill", runs / "leader-kill")
