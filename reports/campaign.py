@@ -37,7 +37,7 @@ SCENARIOS = {
 }
 PLOTS = "figures/experiment-ecdf*.png"
 # What reports/reference keeps of a run directory; the rest is large.
-KEPT = ("*.csv", "*.md", "*.html", "*.json", "*.toml", "*.hlog", "figures/*.png")
+KEPT = ("*.csv", "*.md", "*.html", "*.json", "*.toml", "*.hlog", "figures/*.png", "nodes/*/log.txt")
 IDLE_S = 20
 
 

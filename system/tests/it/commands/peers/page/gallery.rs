@@ -288,7 +288,7 @@ async fn two_hundred_photos_on_the_page_and_on_the_command_line() {
     let annas = driver.browser(&[]).await;
     for round in 0..3 {
         let [page, line] = ["page", "line"].map(|way| {
-            let folder = scene.at(&format!("{way}-{round}"));
+            let folder = scene.at(format!("{way}-{round}"));
             fs::create_dir(&folder).unwrap();
             for number in 0..200 {
                 fs::copy(scene.at("photo.png"), folder.join(format!("{way}-{round}-{number}.png"))).unwrap();
