@@ -131,7 +131,7 @@ async function sealAll(files, settings, cover) {
   return result;
 }
 
-/** Says in one line what has become of a batch. What has not been tried is put back into the form. */
+/** Says in one line what has become of a batch. What has not been tried returns to the form. */
 function report({ sealed, before, elsewhere, located, leftOut, waiting, error }, settings) {
   const whom = namesIn(settings.whom).join(", ");
   const parts = [

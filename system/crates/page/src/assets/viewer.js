@@ -40,7 +40,7 @@ async function openTile(tile, event) {
   // These are left to the link.
   if (tile.dataset.left === "0" || (isOwn(tile) && (event.ctrlKey || event.metaKey))) return;
   event.preventDefault();
-  if (isOpening || !(isFree(tile) || (await askToOpen(tile)))) return;
+  if (isOpening || !(isFree(tile) || (await askToOpen(tile))) || !tileOf(imageOf(tile))) return;
   sitting = { id: crypto.randomUUID(), opened: [] };
   show(imageOf(tile));
 }
@@ -76,6 +76,8 @@ function showSteps() {
 /** Shows an image. This uses a view if it is somebody else's, and neither opened in this sitting nor `free`. */
 async function show(image, free = sitting.opened.includes(image)) {
   const [tile, own] = [tileOf(image), sitting];
+  // An update of the page may take the tile out of it before the answer comes.
+  const section = tile.closest("section");
   sitting.image = image;
   store();
   const viewer = frame(nameOf(tile), "");
@@ -90,8 +92,8 @@ async function show(image, free = sitting.opened.includes(image)) {
     if (!done.picture || done.refused) throw new Error(done.said);
     if (!isOwn(tile)) own.opened.push(image);
     store();
-    const from = word("script.from", { owner: tile.closest("section").dataset.owner });
-    find("p", viewer).textContent = isOwn(tile) ? find("h2", tile.closest("section")).textContent : `${done.said} · ${from}`;
+    const from = word("script.from", { owner: section.dataset.owner });
+    find("p", viewer).textContent = isOwn(tile) ? find("h2", section).textContent : `${done.said} · ${from}`;
     picture.src = done.picture;
     const isShown = await picture.decode().then(() => true, () => false);
     if (sitting !== own) return;

@@ -129,6 +129,10 @@ async fn neither_a_reload_nor_a_step_back_uses_a_view_and_a_preview_goes_with_it
     let previews =
         |count: usize| format!("return document.querySelectorAll('.gallery img').length === {count}");
     until_true(&bens, &previews(3)).await;
+    // An update of the page may overtake the answer to a view, and replace its tile.
+    let overtaken = "const send = change;
+        window.change = async (...what) => { const done = await send(...what); await refresh(); return done; };";
+    run(&bens, overtaken).await;
     click(&bens, "form[data-to=view] button").await;
     click(&bens, "#sure [value=yes]").await;
     until_true(&bens, SHOWN).await;
