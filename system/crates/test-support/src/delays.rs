@@ -1,8 +1,12 @@
 //! What `veil` says only because the machine is slow.
 
 /// How such lines begin.
-const DELAYS: [&str; 3] =
-    ["veil: no node answers at ", "veil: nodes answer, but none of them ", "alarm disk"];
+const DELAYS: [&str; 4] = [
+    "veil: no node answers at ",
+    "veil: no node of cluster ",
+    "veil: nodes answer, but none of them ",
+    "alarm disk",
+];
 
 /// The output without such lines. If a command has given up on the nodes, they stay, because they tell why.
 pub fn without_delays(said: &str) -> String {

@@ -24,7 +24,9 @@ fn script(steps: &[Step]) -> String {
     let numbered = steps.iter().enumerate();
     let steps = numbered.map(|(number, step)| format!("echo '{MARK} {number}'\n{}\n", step.commands));
     let end = "trap 'running=$(jobs -p); test -z \"$running\" || kill $running; wait' EXIT\n";
-    end.to_owned() + &steps.collect::<String>()
+    // Another test may get the ports that it would choose itself.
+    let dev = format!("veil dev --port {} ", test_support::ports::reserve());
+    end.to_owned() + &steps.collect::<String>().replace("veil dev ", &dev)
 }
 
 /// Runs a script in the environment of a new user, and returns whether it succeeded, and its output.
