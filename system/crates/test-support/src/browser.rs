@@ -108,10 +108,15 @@ pub fn until_true(browser: &Client, script: &str) -> impl Future<Output = ()> {
     let caller = std::panic::Location::caller();
     async move {
         let began = Instant::now();
-        while browser.execute(script, Vec::new()).await.unwrap() != json!(true) {
+        loop {
+            // A page that is being left runs no script.
+            let found = browser.execute(script, Vec::new()).await;
+            if found.as_ref().is_ok_and(|value| *value == json!(true)) {
+                return;
+            }
             if began.elapsed() >= TIMEOUT {
                 let shown = browser.execute("return document.body.innerText", Vec::new()).await;
-                panic!("{caller}: {script} does not become true; the page says {shown:?}");
+                panic!("{caller}: {script} gives {found:?}; the page says {shown:?}");
             }
         }
     }

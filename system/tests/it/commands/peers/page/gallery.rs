@@ -199,6 +199,8 @@ async fn a_folder_becomes_an_album_whose_photos_are_searched_selected_and_delete
     run(&annas, select).await;
     click(&annas, "#selection form[data-to=delete] button").await;
     click(&annas, "#sure [value=yes]").await;
+    // The tiles may go before the files do.
+    text(&annas, "#said", |text| text.contains("deleted")).await;
     until_true(&annas, &shows("lake 11.png")).await;
     assert!(scene.images("ben").is_empty());
     assert_eq!(scene.done(["library", "--user", "anna"]).matches("lake").count(), 1);
