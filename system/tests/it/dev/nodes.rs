@@ -103,6 +103,16 @@ impl Nodes {
         said
     }
 
+    /// Waits until all three nodes answer, and have applied the same. Other commands only need two of them.
+    fn wait_until_equal(&self) {
+        until("all nodes have applied the same", || {
+            let said = self.type_in("status");
+            let of_row = |row: &str| row.split_whitespace().nth(4).and_then(|word| word.parse::<u64>().ok());
+            let applied: Vec<_> = said.lines().skip(1).take(3).filter_map(of_row).collect();
+            applied.len() == 3 && applied.iter().all(|one| *one == applied[0])
+        });
+    }
+
     fn recover(&self, id: u64, more: &str) -> (Option<i32>, String) {
         let output =
             self.try_type(&format!("cluster recover --config '{}' {more}", self.config(id).display()));
@@ -130,6 +140,7 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     let mut nodes = Nodes::make();
     (1..=3).for_each(|id| nodes.start(id));
     nodes.type_in("register zoe --no-password");
+    nodes.wait_until_equal();
     let operator = format!("--operator '{}'", nodes.folder.join("operator").display());
     // With two other nodes alive, nothing is lost.
     nodes.end(1, Signal::TERM);
@@ -140,6 +151,7 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
 
     nodes.start(1);
     nodes.type_in("leader");
+    nodes.wait_until_equal();
     for id in [2, 3] {
         nodes.end(id, Signal::KILL);
         fs::rename(nodes.data(id), nodes.folder.join(format!("lost-{id}"))).unwrap();
@@ -210,6 +222,7 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
     // A copy of a running node that listens on other ports.
     (1..=3).for_each(|id| nodes.start(id));
     nodes.type_in("leader");
+    nodes.wait_until_equal();
     let taken = nodes.refused(1);
     assert!(taken.contains("another program or node is already listening there"), "{taken}");
     copy(&nodes.folder.join("n1"), &nodes.folder.join("n9"));
@@ -231,6 +244,7 @@ fn a_log_that_cannot_be_written_ends_no_node() {
     nodes.start_saying(3, Stdio::piped(), "warn");
     drop(nodes.running[2].1.stderr.take());
     nodes.type_in("leader");
+    nodes.wait_until_equal();
     for id in [1, 3] {
         fs::write(nodes.folder.join(format!("n{id}/cluster.key")), "no key\n").unwrap();
     }
