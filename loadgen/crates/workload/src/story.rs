@@ -5,7 +5,7 @@
 //! step whose answer was lost is repeated.
 
 use std::{
-    collections::VecDeque,
+    collections::BTreeMap,
     path::PathBuf,
     sync::{Arc, atomic::AtomicU32},
 };
@@ -44,6 +44,8 @@ pub struct Story {
 /// The progress of a story.
 #[derive(Debug)]
 struct Tale {
+    /// The number of its first operation.
+    first_op: u64,
     owner: UserName,
     viewer: UserName,
     views: u32,
@@ -70,15 +72,16 @@ enum Step {
     End,
 }
 
-/// The stories that wait for their next step.
+/// The stories that wait for their next step, by their first operation. The oldest goes first: a stall begins many
+/// stories, and if they took turns, none would end for a long time.
 #[derive(Debug, Default)]
-struct Waiting(VecDeque<Tale>);
+struct Waiting(BTreeMap<u64, Tale>);
 
 impl Tale {
     fn begin(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
         let [owner, viewer] = state.names.pair(planned.op);
         let (views, photo) = (rng.random_range(VIEWS), state.photos.pick(rng.next_u64()).clone());
-        Self { owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
+        Self { first_op: planned.op, owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
     }
 
     fn image(&self) -> ImageId {
@@ -129,7 +132,7 @@ impl Tale {
 
 impl Operation for Story {
     fn choose(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
-        let waiting = state.memory::<Waiting>().lock().0.pop_front();
+        let waiting = state.memory::<Waiting>().lock().0.pop_first().map(|(_, tale)| tale);
         Self { tale: waiting.unwrap_or_else(|| Tale::begin(planned, state, rng)), op: planned.op }
     }
 
@@ -151,7 +154,7 @@ impl Operation for Story {
         let done = tale.take_step(op, client, state, deadline).await;
         if let Some(step) = tale.next(&done.outcome) {
             tale.step = step;
-            state.memory::<Waiting>().lock().0.push_back(tale);
+            state.memory::<Waiting>().lock().0.insert(tale.first_op, tale);
         }
         done
     }
