@@ -80,18 +80,21 @@ fn all_nodes_killed_at_once_lose_nothing_that_was_acknowledged() {
 }
 
 /// The leader is cut off from the others, and later a node from everybody. The cuts are probed while they
-/// last, and the run is only conclusive when nothing came through.
+/// last, and the run is only conclusive when nothing came through. Both wait for a healthy cluster, because an election
+/// only counts for a fault that hit the leader, and only until the next fault.
 #[test]
 fn nodes_that_were_cut_off_fall_in_line_again() {
     let folder = tempfile::tempdir().unwrap();
     let faults = r#"
 [[fault]]
 at = "500ms"
+when = "healthy"
 do = "partition"
 target = "leader"
 heal = "2s"
 [[fault]]
 at = "3s"
+when = "healthy"
 do = "ignore"
 target = "random"
 heal = "2s"

@@ -125,7 +125,9 @@ fn serializable_reads_of_etcd_are_found_to_be_stale() {
     }
     let folder = tempfile::tempdir().unwrap();
     let cluster = "system = \"etcd\"\netcd = { read = \"serializable\" }";
-    let (output, summary) = run(folder.path(), cluster, CROWDED, HICCUPS);
+    // A member that is cut off goes on answering, while the others go on writing.
+    let cut = "[[fault]]\nat = '500ms'\ndo = 'partition'\ntarget = 'random'";
+    let (output, summary) = run(folder.path(), cluster, CROWDED, cut);
     assert_eq!(
         (output.status.code(), result(&summary, "linearizable")),
         (Some(1), &"fail".into()),
