@@ -98,9 +98,9 @@ fn start_scenario(folder: &Path, scenario: &str, args: &[&str]) -> Child {
         .unwrap()
 }
 
-fn wait_for_containers(folder: &Path) {
+fn wait_for_containers(folder: &Path, count: usize) {
     let deadline = Instant::now() + TIMEOUT;
-    while left(folder, CONTAINERS).len() < 3 {
+    while left(folder, CONTAINERS).len() < count {
         assert!(Instant::now() < deadline, "no containers appear");
         std::thread::sleep(Duration::from_millis(50));
     }
@@ -132,10 +132,12 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
     if !engine_answers() {
         return;
     }
+    let _alone = crate::ENGINE.blocking_write();
     let nameless_before = nameless();
     let killed = tempfile::tempdir().unwrap();
     let mut child = start_endless(killed.path(), INSIDE);
-    wait_for_containers(killed.path());
+    // Also the generators: a container that the engine is still creating would appear after the sweep.
+    wait_for_containers(killed.path(), 5);
     assert_limited(killed.path());
     signal(&child, Signal::KILL);
     child.wait().unwrap();
@@ -143,7 +145,7 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
 
     let ended = tempfile::tempdir().unwrap();
     let mut child = start_endless(ended.path(), &[]);
-    wait_for_containers(ended.path());
+    wait_for_containers(ended.path(), 3);
     assert_nothing_is_left(killed.path());
     let confined = left(ended.path(), CONTAINERS);
     let asked =

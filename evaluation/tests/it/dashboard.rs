@@ -65,6 +65,7 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
     if !can_be_asked() {
         return;
     }
+    let _shared = crate::ENGINE.blocking_read();
     let (folder, load, prometheus) = (tempfile::tempdir().unwrap(), free(), free());
     let reports = folder.path().join("reports");
     let run = Running::start(

@@ -23,3 +23,6 @@ mod systems;
 mod terminal;
 mod untrusted;
 mod watching;
+
+/// Each run in containers sweeps what dead runs have left. A test that looks at such remains needs the engine for itself.
+static ENGINE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());

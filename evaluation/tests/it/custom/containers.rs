@@ -59,6 +59,7 @@ fn containers_of_an_image_take_faults_of_nodes_disks_and_links() {
     if !has(&["etcd"]) || !can_cut_containers() {
         return;
     }
+    let _shared = crate::ENGINE.blocking_read();
     let project = example("etcd-compose");
     let path = project.path().join("scenario.toml");
     let text = fs::read_to_string(&path).unwrap();

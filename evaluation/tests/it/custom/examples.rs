@@ -70,6 +70,7 @@ fn etcd_under_compose_has_stale_reads_only_if_they_are_serializable() {
     if !has(&["etcd", "docker-compose"]) || !can_cut_containers() {
         return;
     }
+    let _shared = crate::ENGINE.blocking_read();
     let project = example("etcd-compose");
     let short = ["--duration", "9s", "--set", "fault[0].at=2s", "--set", "fault[0].heal=5s"];
     project.run(&options(&short)).shows(1, "not linearizable").has_removed_its_containers();
