@@ -13,9 +13,13 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5"
     "leader-kill-plain" "leader-pause" "majority-lost" "node-replaced" "overload" "overload-slow-disk"
     "partition" "policies" "quiet" "regression" "regression-failover" "rolling-restart" "rolling-upgrade"
-    "saturation" "scale" "short" "short-worlds" "slow-link" "steady" "throughput-systems" "unequal-nodes" "wide-area"
-    "wide-area-chaos" "worlds"
+    "saturation" "scale" "short" "simulated-chaos" "simulated-chaos-short" "slow-link" "steady"
+    "throughput-systems" "unequal-nodes" "wide-area" "wide-area-chaos"
 };
+
+/// Deprecated names, each with the current one. In the folder, they are symbolic links.
+pub(crate) const ALIASES: &[(&str, &str)] =
+    &[("worlds", "simulated-chaos"), ("short-worlds", "simulated-chaos-short")];
 
 #[cfg(test)]
 mod tests {
@@ -30,7 +34,7 @@ mod tests {
         let files =
             folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
         let files: Vec<_> = files.collect();
-        assert_eq!(files.len(), ALL.len());
+        assert_eq!(files.len(), ALL.len() + ALIASES.len());
         for file in files {
             let by_name = ScenarioText::open(Path::new(file.file_stem().unwrap())).unwrap();
             assert_eq!(by_name.as_str(), std::fs::read_to_string(&file).unwrap());
