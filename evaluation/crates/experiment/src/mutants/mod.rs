@@ -24,8 +24,8 @@ pub struct MutantsArgs {
     names: Vec<Mutant>,
     /// Plant each bug in N simulated runs, and count those that break. Without names, these are the bugs that show when nodes
     /// crash.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    worlds: Option<u64>,
+    #[arg(long, alias = "worlds", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    simulations: Option<u64>,
     /// Where mutants.md, mutants.csv and a folder for the runs of each bug are written; made if missing.
     #[arg(
         short = 'o',
@@ -36,7 +36,7 @@ pub struct MutantsArgs {
     )]
     out: PathBuf,
     /// List the bugs, and run none.
-    #[arg(long, conflicts_with = "worlds")]
+    #[arg(long, conflicts_with = "simulations")]
     list: bool,
     /// Print the table as JSON.
     #[arg(long)]
@@ -47,7 +47,7 @@ impl MutantsArgs {
     /// The bugs to plant.
     fn wanted(&self) -> Vec<Mutant> {
         let all = Mutant::ALL.iter().copied();
-        match self.worlds {
+        match self.simulations {
             _ if !self.names.is_empty() => self.names.clone(),
             None => all.collect(),
             Some(_) => all.filter(|mutant| shows_in_a_crash(*mutant)).collect(),
@@ -58,7 +58,7 @@ impl MutantsArgs {
     /// links.
     fn scene(&self, mutant: Mutant) -> Option<Scene> {
         match Scene::of(mutant)? {
-            Scene::Load | Scene::Crashes if self.worlds.is_some() => Some(Scene::PowerCuts),
+            Scene::Load | Scene::Crashes if self.simulations.is_some() => Some(Scene::PowerCuts),
             usual => Some(usual),
         }
     }
@@ -176,7 +176,8 @@ enum Fate {
         reason: String,
     },
     /// No run can show it yet.
-    NotPlayed {
+    #[serde(rename = "not_played")]
+    NotRun {
         /// What the bug needs to show, in words.
         needs: &'static str,
     },
@@ -185,7 +186,7 @@ enum Fate {
 impl Fate {
     /// The entry of a bug without a scenario.
     fn not_run(mutant: Mutant) -> Self {
-        Self::NotPlayed {
+        Self::NotRun {
             needs: match mutant.needs() {
                 Needs::Comparison => "`evaluation regress`",
                 Needs::Search => "the tests of elections",
@@ -270,7 +271,7 @@ pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     fs::create_dir_all(&args.out).with_context(|| args.out.display().to_string())?;
-    let runner = Runner::new(args.out.clone(), args.worlds)?;
+    let runner = Runner::new(args.out.clone(), args.simulations)?;
     for scene in Scene::ALL.into_iter().filter(|scene| wanted.iter().any(|m| args.scene(*m) == Some(*scene)))
     {
         let (fate, name) = (runner.run_once(scene, None)?, scene.name());
@@ -295,9 +296,12 @@ pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
         console::aside(format_args!("{}: {}, {} s", row.mutant, table::fate(&row.fate), row.seconds));
         rows.push(row);
         // Written after each bug, so that an interrupted run leaves its results.
-        let worlds = args.worlds.map(|count| ("worlds.md", table::seeds(&rows, count)));
+        let seeds = args.simulations.map(|count| table::seeds(&rows, count));
+        // `worlds.md` is the deprecated name.
+        let seeds =
+            seeds.into_iter().flat_map(|text| [("simulations.md", text.clone()), ("worlds.md", text)]);
         let tables = [("mutants.md", table::markdown(&rows)), ("mutants.csv", table::csv(&rows))];
-        for (name, text) in tables.into_iter().chain(worlds) {
+        for (name, text) in tables.into_iter().chain(seeds) {
             let path = args.out.join(name);
             fs::write(&path, text).with_context(|| path.display().to_string())?;
         }
@@ -340,10 +344,10 @@ mod tests {
     }
 
     #[test]
-    fn in_worlds_whatever_shows_in_a_crash_is_played_under_power_cuts() {
-        let args = |names: &[Mutant], worlds| MutantsArgs {
+    fn in_simulations_whatever_shows_in_a_crash_is_run_under_power_cuts() {
+        let args = |names: &[Mutant], simulations| MutantsArgs {
             names: names.to_vec(),
-            worlds,
+            simulations,
             out: PathBuf::new(),
             list: false,
             json: false,

@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn worlds_are_counted_and_those_that_no_check_has_found_are_merely_noticed() {
+    fn simulations_are_counted_and_those_that_no_check_has_found_are_merely_noticed() {
         let seeds = |by_checks: u64, by: &str| {
             let text = format!(
                 r#"{{

@@ -35,7 +35,7 @@ pub(super) fn fate(fate: &Fate) -> String {
         Fate::Noticed { findings } => format!("no check, but {}", all(findings)),
         Fate::Survived => "survived".to_owned(),
         Fate::Inconclusive { reason } => format!("inconclusive: {reason}"),
-        Fate::NotPlayed { needs } => format!("needs {needs}"),
+        Fate::NotRun { needs } => format!("needs {needs}"),
     }
 }
 
@@ -92,7 +92,7 @@ pub(super) fn markdown(rows: &[Row]) -> String {
     out
 }
 
-/// `worlds.md`: for each bug, the number of simulations that found it.
+/// `simulations.md`: for each bug, the number of simulations that found it.
 pub(super) fn seeds(rows: &[Row], count: u64) -> String {
     let mut out = String::new();
     let head =
@@ -103,7 +103,7 @@ pub(super) fn seeds(rows: &[Row], count: u64) -> String {
             Fate::Found { findings } | Fate::Noticed { findings } => findings.as_slice(),
             Fate::Survived => &[],
             // There were no simulations.
-            Fate::Inconclusive { .. } | Fate::NotPlayed { .. } => continue,
+            Fate::Inconclusive { .. } | Fate::NotRun { .. } => continue,
         };
         let seeds = findings.iter().find(|finding| finding.witness == Witness::Simulated);
         let first = findings.iter().filter(|finding| finding.witness != Witness::Simulated);
@@ -147,7 +147,8 @@ pub(super) fn csv(rows: &[Row]) -> String {
             Fate::Noticed { findings } => ("noticed", findings.as_slice()),
             Fate::Survived => ("survived", [].as_slice()),
             Fate::Inconclusive { .. } => ("inconclusive", [].as_slice()),
-            Fate::NotPlayed { .. } => ("not played", [].as_slice()),
+            // Scripts read this value, so it keeps its released spelling.
+            Fate::NotRun { .. } => ("not played", [].as_slice()),
         };
         let mut write = |witness: &str, by: &str, violations: &str, example: &str| {
             let _ = writer.write_record(known.into_iter().chain([fate, witness, by, violations, example]));
@@ -167,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bug_has_a_line_with_the_worlds_that_it_has_broken() {
+    fn a_bug_has_a_line_with_the_simulations_that_it_has_broken() {
         let finding = |witness, by: &str, violations, example: &str| Finding {
             witness,
             by: by.to_owned(),
