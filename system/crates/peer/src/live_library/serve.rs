@@ -41,7 +41,7 @@ impl Inner {
             return self.open_signed(image, None);
         }
         let key = self.key.read().map_err(|error| {
-            veil_env::warn!("image {image} cannot be handed on: {error}");
+            veil_env::warn!("image {image} cannot be served: {error}");
             TransferRefusal::Unreadable
         })?;
         // The user may have another key since the manifest was signed.
@@ -122,7 +122,7 @@ fn first(
             None => {}
             Some(Ok(holding)) => return Ok(holding),
             Some(Err(error)) => {
-                veil_env::warn!("{} cannot be handed on: {error}", shown(&item.path));
+                veil_env::warn!("{} cannot be served: {error}", shown(&item.path));
                 refusal = TransferRefusal::Unreadable;
             }
         }
