@@ -180,7 +180,7 @@ impl Row {
     }
 }
 
-struct World {
+struct Fixture {
     /// Asks in the session of the owner.
     client: Client,
     owner: UserName,
@@ -188,7 +188,7 @@ struct World {
     photos: Photos,
 }
 
-impl World {
+impl Fixture {
     fn image(&self, client: u64) -> ImageId {
         self.images[client as usize % self.images.len()]
     }
@@ -202,25 +202,26 @@ impl World {
 }
 
 /// One durable write: an owner describes an image.
-async fn write(world: Arc<World>, client: u64, number: u64) -> anyhow::Result<()> {
-    world.describe(world.image(client), number).await
+async fn write(fixture: Arc<Fixture>, client: u64, number: u64) -> anyhow::Result<()> {
+    fixture.describe(fixture.image(client), number).await
 }
 
 /// One linearizable read: what [`write`] writes.
-async fn read(world: Arc<World>, client: u64, _number: u64) -> anyhow::Result<()> {
-    let details = world.client.image(world.owner.clone(), world.image(client)).deadline(deadline()).await?;
+async fn read(fixture: Arc<Fixture>, client: u64, _number: u64) -> anyhow::Result<()> {
+    let details =
+        fixture.client.image(fixture.owner.clone(), fixture.image(client)).deadline(deadline()).await?;
     anyhow::ensure!(details.description.len() == VALUE, "the image was described otherwise: {details:?}");
     Ok(())
 }
 
 /// One sealing of a photo, recorded in the directory.
-async fn seal(world: Arc<World>, client: u64, number: u64) -> anyhow::Result<()> {
+async fn seal(fixture: Arc<Fixture>, client: u64, number: u64) -> anyhow::Result<()> {
     let number = (client * 1_000_000 + number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let original = bytes::Bytes::from_owner(world.photos.pick(number).clone().bytes);
-    let request = world.client.request_id();
-    world
+    let original = bytes::Bytes::from_owner(fixture.photos.pick(number).clone().bytes);
+    let request = fixture.client.request_id();
+    fixture
         .client
-        .seal(world.owner.clone(), BTreeMap::new(), original)
+        .seal(fixture.owner.clone(), BTreeMap::new(), original)
         .request(request)
         .deadline(deadline())
         .await?;
@@ -232,7 +233,7 @@ fn deadline() -> tokio::time::Instant {
 }
 
 /// A user who is logged in, with images that are described.
-async fn populate(client: Client, images: u64) -> anyhow::Result<World> {
+async fn populate(client: Client, images: u64) -> anyhow::Result<Fixture> {
     let owner = UserName::try_from("owner".to_owned())?;
     let key = KeyPair::from_seed([1; 32]);
     client.register(owner.clone(), key.public(), None).deadline(deadline()).await?;
@@ -248,11 +249,11 @@ async fn populate(client: Client, images: u64) -> anyhow::Result<World> {
     });
     let sealed = stream::iter(seals).buffer_unordered(SEALED_AT_A_TIME);
     let images = sealed.map_ok(|sealed| sealed.image).try_collect().await?;
-    let world = World { client, owner, images, photos };
-    for image in &world.images {
-        world.describe(*image, 0).await?;
+    let fixture = Fixture { client, owner, images, photos };
+    for image in &fixture.images {
+        fixture.describe(*image, 0).await?;
     }
-    Ok(world)
+    Ok(fixture)
 }
 
 struct Measured {
@@ -267,7 +268,7 @@ async fn measure<F>(
     nodes: u32,
     clients: u64,
     &Arguments { time, plain, stages, .. }: &Arguments,
-    operation: impl Fn(Arc<World>, u64, u64) -> F + Copy + Send + 'static,
+    operation: impl Fn(Arc<Fixture>, u64, u64) -> F + Copy + Send + 'static,
 ) -> anyhow::Result<Measured>
 where
     F: Future<Output = anyhow::Result<()>> + Send,
@@ -293,13 +294,13 @@ where
     .await?;
     let addresses = cluster.members().iter().map(|member| member.client.clone()).collect();
     let client = Client::new(cluster.network()?, addresses, CONNECTIONS)?;
-    let world = Arc::new(populate(client, clients.min(IMAGES)).await?);
+    let fixture = Arc::new(populate(client, clients.min(IMAGES)).await?);
 
     let begin = Instant::now() + time / 5;
     let end = begin + time;
     let mut tasks = tokio::task::JoinSet::new();
     for client in 0..clients {
-        let world = world.clone();
+        let fixture = fixture.clone();
         tasks.spawn(async move {
             let mut latencies = Vec::new();
             for number in 0.. {
@@ -307,7 +308,7 @@ where
                 if sent >= end {
                     break;
                 }
-                operation(world.clone(), client, number).await?;
+                operation(fixture.clone(), client, number).await?;
                 if sent >= begin && Instant::now() < end {
                     latencies.push(sent.elapsed());
                 }
@@ -322,8 +323,8 @@ where
     latencies.sort_unstable();
     let stages = match stages {
         true => {
-            let (_, leader) = world.client.leader().deadline(deadline()).await?;
-            world.client.node(&leader.client).write_stages(TIMEOUT).await?
+            let (_, leader) = fixture.client.leader().deadline(deadline()).await?;
+            fixture.client.node(&leader.client).write_stages(TIMEOUT).await?
         }
         false => Vec::new(),
     };

@@ -137,14 +137,14 @@ fn listen(address: SocketAddr, buffers: Option<u32>) -> io::Result<TcpListener> 
     socket.listen(16)
 }
 
-async fn serve_all(listener: TcpListener, shelf: OneFile) -> io::Result<()> {
+async fn serve_all(listener: TcpListener, library: OneFile) -> io::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
-        let shelf = shelf.clone();
+        let library = library.clone();
         tokio::spawn(async move {
             let (stream, caller) = accept(Box::new(stream), &owner()).await.expect("a peer");
-            serve(stream, caller, &shelf, &Serving::default()).await
+            serve(stream, caller, &library, &Serving::default()).await
         });
     }
 }
@@ -347,9 +347,9 @@ fn addresses(first: SocketAddr) -> impl Iterator<Item = (SocketAddr, Option<u32>
 /// Serves the large file until it is killed.
 async fn serve_with_each(first: SocketAddr) -> io::Result<()> {
     let folder = folder()?;
-    let shelf = OneFile::new(folder.path(), &sealed(LARGE).0);
+    let library = OneFile::new(folder.path(), &sealed(LARGE).0);
     for (address, buffers) in addresses(first) {
-        tokio::spawn(serve_all(listen(address, buffers)?, shelf.clone()));
+        tokio::spawn(serve_all(listen(address, buffers)?, library.clone()));
     }
     println!("serving");
     std::future::pending().await

@@ -161,7 +161,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsFileError> {
 }
 
 /// The validity of certificates depends on the system time.
-#[expect(clippy::disallowed_methods, reason = "a simulated world has no TLS")]
+#[expect(clippy::disallowed_methods, reason = "a simulated run has no TLS")]
 fn now() -> SystemTime {
     SystemTime::now()
 }

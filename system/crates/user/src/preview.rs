@@ -145,7 +145,7 @@ fn private_folder(original_len: usize) -> io::Result<TempDir> {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "it waits for another process, which a simulated world does not have"
+    reason = "it waits for another process, which a simulated run does not have"
 )]
 fn wait(mut child: Child) -> io::Result<ExitStatus> {
     let deadline = std::time::Instant::now() + TIMEOUT;

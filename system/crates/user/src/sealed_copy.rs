@@ -88,7 +88,7 @@ impl Reading {
 
     #[expect(
         clippy::disallowed_methods,
-        reason = "it waits for other processes, which a simulated world does not have"
+        reason = "it waits for other processes, which a simulated run does not have"
     )]
     fn locked(
         path: &Path,

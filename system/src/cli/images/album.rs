@@ -135,7 +135,7 @@ impl Named {
         tell_locations(&Locations::granted_by(me, &changes).await);
         let last = changes.last().cloned();
         match (me.submit_all(changes, complain).await?, last) {
-            (Submitted::Queued, Some(change)) => Err(Queued::told(change, &self.who.cluster)),
+            (Submitted::Queued, Some(change)) => Err(Queued::report(change, &self.who.cluster)),
             _ => self.who.cluster.done(text, json),
         }
     }

@@ -27,7 +27,7 @@ pub(crate) struct Queued {
 
 impl Queued {
     /// The error for a change that was queued. With `--json`, prints the change first.
-    pub(super) fn told(change: QueuedChange, cluster: &ClusterArgs) -> anyhow::Error {
+    pub(super) fn report(change: QueuedChange, cluster: &ClusterArgs) -> anyhow::Error {
         match cluster.json.then(|| say_json(&json!({ "queued": change.to_string() }))) {
             Some(Err(unprinted)) => unprinted.into(),
             _ => Self { change }.into(),
@@ -52,7 +52,7 @@ pub(crate) async fn submit(
     tell_locations(&Locations::granted_by(me, std::slice::from_ref(&change)).await);
     match me.submit(change.clone(), complain).await? {
         Submitted::Done => cluster.done(text, json),
-        Submitted::Queued => Err(Queued::told(change, cluster)),
+        Submitted::Queued => Err(Queued::report(change, cluster)),
     }
 }
 

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_millis(200);
 static DETACHED: OnceLock<Sender<Line>> = OnceLock::new();
 
 enum Line {
-    Said(Vec<u8>),
+    Text(Vec<u8>),
     /// Reply when all earlier lines are written.
     Settle(Sender<()>),
 }
@@ -76,7 +76,7 @@ pub(crate) fn detach() -> io::Result<()> {
     std::thread::Builder::new().name("veil-says".to_owned()).spawn(move || {
         for line in lines {
             match line {
-                Line::Said(line) => write(&line),
+                Line::Text(line) => write(&line),
                 Line::Settle(settled) => drop(settled),
             }
         }
@@ -106,7 +106,7 @@ struct Out;
 impl Write for Out {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match DETACHED.get() {
-            Some(sender) => drop(sender.try_send(Line::Said(line.to_vec()))),
+            Some(sender) => drop(sender.try_send(Line::Text(line.to_vec()))),
             None => write(line),
         }
         Ok(line.len())

@@ -34,7 +34,7 @@ fn a_directory_that_is_hard_to_follow_is_accused_of_nothing() {
     let seeds = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(24);
     let mut accused = Vec::new();
     for seed in 1..=seeds {
-        let play = HistoryPlan {
+        let plan = HistoryPlan {
             seed,
             operations: 1_500,
             users: [5, 14, 40][seed as usize % 3],
@@ -43,9 +43,9 @@ fn a_directory_that_is_hard_to_follow_is_accused_of_nothing() {
             founders_leave: seed % 4 > 0,
             ..PLAN
         };
-        for CheckReport { check, result, .. } in run_all(&generated::run(play)) {
+        for CheckReport { check, result, .. } in run_all(&generated::run(plan)) {
             if let CheckResult::Fail { examples, .. } = result {
-                accused.push(format!("{play:?}: {check:?}: {}", examples[0]));
+                accused.push(format!("{plan:?}: {check:?}: {}", examples[0]));
             }
         }
     }

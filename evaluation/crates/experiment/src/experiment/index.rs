@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn every_combination_is_played_once_before_any_is_played_again() {
+    fn every_combination_runs_once_before_any_runs_again() {
         let folder = tempfile::tempdir().unwrap();
         let program = folder.path().join("program");
         fs::write(&program, "1").unwrap();

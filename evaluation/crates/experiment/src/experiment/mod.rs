@@ -88,8 +88,8 @@ pub fn begin(
     let folder = make_folder(&args.output, &index.name, SystemTime::now())?;
     index.write(&folder)?;
     let file = args.file().map(Path::to_owned);
-    let playing = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
-    finish(&folder, index, &playing, json, |made| Ok(ci::tell(&made.suites, junit, file.as_deref())?))
+    let run_settings = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    finish(&folder, index, &run_settings, json, |made| Ok(ci::tell(&made.suites, junit, file.as_deref())?))
 }
 
 /// Executes the runs of an experiment that are missing, and makes the report.
@@ -100,8 +100,8 @@ pub fn resume(args: ResumeArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCo
     let index = Index::read(&args.experiment)?;
     let junit = args.junit.as_deref();
     ci::ensure_writable(junit)?;
-    let playing = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
-    finish(&args.experiment, index, &playing, args.json, |made| Ok(ci::tell(&made.suites, junit, None)?))
+    let run_settings = RunSettings { watch: args.watch.options(), keep_data: args.keep_data, reseed };
+    finish(&args.experiment, index, &run_settings, args.json, |made| Ok(ci::tell(&made.suites, junit, None)?))
 }
 
 /// Makes the report of an experiment, as far as its runs are recorded.
@@ -119,14 +119,14 @@ fn program() -> anyhow::Result<PathBuf> {
 fn finish(
     folder: &Path,
     mut index: Index,
-    playing: &RunSettings,
+    run_settings: &RunSettings,
     json: bool,
     tell: impl FnOnce(&Made) -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
     let name = escape::line(&folder.display().to_string());
     let unfinished =
         || format!("the experiment is not complete, and `evaluation resume {name}` continues it");
-    if !run_missing(folder, &mut index, playing).with_context(unfinished)? {
+    if !run_missing(folder, &mut index, run_settings).with_context(unfinished)? {
         console::aside(unfinished());
         return Ok(Verdict::Inconclusive.into());
     }
@@ -147,7 +147,7 @@ fn show(
 }
 
 /// Executes what is missing. Returns whether all runs are recorded now; otherwise, the user has stopped.
-fn run_missing(folder: &Path, index: &mut Index, playing: &RunSettings) -> anyhow::Result<bool> {
+fn run_missing(folder: &Path, index: &mut Index, run_settings: &RunSettings) -> anyhow::Result<bool> {
     let (program, count) = (program()?, index.runs.len());
     let mut pace = Pace::default();
     let lengths = index.runs.iter().map(|run| anyhow::Ok(run.scenario()?.load.length()));
@@ -169,12 +169,12 @@ fn run_missing(folder: &Path, index: &mut Index, playing: &RunSettings) -> anyho
             out: index::runs(folder),
             nodes: None,
             program: program.clone(),
-            keep_data: playing.keep_data,
+            keep_data: run_settings.keep_data,
             latencies: true,
-            watch: playing.watch.clone(),
+            watch: run_settings.watch.clone(),
         };
         let began = Instant::now();
-        match execute(options, playing.reseed) {
+        match execute(options, run_settings.reseed) {
             Ok(recorded) if !recorded.stopped => index.runs[place].record(&recorded.folder)?,
             Ok(_) | Err(Failure::Interrupted) => return Ok(false),
             Err(Failure::Unusable(error)) => return Err(error),
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_left_follows_the_runs_that_were_played() {
+    fn the_time_left_follows_the_finished_runs() {
         let mut pace = Pace::default();
         assert_eq!(pace.left(Duration::from_secs(60)), Duration::from_secs(60));
         pace.add(Duration::from_secs(10), Duration::from_secs(15));

@@ -94,7 +94,7 @@ struct GateArgs {
     #[arg(long, value_name = "FILE")]
     calibration: Option<PathBuf>,
     #[command(flatten)]
-    playing: RunnerArgs,
+    runner_args: RunnerArgs,
 }
 
 /// How two sets of runs are compared, and how the result is reported.
@@ -177,7 +177,7 @@ struct CalibrateArgs {
     #[arg(long, value_name = "FILE", default_value = calibration::USUAL)]
     calibration: PathBuf,
     #[command(flatten)]
-    playing: RunnerArgs,
+    runner_args: RunnerArgs,
 }
 
 /// Carries out `evaluation regress`.
@@ -265,7 +265,7 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     let sources = [Source::find(base)?, Source::find(head)?];
     match &sources {
         [Source::Runs(base), Source::Runs(head)] => {
-            if !args.scenarios.is_empty() || args.calibration.is_some() || args.playing.driver.is_some() {
+            if !args.scenarios.is_empty() || args.calibration.is_some() || args.runner_args.driver.is_some() {
                 console::aside(
                     "warning: recorded runs are compared as they are: scenarios, --calibration and --driver have no effect",
                 );
@@ -281,21 +281,21 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         _ => {}
     }
     anyhow::ensure!(!args.scenarios.is_empty(), "name a scenario to run");
-    let plans = RepeatedScenario::all(&args.scenarios, args.playing.driver)?;
+    let plans = RepeatedScenario::all(&args.scenarios, args.runner_args.driver)?;
     // Reject invalid input now, and not after an hour of runs.
     let limits = plans.iter().map(|plan| {
         let usual = Path::new(calibration::USUAL);
-        let ([_, pairs], asked) = (args.playing.looks(), args.calibration.as_deref());
+        let ([_, pairs], asked) = (args.runner_args.looks(), args.calibration.as_deref());
         let smallest = calibration::smallest(asked, usual, &plan.name, &plan.facts(), pairs)?;
         Ok(Limits::new(args.judging.asked()?, smallest)?)
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
     ci::ensure_writable(args.judging.junit.as_deref())?;
-    let runner = runner(sources.each_ref(), args.judging.allow_same, &plans, &args.playing)?;
+    let runner = runner(sources.each_ref(), args.judging.allow_same, &plans, &args.runner_args)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     let mut decisions = Vec::new();
     for (plan, limits) in plans.iter().zip(&limits) {
-        decisions.push((plan.name.clone(), run_once(&runner, plan, limits, looks, &args.playing)?));
+        decisions.push((plan.name.clone(), run_once(&runner, plan, limits, looks, &args.runner_args)?));
     }
     require(args.judging.limited(), &mut decisions);
     let markdown: String =
@@ -316,9 +316,9 @@ fn run_once(
     plan: &RepeatedScenario,
     limits: &Limits,
     looks: Looks,
-    playing: &RunnerArgs,
+    runner_args: &RunnerArgs,
 ) -> anyhow::Result<Decision> {
-    let [first, last] = playing.looks();
+    let [first, last] = runner_args.looks();
     let mut pairs: Vec<[Numbers; 2]> = Vec::new();
     let mut disturbance = Disturbance::of(plan.driver());
     let mut decision = loop {
@@ -326,7 +326,7 @@ fn run_once(
         let is_wrong = !pair[1].violations.is_empty();
         pairs.push(pair);
         if is_wrong || pairs.len() == first || pairs.len() == last {
-            let disturbed = disturbance.beyond(playing.others);
+            let disturbed = disturbance.beyond(runner_args.others);
             let decision = judge(&pairs, limits, looks, disturbed.as_deref())?;
             if decision.verdict != Verdict::Inconclusive || pairs.len() == last {
                 break decision;
@@ -345,17 +345,17 @@ fn run_once(
 
 fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
     let source = Source::find(&args.program)?;
-    let plans = RepeatedScenario::all(&args.scenarios, args.playing.driver)?;
+    let plans = RepeatedScenario::all(&args.scenarios, args.runner_args.driver)?;
     let mut calibration = Calibration::read_or_new(&args.calibration)?;
-    let runner = runner([&source, &source], true, &plans, &args.playing)?;
+    let runner = runner([&source, &source], true, &plans, &args.runner_args)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
     for plan in &plans {
         let mut disturbance = Disturbance::of(plan.driver());
-        let [_, last] = args.playing.looks();
+        let [_, last] = args.runner_args.looks();
         let pairs = (0..last)
             .map(|place| runner.pair(plan, place, &mut disturbance))
             .collect::<anyhow::Result<Vec<_>>>()?;
-        if let Some(why) = disturbance.beyond(args.playing.others) {
+        if let Some(why) = disturbance.beyond(args.runner_args.others) {
             anyhow::bail!("{} cannot be calibrated now: {why}", plan.name);
         }
         let decision = judge(&pairs, &Limits::default(), looks, None)?;
@@ -373,7 +373,7 @@ fn runner(
     sources: [&Source; 2],
     allow_same: bool,
     plans: &[RepeatedScenario],
-    playing: &RunnerArgs,
+    runner_args: &RunnerArgs,
 ) -> anyhow::Result<Runner> {
     let is_simulated = |plan: &RepeatedScenario| plan.driver() == Driver::Simulated;
     let simulated = plans.iter().any(is_simulated);
@@ -385,10 +385,10 @@ fn runner(
         same::ADVICE
     );
     if !plans.iter().all(is_simulated) {
-        machine::ensure_calm(playing.others)?;
+        machine::ensure_calm(runner_args.others)?;
     }
-    let out = make_folder(&playing.out, "regress", SystemTime::now())?;
-    Ok(Runner { programs, out, order: playing.order })
+    let out = make_folder(&runner_args.out, "regress", SystemTime::now())?;
+    Ok(Runner { programs, out, order: runner_args.order })
 }
 
 /// Decides with the same resamples each time.
@@ -428,12 +428,12 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        playing: RunnerArgs,
+        runner_args: RunnerArgs,
     }
 
     #[test]
     fn twelve_pairs_are_looked_at_and_once_more_twenty_four() {
-        let looks = |arguments: &[&str]| Line::parse_from(["x"].iter().chain(arguments)).playing.looks();
+        let looks = |arguments: &[&str]| Line::parse_from(["x"].iter().chain(arguments)).runner_args.looks();
         assert_eq!(looks(&[]), [12, 24]);
         assert_eq!(looks(&["--at-most", "20"]), [20, 40]);
     }

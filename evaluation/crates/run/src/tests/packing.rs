@@ -120,7 +120,7 @@ fn mixed(records: Vec<HistoryRecord>, noise: &mut Noise) -> Vec<HistoryRecord> {
 #[test]
 fn checks_are_shown_what_was_recorded() {
     for seed in 1..=4 {
-        let play = HistoryPlan {
+        let plan = HistoryPlan {
             seed,
             operations: 3_000,
             users: 14,
@@ -129,7 +129,7 @@ fn checks_are_shown_what_was_recorded() {
             nodes: 1,
             founders_leave: true,
         };
-        let records: Vec<HistoryRecord> = generated::records(play).collect();
+        let records: Vec<HistoryRecord> = generated::records(plan).collect();
         compare(&records);
         compare(&mixed(records, &mut Noise(seed)));
     }

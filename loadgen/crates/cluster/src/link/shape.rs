@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_open_when_the_last_cut_is_mended() {
+    fn a_link_is_open_when_the_last_cut_is_healed() {
         let mut shape = Shape { cuts: 1, resets: 1, ..Shape::default() };
         assert!(shape.is_cut() && shape.is_reset());
         shape.resets -= 1;

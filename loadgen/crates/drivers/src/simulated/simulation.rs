@@ -40,7 +40,7 @@ pub(super) struct Simulation {
     /// When the simulation began, in real time.
     began: SystemTime,
     turns: Arc<AtomicU64>,
-    errands: Arc<Mutex<Vec<DeferredChange>>>,
+    deferred: Arc<Mutex<Vec<DeferredChange>>>,
     /// The first panic of a task. Its runtime catches it, and clients only see a timeout.
     panic: Arc<OnceLock<String>>,
 }
@@ -52,7 +52,7 @@ type Work = Box<dyn FnOnce(&mut Vec<Machine>) + Send>;
 
 impl std::fmt::Debug for DeferredChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Errand")
+        f.write_str("DeferredChange")
     }
 }
 
@@ -76,19 +76,19 @@ impl Simulation {
     /// Changes the machines after this turn.
     pub(super) async fn between_turns<T: Send + 'static>(
         &self,
-        errand: impl FnOnce(&mut Vec<Machine>) -> T + Send + 'static,
+        change: impl FnOnce(&mut Vec<Machine>) -> T + Send + 'static,
     ) -> Result<T, DriverError> {
         let (sender, done) = oneshot::channel();
-        let errand = move |machines: &mut Vec<Machine>| drop(sender.send(errand(machines)));
-        self.errands.lock().push(DeferredChange(Box::new(errand)));
+        let change = move |machines: &mut Vec<Machine>| drop(sender.send(change(machines)));
+        self.deferred.lock().push(DeferredChange(Box::new(change)));
         done.await.map_err(DriverError::new)
     }
 
     /// Lets all nodes have their turn, in random order.
     fn turn(&self, machines: &mut Vec<Machine>, rng: &mut ChaCha8Rng) {
         let turn = self.turns.fetch_add(1, Ordering::Relaxed);
-        let errands = std::mem::take(&mut *self.errands.lock());
-        errands.into_iter().for_each(|errand| errand.0(machines));
+        let deferred = std::mem::take(&mut *self.deferred.lock());
+        deferred.into_iter().for_each(|change| change.0(machines));
         machines.shuffle(rng);
         machines.iter_mut().for_each(|machine| machine.turn(turn));
     }
@@ -110,7 +110,7 @@ pub fn in_simulation<T: Send, F: Future<Output = T>>(
             reseed(seed);
             executor::simulate(|| live(seed, begin))
         };
-        let simulation = thread::Builder::new().name("world".to_owned()).stack_size(STACK);
+        let simulation = thread::Builder::new().name("simulation".to_owned()).stack_size(STACK);
         let lived = simulation.spawn_scoped(scope, living)?.join();
         lived.unwrap_or_else(|panic| panic::resume_unwind(panic))
     })
@@ -143,7 +143,7 @@ fn live<T, F: Future<Output = T>>(seed: u64, begin: impl FnOnce() -> F) -> io::R
     let simulation = Simulation {
         began: SystemTime::now(),
         turns: Arc::default(),
-        errands: Arc::default(),
+        deferred: Arc::default(),
         panic: Arc::default(),
     };
     note_panics();

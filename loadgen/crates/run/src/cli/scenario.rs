@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn several_runs_are_refused_where_one_is_played() {
+    fn several_runs_are_refused_where_one_is_expected() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/policies.toml");
         let said = scenario(&[file]).unwrap_err();
         assert!(said.contains("stands for 18 runs"), "{said}");

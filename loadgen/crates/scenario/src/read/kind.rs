@@ -20,8 +20,8 @@ pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<FaultKind, In
     let item = section.need("do", "do = \"kill\" or another fault")?;
     let mut kind = item.choice(&named(), &[])?;
     let own = kind.setting_keys();
-    let foreign = |key: &&str| !own.contains(key) && section.get(key).is_some();
-    if let Some(key) = FaultKind::all_setting_keys().into_iter().find(foreign) {
+    let misplaced = |key: &&str| !own.contains(key) && section.get(key).is_some();
+    if let Some(key) = FaultKind::all_setting_keys().into_iter().find(misplaced) {
         let takers = FaultKind::each().into_iter().filter(|kind| kind.setting_keys().contains(&key));
         let takers: Vec<_> = takers.map(|kind| kind.name()).collect();
         let expected = format_args!("it with {} only", takers.join(", ")).to_string();

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_original_is_found_by_its_image_and_is_no_part_of_what_the_peer_hands_on() {
+    fn an_original_is_found_by_its_image_and_is_no_part_of_what_the_peer_serves() {
         let folder = tempfile::tempdir().unwrap();
         let library = Library::at(folder.path());
         assert!(library.originals().is_empty());

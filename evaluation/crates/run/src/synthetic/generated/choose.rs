@@ -113,7 +113,7 @@ impl GeneratedDirectory {
             return Call::CreateGroup { user: admin, group };
         };
         let member = member.to_string();
-        if self.play.founders_leave && self.below(20) == 0 {
+        if self.plan.founders_leave && self.below(20) == 0 {
             return Call::LeaveGroup { user: admin, group };
         }
         let asking = self.directory.join_requests(&name, None, 1).first().map(|(user, _)| user.to_string());

@@ -59,7 +59,7 @@ struct User {
 
 /// The directory, and what users remember.
 pub struct GeneratedDirectory {
-    play: HistoryPlan,
+    plan: HistoryPlan,
     noise: Noise,
     directory: Directory,
     requests: u64,
@@ -80,20 +80,20 @@ pub struct GeneratedDirectory {
 }
 
 /// A whole run.
-pub fn run(play: HistoryPlan) -> RunDirectory {
-    let mut stage = GeneratedDirectory::new(play);
+pub fn run(plan: HistoryPlan) -> RunDirectory {
+    let mut stage = GeneratedDirectory::new(plan);
     let history = History::join(stage.by_ref()).unwrap();
     stage.run(history)
 }
 
 /// The records of a whole run.
-pub fn records(play: HistoryPlan) -> impl Iterator<Item = HistoryRecord> {
-    GeneratedDirectory::new(play)
+pub fn records(plan: HistoryPlan) -> impl Iterator<Item = HistoryRecord> {
+    GeneratedDirectory::new(plan)
 }
 
 /// Writes a whole run, in the middle of which another node takes the lead. Its history is never held in memory.
-pub fn write(folder: &Path, play: HistoryPlan) {
-    let mut stage = GeneratedDirectory::new(play);
+pub fn write(folder: &Path, plan: HistoryPlan) {
+    let mut stage = GeneratedDirectory::new(plan);
     let count = super::write_history(folder, stage.by_ref());
     let mut run = stage.run(History::default());
     let middle_s = run.end_s() / 2.0;
@@ -113,7 +113,7 @@ impl Iterator for GeneratedDirectory {
         while self.records.is_empty() {
             let begin_ns = self.next as i64 * STEP_NS;
             let due = self.begun.peek().is_some_and(|Reverse(first)| first.effect_ns <= begin_ns);
-            let is_over = self.next == self.play.operations;
+            let is_over = self.next == self.plan.operations;
             if due || is_over {
                 let Reverse(begun) = self.begun.pop()?;
                 self.generate_one(&begun);
@@ -129,18 +129,18 @@ impl GeneratedDirectory {
     /// The run to a history, when all of it is generated.
     fn run(&self, history: History) -> RunDirectory {
         let mut manifest = super::manifest();
-        manifest.nodes.truncate(self.play.nodes as usize);
+        manifest.nodes.truncate(self.plan.nodes as usize);
         let a_second = 1_000_000_000 / STEP_NS as u64;
-        let length = super::stage(self.play.operations.div_ceil(a_second), a_second as f64, false);
+        let length = super::stage(self.plan.operations.div_ceil(a_second), a_second as f64, false);
         let events = vec![super::leader(-3.0, 1, 1)];
         let scenario = super::scenario(vec![length], vec![]);
         RunDirectory::from_parts(scenario, manifest, history, events, vec![], Some(self.readback()))
     }
 
-    fn new(play: HistoryPlan) -> Self {
+    fn new(plan: HistoryPlan) -> Self {
         let mut stage = Self {
-            play,
-            noise: Noise(play.seed),
+            plan,
+            noise: Noise(plan.seed),
             directory: Directory::default(),
             requests: 0,
             users: Vec::new(),
@@ -154,10 +154,10 @@ impl GeneratedDirectory {
             records: VecDeque::new(),
         };
         let mut set_up = Vec::new();
-        for user in 0..play.users {
+        for user in 0..plan.users {
             set_up.push(Call::Register { user: format!("u{user}") });
         }
-        for group in 0..play.users.div_ceil(6) {
+        for group in 0..plan.users.div_ceil(6) {
             set_up.push(Call::CreateGroup { user: format!("u{}", group * 6), group: format!("g{group}") });
         }
         let first = -(set_up.len() as i64 + 1) * 10;
@@ -177,8 +177,8 @@ impl GeneratedDirectory {
     fn begin(&mut self, begin_ns: i64) {
         let op = self.next;
         self.next += 1;
-        let length = 1 + self.below(self.play.overlap * STEP_NS as u64) as i64;
-        let heard = self.below(self.play.unknown_one_in) > 0;
+        let length = 1 + self.below(self.plan.overlap * STEP_NS as u64) as i64;
+        let heard = self.below(self.plan.unknown_one_in) > 0;
         let reach = if heard { length } else { 20 * length };
         let effect_ns = begin_ns + self.below(reach as u64 + 1) as i64;
         self.begun.push(Reverse(Begun { effect_ns, op, begin_ns, end_ns: begin_ns + length, heard }));

@@ -40,7 +40,7 @@ impl GeneratedDirectory {
         let social = Some(Social { groups, requests, inboxes });
         let users = users.iter().map(UserName::to_string).collect();
         let node = NodeReadback { node: 1, applied: self.requests, hash: [7; 32], users, images, social };
-        let nodes = (1..=self.play.nodes).map(|number| NodeReadback { node: number, ..node.clone() });
+        let nodes = (1..=self.plan.nodes).map(|number| NodeReadback { node: number, ..node.clone() });
         Readback { nodes: nodes.collect(), silent: Vec::new() }
     }
 
