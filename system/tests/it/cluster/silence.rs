@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 use veil::{
     alarm::Alarm,
     client::Client,
+    directory::Block,
     identity::SessionToken,
     node::RaftConfig,
     wire::{
@@ -136,6 +138,28 @@ async fn replaced_for_a_waiting_user(size: u64, round_trip: Duration, idle: Dura
 async fn a_user_of_a_busy_cluster_waits_six_round_trips_and_40_ms_for_a_silent_leader() {
     for (size, round_trip) in [(3, 2), (5, 2), (3, 20), (3, 80), (3, 200)] {
         replaced_for_a_waiting_user(size, ms(round_trip), Duration::ZERO).await;
+    }
+}
+
+#[test_support::simulated]
+async fn a_new_leader_commits_in_one_round_trip_however_many_terms_its_log_has() {
+    let round_trip = ms(80);
+    let Scene { cluster, anna, .. } = Scene::of(3, RaftConfig::default(), round_trip, None).await;
+    register(&anna, "ben", soon()).await.unwrap();
+    let write = async || anna.block_user(Block { user: name("anna"), blocked: name("ben") }).await;
+    for term in 0..4 {
+        for _ in 0..30 {
+            try_join_all((0..20).map(|_| write())).await.unwrap();
+        }
+        let (before, old) = anna.leader().await.unwrap();
+        cluster.wires.cut_off(old.id);
+        let mut leadership = anna.leadership();
+        drop(leadership.wait_for(|now| now.term > before && now.leader.is_some()).await.unwrap());
+        let elected = Instant::now();
+        write().await.unwrap();
+        assert!(elected.elapsed() <= round_trip + SYNCS, "term {term}: {:?}", elected.elapsed());
+        cluster.wires.heal(old.id);
+        sleep(ms(5_000)).await;
     }
 }
 

@@ -202,14 +202,6 @@ impl MemberLink {
         CallError::Lost { address: self.record.member.cluster.clone() }
     }
 
-    /// This link's own connection, if it is open.
-    fn own(&self) -> Option<&ClusterConnection> {
-        match &self.connection {
-            Slot::Open(connection) if !connection.is_closed() => Some(connection),
-            _ => None,
-        }
-    }
-
     /// The connection for the next request.
     async fn connect(&mut self) -> Result<ClusterConnection, CallError> {
         // After a network failure, TCP may take long to retransmit. A new connection works sooner.
@@ -352,11 +344,11 @@ impl RaftNetworkV2<TypeConfig> for MemberLink {
         request: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let term = request.vote.leader_id.term;
+        let (term, own) = (request.vote.leader_id.term, request.last_log_id);
         match self.solicit(RaftMessage::Vote(request), LONGEST_ELECTION).await? {
             ClusterAnswer::Vote(answer) => {
-                if let Some(last) = answer.last_log_id.filter(|_| answer.vote_granted) {
-                    self.voter_logs.note(self.target, self.record.disk, term, last);
+                if let Some((last, own)) = answer.last_log_id.zip(own).filter(|_| answer.vote_granted) {
+                    self.voter_logs.note(self.target, self.record.disk, term, last, own);
                 }
                 if answer.vote.leader_id.term == term {
                     self.contacts.note_vote(term, self.target, answer.vote.leader_id.voted_for);

@@ -16,7 +16,9 @@ use tokio::time::Instant;
 use veil_wire::connection::CallError;
 
 use super::{
-    MemberLink, RpcError, failed,
+    MemberLink, RpcError, Slot,
+    contacts::{ClusterConnection, size_of_entries},
+    failed,
     message::{ClusterAnswer, RaftMessage},
     unexpected,
 };
@@ -32,6 +34,9 @@ pub(super) const APPENDS: usize = 4;
 /// To a distant follower, one request may be in flight for each such part of the round trip, up to a limit.
 const SPACING: Duration = Duration::from_millis(4);
 const MAX_APPENDS: usize = 32;
+/// After this many bytes, requests go one by one until the link has its own connection. More would delay the probes and
+/// votes on the shared one.
+pub(super) const MAX_SHARED: usize = 64 << 10;
 
 /// The result of an append request.
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
@@ -44,6 +49,10 @@ pub(super) struct Appending<'a, S> {
     asked: FuturesOrdered<BoxFuture<'static, Answered>>,
     /// For each of them, the last entry that the follower has in common with the leader if it succeeds.
     ends: VecDeque<Option<LogId>>,
+    /// The connection that they all use.
+    connection: Option<ClusterConnection>,
+    /// The size of all entries that were sent, bytes.
+    bytes: usize,
 }
 
 /// An append request that was answered or has timed out.
@@ -65,7 +74,14 @@ where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
 {
     pub(super) fn new(link: &'a mut MemberLink, requests: S) -> Self {
-        Self { link, requests: requests.fuse(), asked: FuturesOrdered::new(), ends: VecDeque::new() }
+        Self {
+            link,
+            requests: requests.fuse(),
+            asked: FuturesOrdered::new(),
+            ends: VecDeque::new(),
+            connection: None,
+            bytes: 0,
+        }
     }
 
     /// The result of the next request.
@@ -73,7 +89,11 @@ where
         loop {
             // Requests on different connections may arrive in the wrong order, which looks like a conflict to
             // the follower.
-            let room = if self.link.own().is_some() { self.window() } else { 1 };
+            let room = match &self.link.connection {
+                Slot::Open(own) if !own.is_closed() => self.window(),
+                Slot::Opening(own) if !own.is_finished() && self.bytes < MAX_SHARED => self.window(),
+                _ => 1,
+            };
             tokio::select! {
                 biased;
                 Some(answered) = self.asked.next() => {
@@ -99,7 +119,7 @@ where
 
     /// How many requests may be in flight. With a distant follower, a batch must not wait long for a place.
     fn window(&self) -> usize {
-        let distance = self.link.own().map_or(Duration::ZERO, |connection| connection.round_trip());
+        let distance = self.connection.as_ref().map_or(Duration::ZERO, |connection| connection.round_trip());
         ((distance.as_micros() / SPACING.as_micros()) as usize).clamp(APPENDS, MAX_APPENDS)
     }
 
@@ -113,9 +133,8 @@ where
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let term = request.vote.leader_id.term;
         let MemberLink { voter_logs, target, record, .. } = &*self.link;
-        if brings
-            && end.is_some_and(|end| voter_logs.answer(*target, record.disk, term, end, TypeConfig::now()))
-        {
+        let had = |end| voter_logs.answer(*target, record.disk, term, (before, end), TypeConfig::now());
+        if let end @ Some(_) = end.filter(|_| brings).and_then(had) {
             let answered = Answered { before, end, term, took: None, sent: false, answer: None };
             self.asked.push_back(ready(answered).boxed());
             self.ends.push_back(end);
@@ -124,13 +143,14 @@ where
         if brings {
             self.link.contacts.rest.wake();
             self.link.announce(&request);
+            self.bytes = self.bytes.saturating_add(size_of_entries(&request.entries));
         }
         let connection = match self.asked.is_empty() {
             true => self.link.connect().await,
             // If the connection of the earlier requests has closed, Raft has to start again.
-            false => self.link.own().cloned().ok_or_else(|| self.link.lost()),
+            false => self.connection.clone().filter(|used| !used.is_closed()).ok_or_else(|| self.link.lost()),
         };
-        let connection = connection.map_err(failed)?;
+        let connection = self.connection.insert(connection.map_err(failed)?).clone();
         let probing = (!brings).then(|| self.link.keep_probing(connection.clone(), request.vote));
         let request = self.link.addressed(RaftMessage::Append(request));
         // Requests ahead of this one may use up their own limits first.

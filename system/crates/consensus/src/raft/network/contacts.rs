@@ -146,11 +146,7 @@ impl Contacts {
     /// The leader has sent entries.
     pub(crate) fn expect_entries(&self, entries: &[Entry]) {
         self.rest.wake();
-        let sizes = entries.iter().map(|entry| match &entry.payload {
-            EntryPayload::Normal(proposal) => proposal.size(),
-            _ => 0,
-        });
-        self.evidence.lock().stalls.expect(sizes.sum(), Instant::now());
+        self.evidence.lock().stalls.expect(size_of_entries(entries), Instant::now());
     }
 
     /// This node stands in `term`, in which `voter` has voted for `candidate`.
@@ -301,6 +297,15 @@ impl Contacts {
             }
         }
     }
+}
+
+/// The size of the commands in these entries, bytes.
+pub(super) fn size_of_entries(entries: &[Entry]) -> usize {
+    let sizes = entries.iter().map(|entry| match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.size(),
+        _ => 0,
+    });
+    sizes.sum()
 }
 
 /// A task that ends when this is dropped.

@@ -15,11 +15,14 @@ use veil_wire::{
     server::{Caller, Service, serve},
 };
 
-use super::{appending::APPENDS, *};
+use super::{
+    appending::{APPENDS, MAX_SHARED},
+    *,
+};
 use crate::raft::{
     snapshot::MachineState,
     tracking::clocks::Clocks,
-    types::{Entry, LogId, SnapshotMeta},
+    types::{Entry, LogId, Proposal, SnapshotMeta},
 };
 
 /// An append request that the follower received: the index of its last entry, and the sender for its
@@ -152,24 +155,44 @@ async fn appends_do_not_wait_for_one_another_and_are_answered_in_order() {
 
 /// Appends on the shared connection could be overtaken by those on the leader's own connection.
 #[tokio::test(start_paused = true)]
-async fn appends_go_one_by_one_until_the_leader_has_a_connection_of_its_own() {
+async fn appends_move_to_the_leaders_own_connection_only_when_none_is_in_flight() {
     let Both { mut leader, mut came, gate } = leader_and_follower(1).await;
     tokio::spawn(leader.contacts.clone().keep(2, leader.record.clone()));
     while leader.contacts.get(2, &leader.record.clone()).is_none() {
         tokio::task::yield_now().await;
     }
-    let requests = stream::iter((1..=4).map(request));
+    let requests = stream::iter((1..=7).map(request));
     let mut answers = leader.stream_append(requests, RPCOption::new(WHILE)).await.unwrap();
     assert!(timeout(WHILE, answers.next()).await.is_err());
-    let mut asked = drain(&mut came);
-    assert_eq!(indexes(&asked), [1]);
+    let asked = drain(&mut came);
+    assert_eq!(indexes(&asked), [1, 2, 3, 4]);
     gate.add_permits(1);
+    for (index, answer) in asked {
+        assert!(timeout(WHILE, answers.next()).await.is_err());
+        assert_eq!(indexes(&drain(&mut came)), [0; 0], "{index} is not answered yet");
+        answer.send(AppendEntriesResponse::Success).unwrap();
+        assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(index))));
+    }
     assert!(timeout(WHILE, answers.next()).await.is_err());
-    assert_eq!(indexes(&drain(&mut came)), [0; 0], "the first is not answered yet");
-    asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
-    assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
+    assert_eq!(indexes(&drain(&mut came)), [5, 6, 7]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_appends_do_not_pile_up_on_the_shared_connection() {
+    let Both { mut leader, mut came, .. } = leader_and_follower(1).await;
+    tokio::spawn(leader.contacts.clone().keep(2, leader.record.clone()));
+    while leader.contacts.get(2, &leader.record.clone()).is_none() {
+        tokio::task::yield_now().await;
+    }
+    let half = Proposal::of_first_release(&vec![0; MAX_SHARED / 2]);
+    let large = move |index| AppendEntriesRequest {
+        entries: vec![Entry::new(id(index), EntryPayload::Normal(half.clone()))],
+        ..request(index)
+    };
+    let mut answers =
+        leader.stream_append(stream::iter((1..=4).map(large)), RPCOption::new(WHILE)).await.unwrap();
     assert!(timeout(WHILE, answers.next()).await.is_err());
-    assert_eq!(indexes(&drain(&mut came)), [2, 3, 4]);
+    assert_eq!(indexes(&drain(&mut came)), [1, 2]);
 }
 
 /// Raft would take the response to the first request for one to the second, which only reports the commit
