@@ -46,8 +46,10 @@ const REQUESTS_PER_CONNECTION: usize = 2048;
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Approximate memory of a request in addition to its frame, bytes.
 const REQUEST: usize = 512;
-/// Larger requests are decoded, and larger answers encoded, on another thread.
+/// Larger requests are decoded on another thread.
 const LARGE: usize = 64 << 10;
+/// Answers that may be larger are encoded on another thread. For a page of a list, getting there costs more than encoding.
+const LARGE_ANSWER: usize = 1 << 20;
 /// Limits how many of these run at the same time.
 static AT_WORK: Semaphore = Semaphore::const_new(2);
 
@@ -303,7 +305,7 @@ impl<S: Service> Asking<S> {
                     }
                     None => service.crowded(account.used(), account.share()).ok_or(WireError::Crowded)?,
                 };
-                match weight > LARGE {
+                match weight > LARGE_ANSWER {
                     true => off_thread(move || leaving(id, answer, charge)).await?,
                     false => leaving(id, answer, charge),
                 }
