@@ -13,7 +13,7 @@ use veil_wire::client::NodeStatus;
 
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// The pause between checks.
+/// The pause between checks, without the distance.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// Connections to every node, opened when they are first needed.
@@ -41,9 +41,16 @@ impl Watch {
             if looks.is_healthy(statuses) {
                 return Ok(());
             }
-            sleep(PAUSE).await;
+            sleep(pause(cluster)).await;
         }
     }
+}
+
+/// The pause between checks. A distant follower applies an entry up to a round trip after the leader.
+fn pause(cluster: &dyn Cluster) -> Duration {
+    let ids = || cluster.members().iter().map(|member| member.id);
+    let links = ids().flat_map(|from| ids().filter(move |to| *to != from).map(move |to| (from, to)));
+    PAUSE + 2 * links.map(|link| cluster.shape(link).distance).max().unwrap_or_default()
 }
 
 /// A client with its own connections.
@@ -61,7 +68,7 @@ async fn until_states_are_healthy(states: &dyn NodeStates, cluster: &dyn Cluster
         if looks.is_healthy(seen) {
             return;
         }
-        sleep(PAUSE).await;
+        sleep(pause(cluster)).await;
     }
 }
 
