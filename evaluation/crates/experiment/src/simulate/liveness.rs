@@ -63,20 +63,22 @@ struct Outage {
 impl Outage {
     fn all(scenario: &Scenario, events: &[Event], recovery: Duration) -> Vec<Self> {
         let of = |injected: &Event| {
-            use FaultKind::{Ignore, Kill, Partition, Pause, PowerCut, Stop};
+            use FaultKind::{DiskHang, Ignore, Kill, Partition, Pause, PowerCut, Stop};
             let kind = scenario.faults.get(injected.fault?)?.kind;
-            let times =
-                |event: &Event| (event.invoked_s, event.completed_s + kind.recovery(recovery).as_secs_f64());
+            let times = |event: &Event, recovery: Duration| {
+                (event.invoked_s, event.completed_s + recovery.as_secs_f64())
+            };
             let mut heals = events.iter().filter(|event| event.event == EventKind::Heal);
             let heal = heals.find(|heal| (heal.fault, heal.node) == (injected.fault, injected.node));
             Some(Self {
                 node: injected.node,
                 is_local: matches!(
                     kind,
-                    Kill(_) | Stop(_) | Pause(_) | PowerCut(_) | Ignore(_) | Partition(_)
+                    Kill(_) | Stop(_) | Pause(_) | PowerCut(_) | Ignore(_) | Partition(_) | DiskHang(_)
                 ),
-                injection: times(injected),
-                heal: heal.map_or((f64::INFINITY, f64::INFINITY), times),
+                injection: times(injected, recovery),
+                heal: heal
+                    .map_or((f64::INFINITY, f64::INFINITY), |heal| times(heal, kind.recovery(recovery))),
             })
         };
         events.iter().filter(|event| event.event == EventKind::Fault).filter_map(of).collect()
