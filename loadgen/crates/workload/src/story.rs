@@ -44,8 +44,8 @@ pub struct Story {
 /// The progress of a story.
 #[derive(Debug)]
 struct Tale {
-    /// The number of its first operation.
-    first_op: u64,
+    /// The number of the operation with which it began, or which has failed last.
+    turn: u64,
     owner: UserName,
     viewer: UserName,
     views: u32,
@@ -72,8 +72,8 @@ enum Step {
     End,
 }
 
-/// The stories that wait for their next step, by their first operation. The oldest goes first: a stall begins many
-/// stories, and if they took turns, none would end for a long time.
+/// The stories that wait for their next step, by turn. The oldest goes on until a step fails: a stall begins many
+/// stories, and if they alternated, none would end for a long time.
 #[derive(Debug, Default)]
 struct Waiting(BTreeMap<u64, Tale>);
 
@@ -81,7 +81,7 @@ impl Tale {
     fn begin(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
         let [owner, viewer] = state.names.pair(planned.op);
         let (views, photo) = (rng.random_range(VIEWS), state.photos.pick(rng.next_u64()).clone());
-        Self { first_op: planned.op, owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
+        Self { turn: planned.op, owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
     }
 
     fn image(&self) -> ImageId {
@@ -153,8 +153,11 @@ impl Operation for Story {
         let Self { mut tale, op } = self;
         let done = tale.take_step(op, client, state, deadline).await;
         if let Some(step) = tale.next(&done.outcome) {
+            if step == tale.step && !matches!(done.outcome, Outcome::Ok(Reply::Viewed { .. })) {
+                tale.turn = op;
+            }
             tale.step = step;
-            state.memory::<Waiting>().lock().0.insert(tale.first_op, tale);
+            state.memory::<Waiting>().lock().0.insert(tale.turn, tale);
         }
         done
     }
