@@ -113,13 +113,16 @@ impl Named {
     /// The album of `owner`, or else the user's own.
     async fn find(&self, owner: Option<&UserName>) -> anyhow::Result<(LoggedIn, Album)> {
         let me = self.who.logged_in().await?;
+        let hint = if owner.is_some() {
+            "see `veil album list`"
+        } else {
+            "`veil gallery OWNER` shows those of others"
+        };
         let (owner, name) = (owner.unwrap_or(&me.user), self.album.as_str());
         let theirs = me.albums().await?.into_iter().filter(|album| album.owner == *owner).collect();
         let mut found = veil_types::text::best_matches(name, theirs, |album: &Album| &album.name);
         anyhow::ensure!(found.len() <= 1, "{name:?} may mean several albums: see `veil album list`");
-        let album = found
-            .pop()
-            .with_context(|| format!("{owner} has no album {name:?} for you: see `veil album list`"))?;
+        let album = found.pop().with_context(|| format!("{owner} has no album {name:?} for you: {hint}"))?;
         Ok((me, album))
     }
 
@@ -285,7 +288,7 @@ async fn show(of: &Named) -> anyhow::Result<()> {
         let last = has.last_ms.map(|at| format!(", last at {}", moment(at))).unwrap_or_default();
         let left = match has.granted {
             0 => "through a group".to_owned(),
-            _ => format!("has views left of {}", has.viewable),
+            _ => format!("can still open {}", photos(has.viewable)),
         };
         say(format_args!("{whom} has opened {}{last}; {left}", has.opened))?;
     }

@@ -27,7 +27,13 @@ impl Source {
     pub(super) fn find(named: &str) -> anyhow::Result<Self> {
         let folder = Path::new(named);
         if !folder.is_dir() {
-            return Ok(Self::Commit(build::commit(named)?));
+            // A branch may have the name of a file.
+            return match build::commit(named) {
+                Err(_) if folder.is_file() => {
+                    anyhow::bail!("{named} is a file: name the folder that has the executable")
+                }
+                commit => Ok(Self::Commit(commit?)),
+            };
         }
         if PROGRAMS.iter().any(|name| folder.join(name).is_file()) {
             return Ok(Self::Programs(folder.canonicalize()?));
