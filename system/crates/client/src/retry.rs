@@ -78,19 +78,20 @@ impl Inner {
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
         let mut attempts = Attempts::new(&request.request, 0, deadline);
-        let mut asked = 0;
+        // All requests share the turn, so it may come back to a silent node before this one has asked the others.
+        let mut asked: Vec<String> = Vec::new();
         while !attempts.time_left().is_zero() {
-            let address = self.next_but(|_| false).unwrap_or_else(|| self.nodes[0].clone());
+            let Some(address) = self.next_but(|node| asked.iter().any(|asked| asked == node)) else {
+                asked.clear();
+                self.back_off(&mut attempts, pending()).await;
+                continue;
+            };
             match self.attempt(&attempts, &address, request, attempts.time_left()).await {
                 Attempted::Settled(settled) => return settled,
                 Attempted::Declined(error) => return Err(attempts.declined(error)),
                 Attempted::Again { what, .. } => attempts.last = what,
             }
-            asked += 1;
-            // Pause only after each node was asked once.
-            if asked >= self.nodes.len() {
-                self.back_off(&mut attempts, pending()).await;
-            }
+            asked.push(address);
         }
         Err(attempts.give_up())
     }
