@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use tokio::time::Instant;
 use veil::{
     directory::{Query, question},
@@ -190,21 +189,6 @@ async fn what_a_user_reads_stale_comes_from_one_node_that_lives() {
     assert_eq!(reading.list(name("anna"), None).deadline(soon()).await.unwrap().lines, []);
     let deadline = Instant::now() + Duration::from_millis(300);
     assert!(anna.list(name("anna"), None).deadline(deadline).await.is_err(), "without a majority");
-}
-
-#[test_support::simulated]
-async fn a_stale_read_waits_for_a_silent_node_once_whatever_other_requests_do() {
-    let cluster = Cluster::start(3, RaftConfig::default()).await;
-    let client = cluster.client();
-    let (reading, _) = join(&client, "anna").await.reading_stale();
-    let read = async || reading.list(name("anna"), None).deadline(soon()).await;
-    try_join_all((0..3).map(|_| read())).await.unwrap();
-    let leader = leader(&client).await;
-    cluster.wires.cut_off(leader % 3 + 1);
-    let began = Instant::now();
-    try_join_all((0..30).map(|_| read())).await.unwrap();
-    let one_attempt = Duration::from_secs(1);
-    assert!((one_attempt..2 * one_attempt).contains(&began.elapsed()), "{:?}", began.elapsed());
 }
 
 #[test_support::simulated]

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::try_join_all;
 use tokio::{
     sync::watch,
     task::{JoinHandle, JoinSet},
@@ -313,4 +314,18 @@ async fn many_slow_requests_are_not_doubled() {
     let [first, second, third] = cluster.asked();
     assert_eq!(first, USERS);
     assert_eq!(second + third, HEDGES as u32, "{second} and {third}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_for_any_node_waits_for_a_silent_one_once_whatever_other_requests_do() {
+    let network = Pipes::default();
+    let (_leadership, leadership) = watch::channel(leads(2, 1));
+    begin(&network, "n1", CutOff).await;
+    begin(&network, "n2", Voter { id: 2, leadership, asked: Arc::default(), stuck: false }).await;
+    let client = Client::new(Arc::new(network), vec!["n1".to_owned(), "n2".to_owned()], 1).unwrap();
+
+    let (began, request) = (Instant::now(), Asked::unauthenticated(Request::Status));
+    let asking = (0..30).map(|_| client.inner.ask_anybody(&request, began + 20 * ATTEMPT));
+    try_join_all(asking).await.unwrap();
+    assert!((ATTEMPT..2 * ATTEMPT).contains(&began.elapsed()), "{:?}", began.elapsed());
 }
