@@ -34,8 +34,10 @@ fn the_http_service_loses_an_update_unless_it_locks() {
     let project = example("http-service");
     project.run(&options(&["--duration", "6s"])).shows(1, "too low");
     let templates = r#"client={ http = { add = { request = "POST /counter", body = "{{ value }}" }, read = { request = "GET /counter" } } }"#;
-    let locked = options(&["--duration", "6s", "--set", "vars.locked=true", "--set", templates]);
-    project.run(&locked).shows(0, "every read is within its bounds");
+    for client in [&[][..], &["--set", templates]] {
+        let locked = [&["--duration", "6s", "--set", "vars.locked=true"], client].concat();
+        project.run(&options(&locked)).shows(0, "every read is within its bounds");
+    }
 }
 
 #[test]

@@ -1,8 +1,8 @@
-//! What the simulated users do in a healthy cluster.
+//! What the simulated users do.
 
 use serde_json::Value;
 
-use super::{evaluation, json};
+use super::{evaluation, fault, json, scenario};
 
 /// The summary of a run without faults.
 fn run(driver: &str, load: &str) -> Value {
@@ -27,6 +27,16 @@ fn one_client_has_somebody_to_share_with() {
     {
         assert_none_fails("simulated", 1, mix);
     }
+}
+
+#[test]
+fn views_of_albums_are_counted_while_leaders_fail() {
+    let faults = fault("1s", "kill", "leader", "1s") + &fault("3500ms", "partition", "leader", "1s");
+    let scenario = scenario(&faults).replace(r#""everything""#, "{ album = 4, view = 1 }");
+    let folder = tempfile::tempdir().unwrap();
+    let summary = json(&evaluation(folder.path(), &scenario, "run", &["--driver", "simulated"]));
+    assert_eq!(summary["verdict"], "pass", "{summary:#}");
+    assert_eq!(summary["faults"].as_array().unwrap().len(), 2);
 }
 
 #[test]
