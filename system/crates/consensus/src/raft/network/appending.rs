@@ -134,6 +134,7 @@ where
         let term = request.vote.leader_id.term;
         let MemberLink { voter_logs, target, record, .. } = &*self.link;
         let had = |end| voter_logs.answer(*target, record.disk, term, (before, end), TypeConfig::now());
+        // A vote answers for a part of a request only during the search: it proves nothing after the end that was found.
         if let end @ Some(_) = end.filter(|_| brings).and_then(had) {
             let answered = Answered { before, end, term, took: None, sent: false, answer: None };
             self.asked.push_back(ready(answered).boxed());
