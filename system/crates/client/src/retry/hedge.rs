@@ -58,8 +58,8 @@ impl Inner {
         // The permit is kept while the request is at both nodes, and then until the first one answers.
         let (_place, hedged) = tokio::select! {
             attempted = &mut first => match attempted {
-                // The meaning depends on the result of the other attempt.
-                Attempted::Declined(error) if doubled.load(Ordering::Relaxed) => {
+                // The other attempt only matters if it may have taken effect.
+                Attempted::Declined(error) if doubled.load(Ordering::Relaxed) && attempts.open() > 0 => {
                     return match tokio::time::timeout(attempts.time_left(), hedge).await {
                         Ok((_, settled @ Attempted::Settled(_))) => settled,
                         _ => Attempted::Declined(error),

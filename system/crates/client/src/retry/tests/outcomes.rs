@@ -21,8 +21,8 @@ async fn a_question_without_an_answer_was_not_done_for_certain() {
     assert!(matches!(registered, Err(ClientError::OutcomeUnknown { .. })), "{registered:?}");
 }
 
-/// A leader that declines every request.
-struct Declines;
+/// A leader that declines every request after this time.
+struct Declines(Duration);
 
 impl Service for Declines {
     type Request = Asked;
@@ -33,15 +33,35 @@ impl Service for Declines {
             Request::WatchLeadership { seen } if seen == leads(1, 1) => pending().await,
             Request::WatchLeadership { .. } => Ok(Reply::Leadership(leads(1, 1))),
             Request::RemoveMember { id } => Err(ServiceError::Membership(MemberError::Unknown { id })),
-            _ => Err(ServiceError::Declined(Refusal::NoSession)),
+            _ => {
+                tokio::time::sleep(self.0).await;
+                Err(ServiceError::Declined(Refusal::NoSession))
+            }
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_declined_change_waits_for_a_silent_second_node() {
+    let network = Pipes::default();
+    begin(&network, "n1", Declines(2 * HEDGE)).await;
+    begin(&network, "n2", CutOff).await;
+    let client = Client::new(Arc::new(network), vec!["n1".to_owned(), "n2".to_owned()], 1).unwrap();
+    client.leadership().wait_for(|known| *known == leads(1, 1)).await.unwrap();
+
+    let began = Instant::now();
+    let listed = client.list("anna".parse().unwrap(), None).await;
+    assert!(matches!(listed, Err(ClientError::Refused(Refusal::NoSession))), "{listed:?}");
+    assert!(began.elapsed() < 3 * HEDGE, "{:?}", began.elapsed());
+
+    let registered = client.register("anna".parse().unwrap(), PublicKey::from_bytes([1; 32]), None).await;
+    assert!(matches!(registered, Err(ClientError::OutcomeUnknown { .. })), "{registered:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_was_asked_before_is_not_said_to_be_refused_by_a_node_alone() {
     let network = Pipes::default();
-    begin(&network, "n1", Declines).await;
+    begin(&network, "n1", Declines(Duration::ZERO)).await;
     let client = Client::new(Arc::new(network), vec!["n1".to_owned()], 1).unwrap();
     let register = async |client: Client| {
         let (user, key) = ("anna".parse().unwrap(), PublicKey::from_bytes([1; 32]));
