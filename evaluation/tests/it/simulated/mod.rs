@@ -84,6 +84,18 @@ fn a_run_has_the_history_of_its_seed() {
 }
 
 #[test]
+fn a_busy_cluster_is_healthy_although_distant_followers_lag() {
+    let scenario = "version = 1
+        cluster = { driver = 'simulated', distance = '200ms' }
+        load = { clients = 64, timeout = '5s', stages = [{ for = '8s', rate = 100 }], mix = { grant = 1 } }
+        fault = [{ at = '2s', when = 'healthy', do = 'pause', target = 'random', heal = '100ms' }]";
+    let folder = tempfile::tempdir().unwrap();
+    let summary = json(&evaluation(folder.path(), scenario, "run", &[]));
+    assert_eq!(summary["faults"].as_array().unwrap().len(), 1, "{summary:#}");
+    assert_eq!(summary["verdict"], "pass", "{summary:#}");
+}
+
+#[test]
 fn whatever_breaks_a_real_cluster_breaks_a_simulated_one() {
     let faults = [
         ("500ms", "kill", "all", "300ms"),

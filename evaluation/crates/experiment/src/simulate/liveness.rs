@@ -175,12 +175,13 @@ mod tests {
 
     use super::*;
 
-    /// The bound of a request is 1.05 s, and a recovery takes 3 s. Fault 0 is a kill, and fault 1 a bridge.
+    /// The bound of a request is 1.05 s, and a recovery takes 3 s. The faults are a kill, a bridge and a hanging disk.
     fn scenario() -> Scenario {
         let text = "version = 1
             fault = [{ at = '10s', do = 'kill', target = 'n1', heal = '10s' },
-                     { at = '10s', do = 'bridge', target = 'n1', heal = '10s' }]
-            cluster = { distance = { nodes = '20ms', n1-n3 = '100ms' } }
+                     { at = '10s', do = 'bridge', target = 'n1', heal = '10s' },
+                     { at = '10s', do = 'disk_hang', target = 'n1', heal = '10s' }]
+            cluster = { driver = 'simulated', distance = { nodes = '20ms', n1-n3 = '100ms' } }
             load = { timeout = '20s', stages = [{ for = '60s', rate = 1 }] }";
         Scenario::parse(text, "a.toml").unwrap()
     }
@@ -223,6 +224,12 @@ mod tests {
             "it may ask the silent node first"
         );
         assert!(violates(0, &[1], operation(DiscoverStale, Ok, 25.0, 27.0)));
+    }
+
+    #[test]
+    fn a_majority_serves_while_one_disk_hangs() {
+        assert!(!violates(2, &[1], operation(View, Ok, 15.0, 16.0)));
+        assert!(violates(2, &[1], operation(View, Ok, 15.0, 16.2)));
     }
 
     #[test]
