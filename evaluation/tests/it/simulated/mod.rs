@@ -87,8 +87,13 @@ fn a_run_has_the_history_of_its_seed() {
 fn a_busy_cluster_is_healthy_although_distant_followers_lag() {
     let scenario = "version = 1
         cluster = { driver = 'simulated', distance = '200ms' }
-        load = { clients = 64, timeout = '5s', stages = [{ for = '8s', rate = 100 }], mix = { grant = 1 } }
-        fault = [{ at = '2s', when = 'healthy', do = 'pause', target = 'random', heal = '100ms' }]";
+        fault = [{ at = '2s', when = 'healthy', do = 'pause', target = 'random', heal = '100ms' }]
+        [load]
+        clients = 64
+        timeout = '5s'
+        arrival = 'constant'
+        stages = [{ for = '6s', rate = 200 }]
+        mix = { grant = 1 }";
     let folder = tempfile::tempdir().unwrap();
     let summary = json(&evaluation(folder.path(), scenario, "run", &[]));
     assert_eq!(summary["faults"].as_array().unwrap().len(), 1, "{summary:#}");
