@@ -19,10 +19,11 @@ use std::{
 
 pub use test_macros::simulated;
 use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy, duplex, split},
     runtime::Builder,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
-use veil_env::{executor, replace_system_clock, system_clock};
+use veil_env::{executor, network::BoxedStream, replace_system_clock, system_clock};
 
 /// Says that the calling test cannot run, because a tool is missing. The test then returns.
 ///
@@ -90,4 +91,22 @@ mod tests {
         assert!(skipped.status.success() && said.contains(": there is no such tool"), "{said}");
         assert!(!command.env("CI", "true").output().unwrap().status.success());
     }
+}
+
+/// Moves the other end of a stream this far away, for a protocol in which it only answers: all that it sends is a round
+/// trip late.
+pub fn distant(stream: BoxedStream, round_trip: Duration) -> BoxedStream {
+    const BUFFER: usize = 64 << 10;
+    let (near, far) = duplex(BUFFER);
+    let ((mut requests, mut to_near), (mut answers, mut to_far)) = (split(far), split(stream));
+    executor::spawn(async move { copy(&mut requests, &mut to_far).await });
+    executor::spawn(async move {
+        let mut buffer = vec![0; BUFFER];
+        while let Ok(length @ 1..) = answers.read(&mut buffer).await {
+            sleep(round_trip).await;
+            to_near.write_all(&buffer[..length]).await?;
+        }
+        to_near.shutdown().await
+    });
+    Box::new(near)
 }

@@ -19,7 +19,7 @@ use veil_env::{
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, UserError};
-use veil_wire::client::Holder;
+use veil_wire::{client::Holder, round_trip::RoundTrip};
 
 use super::spare::{Ends, Spare};
 use crate::{
@@ -35,7 +35,7 @@ use crate::{
     },
 };
 
-/// How long it may take until a peer is ready to send.
+/// How long a peer may take to accept a connection, and then, without the measured round trips, to be ready to send.
 const CONNECT: Duration = Duration::from_secs(5);
 /// How long a peer may take to answer directly before it is looked for through iroh as well, which needs a relay.
 const HEAD_START: Duration = Duration::from_secs(1);
@@ -262,12 +262,18 @@ pub(crate) async fn reach(
     holder: &Holder,
 ) -> Result<(Connection, String), SourceError> {
     let connect = move |address: String| async move {
-        let (name, stream) = match of_one(&address) {
-            _ if address.starts_with(iroh::SCHEME) => (None, iroh::dial(&address).await?),
-            (name, listener) => (name, network.dial(listener).await?),
+        let (name, dialling) = match of_one(&address) {
+            _ if address.starts_with(iroh::SCHEME) => (None, iroh::dial(&address).boxed()),
+            (name, listener) => (name, network.dial(listener)),
         };
-        let stream = connect_by_name(stream, own, &holder.key, name).await?;
-        Ok::<_, SourceError>((Connection::open(stream, CONNECT).await?, address))
+        let began = Instant::now();
+        let stream = timeout(CONNECT, dialling).await.map_err(|_| SourceError::Silent(CONNECT))??;
+        // One round trip for TLS, and one for the hello.
+        let limit = CONNECT + 2 * RoundTrip::after(None, began.elapsed()).bound();
+        let greeting =
+            async { Connection::open(connect_by_name(stream, own, &holder.key, name).await?, CONNECT).await };
+        let connection = timeout(limit, greeting).await.map_err(|_| SourceError::Silent(limit))??;
+        Ok((connection, address))
     };
     let addresses = holder.address.split(',').map(str::to_owned);
     let (through_iroh, direct): (Vec<_>, Vec<_>) =
@@ -278,8 +284,7 @@ pub(crate) async fn reach(
         ways.push(through_iroh);
     }
     // In another network, the same address may belong to somebody else. So the first peer with the right key counts.
-    let reached = first_with_head_start(HEAD_START, ways, |way| first_of(way, connect));
-    timeout(CONNECT, reached).await.map_err(|_| SourceError::Silent(CONNECT))?
+    first_with_head_start(HEAD_START, ways, |way| first_of(way, connect)).await
 }
 
 /// Another user's peer.
@@ -369,15 +374,17 @@ pub async fn who_has(
 
 #[cfg(test)]
 mod tests {
-    use veil_env::network::Pipes;
+    use std::io;
+
+    use veil_env::network::{BoxedStream, Listener, Pipes};
     use veil_wire::frame::{Link, handshake};
 
     use super::*;
     use crate::transfer::accept;
 
-    #[tokio::test]
-    async fn a_peer_is_reached_directly_whatever_else_it_announces() {
-        let (anna, ben) = (KeyPair::from_seed([1; 32]), KeyPair::from_seed([2; 32]));
+    /// A network with a peer at `anna:1` that only greets, and the peer's key.
+    async fn anna() -> (Pipes, PublicKey) {
+        let anna = KeyPair::from_seed([1; 32]);
         let (network, key) = (Pipes::default(), anna.public());
         let mut listener = network.listen("anna:1").await.unwrap();
         tokio::spawn(async move {
@@ -387,6 +394,46 @@ mod tests {
                 greeted.push(handshake(stream, Link::Peer).await.unwrap());
             }
         });
+        (network, key)
+    }
+
+    /// A network with this round trip.
+    struct Distant(Pipes, Duration);
+
+    impl Network for Distant {
+        fn dial(&self, address: &str) -> BoxFuture<'static, io::Result<BoxedStream>> {
+            let (dialled, round_trip) = (self.0.dial(address), self.1);
+            Box::pin(async move {
+                sleep(round_trip).await;
+                Ok(test_support::distant(dialled.await?, round_trip))
+            })
+        }
+
+        fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<Box<dyn Listener>>> {
+            self.0.listen(address)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_timeouts_for_a_peer_follow_its_round_trip() {
+        // The second is a home connection whose queue is full.
+        for (round_trip_ms, expected_ms) in [(10, 5_060), (3_000, 9_000)] {
+            let ((pipes, key), ben) = (anna().await, KeyPair::from_seed([2; 32]));
+            let network = Distant(pipes, Duration::from_millis(round_trip_ms));
+            let holder =
+                Holder { user: "anna".parse().unwrap(), key, address: "anna:1".to_owned(), offers: true };
+            let (mut connection, _) = reach(&network, &ben, &holder).await.unwrap();
+            let Err(SourceError::Silent(waited)) = connection.thumbnail(ImageId(1), Default::default()).await
+            else {
+                panic!("anna answers no request");
+            };
+            assert_eq!(waited, Duration::from_millis(expected_ms));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_peer_is_reached_directly_whatever_else_it_announces() {
+        let ((network, key), ben) = (anna().await, KeyPair::from_seed([2; 32]));
         for more in ["iroh:", "iroh:7@127.0.0.1:9", "nobody:1"] {
             let address = format!("{more},anna:1");
             let holder = Holder { user: "anna".parse().unwrap(), key, address, offers: true };

@@ -4,11 +4,15 @@ use std::{io, time::Duration};
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _, future::BoxFuture};
-use tokio::{io::AsyncReadExt as _, time::timeout};
+use tokio::{
+    io::AsyncReadExt as _,
+    time::{Instant, timeout},
+};
 use veil_env::network::BoxedStream;
 use veil_types::ImageId;
 use veil_wire::{
     frame::{FrameStream, HEAD, Link, WireError, from_frame, handshake, to_frame},
+    round_trip::RoundTrip,
     tls::peer::LinkError,
 };
 
@@ -111,27 +115,38 @@ impl SourceError {
 /// A connection to a source.
 pub struct Connection {
     frames: FrameStream,
-    timeout: Duration,
+    /// How long the other side may take, without the network.
+    limit: Duration,
+    round_trip: RoundTrip,
 }
 
 impl Connection {
-    /// Greets the peer at the other end of a [secure](veil_wire::tls::peer::connect) stream. `timeout` limits how
-    /// long the other side may take for this, and later for each piece.
+    /// Greets the peer at the other end of a [secure](veil_wire::tls::peer::connect) stream. The other side may
+    /// take `limit` for this. For each later answer and piece, it may take two measured round trips more.
     ///
     /// # Errors
     /// If the other side does not answer in time, or with another protocol or version.
     pub async fn open(stream: BoxedStream, limit: Duration) -> Result<Self, SourceError> {
+        let began = Instant::now();
         let greeted = timeout(limit, handshake(stream, Link::Peer)).await;
         let frames = greeted.map_err(|_| SourceError::Silent(limit))??;
-        Ok(Self { frames, timeout: limit })
+        Ok(Self { frames, limit, round_trip: RoundTrip::after(None, began.elapsed()) })
+    }
+
+    /// The time limit for an answer or a piece. After a pause, TCP needs two round trips for a piece.
+    fn timeout(&self) -> Duration {
+        self.limit + 2 * self.round_trip.bound()
     }
 
     /// Sends a request, and waits for what comes before the pieces.
     pub(super) async fn ask(&mut self, request: &Request) -> Result<SourceAnswer, SourceError> {
         let frame = to_frame(request).map_err(WireError::Codec)?;
-        let sent = timeout(self.timeout, self.frames.send(frame)).await;
-        sent.map_err(|_| SourceError::Silent(self.timeout))?.map_err(WireError::Io)?;
-        Ok(from_frame(&self.receive().await?).map_err(WireError::Malformed)?)
+        let began = Instant::now();
+        let sent = timeout(self.timeout(), self.frames.send(frame)).await;
+        sent.map_err(|_| SourceError::Silent(self.timeout()))?.map_err(WireError::Io)?;
+        let answer = self.receive().await?;
+        self.round_trip = RoundTrip::after(Some(self.round_trip), began.elapsed());
+        Ok(from_frame(&answer).map_err(WireError::Malformed)?)
     }
 
     /// Requests the thumbnail of an image, with a permit as for the image itself. Does not verify it.
@@ -154,8 +169,8 @@ impl Connection {
 
     /// Waits for the next frame.
     async fn receive(&mut self) -> Result<Bytes, SourceError> {
-        let frame = timeout(self.timeout, self.frames.next()).await;
-        match frame.map_err(|_| SourceError::Silent(self.timeout))? {
+        let frame = timeout(self.timeout(), self.frames.next()).await;
+        match frame.map_err(|_| SourceError::Silent(self.timeout()))? {
             None => Err(WireError::Closed.into()),
             Some(frame) => frame.map(BytesMut::freeze).map_err(broken),
         }
@@ -187,7 +202,7 @@ impl Connection {
     /// # Errors
     /// If the source sends something else, or takes too long.
     pub(super) async fn piece(&mut self, piece: u32, into: &mut [u8]) -> Result<(), SourceError> {
-        let limit = self.timeout;
+        let limit = self.timeout();
         let received = timeout(limit, self.frame_of(piece, into)).await;
         received.map_err(|_| SourceError::Silent(limit))?
     }
