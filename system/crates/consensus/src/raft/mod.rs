@@ -86,7 +86,6 @@ pub struct Consensus {
     promises: Promises,
     clocks: Clocks,
     ballots: Ballots,
-    voter_logs: VoterLogs,
     stages: Stages,
     alarms: Alarms,
     lease: Duration,
@@ -139,7 +138,6 @@ impl Consensus {
     ) -> Result<Self, StartError> {
         let config = machine::config(&timing)?;
         let ballots = Ballots::new(tally);
-        let voter_logs = VoterLogs::default();
         let stages = Stages::new();
         let alarms = Alarms::default();
         let (measuring, warning) = (stages.clone(), alarms.clone());
@@ -170,7 +168,7 @@ impl Consensus {
             network: network.clone(),
             contacts: contacts.clone(),
             ballots: ballots.clone(),
-            voter_logs: voter_logs.clone(),
+            voter_logs: VoterLogs::default(),
             stages: stages.clone(),
             snapshots: machine.snapshots().clone(),
             alarms: alarms.clone(),
@@ -205,7 +203,6 @@ impl Consensus {
             promises,
             clocks,
             ballots,
-            voter_logs,
             stages,
             lease: timing.lease,
             heartbeat: timing.heartbeat,

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, time::Duration};
 
-use openraft::{Instant as _, async_runtime::watch::WatchReceiver, errors::Fatal};
+use openraft::{async_runtime::watch::WatchReceiver, errors::Fatal};
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
@@ -154,13 +154,9 @@ impl Consensus {
         loop {
             {
                 let now = metrics.borrow_watched();
-                let (Some(matched), Some(heard)) = (&now.replication, &now.heartbeat) else {
-                    return Err(TransferFailure::NotLeader);
-                };
+                let matched = now.replication.as_ref().ok_or(TransferFailure::NotLeader)?;
                 let matched = matched.get(&to).copied().flatten().map(|log_id| log_id.index);
-                let heard = heard.get(&to).copied().flatten();
-                let asked_for = began.elapsed();
-                let heard = heard.is_some_and(|heard| heard.elapsed() <= asked_for);
+                let heard = self.contacts.confirmations.latest(to) >= Some(began);
                 if matched >= goal && (heard || stepped_back) {
                     return Ok(());
                 }

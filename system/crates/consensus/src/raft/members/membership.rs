@@ -18,7 +18,6 @@ use openraft::{
     async_runtime::watch::WatchReceiver,
     errors::{ChangeMembershipError, ClientWriteError, RaftError},
     raft::Precondition,
-    type_config::TypeConfigExt,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use veil_types::{Member, NodeId};
@@ -267,14 +266,13 @@ impl Consensus {
 
     /// Waits until a member has the entry `at`, and has answered a heartbeat that told it about the commit.
     async fn knows_commit(&self, id: NodeId, at: Option<LogId>) {
-        let (committed, mut metrics) = (TypeConfig::now(), self.raft.metrics());
+        let (committed, mut metrics) = (Instant::now(), self.raft.metrics());
         loop {
             {
                 let now = metrics.borrow_watched();
                 let matched =
                     now.replication.as_ref().and_then(|matched| matched.get(&id).copied().flatten());
-                let heard = now.heartbeat.as_ref().and_then(|heard| heard.get(&id).copied().flatten());
-                if matched >= at && heard.is_some_and(|heard| *heard > committed) {
+                if matched >= at && self.contacts.confirmations.latest(id) > Some(committed) {
                     return;
                 }
             }

@@ -1,6 +1,6 @@
 //! Sends several append requests without waiting for each answer.
 
-use std::{collections::VecDeque, future::ready, time::Duration};
+use std::{future::ready, time::Duration};
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
@@ -10,7 +10,6 @@ use futures_util::{
 use openraft::{
     errors::Unreachable,
     raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
-    type_config::TypeConfigExt as _,
 };
 use tokio::time::Instant;
 use veil_wire::connection::CallError;
@@ -31,9 +30,12 @@ use crate::{
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of requests in flight, so that a follower receives the next batch while it writes one.
 pub(super) const APPENDS: usize = 4;
-/// To a distant follower, one request may be in flight for each such part of the round trip, up to a limit.
-const SPACING: Duration = Duration::from_millis(4);
-const MAX_APPENDS: usize = 32;
+/// To a distant follower, one request may be in flight for each such part of the round trip, up to a limit. A write
+/// takes two: one with its entry, and one with the commit index.
+const SPACING: Duration = Duration::from_millis(1);
+const MAX_APPENDS: usize = 256;
+/// Beyond this size of the entries in flight, distance allows no further request, bytes.
+pub(super) const MAX_IN_FLIGHT: usize = 4 << 20;
 /// After this many bytes, requests go one by one until the link has its own connection. More would delay the probes and
 /// votes on the shared one.
 pub(super) const MAX_SHARED: usize = 64 << 10;
@@ -47,8 +49,8 @@ pub(super) struct Appending<'a, S> {
     requests: Fuse<S>,
     /// The requests in flight, in the order in which the follower processes them.
     asked: FuturesOrdered<BoxFuture<'static, Answered>>,
-    /// For each of them, the last entry that the follower has in common with the leader if it succeeds.
-    ends: VecDeque<Option<LogId>>,
+    /// The size of their entries, bytes.
+    in_flight: usize,
     /// The connection that they all use.
     connection: Option<ClusterConnection>,
     /// The size of all entries that were sent, bytes.
@@ -58,13 +60,16 @@ pub(super) struct Appending<'a, S> {
 /// An append request that was answered or has timed out.
 struct Answered {
     before: Option<LogId>,
+    /// The last entry that the follower has in common with the leader if it succeeds.
     end: Option<LogId>,
     /// The term of the leader that sent it.
     term: u64,
+    /// The size of the entries that were sent, bytes.
+    bytes: usize,
     /// How long it took, if it contained entries.
     took: Option<Duration>,
-    /// False if the follower's vote has answered it.
-    sent: bool,
+    /// When it was sent; `None` if the follower's vote has answered it.
+    sent: Option<Instant>,
     /// The answer; `None` if it timed out, or was not sent.
     answer: Option<Result<ClusterAnswer, CallError>>,
 }
@@ -78,7 +83,7 @@ where
             link,
             requests: requests.fuse(),
             asked: FuturesOrdered::new(),
-            ends: VecDeque::new(),
+            in_flight: 0,
             connection: None,
             bytes: 0,
         }
@@ -97,15 +102,8 @@ where
             tokio::select! {
                 biased;
                 Some(answered) = self.asked.next() => {
-                    self.ends.pop_front();
-                    let appended = self.settle(answered);
-                    // Raft takes this result for an answer to all requests that end at or before the same
-                    // entry, and assumes that the follower was alive when the last of them was sent. If the
-                    // next request ends no later, leave the answer to that one.
-                    let next = self.ends.front();
-                    if !matches!((&appended, next), (Ok(Ok(end)), Some(next)) if next <= end) {
-                        return Some(appended);
-                    }
+                    self.in_flight -= answered.bytes;
+                    return Some(self.settle(answered));
                 }
                 Some(request) = self.requests.next(), if self.asked.len() < room => {
                     if let Err(error) = self.send(request).await {
@@ -119,6 +117,9 @@ where
 
     /// How many requests may be in flight. With a distant follower, a batch must not wait long for a place.
     fn window(&self) -> usize {
+        if self.in_flight >= MAX_IN_FLIGHT {
+            return APPENDS;
+        }
         let distance = self.connection.as_ref().map_or(Duration::ZERO, |connection| connection.round_trip());
         ((distance.as_micros() / SPACING.as_micros()) as usize).clamp(APPENDS, MAX_APPENDS)
     }
@@ -133,18 +134,18 @@ where
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let term = request.vote.leader_id.term;
         let MemberLink { voter_logs, target, record, .. } = &*self.link;
-        let had = |end| voter_logs.answer(*target, record.disk, term, (before, end), TypeConfig::now());
+        let had = |end| voter_logs.answer(*target, record.disk, term, (before, end));
         // A vote answers for a part of a request only during the search: it proves nothing after the end that was found.
         if let end @ Some(_) = end.filter(|_| brings).and_then(had) {
-            let answered = Answered { before, end, term, took: None, sent: false, answer: None };
+            let answered = Answered { before, end, term, bytes: 0, took: None, sent: None, answer: None };
             self.asked.push_back(ready(answered).boxed());
-            self.ends.push_back(end);
             return Ok(());
         }
+        let bytes = size_of_entries(&request.entries);
         if brings {
             self.link.contacts.rest.wake();
             self.link.announce(&request);
-            self.bytes = self.bytes.saturating_add(size_of_entries(&request.entries));
+            self.bytes = self.bytes.saturating_add(bytes);
         }
         let connection = match self.asked.is_empty() {
             true => self.link.connect().await,
@@ -152,7 +153,9 @@ where
             false => self.connection.clone().filter(|used| !used.is_closed()).ok_or_else(|| self.link.lost()),
         };
         let connection = self.connection.insert(connection.map_err(failed)?).clone();
-        let probing = (!brings).then(|| self.link.keep_probing(connection.clone(), request.vote));
+        // Heartbeats have their own stream. A request behind others only reports the commit index.
+        let is_heartbeat = !brings && self.asked.is_empty();
+        let probing = is_heartbeat.then(|| self.link.keep_probing(connection.clone(), request.vote));
         let request = self.link.addressed(RaftMessage::Append(request));
         // Requests ahead of this one may use up their own limits first.
         let timeout = APPEND_TIMEOUT * (self.asked.len() + 1).min(APPENDS) as u32;
@@ -163,17 +166,23 @@ where
                 answer = tokio::time::timeout(timeout, connection.call(&request)) => answer.ok(),
                 Some(never) = OptionFuture::from(probing) => match never {},
             };
-            Answered { before, end, term, took: brings.then(|| sent.elapsed()), sent: true, answer }
+            Answered {
+                before,
+                end,
+                term,
+                bytes,
+                took: brings.then(|| sent.elapsed()),
+                sent: Some(sent),
+                answer,
+            }
         };
+        self.in_flight += bytes;
         self.asked.push_back(asked.boxed());
-        self.ends.push_back(end);
         Ok(())
     }
 
-    fn settle(&mut self, Answered { before, end, term, took, sent, answer }: Answered) -> Appended {
-        if !sent {
-            return Ok(Ok(end));
-        }
+    fn settle(&mut self, Answered { before, end, term, took, sent, answer, .. }: Answered) -> Appended {
+        let Some(sent) = sent else { return Ok(Ok(end)) };
         // The follower may be gone, or may have been restored from a copy since it voted.
         if !matches!(answer, Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)))) {
             self.link.voter_logs.forget(self.link.target);
@@ -193,6 +202,9 @@ where
                 Err(unexpected(&ClusterAnswer::Append(answer)))
             }
             ClusterAnswer::Append(answer) => {
+                if matches!(answer, AppendEntriesResponse::Success | AppendEntriesResponse::Conflict) {
+                    self.link.contacts.confirmations.note(self.link.target, term, sent);
+                }
                 if let Some(took) = took {
                     self.link.stages.record(WriteStage::Replicate, took);
                 }

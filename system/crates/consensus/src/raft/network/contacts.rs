@@ -29,7 +29,13 @@ use veil_wire::{
 
 use super::message::{ClusterAnswer, ClusterRequest, RaftMessage};
 use crate::raft::{
-    tracking::{age::Reports, clocks::Clocks, promise::Promises, rest::Rest, suspicion::Evidence},
+    tracking::{
+        age::{Confirmations, Reports},
+        clocks::Clocks,
+        promise::Promises,
+        rest::Rest,
+        suspicion::Evidence,
+    },
     types::{Entry, MemberRecord, ServerMetrics, Vote},
 };
 
@@ -61,6 +67,7 @@ pub(crate) struct Contacts {
     clocks: Clocks,
     /// What the other members have promised.
     pub(crate) promises: Promises,
+    pub(crate) confirmations: Confirmations,
     pub(crate) rest: Rest,
     /// How often another node refused this node's Pre-Vote.
     refusals: Arc<AtomicU64>,
@@ -81,6 +88,7 @@ impl Contacts {
             clocks,
             promises,
             network,
+            confirmations: Confirmations::default(),
             rest: Rest::default(),
             open: Arc::default(),
             evidence: Arc::default(),

@@ -16,7 +16,7 @@ use veil_wire::{
 };
 
 use super::{
-    appending::{APPENDS, MAX_SHARED},
+    appending::{APPENDS, MAX_IN_FLIGHT, MAX_SHARED},
     *,
 };
 use crate::raft::{
@@ -52,14 +52,19 @@ impl Service for Follower {
 struct Gated {
     pipes: Pipes,
     gate: Arc<Semaphore>,
+    round_trip: Duration,
 }
 
 impl Network for Gated {
     fn dial(&self, address: &str) -> BoxFuture<'static, std::io::Result<BoxedStream>> {
         let (dialled, gate) = (self.pipes.dial(address), self.gate.clone());
+        let round_trip = self.round_trip;
         Box::pin(async move {
             gate.acquire().await.unwrap().forget();
-            dialled.await
+            match round_trip {
+                Duration::ZERO => dialled.await,
+                _ => Ok(test_support::distant(dialled.await?, round_trip)),
+            }
         })
     }
 
@@ -89,11 +94,15 @@ struct Both {
 }
 
 async fn leader_and_follower(connections: usize) -> Both {
+    at_a_distance(connections, Duration::ZERO).await
+}
+
+async fn at_a_distance(connections: usize, round_trip: Duration) -> Both {
     let (pipes, gate) = (Pipes::default(), Arc::new(Semaphore::new(connections)));
     let listener = pipes.listen("follower").await.unwrap();
     let (sender, came) = mpsc::unbounded_channel();
     tokio::spawn(serve(listener, Link::Cluster, Arc::new(Follower(sender)), Connections::default()));
-    let network: Arc<dyn Network> = Arc::new(Gated { pipes, gate: gate.clone() });
+    let network: Arc<dyn Network> = Arc::new(Gated { pipes, gate: gate.clone(), round_trip });
     let contacts =
         Contacts::new(network.clone(), Arc::default(), Clocks::new(Arc::new(|| 0)), Default::default());
     let mut record = MemberRecord::default();
@@ -153,6 +162,28 @@ async fn appends_do_not_wait_for_one_another_and_are_answered_in_order() {
     assert_eq!(indexes(&drain(&mut came)), [APPENDS as u64 + 1]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_distant_follower_has_an_append_in_flight_for_each_millisecond_up_to_a_size() {
+    for (bytes, expected) in [(10, 100), (MAX_IN_FLIGHT / 8, 8)] {
+        let Both { mut leader, mut came, .. } = at_a_distance(1, WHILE).await;
+        leader.connect().await.unwrap();
+        let proposal = Proposal::of_first_release(&vec![0; bytes]);
+        let requests = (1..).map(move |index| AppendEntriesRequest {
+            entries: vec![Entry::new(id(index), EntryPayload::Normal(proposal.clone()))],
+            ..request(index)
+        });
+        let mut answers = leader.stream_append(stream::iter(requests), RPCOption::new(WHILE)).await.unwrap();
+        assert!(timeout(10 * WHILE, answers.next()).await.is_err(), "nothing is answered yet");
+        let mut asked = drain(&mut came);
+        assert_eq!(asked.len(), expected);
+
+        asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
+        assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
+        assert!(timeout(2 * WHILE, answers.next()).await.is_err());
+        assert_eq!(indexes(&drain(&mut came)), [expected as u64 + 1]);
+    }
+}
+
 /// Appends on the shared connection could be overtaken by those on the leader's own connection.
 #[tokio::test(start_paused = true)]
 async fn appends_move_to_the_leaders_own_connection_only_when_none_is_in_flight() {
@@ -195,24 +226,25 @@ async fn large_appends_do_not_pile_up_on_the_shared_connection() {
     assert_eq!(indexes(&drain(&mut came)), [1, 2]);
 }
 
-/// Raft would take the response to the first request for one to the second, which only reports the commit
-/// index.
+/// Raft takes the response to the first request for one to the second, which only reports the commit index.
 #[tokio::test(start_paused = true)]
-async fn an_answer_does_not_stand_for_a_request_that_may_not_have_come() {
+async fn an_answer_commits_at_once_but_confirms_the_leader_only_for_its_own_request() {
     let Both { mut leader, mut came, .. } = leader_and_follower(1).await;
     leader.connect().await.unwrap();
     let empty = AppendEntriesRequest { prev_log_id: Some(id(1)), entries: Vec::new(), ..request(1) };
-    let requests = stream::iter([request(1), empty, request(2)]);
+    let later = stream::once(tokio::time::sleep(WHILE)).map(move |()| empty.clone());
+    let requests = Box::pin(stream::iter([request(1)]).chain(later));
+    let confirmations = leader.contacts.confirmations.clone();
     let mut answers = leader.stream_append(requests, RPCOption::new(WHILE)).await.unwrap();
-    assert!(timeout(WHILE, answers.next()).await.is_err());
-    let mut asked = drain(&mut came);
-    assert_eq!(indexes(&asked), [1, 1, 2]);
-    asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
-    assert!(timeout(WHILE, answers.next()).await.is_err(), "the second has not been answered");
-    asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
-    assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
-    asked.remove(0).1.send(AppendEntriesResponse::Success).unwrap();
-    assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(2))));
+    assert!(timeout(3 * WHILE, answers.next()).await.is_err());
+    assert_eq!(confirmations.age(1, 1, &[1, 2]), None);
+    let asked = drain(&mut came);
+    assert_eq!(indexes(&asked), [1, 1]);
+    for ((_, answer), age) in asked.into_iter().zip([3 * WHILE, 2 * WHILE]) {
+        answer.send(AppendEntriesResponse::Success).unwrap();
+        assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
+        assert_eq!(confirmations.age(1, 1, &[1, 2]), Some(age));
+    }
 }
 
 #[tokio::test(start_paused = true)]

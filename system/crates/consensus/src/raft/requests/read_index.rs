@@ -46,7 +46,8 @@ const WRITES_A_ROUND: u32 = 2;
 /// Number of rounds at a time. With two, the next request is already at the leader when the first one is
 /// answered.
 const ROUNDS: usize = 2;
-/// Between distant nodes, a further round begins after this time, so that no read waits for the round trip of another.
+/// Between distant nodes, a further round may begin this long after the last one, so that no read waits for the round
+/// trip of another.
 const SPACING: Duration = Duration::from_millis(4);
 /// The pause before a member is asked again, if no connection to it is open.
 const RECONNECT: Duration = Duration::from_millis(5);
@@ -251,9 +252,9 @@ pub(crate) fn ask_leader(
     })
 }
 
-/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight, or, if the nodes are distant, after
-/// [`SPACING`]. A round answers all requests that arrived before it began. Later ones may have to see later changes, so they
-/// need a later round.
+/// Starts a round when there are requests and fewer than [`ROUNDS`] in flight, or, if the nodes are distant,
+/// [`SPACING`] after the last one. A round answers all requests that arrived before it began. Later ones may have to see
+/// later changes, so they need a later round.
 fn in_rounds<F>(
     is_distant: impl Fn() -> bool + Send + 'static,
     round: impl Fn() -> F + Send + 'static,
@@ -264,12 +265,14 @@ where
     let (queue, mut waiting) = mpsc::unbounded_channel::<oneshot::Sender<Found>>();
     executor::spawn(async move {
         let rounds = Arc::new(Semaphore::new(ROUNDS));
+        let mut next = Instant::now();
         while let Some(first) = waiting.recv().await {
             let place = tokio::select! {
                 biased;
                 place = rounds.clone().acquire_owned() => place.ok(),
-                () = tokio::time::sleep(SPACING), if is_distant() => None,
+                () = tokio::time::sleep_until(next), if is_distant() => None,
             };
+            next = Instant::now() + SPACING;
             let mut sharing = vec![first];
             while let Ok(next) = waiting.try_recv() {
                 sharing.push(next);

@@ -5,12 +5,19 @@
 //! applied that much since. Unsolicited messages do not count, because they may have been delayed. That leader
 //! may have been deposed without knowing it, so its answer only counts up to its own last confirmation.
 
-use std::collections::VecDeque;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
-use openraft::{Instant as _, async_runtime::watch::WatchReceiver};
+use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, Instant};
-use veil_types::mutant::{Mutant, is_planted};
+use veil_types::{
+    NodeId,
+    mutant::{Mutant, is_planted},
+};
 
 use crate::raft::Consensus;
 
@@ -63,6 +70,38 @@ impl Reports {
     }
 }
 
+/// For each member, the term and the sending time of the latest append that it has answered as this node's follower.
+/// Clones share their content.
+///
+/// openraft's own record is too recent: it takes an answer for one to all requests that end at the same entry.
+#[derive(Clone, Default)]
+pub(crate) struct Confirmations(Arc<Mutex<BTreeMap<NodeId, (u64, Instant)>>>);
+
+impl Confirmations {
+    pub(crate) fn note(&self, member: NodeId, term: u64, sent: Instant) {
+        let mut members = self.0.lock();
+        let latest = members.entry(member).or_insert((term, sent));
+        *latest = (term, sent).max(*latest);
+    }
+
+    /// When the latest append was sent that this member has answered.
+    pub(crate) fn latest(&self, member: NodeId) -> Option<Instant> {
+        self.0.lock().get(&member).map(|(_, sent)| *sent)
+    }
+
+    /// Time since a majority of `voters` last confirmed that `leader` leads in this term.
+    pub(crate) fn age(&self, leader: NodeId, term: u64, voters: &[NodeId]) -> Option<Duration> {
+        let members = self.0.lock();
+        let age = |voter: &NodeId| match *voter == leader {
+            true => Some(Duration::ZERO),
+            false => members.get(voter).filter(|(of, _)| *of == term).map(|(_, sent)| sent.elapsed()),
+        };
+        let mut ages: Vec<_> = voters.iter().filter_map(age).collect();
+        ages.sort_unstable();
+        ages.get(voters.len() / 2).copied()
+    }
+}
+
 impl Consensus {
     /// The age of the local directory: it reflects everything that was acknowledged this long ago. `None` if
     /// this node has not heard from a leader yet.
@@ -103,13 +142,8 @@ impl Consensus {
     fn unconfirmed(&self) -> Option<Duration> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let id = *self.raft.node_id();
-        match metrics.membership_config.voter_ids().all(|voter| voter == id) {
-            true => Some(Duration::ZERO),
-            false => {
-                metrics.last_quorum_acked.filter(|at| self.voter_logs.is_real(**at)).map(|at| at.elapsed())
-            }
-        }
+        let voters: Vec<_> = metrics.membership_config.voter_ids().collect();
+        self.contacts.confirmations.age(*self.raft.node_id(), metrics.current_term, &voters)
     }
 }
 
@@ -125,6 +159,22 @@ mod tests {
     fn a_report_keeps_its_bytes() {
         let report = Report { index: 5, unconfirmed: Duration::new(1, 7) };
         assert_eq!(veil_types::codec::encode(&report).unwrap(), [5, 1, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_majority_of_the_voters_in_the_same_term_confirms_a_leader() {
+        let (confirmations, began, second) =
+            (Confirmations::default(), Instant::now(), Duration::from_secs(1));
+        tokio::time::advance(10 * second).await;
+        for (member, term, sent) in [(2, 7, 9), (2, 7, 1), (3, 7, 4), (4, 6, 10), (9, 7, 10)] {
+            confirmations.note(member, term, began + sent * second);
+        }
+        assert_eq!(confirmations.age(1, 7, &[1]), Some(Duration::ZERO));
+        assert_eq!(confirmations.age(1, 7, &[1, 2, 3]), Some(second));
+        assert_eq!(confirmations.age(1, 7, &[1, 2, 3, 4, 5]), Some(6 * second));
+        assert_eq!(confirmations.age(1, 7, &[2, 3]), Some(6 * second));
+        assert_eq!(confirmations.age(1, 7, &[1, 2, 4, 5]), None);
+        assert_eq!(confirmations.age(1, 8, &[1, 2, 3]), None);
     }
 
     #[tokio::test(start_paused = true)]

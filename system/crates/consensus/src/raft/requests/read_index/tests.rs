@@ -15,10 +15,10 @@ struct Rounds {
 }
 
 impl Rounds {
-    fn queue(&self) -> IndexQueue {
+    fn queue(&self, is_distant: bool) -> IndexQueue {
         let rounds = self.clone();
         in_rounds(
-            || false,
+            move || is_distant,
             move || {
                 let index = rounds.committed.load(Ordering::SeqCst);
                 let (end, ended) = oneshot::channel();
@@ -45,7 +45,7 @@ impl Rounds {
 #[tokio::test]
 async fn who_comes_while_rounds_are_in_flight_shares_a_later_one_and_learns_of_later_changes() {
     let (rounds, mut asking) = (Rounds::default(), JoinSet::new());
-    let queue = rounds.queue();
+    let queue = rounds.queue(false);
     for round in 1..=ROUNDS {
         let queue = queue.clone();
         asking.spawn(async move { queued(&queue).await });
@@ -68,4 +68,22 @@ async fn who_comes_while_rounds_are_in_flight_shares_a_later_one_and_learns_of_l
     }
     assert_eq!(asking.join_all().await, vec![Ok(0); ROUNDS]);
     assert_eq!(later.join_all().await, vec![Ok(7); 100], "one more round for all of them");
+}
+
+#[tokio::test(start_paused = true)]
+async fn at_a_distance_a_read_waits_only_if_a_round_has_just_begun() {
+    let (rounds, mut asking) = (Rounds::default(), JoinSet::new());
+    let queue = rounds.queue(true);
+    let mut rounds_after = async |time: Duration| {
+        let queue = queue.clone();
+        asking.spawn(async move { queued(&queue).await });
+        tokio::time::sleep(time).await;
+        rounds.in_flight.lock().unwrap().len()
+    };
+    for round in 1..=ROUNDS {
+        assert_eq!(rounds_after(2 * SPACING).await, round);
+    }
+    assert_eq!(rounds_after(SPACING / 4).await, ROUNDS + 1);
+    assert_eq!(rounds_after(SPACING / 4).await, ROUNDS + 1);
+    assert_eq!(rounds_after(SPACING).await, ROUNDS + 2);
 }
