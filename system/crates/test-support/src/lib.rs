@@ -72,6 +72,24 @@ pub fn simulate(test: impl Future<Output = ()>) {
     ended.expect("the test ends within a simulated hour");
 }
 
+/// Moves the other end of a stream this far away, for a protocol in which it only answers: all that it sends is a round
+/// trip late.
+pub fn distant(stream: BoxedStream, round_trip: Duration) -> BoxedStream {
+    const BUFFER: usize = 64 << 10;
+    let (near, far) = duplex(BUFFER);
+    let ((mut requests, mut to_near), (mut answers, mut to_far)) = (split(far), split(stream));
+    executor::spawn(async move { copy(&mut requests, &mut to_far).await });
+    executor::spawn(async move {
+        let mut buffer = vec![0; BUFFER];
+        while let Ok(length @ 1..) = answers.read(&mut buffer).await {
+            sleep(round_trip).await;
+            to_near.write_all(&buffer[..length]).await?;
+        }
+        to_near.shutdown().await
+    });
+    Box::new(near)
+}
+
 #[cfg(test)]
 mod tests {
     use std::process::Command;
@@ -91,22 +109,4 @@ mod tests {
         assert!(skipped.status.success() && said.contains(": there is no such tool"), "{said}");
         assert!(!command.env("CI", "true").output().unwrap().status.success());
     }
-}
-
-/// Moves the other end of a stream this far away, for a protocol in which it only answers: all that it sends is a round
-/// trip late.
-pub fn distant(stream: BoxedStream, round_trip: Duration) -> BoxedStream {
-    const BUFFER: usize = 64 << 10;
-    let (near, far) = duplex(BUFFER);
-    let ((mut requests, mut to_near), (mut answers, mut to_far)) = (split(far), split(stream));
-    executor::spawn(async move { copy(&mut requests, &mut to_far).await });
-    executor::spawn(async move {
-        let mut buffer = vec![0; BUFFER];
-        while let Ok(length @ 1..) = answers.read(&mut buffer).await {
-            sleep(round_trip).await;
-            to_near.write_all(&buffer[..length]).await?;
-        }
-        to_near.shutdown().await
-    });
-    Box::new(near)
 }
