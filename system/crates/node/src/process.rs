@@ -30,6 +30,9 @@ use crate::{Environment, Node, NodeError, SharedKeys};
 /// Time between checks of `cluster.key`.
 const LOOK: Duration = Duration::from_secs(5);
 
+/// Time between two attempts to return free memory to the system.
+const RELEASE: Duration = Duration::from_secs(2);
+
 /// Why a node does not start, or has stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -127,6 +130,7 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
         if let (Some(files), Some(tls)) = (files, tls) {
             executor::spawn(files.keep_up(tls, hang_ups()?));
         }
+        executor::spawn(release_free_memory());
         let hung_up = hang_ups()?;
         let node = Node::start_held(config.clone(), environment, held_at).await?;
         let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
@@ -143,6 +147,16 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
             None => Ok(()),
         }
     })
+}
+
+/// The allocator returns memory only while it is used, so an idle node would keep what it needed to read its log.
+#[expect(unsafe_code, reason = "`mimalloc` does not wrap this function")]
+async fn release_free_memory() {
+    loop {
+        tokio::time::sleep(RELEASE).await;
+        // SAFETY: it has no preconditions, and touches only memory that is free.
+        unsafe { libmimalloc_sys::mi_collect(false) };
+    }
 }
 
 fn runtime(name: &str, threads: usize) -> Result<Runtime, ProcessError> {
