@@ -209,3 +209,11 @@ fn no_world_outlives_the_command() {
     child.wait().unwrap();
     wait_until("all simulations end", || worlds(folder.path()).is_empty());
 }
+
+#[test]
+fn a_hanging_disk_does_not_hold_up_an_election_that_does_not_need_it() {
+    let scenario = include_str!("../../../../loadgen/scenarios/mutants/hanging-disk.toml");
+    let folder = tempfile::tempdir().unwrap();
+    let output = evaluation(folder.path(), scenario, "simulate", &["--seeds", "1..2", "--liveness"]);
+    assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
+}

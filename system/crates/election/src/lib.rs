@@ -11,7 +11,6 @@ pub mod balance;
 mod load;
 mod load_bully;
 mod message;
-mod mutant;
 mod next_in_line;
 mod raft;
 mod strategy;

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use veil_types::NodeId;
-
-use crate::{
-    Election, Epoch, Message, Outgoing, Situation,
+use veil_types::{
+    NodeId,
     mutant::{Mutant, is_planted},
 };
+
+use crate::{Election, Epoch, Message, Outgoing, Situation};
 
 /// The strategy `load_bully` on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -7,12 +7,12 @@
 
 use std::time::Duration;
 
-use veil_types::NodeId;
-
-use crate::{
-    Election, Epoch, LoadBully, Message, NODES_MAX, Outgoing, Situation,
+use veil_types::{
+    NodeId,
     mutant::{Mutant, is_planted},
 };
+
+use crate::{Election, Epoch, LoadBully, Message, NODES_MAX, Outgoing, Situation};
 
 /// The strategy `next_in_line` on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

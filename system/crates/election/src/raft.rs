@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use veil_types::NodeId;
-
-use crate::{
-    Election, Epoch, Message, Outgoing, Situation,
+use veil_types::{
+    NodeId,
     mutant::{Mutant, is_planted},
 };
+
+use crate::{Election, Epoch, Message, Outgoing, Situation};
 
 /// The strategy `raft` on one node. It sends nothing: Raft has held the election already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -1,7 +1,7 @@
 //! Bugs that can be planted on purpose, to test whether the checks find them.
 //!
-//! They only exist in builds with the feature `mutants`, where the environment variable `VEIL_MUTANT` selects one. In all
-//! other builds, [`is_planted`] is constant, and the program contains none of these bugs.
+//! In builds with the feature `mutants`, the environment variable `VEIL_MUTANT` selects one. With debug assertions, a test can
+//! plant one in its own thread. In all other builds, [`is_planted`] is constant, and the program contains none of these bugs.
 
 /// The number of an invariant, if a bug breaks one.
 #[cfg(feature = "mutants")]
@@ -118,6 +118,13 @@ mutants! {
     DroppedLateAnswer breaks 14, needs BadLinks: "a leader drops answers to its probes that take more than 25 ms";
     FixedConnectTimeout breaks 14, needs BadLinks: "a connection must open within 300 ms, at any distance";
     ConfirmationAfterFlush breaks 14, needs Load: "a follower confirms the leader only after it has flushed its log";
+    WaitForSlowestDisk breaks 14, needs DiskError: "elections wait for the slowest disk, even if it hangs";
+    // No run shows these: they cost less than the liveness check allows, or need a request or a store that no scenario has.
+    SplitVoteWaits breaks none, needs Test: "after a split vote, the next attempt waits for the lease";
+    DeposedRefusal breaks 6, needs Test: "a deposed leader refuses the stale reads of a session that it has missed";
+    UnconfirmedKeyCheck breaks 6, needs Test: "a deposed leader checks keys without asking a majority";
+    OvertakenReader breaks none, needs Test: "new requests of an address take the memory for which earlier ones wait";
+    LateRenewal breaks 10, needs Test: "the SQL store renews its lease only if no append waits";
 }
 
 /// The conditions under which a bug is revealed.
@@ -143,19 +150,44 @@ pub enum Needs {
     Search,
     /// Runs without the bug, to compare with: `evaluation regress`.
     Comparison,
+    /// A situation that a test sets up.
+    Test,
 }
 
-/// Whether this bug is planted in this process.
-#[cfg(not(feature = "mutants"))]
+/// Whether this bug is planted.
+#[cfg(not(any(feature = "mutants", debug_assertions)))]
 #[inline]
 pub const fn is_planted(_: Mutant) -> bool {
     false
 }
 
-/// Whether this bug is planted in this process.
-#[cfg(feature = "mutants")]
+/// Whether this bug is planted in this process, or by a test in this thread.
+#[cfg(any(feature = "mutants", debug_assertions))]
 pub fn is_planted(mutant: Mutant) -> bool {
-    planted() == Some(mutant)
+    #[cfg(feature = "mutants")]
+    if planted() == Some(mutant) {
+        return true;
+    }
+    IN_THIS_THREAD.get() == Some(mutant)
+}
+
+#[cfg(any(feature = "mutants", debug_assertions))]
+thread_local! {
+    static IN_THIS_THREAD: std::cell::Cell<Option<Mutant>> = const { std::cell::Cell::new(None) };
+}
+
+/// Runs a test with a bug. Threads that the test starts do not have it.
+///
+/// # Panics
+/// If the test passes.
+#[cfg(debug_assertions)]
+#[track_caller]
+pub fn assert_found_by(mutant: Mutant, test: fn()) {
+    let running = std::thread::spawn(move || {
+        IN_THIS_THREAD.set(Some(mutant));
+        test();
+    });
+    assert!(running.join().is_err(), "the test passes with {mutant:?}");
 }
 
 #[cfg(feature = "mutants")]

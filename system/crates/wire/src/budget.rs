@@ -14,6 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use veil_types::mutant::{Mutant, is_planted};
 
 use crate::{limits::Limits, origin::Origin};
 
@@ -106,7 +107,8 @@ impl Account {
     /// address are served in order.
     pub(crate) async fn reserve(&self, size: usize) -> Charge {
         let size = size.min(self.0.all.0.share).min(self.0.all.0.limit);
-        let _turn = self.0.address.turn.lock().await;
+        let turn = self.0.address.turn.lock().await;
+        let _turn = (!is_planted(Mutant::OvertakenReader)).then_some(turn);
         self.wait(|| {
             // A concurrent call may take the same memory. The limit can be exceeded by one request.
             self.has(size).then(|| self.charge(size))
@@ -278,6 +280,16 @@ mod tests {
             });
         }
         readers.join_all().await;
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    fn planted_bugs_are_found() {
+        use veil_types::mutant::{Mutant, assert_found_by};
+        assert_found_by(
+            Mutant::OvertakenReader,
+            no_reader_of_an_address_waits_longer_than_those_ahead_of_it_take,
+        );
     }
 
     #[test]

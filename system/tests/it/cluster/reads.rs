@@ -210,3 +210,14 @@ async fn a_deposed_leader_refuses_nothing_because_of_what_it_has_missed() {
     let answer = node.0.call(&check).await.unwrap();
     assert!(matches!(answer, Err(ServiceError::NotLeader(_) | ServiceError::Unconfirmed(_))), "{answer:?}");
 }
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_found() {
+    use veil_types::mutant::{Mutant, assert_found_by};
+    assert_found_by(Mutant::DeposedRefusal, a_deposed_leader_refuses_nothing_because_of_what_it_has_missed);
+    assert_found_by(
+        Mutant::UnconfirmedKeyCheck,
+        a_deposed_leader_refuses_nothing_because_of_what_it_has_missed,
+    );
+}

@@ -93,10 +93,12 @@ enum Scene {
     Distance,
     /// The only remaining follower has a slow disk.
     SlowDisk,
+    /// The leader is killed while another disk hangs.
+    HangingDisk,
 }
 
 impl Scene {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Load,
         Self::Crashes,
         Self::BadLinks,
@@ -106,6 +108,7 @@ impl Scene {
         Self::Bridge,
         Self::Distance,
         Self::SlowDisk,
+        Self::HangingDisk,
     ];
 
     /// The scenario that should show a bug, if there is one.
@@ -115,6 +118,7 @@ impl Scene {
                 Some(Self::Distance)
             }
             _ if mutant == Mutant::ConfirmationAfterFlush => Some(Self::SlowDisk),
+            _ if mutant == Mutant::WaitForSlowestDisk => Some(Self::HangingDisk),
             Needs::Load => Some(Self::Load),
             Needs::Crashes => Some(Self::Crashes),
             Needs::BadLinks => Some(Self::BadLinks),
@@ -122,7 +126,7 @@ impl Scene {
             Needs::DiskError => Some(Self::DiskErrors),
             Needs::CatchingUp => Some(Self::CatchingUp),
             Needs::Bridge => Some(Self::Bridge),
-            Needs::Search | Needs::Comparison => None,
+            Needs::Search | Needs::Comparison | Needs::Test => None,
         }
     }
 
@@ -138,12 +142,13 @@ impl Scene {
             Self::Bridge => "bridge",
             Self::Distance => "distance",
             Self::SlowDisk => "slow-disk",
+            Self::HangingDisk => "hanging-disk",
         }
     }
 
     /// Whether its simulations check liveness.
     fn checks_liveness(self) -> bool {
-        matches!(self, Self::Distance | Self::SlowDisk)
+        matches!(self, Self::Distance | Self::SlowDisk | Self::HangingDisk)
     }
 
     /// Whether it is always run in simulations.
@@ -189,7 +194,7 @@ impl Fate {
         Self::NotRun {
             needs: match mutant.needs() {
                 Needs::Comparison => "`evaluation regress`",
-                Needs::Search => "the tests of elections",
+                Needs::Search | Needs::Test => "`cargo test --workspace planted_bugs`",
                 _ => "another scenario",
             },
         }

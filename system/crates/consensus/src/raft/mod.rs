@@ -252,12 +252,6 @@ impl Consensus {
         self.pace.lock().usual(Instant::now())
     }
 
-    /// The same for the slowest known disk.
-    fn slowest_pace(&self, now: Instant) -> Duration {
-        let own = self.pace.lock().usual(now);
-        own.max(self.contacts.evidence(Evidence::slowest_pace))
-    }
-
     /// The round trip to the most distant member that is connected.
     fn round_trip(&self) -> RoundTrip {
         self.contacts.evidence(Evidence::round_trip)

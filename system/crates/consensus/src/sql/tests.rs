@@ -432,3 +432,10 @@ async fn slow_appends_in_a_row_do_not_cost_the_leader_its_lease() {
     futures_util::future::join_all(proposing).await;
     assert_eq!(scene.tables.epoch(), Some(epoch));
 }
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_found() {
+    use veil_types::mutant::{Mutant, assert_found_by};
+    assert_found_by(Mutant::LateRenewal, slow_appends_in_a_row_do_not_cost_the_leader_its_lease);
+}

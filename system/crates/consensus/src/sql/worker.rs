@@ -8,7 +8,10 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout_at},
 };
 use veil_env::executor;
-use veil_types::{NodeId, UnreadableVersion};
+use veil_types::{
+    NodeId, UnreadableVersion,
+    mutant::{Mutant, is_planted},
+};
 use veil_wire::{
     alarm::Alarm,
     client::{Leadership, MemberRole},
@@ -98,6 +101,12 @@ impl Worker {
     pub(super) async fn run(mut self) {
         let mut due = Instant::now();
         loop {
+            if is_planted(Mutant::LateRenewal)
+                && let Ok(first) = self.proposals.try_recv()
+            {
+                self.append(first).await;
+                continue;
+            }
             // A renewal that is due goes before waiting proposals, which could otherwise use up the lease.
             if Instant::now() < due {
                 tokio::select! {

@@ -6,7 +6,6 @@ use veil_types::codec;
 
 use self::search::{ClusterState, Machine, follow_one};
 use super::*;
-use crate::mutant::{Mutant, is_found_by};
 
 impl Machine for Raft {
     const TERMS: u8 = 2;
@@ -146,15 +145,12 @@ fn the_search_finds_strategies_that_elect_two_or_nobody() {
 
 /// Each strategy has a planted bug, and each of these bugs makes a test fail.
 #[test]
+#[cfg(debug_assertions)]
 fn planted_bugs_are_found() {
-    let found: [(Mutant, fn()); 3] = [
-        (Mutant::EverybodyCoordinates, nothing_makes_a_node_coordinate_in_the_epoch_of_another),
-        (Mutant::ObeyedPast, nothing_makes_a_node_coordinate_in_the_epoch_of_another),
-        (Mutant::UndeadSuccessor, whoever_is_next_in_line_and_dead_is_passed_over),
-    ];
-    for (mutant, test) in found {
-        assert!(is_found_by(mutant, test), "nothing finds {mutant:?}");
-    }
+    use veil_types::mutant::{Mutant, assert_found_by};
+    assert_found_by(Mutant::EverybodyCoordinates, nothing_makes_a_node_coordinate_in_the_epoch_of_another);
+    assert_found_by(Mutant::ObeyedPast, nothing_makes_a_node_coordinate_in_the_epoch_of_another);
+    assert_found_by(Mutant::UndeadSuccessor, whoever_is_next_in_line_and_dead_is_passed_over);
 }
 
 /// The coordinator after the start, the one after its death, and how many nodes asked for votes meanwhile.

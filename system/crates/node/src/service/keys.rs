@@ -38,7 +38,9 @@ impl ClientService {
         }
         self.authorise(actor, &Permission::Operator).await?;
         // A deposed leader may lack keys that the cluster has by now.
-        self.confirm().await?;
+        if !is_planted(Mutant::UnconfirmedKeyCheck) {
+            self.confirm().await?;
+        }
         let checked = loading::check_keys(self.keys.get().ring(), in_use, keys);
         checked.map(|()| Reply::Done).map_err(ServiceError::Refused)
     }

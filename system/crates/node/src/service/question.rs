@@ -8,6 +8,7 @@ use veil_directory::{
     question::{Context, QuestionError},
 };
 use veil_env::executor;
+use veil_types::mutant::{Mutant, is_planted};
 use veil_wire::client::{Answer, Consistency, NEWS_TIMEOUT_MS, Reply, ServiceError};
 
 use super::ClientService;
@@ -21,7 +22,10 @@ impl ClientService {
             self.within_timeout(self.consensus.read_barrier()).await?;
         }
         // If the directory is up to date, sessions that it does not know do not exist. A leader may have been deposed unawares.
-        let up_to_date = confirmed || (self.leads() && !self.knows(actor) && self.confirm().await.is_ok());
+        let up_to_date = confirmed
+            || (self.leads()
+                && !self.knows(actor)
+                && (is_planted(Mutant::DeposedRefusal) || self.confirm().await.is_ok()));
         // Determined first, because entries that are applied in the meantime only make the answer younger.
         let age = self.consensus.age();
         let reply = match self.read_here(actor, query, up_to_date)? {

@@ -10,7 +10,10 @@ use openraft::{
     raft::{TransferLeaderRequest, VoteRequest, VoteResponse},
 };
 use tokio::time::{Instant, sleep_until};
-use veil_types::NodeId;
+use veil_types::{
+    NodeId,
+    mutant::{Mutant, is_planted},
+};
 use veil_wire::round_trip::RoundTrip;
 
 use crate::{
@@ -77,13 +80,19 @@ impl Consensus {
             let silence = attention.look(heard.max(Some(since)), now);
             let alone = ranks == 1 && situation.leader.is_none();
             let split = situation.leader.is_none()
+                && !is_planted(Mutant::SplitVoteWaits)
                 && self.contacts.evidence(|evidence| {
                     evidence.is_split(term, *self.raft.node_id(), &situation.candidates, last_leader)
                 });
-            let (pace, round_trip) = (self.slowest_pace(now), situation.round_trip);
+            // A former leader has a part in the election only if it has answered during it.
+            let absent = last_leader.filter(|leader| {
+                situation.leader.is_some()
+                    || self.contacts.evidence(|all| all.last_answer(*leader)) <= Some(since)
+            });
+            let (pace, round_trip) = (self.majority_pace(absent, now), situation.round_trip);
             let timeout = match situation.leader {
                 Some(_) => self.lease,
-                None => self.election_timeout(round_trip, now),
+                None => self.election_timeout(round_trip, pace),
             };
             let lost = match verdict {
                 Verdict::Dead | Verdict::Resigned | Verdict::Overdue => true,
@@ -231,11 +240,12 @@ impl Consensus {
             return None;
         }
         let is_ahead = *self.raft.node_id() < candidate && last_log == asked.last_log_id;
-        let pace = self.slowest_pace(now);
+        let own_pace = self.disk_pace();
         self.contacts.record(|evidence| {
             if is_ahead && evidence.contests(term, now) {
                 return Some(ClusterAnswer::Vote(VoteResponse::new(vote, None, false)));
             }
+            let pace = own_pace.max(evidence.pace(candidate));
             evidence.defer(term, now, pace + evidence.round_trip_among(&[candidate]).smoothed);
             None
         })

@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
+use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
+use veil_types::{
+    NodeId,
+    mutant::{Mutant, is_planted},
+};
 use veil_wire::{client::NodeTiming, round_trip::RoundTrip};
 
 use crate::raft::{
@@ -11,9 +16,21 @@ use crate::raft::{
 };
 
 impl Consensus {
+    /// How long a write takes on the slowest disk that this node needs for a majority, without the voter that is `absent`.
+    pub(crate) fn majority_pace(&self, absent: Option<NodeId>, now: Instant) -> Duration {
+        let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let needed = match is_planted(Mutant::WaitForSlowestDisk) {
+            true => usize::MAX,
+            false => membership.voter_ids().count() / 2,
+        };
+        let others = membership.voter_ids().filter(|id| id != self.raft.node_id() && Some(*id) != absent);
+        let own = self.pace.lock().usual(now);
+        own.max(self.contacts.evidence(|evidence| evidence.pace_of_quickest(needed, others)))
+    }
+
     /// How long an election is left undisturbed: for the votes, and then the first message of the winner.
-    pub(crate) fn election_timeout(&self, round_trip: RoundTrip, now: Instant) -> Duration {
-        election_timeout(self.lease, self.slowest_pace(now)) + 2 * round_trip.bound()
+    pub(crate) fn election_timeout(&self, round_trip: RoundTrip, pace: Duration) -> Duration {
+        election_timeout(self.lease, pace) + 2 * round_trip.bound()
     }
 
     /// How long a leader goes on without an answer from a majority. On an idle connection, answers arrive once per
@@ -32,7 +49,7 @@ impl Consensus {
         let timeouts = [
             ("lease", self.lease),
             ("ping", self.ping_timeout() + round_trip.bound()),
-            ("election", self.election_timeout(round_trip, Instant::now())),
+            ("election", self.election_timeout(round_trip, self.majority_pace(None, Instant::now()))),
             ("resign", self.resign_timeout()),
             ("read", confirmation_timeout(&self.contacts, self.lease)),
         ];

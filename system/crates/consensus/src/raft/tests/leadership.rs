@@ -63,3 +63,30 @@ async fn a_node_without_a_vote_hears_the_leader() {
     }
     until(|| cluster.nodes[&4].consensus.leader_silence()).await;
 }
+
+#[test_support::simulated]
+async fn a_split_vote_does_not_wait_for_the_lease() {
+    let timing = steady();
+    let mut cluster = Cluster::start(timing, Duration::from_millis(5)).await;
+    let (term, leader) = cluster.leader_after(0).await;
+    cluster.write(100).await;
+    cluster.converge().await;
+    // Both followers vote for themselves before either hears of the other.
+    (1..=3).for_each(|id| cluster.ways.deafen(id));
+    cluster.stop_node(leader).await;
+    tokio::time::sleep(2 * timing.lease).await;
+    for node in cluster.nodes.values() {
+        node.consensus.raft.trigger().elect(false).await.unwrap();
+    }
+    let began = Instant::now();
+    cluster.ways.heal();
+    assert_eq!(cluster.leader_after(term).await.0, term + 2);
+    assert!(began.elapsed() < timing.lease / 2, "{:?}", began.elapsed());
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_found() {
+    use veil_types::mutant::{Mutant, assert_found_by};
+    assert_found_by(Mutant::SplitVoteWaits, a_split_vote_does_not_wait_for_the_lease);
+}

@@ -207,6 +207,11 @@ impl Evidence {
         self.answered.insert(node, now);
     }
 
+    /// When `node` last answered a request, if ever.
+    pub(crate) fn last_answer(&self, node: NodeId) -> Option<Instant> {
+        self.answered.get(&node).copied()
+    }
+
     /// Records how long a write usually takes on `node`, or forgets it.
     pub(crate) fn set_pace(&mut self, node: NodeId, pace: Option<Duration>) {
         match pace {
@@ -223,6 +228,13 @@ impl Evidence {
     /// How long a write usually takes on the slowest known disk.
     pub(crate) fn slowest_pace(&self) -> Duration {
         self.paces.values().copied().max().unwrap_or_default()
+    }
+
+    /// The same for the `count` quickest of these nodes, as far as they are connected.
+    pub(crate) fn pace_of_quickest(&self, count: usize, nodes: impl Iterator<Item = NodeId>) -> Duration {
+        let mut paces: Vec<_> = nodes.filter_map(|node| self.paces.get(&node)).copied().collect();
+        paces.sort_unstable();
+        paces.into_iter().take(count).max().unwrap_or_default()
     }
 
     /// Records a measured round trip to `node`, or forgets them all. One that is longer than usual by a [`FAULT`] counts
@@ -258,7 +270,7 @@ impl Evidence {
     pub(crate) fn heard_majority(&self, own: NodeId, voters: &[NodeId], now: Instant) -> Option<Instant> {
         let heard = |voter: &NodeId| match *voter == own {
             true => Some(now),
-            false => self.answered.get(voter).copied(),
+            false => self.last_answer(*voter),
         };
         let mut heard: Vec<_> = voters.iter().map(heard).collect();
         heard.sort_unstable();
@@ -321,7 +333,7 @@ fn turn(pace: Duration) -> Duration {
 
 /// How long the candidate with this `rank` still has to wait, `waited` after the leader was given up. The
 /// candidates take turns to avoid split votes; after the last one, the first tries again. `pace` is the
-/// duration of a write on the slowest disk, and of a round trip to it.
+/// duration of a write on the slowest disk of a majority, and of a round trip.
 pub(crate) fn until_next_try(rank: u32, ranks: u32, waited: Duration, pace: Duration) -> Duration {
     let turn = turn(pace);
     let round = turn * ranks.max(1);
