@@ -262,6 +262,8 @@ fn ctrl_backslash_leaves_nothing_either() {
 #[test]
 fn a_node_that_ends_is_told_of_and_takes_the_others_with_it() {
     let mut dev = Dev::start(&[]);
+    // A thread of its own writes the log, which may be later than the first answer.
+    until("n3 has logged", || fs::metadata(dev.folder.join("n3/log.txt")).unwrap().len() > 0);
     kill_process(dev.nodes[2], Signal::KILL).unwrap();
     assert_eq!(dev.wait().code(), Some(1));
     let complaint = dev.complaint();
