@@ -217,3 +217,18 @@ fn a_hanging_disk_does_not_hold_up_an_election_that_does_not_need_it() {
     let output = evaluation(folder.path(), scenario, "simulate", &["--seeds", "1..2", "--liveness"]);
     assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
 }
+
+#[test]
+fn a_hanging_disk_does_not_hold_up_an_election_once_the_former_leader_is_back() {
+    // n1 loses entries that n3 has, so it can vote, but not win.
+    let scenario = "version = 1
+        seed = 1
+        cluster = { driver = 'simulated', slow_disk = { node = 1, sync = '100ms' } }
+        load = { clients = 32, timeout = '20s', stages = [{ for = '8s', rate = 40 }], mix = { grant = 1 } }
+        fault = [{ at = '200ms', do = 'disk_hang', stall = '10s', target = 'n2', heal = '7s' },
+                 { at = '2s', do = 'power_cut', target = 'n1', heal = '100ms' }]
+        pass = { implied = [], limits = ['fault[1].unavailable <= 3s'] }";
+    let folder = tempfile::tempdir().unwrap();
+    let summary = json(&evaluation(folder.path(), scenario, "run", &[]));
+    assert_eq!(summary["verdict"], "pass", "{summary:#}");
+}

@@ -84,11 +84,13 @@ impl Consensus {
                 && self.contacts.evidence(|evidence| {
                     evidence.is_split(term, *self.raft.node_id(), &situation.candidates, last_leader)
                 });
-            // A former leader has a part in the election only if it has answered during it.
-            let absent = last_leader.filter(|leader| {
-                situation.leader.is_some()
-                    || self.contacts.evidence(|all| all.last_answer(*leader)) <= Some(since)
-            });
+            // A former leader has a part in the election only if it has answered since that began.
+            let election = match situation.leader {
+                Some(_) => given_up.filter(|(vote, _)| *vote == situation.vote).map_or(now, |(_, at)| at),
+                None => since,
+            };
+            let absent = last_leader
+                .filter(|leader| self.contacts.evidence(|all| all.last_answer(*leader)) <= Some(election));
             let (pace, round_trip) = (self.majority_pace(absent, now), situation.round_trip);
             let timeout = match situation.leader {
                 Some(_) => self.lease,
@@ -240,12 +242,11 @@ impl Consensus {
             return None;
         }
         let is_ahead = *self.raft.node_id() < candidate && last_log == asked.last_log_id;
-        let own_pace = self.disk_pace();
+        let pace = self.majority_pace(self.other_leader(), now);
         self.contacts.record(|evidence| {
             if is_ahead && evidence.contests(term, now) {
                 return Some(ClusterAnswer::Vote(VoteResponse::new(vote, None, false)));
             }
-            let pace = own_pace.max(evidence.pace(candidate));
             evidence.defer(term, now, pace + evidence.round_trip_among(&[candidate]).smoothed);
             None
         })
@@ -281,8 +282,16 @@ impl Consensus {
 
     /// Time since the leader was last heard, if it is another node and was heard at all.
     pub fn leader_silence(&self) -> Option<Duration> {
-        let (own, metrics) = (*self.raft.node_id(), self.raft.server_metrics());
-        let leader = metrics.borrow_watched().current_leader.filter(|leader| *leader != own)?;
+        let leader = self.other_leader()?;
         self.contacts.evidence(|evidence| evidence.last_heard(leader)).map(|heard| heard.elapsed())
+    }
+
+    /// The leader of the current term, if it is another node.
+    pub(super) fn other_leader(&self) -> Option<NodeId> {
+        self.raft
+            .server_metrics()
+            .borrow_watched()
+            .current_leader
+            .filter(|leader| leader != self.raft.node_id())
     }
 }

@@ -49,7 +49,10 @@ impl Consensus {
         let timeouts = [
             ("lease", self.lease),
             ("ping", self.ping_timeout() + round_trip.bound()),
-            ("election", self.election_timeout(round_trip, self.majority_pace(None, Instant::now()))),
+            (
+                "election",
+                self.election_timeout(round_trip, self.majority_pace(self.other_leader(), Instant::now())),
+            ),
             ("resign", self.resign_timeout()),
             ("read", confirmation_timeout(&self.contacts, self.lease)),
         ];
