@@ -379,7 +379,13 @@ fn meet(trouble: Option<DiskTrouble>, random: &Mutex<ChaCha8Rng>) -> io::Result<
     // A healthy disk draws no random number, so that its simulation stays the same.
     let met = trouble.filter(|_| random.lock().random_ratio(1, MET));
     match met {
-        Some(DiskTrouble::Hangs(takes)) => executor::sleep(takes),
+        Some(DiskTrouble::Hangs(takes)) => {
+            // Blocking work happens in one instant, so it would not see the disk being healed. It hangs twice at most.
+            let now = Instant::now();
+            if executor::now() < now + 2 * takes {
+                executor::sleep(takes);
+            }
+        }
         Some(DiskTrouble::Fails) => return Err(Errno::IO.into()),
         None => {}
     }

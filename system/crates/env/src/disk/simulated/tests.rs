@@ -105,12 +105,16 @@ fn one_write_in_two_meets_what_is_wrong_with_the_disk() {
     let failed = (0..200).filter(|_| file.write_at(b"x", 0).is_err()).count();
     assert!((60..140).contains(&failed), "{failed} of 200");
     files.disturb(Some(DiskTrouble::Hangs(LONG)));
-    let late = executor::simulate(|| {
-        let began = executor::now();
-        (0..200).for_each(|_| file.write_at(b"x", 0).unwrap());
-        executor::now() - began
-    });
-    assert!((60..140).contains(&late.as_secs()), "{late:?} late");
+    let seconds_for = |writes| {
+        executor::simulate(|| {
+            let began = executor::now();
+            (0..writes).for_each(|_| file.write_at(b"x", 0).unwrap());
+            (executor::now() - began).as_secs()
+        })
+    };
+    let late: u64 = (0..200).map(|_| seconds_for(1)).sum();
+    assert!((60..140).contains(&late), "{late} s late");
+    assert_eq!(seconds_for(200), 2, "work of many writes ends when the fault has");
     files.disturb(None);
     (0..200).for_each(|_| file.write_at(b"x", 0).unwrap());
 }
