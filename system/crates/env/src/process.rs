@@ -77,6 +77,15 @@ pub fn use_small_pages() {
     }
 }
 
+/// Returns the memory to the system that has been free for a second, or `all` that is free. A simulation keeps it.
+#[expect(unsafe_code, reason = "`mimalloc` does not wrap this function")]
+pub fn release_free_memory(all: bool) {
+    if !executor::is_simulated() {
+        // SAFETY: it has no preconditions, and touches only memory that is free.
+        unsafe { libmimalloc_sys::mi_collect(all) };
+    }
+}
+
 /// Whether standard output was closed when the program started.
 ///
 /// Before `main`, Rust's runtime opens /dev/null in place of closed standard streams, so it is too late to

@@ -130,7 +130,7 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
         if let (Some(files), Some(tls)) = (files, tls) {
             executor::spawn(files.keep_up(tls, hang_ups()?));
         }
-        executor::spawn(release_free_memory());
+        executor::spawn(keep_releasing_memory());
         let hung_up = hang_ups()?;
         let node = Node::start_held(config.clone(), environment, held_at).await?;
         let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
@@ -149,13 +149,11 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
     })
 }
 
-/// The allocator returns memory only while it is used, so an idle node would keep what it needed to read its log.
-#[expect(unsafe_code, reason = "`mimalloc` does not wrap this function")]
-async fn release_free_memory() {
+/// The allocator returns memory only while it is used, so an idle node would keep what it once needed.
+async fn keep_releasing_memory() {
     loop {
         tokio::time::sleep(RELEASE).await;
-        // SAFETY: it has no preconditions, and touches only memory that is free.
-        unsafe { libmimalloc_sys::mi_collect(false) };
+        veil_env::process::release_free_memory(false);
     }
 }
 

@@ -57,6 +57,8 @@ impl Found {
         for number in &numbers {
             self.read(segments, *number)?;
         }
+        // Otherwise, small allocations would settle in the buffers' pages, and keep all of them resident.
+        veil_env::process::release_free_memory(true);
         let (Some(first), Some(last)) = (numbers.first(), numbers.last()) else { return Ok(()) };
         let Some(newest) = &self.newest else {
             // There are prepared segments, but nothing was written.
