@@ -182,6 +182,7 @@ thread_local! {
 /// If the test passes.
 #[cfg(debug_assertions)]
 #[track_caller]
+#[expect(clippy::disallowed_methods, reason = "only tests call this, outside of any simulation")]
 pub fn assert_found_by(mutant: Mutant, test: fn()) {
     let running = std::thread::spawn(move || {
         IN_THIS_THREAD.set(Some(mutant));
