@@ -118,8 +118,8 @@ mutants! {
     DroppedLateAnswer breaks 14, needs BadLinks: "a leader drops answers to its probes that take more than 25 ms";
     FixedConnectTimeout breaks 14, needs BadLinks: "a connection must open within 300 ms, at any distance";
     ConfirmationAfterFlush breaks 14, needs Load: "a follower confirms the leader only after it has flushed its log";
-    WaitForSlowestDisk breaks 14, needs DiskError: "elections wait for the slowest disk, even if it hangs";
-    // No run shows these: they cost less than the liveness check allows, or need a request or a store that no scenario has.
+    WaitForSlowestDisk breaks 14, needs Crashes: "elections wait for the slowest disk, even if it hangs";
+    // Tests find these: they cost less than the liveness check allows, or need a request or a store that is not simulated.
     SplitVoteWaits breaks none, needs Test: "after a split vote, the next attempt waits for the lease";
     DeposedRefusal breaks 6, needs Test: "a deposed leader refuses the stale reads of a session that it has missed";
     UnconfirmedKeyCheck breaks 6, needs Test: "a deposed leader checks keys without asking a majority";

@@ -194,7 +194,7 @@ impl Fate {
         Self::NotRun {
             needs: match mutant.needs() {
                 Needs::Comparison => "`evaluation regress`",
-                Needs::Search | Needs::Test => "`cargo test --workspace planted_bugs`",
+                Needs::Search | Needs::Test => "`cargo test --workspace --features veil/sql planted_bugs`",
                 _ => "another scenario",
             },
         }
