@@ -77,7 +77,7 @@ pub fn use_small_pages() {
     }
 }
 
-/// Returns the memory to the system that has been free for a second, or `all` that is free. A simulation keeps it.
+/// Returns free memory to the system: `all` of it, or what has been free for a second. Does nothing in a simulation.
 #[expect(unsafe_code, reason = "`mimalloc` does not wrap this function")]
 pub fn release_free_memory(all: bool) {
     if !executor::is_simulated() {

@@ -114,7 +114,7 @@ fn one_write_in_two_meets_what_is_wrong_with_the_disk() {
     };
     let late: u64 = (0..200).map(|_| seconds_for(1)).sum();
     assert!((60..140).contains(&late), "{late} s late");
-    assert_eq!(seconds_for(200), 2, "work of many writes ends when the fault has");
+    assert_eq!(seconds_for(200), 2, "one piece of work hangs twice at most");
     files.disturb(None);
     (0..200).for_each(|_| file.write_at(b"x", 0).unwrap());
 }
