@@ -24,16 +24,17 @@ impl Table {
     }
 }
 
-/// The longest waits, at most so many.
+/// The longest waits, at most so many. A row spans all waits that overlap, so its longest may have begun later.
 pub fn waits(assessment: &Assessment, most: usize) -> Table {
     Table::of(
-        &["longest wait", "at", "operations", "cause", "evidence"],
+        &["longest wait", "from", "to", "operations", "cause", "evidence"],
         &assessment.waits,
         most,
         |wait: &Wait| {
             vec![
                 format!("{} ({})", time(wait.longest_ms), wait.operation.name()),
                 format!("{:.3} s", wait.from_s),
+                format!("{:.3} s", wait.to_s),
                 thousands(wait.operations),
                 wait.cause.words().to_owned(),
                 wait.evidence.clone(),

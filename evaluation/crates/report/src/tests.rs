@@ -507,3 +507,13 @@ fn a_fault_that_did_nothing_is_said_to_be_like_none_in_every_format() {
     let told = header.iter().position(|name| name == "unavailable_distinguishable").unwrap();
     assert_eq!(row[told], "false");
 }
+
+#[test]
+fn a_row_of_overlapping_waits_says_when_they_began_and_ended() {
+    let (folder, assessment) = written(&broken_run());
+    let wait = &assessment.waits[0];
+    assert!(wait.from_s < 15.1 && wait.to_s >= 16.9, "{wait:?}");
+    let cells = format!("| {:.3} s | {:.3} s |", wait.from_s, wait.to_s);
+    let report = read(&folder, file::MARKDOWN);
+    assert!(report.contains(&cells), "{cells} is not in\n{report}");
+}
