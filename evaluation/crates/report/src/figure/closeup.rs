@@ -216,7 +216,8 @@ fn notes(fault: &Failover, (from, to): (f64, f64)) -> Vec<Note> {
             palette::TEXT,
         ));
     }
-    if let Some(ms) = fault.recover.ms() {
+    // 0 means that nothing was noticeable, and would be drawn before the election.
+    if let Some(ms) = fault.recover.ms().filter(|ms| *ms > 0.0) {
         notes.push(moment(start + ms / 1e3, format!("recovered, after {}", time(ms)), palette::AFTER));
     }
     if let Some(healed) = fault.healed_s {
