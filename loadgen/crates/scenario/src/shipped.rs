@@ -12,9 +12,9 @@ pub(crate) const ALL: &[(&str, &str)] = &shipped! {
     "failover-100" "failover-100-5" "failover-100-cut" "failover-100-pause" "failover-100-stop"
     "failover-systems" "faults-systems" "ignore-20s" "leader-deaf" "leader-kill" "leader-kill-5"
     "leader-kill-plain" "leader-pause" "majority-lost" "node-replaced" "overload" "overload-slow-disk"
-    "partition" "policies" "quiet" "regression" "regression-failover" "rolling-restart" "rolling-upgrade"
-    "saturation" "scale" "short" "simulated-chaos" "simulated-chaos-short" "slow-link" "steady"
-    "throughput-systems" "unequal-nodes" "wide-area" "wide-area-chaos"
+    "partition" "policies" "power-loss" "quiet" "regression" "regression-failover" "rolling-restart"
+    "rolling-upgrade" "saturation" "scale" "short" "simulated-chaos" "simulated-chaos-short" "slow-link"
+    "steady" "throughput-systems" "unequal-nodes" "wide-area" "wide-area-chaos"
 };
 
 /// Deprecated names, each with the current one. In the folder, they are symbolic links.
