@@ -97,6 +97,7 @@ fn two_pairs_are_played_and_are_too_few_to_decide() {
     let json: serde_json::Value = serde_json::from_slice(&played.stdout).unwrap();
     let tiny = &json["scenarios"][0];
     assert_eq!((&tiny["verdict"], &tiny["pairs"]), (&"inconclusive".into(), &2.into()));
+    assert!(tiny["notes"].to_string().contains("run more pairs with --at-most"), "{tiny}");
     assert!(std::fs::read_to_string(root.path().join("junit.xml")).unwrap().contains("name=\"goodput\""));
 
     let results = only(&root.path().join("reports"));

@@ -29,7 +29,7 @@ use self::{
 };
 use crate::{
     gate::{
-        Decision, Limits, Looks, Metric, Numbers, Sides, decide, read_run, read_set, require, show,
+        Decision, Finding, Limits, Looks, Metric, Numbers, Sides, decide, read_run, read_set, require, show,
         unfinished,
     },
     overlay,
@@ -37,6 +37,8 @@ use crate::{
 
 /// How often the results are examined: after as many pairs as were asked for, and after twice as many.
 const LOOKS: usize = 2;
+const IF_UNDECIDED: &str = "no regression was shown. To get a decision, run more pairs with --at-most, or let \
+    `evaluation regress calibrate` find the limits that this machine can resolve";
 
 /// The command line of `evaluation regress`.
 #[derive(Debug, Args)]
@@ -335,6 +337,10 @@ fn run_once(
         }
     };
     decision.notes.extend(disturbance.in_words());
+    let is_undecided = decision.rows.iter().any(|row| row.finding == Finding::Undecided);
+    if decision.verdict == Verdict::Inconclusive && is_undecided {
+        decision.notes.push(IF_UNDECIDED.to_owned());
+    }
     if let Some([base, head]) = decision.worst.and_then(|worst| pairs.get(worst)) {
         let runs = [base.run.clone(), head.run.clone()];
         let made = overlay::make(&runs, Some(&runner.folder(&plan.name).join("worst-pair")))?;
@@ -377,6 +383,16 @@ fn runner(
 ) -> anyhow::Result<Runner> {
     let is_simulated = |plan: &RepeatedScenario| plan.driver() == Driver::Simulated;
     let simulated = plans.iter().any(is_simulated);
+    let is_timed = !plans.iter().all(is_simulated);
+    // A build takes minutes, in which the user can end what disturbs.
+    if is_timed
+        && sources.iter().any(|source| matches!(source, Source::Commit(_)))
+        && let Err(busy) = machine::ensure_calm(runner_args.others)
+    {
+        console::aside(format_args!(
+            "warning: the runs will not begin if this still holds after the builds: {busy}"
+        ));
+    }
     let [base, head] = sources;
     let programs = [base.program(simulated)?, head.program(simulated)?];
     anyhow::ensure!(
@@ -384,7 +400,7 @@ fn runner(
         "--base and --head are the same executable, or copies of it; {}",
         same::ADVICE
     );
-    if !plans.iter().all(is_simulated) {
+    if is_timed {
         machine::ensure_calm(runner_args.others)?;
     }
     let out = make_folder(&runner_args.out, "regress", SystemTime::now())?;
