@@ -5,7 +5,7 @@ use std::{ffi::OsStr, fs, path::Path};
 use anyhow::Context;
 use veil_crypto::seal::SealedFile;
 use veil_peer::{FindError, Named, find};
-use veil_types::{ImageId, UserName, one_line};
+use veil_types::{ImageId, UserName, one_line, text::best_matches};
 use veil_user::{LoggedIn, split_title};
 
 use super::file::LOCK_TIMEOUT;
@@ -65,14 +65,19 @@ pub(crate) async fn find_named(
     named: &OsStr,
     owner: Option<&UserName>,
 ) -> anyhow::Result<Named> {
-    let found = find(me, &named.to_string_lossy(), owner).await;
-    found.map_err(|error| match error {
-        FindError::Unknown { .. } => anyhow::anyhow!(
-            "{}: there is no such sealed file, and you have no image of this title",
-            shown(named.as_ref())
-        ),
-        error => error.into(),
-    })
+    let text = named.to_string_lossy();
+    match find(me, &text, owner).await {
+        Err(FindError::Unknown { .. }) => {
+            let albums = best_matches(&text, me.albums().await.unwrap_or_default(), |album| &album.name);
+            let why = match albums.is_empty() {
+                true => "there is no such sealed file, and you have no image of this title",
+                false => "this is an album, not an image: see `veil album --help`",
+            };
+            anyhow::bail!("{}: {why}", shown(named.as_ref()))
+        }
+        Err(error @ FindError::Several { .. }) => anyhow::bail!("{error}; `veil list` shows which is which"),
+        found => Ok(found?),
+    }
 }
 
 /// Whether a text means a file, because the file exists, or because it cannot mean anything else.

@@ -1,6 +1,6 @@
 //! `veil album`: shares photos together.
 
-use std::{collections::BTreeSet, ffi::OsString};
+use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand, value_parser};
@@ -13,7 +13,7 @@ use veil_user::{
     Album, AlbumName, Approval, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note,
 };
 
-use super::{queue::Queued, seal::tell_locations};
+use super::{queue::Queued, seal::tell_locations, view};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
     complain, say, say_json,
@@ -36,6 +36,20 @@ enum AlbumCommand {
     List {
         #[command(flatten)]
         who: UserArgs,
+    },
+    /// Open all photos of an album. Uses one view of each.
+    ///
+    /// Does what `veil view` does, for each photo. One that is in the folder already is skipped and uses no view, so the
+    /// command can be repeated. Exits with 1 if a photo could not be opened. With --json, prints a line for each.
+    View {
+        #[command(flatten)]
+        of: Named,
+        /// The owner, if several have an album of this name.
+        #[arg(long, value_name = "USER")]
+        from: Option<UserName>,
+        /// Where to write the photos. It is made if it is missing.
+        #[arg(short, long, value_name = "FOLDER", default_value = ".")]
+        output: PathBuf,
     },
     /// Show who may view your album, and who has.
     Show {
@@ -113,17 +127,29 @@ impl Named {
     /// The album of `owner`, or else the user's own.
     async fn find(&self, owner: Option<&UserName>) -> anyhow::Result<(LoggedIn, Album)> {
         let me = self.who.logged_in().await?;
-        let hint = if owner.is_some() {
-            "see `veil album list`"
-        } else {
-            "`veil gallery OWNER` shows those of others"
-        };
-        let (owner, name) = (owner.unwrap_or(&me.user), self.album.as_str());
-        let theirs = me.albums().await?.into_iter().filter(|album| album.owner == *owner).collect();
-        let mut found = veil_types::text::best_matches(name, theirs, |album: &Album| &album.name);
-        anyhow::ensure!(found.len() <= 1, "{name:?} may mean several albums: see `veil album list`");
-        let album = found.pop().with_context(|| format!("{owner} has no album {name:?} for you: {hint}"))?;
+        let album = self.among(&me, Some(owner.unwrap_or(&me.user))).await?;
         Ok((me, album))
+    }
+
+    /// The album of `owner`, or else of anybody.
+    async fn among(&self, me: &LoggedIn, owner: Option<&UserName>) -> anyhow::Result<Album> {
+        let (name, mut albums) = (self.album.as_str(), me.albums().await?);
+        albums.retain(|album| owner.is_none_or(|owner| album.owner == *owner));
+        let mut found = veil_types::text::best_matches(name, albums, |album: &Album| &album.name);
+        let owners: BTreeSet<_> = found.iter().map(|album| album.owner.as_str()).collect();
+        anyhow::ensure!(
+            owners.len() <= 1,
+            "several users have an album {name:?}: choose one of {} with --from",
+            Vec::from_iter(owners).join(", ")
+        );
+        anyhow::ensure!(found.len() <= 1, "{name:?} may mean several albums: see `veil album list`");
+        found.pop().with_context(|| match owner {
+            Some(owner) if *owner == me.user => {
+                format!("{owner} has no album {name:?} of their own: `veil album list` shows whose each is")
+            }
+            Some(owner) => format!("{owner} has no album {name:?} for you: see `veil album list`"),
+            None => format!("you have no album {name:?}: see `veil album list`"),
+        })
     }
 
     /// Makes changes, and prints what was done. `json` gets the name of the album.
@@ -147,6 +173,10 @@ impl Named {
 pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
     match args.command {
         AlbumCommand::List { who } => list(&who).await,
+        AlbumCommand::View { of, from, output } => {
+            let me = of.who.logged_in().await?;
+            view::album(&me, &of.among(&me, from.as_ref()).await?, &output, of.who).await
+        }
         AlbumCommand::Show { of } => show(&of).await,
         AlbumCommand::Add { of, images: named } => {
             let (me, mut images) = (of.who.logged_in().await?, Vec::new());

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use veil_directory::{Notice, Posted};
 use veil_env::moment;
 use veil_types::{ImageId, count_of};
-use veil_user::{Inbox, NoticeGroup, group_notices, split_title};
+use veil_user::{Inbox, NoticeGroup, group_notices, split_note, split_title};
 
 use crate::cli::{args::session::UserArgs, say, say_json, terminal::escape::one_line};
 
@@ -69,8 +69,13 @@ fn in_a_sentence(group: &NoticeGroup<'_>, titles: &BTreeMap<ImageId, String>) ->
     };
     match notice {
         Notice::Requested { image, user, views, note } => {
+            let (what, note) =
+                match (titles.get(image).and_then(|title| split_title(title).0), split_note(note)) {
+                    (Some(album), (true, note)) => (format!("each photo of \"{}\"", one_line(album)), note),
+                    _ => (called(image), note.as_str()),
+                };
             let note = if note.is_empty() { String::new() } else { format!(": {}", one_line(note)) };
-            format!("{user} asks for {} of {}{note}", count_of(*views, "view"), called(image))
+            format!("{user} asks for {} of {what}{note}", count_of(*views, "view"))
         }
         Notice::Granted { image, owner, views_left: 0 } => format!("{owner} took {} back", called(image)),
         Notice::Granted { image, owner, views_left } => {

@@ -1,6 +1,7 @@
 //! `veil view`: opens a sealed image, which uses a view.
 
 use std::{
+    collections::BTreeMap,
     convert::identity,
     fs,
     path::{Path, PathBuf},
@@ -16,20 +17,24 @@ use veil_env::{
     files::{Existing, Readers},
     os_error::with_causes,
 };
-use veil_peer::{Named, file_of, newest_to_view, transfer::file_name};
-use veil_user::{LoggedIn, Sight, UserError};
+use veil_peer::{
+    Library, Named, newest_to_view,
+    transfer::{file_name, image_in},
+};
+use veil_types::ImageId;
+use veil_user::{Album, LoggedIn, Sight, UserError, split_title};
 
-use super::show::Show;
+use super::{album::photos, show::Show};
 use crate::cli::{
     args::{
         image::{find_named, is_file},
         session::UserArgs,
     },
-    ensure_apart, read_sealed,
+    complain, ensure_apart, read_sealed,
     terminal::{
-        escape::{in_json, shown},
+        escape::{in_json, one_line, shown},
         output::{ForceArgs, Output, STANDARD, Taken},
-        print::{Form, Stream},
+        print::{Form, Stream, Unprinted},
     },
 };
 
@@ -122,9 +127,7 @@ impl SealedPath {
     }
 
     fn in_library(me: &LoggedIn, Named { image, title }: Named) -> anyhow::Result<Self> {
-        let sealed = file_of(me, image)?;
-        let sealed =
-            sealed.with_context(|| format!("image {image} is not in your library: `veil fetch {image}`"))?;
+        let sealed = sealed_files(me)?.remove(&image).with_context(|| not_in_library(image))?;
         // Without the id, which file names only need in a library.
         let stem = Path::new(&title).file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let name = file_name(image, &stem);
@@ -134,8 +137,62 @@ impl SealedPath {
     }
 }
 
+/// The files of the user's library. Without one, those that `veil fetch` has put into the current folder.
+fn sealed_files(me: &LoggedIn) -> anyhow::Result<BTreeMap<ImageId, PathBuf>> {
+    let library = Library::of(&me.home, &me.user)?;
+    if library.exists() {
+        // Of several copies, the first.
+        return Ok(library.items()?.into_iter().rev().map(|item| (item.image, item.path)).collect());
+    }
+    let names = fs::read_dir(".").into_iter().flatten().flatten().map(|file| file.file_name());
+    Ok(names.filter_map(|name| Some((image_in(name.to_str()?)?, name.into()))).collect())
+}
+
+fn not_in_library(image: ImageId) -> String {
+    format!("image {image} is not in your library: `veil fetch {image}`")
+}
+
 pub(crate) async fn run(args: ViewArgs) -> anyhow::Result<()> {
-    let place = SealedPath::of(&args).await?;
+    open(&args, &SealedPath::of(&args).await?, None).await
+}
+
+/// Opens each photo of an album into a folder, except those that are there already.
+pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: UserArgs) -> anyhow::Result<()> {
+    let args = ViewArgs { sealed: None, output: None, force: ForceArgs::default(), show: false, who };
+    let files = sealed_files(me)?;
+    fs::create_dir_all(folder).with_context(|| format!("{} cannot be made a folder", shown(folder)))?;
+    let (mut present, mut failed) = (0, 0);
+    for line in &album.photos {
+        let opening = async {
+            let sealed = files.get(&line.image).with_context(|| not_in_library(line.image))?.clone();
+            // With the id, because titles repeat, and a file that exists must be this very photo.
+            let stem = Path::new(split_title(&line.title).1).file_stem().unwrap_or_default();
+            let near = folder.join(file_name(line.image, &stem.to_string_lossy()));
+            open(&args, &SealedPath { sealed, near }, Some(me)).await
+        };
+        let Err(error) = opening.await else { continue };
+        let is_unanswered = matches!(
+            error.downcast_ref(),
+            Some(UserError::Client(ClientError::TimedOut { .. } | ClientError::Unreachable { .. }))
+        );
+        if is_unanswered || error.is::<Unprinted>() {
+            return Err(error);
+        } else if error.is::<Taken>() {
+            present += 1;
+        } else {
+            complain(format_args!("{}: {}", one_line(&line.title), with_causes(error.as_ref())));
+            failed += 1;
+        }
+    }
+    if present > 0 {
+        complain(format_args!("{} skipped: already in {}", photos(present), shown(folder)));
+    }
+    anyhow::ensure!(failed == 0, "{failed} of {} could not be opened", photos(album.photos.len()));
+    Ok(())
+}
+
+/// Opens one sealed file. Without a session, logs in once the output is prepared.
+async fn open(args: &ViewArgs, place: &SealedPath, me: Option<&LoggedIn>) -> anyhow::Result<()> {
     let sealed = &place.sealed;
     let in_file = |error: UserError| {
         match error {
@@ -152,9 +209,12 @@ pub(crate) async fn run(args: ViewArgs) -> anyhow::Result<()> {
     };
     let bytes = read_sealed(sealed, args.who.cluster.timeout)?;
     let file = SealedFile::read(&bytes).with_context(|| shown(sealed))?;
-    let target = Target::prepare(&args, &place, &file)?;
-    let ViewArgs { who, .. } = &args;
-    let me = who.logged_in().await?;
+    let target = Target::prepare(args, place, &file)?;
+    let ViewArgs { who, .. } = args;
+    let me = match me {
+        Some(me) => me,
+        None => &who.logged_in().await?,
+    };
     let block = file.block.unverified();
     // This program may have to wait for another one, which may write the same picture.
     let sight = me.view(&file, || target.ensure_free()).await;

@@ -48,6 +48,7 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
     done(&scene, "album add Trip private.png --user anna");
     done(&scene, "album request anna Trip --views 2 --user ben");
     assert_eq!(json_of(&scene, "requests --user anna").as_array().unwrap().len(), 1);
+    assert!(done(&scene, "inbox --user anna").contains("ben asks for 2 views of each photo of \"Trip\"\n"));
     scene.refused("approve a.png ben --user anna".split(' '), "ben asks for the whole album");
     done(&scene, "album approve Trip ben --user anna");
     assert_eq!(scene.images("ben"), [Some(2), Some(2), Some(5)]);
@@ -75,6 +76,41 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
     );
     assert_eq!(scene.images("ben"), [Some(0); 3]);
     scene.refused("album grant Trip anna 1 --user ben".split(' '), "ben has no album \"Trip\"");
+}
+
+#[test]
+fn an_album_opens_into_a_folder_and_repeating_that_uses_no_second_view() {
+    let scene = Scene::new();
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let images = ["a.png", "b.png", "c.png"].map(|sealed| seal(&scene, &[], sealed));
+    done(&scene, "album add Trip a.png b.png c.png --user anna");
+    done(&scene, "album grant Trip ben 2 --user anna");
+    scene.refused("view Trip --user ben".split(' '), "this is an album");
+    scene.refused("album view Tirp --user ben".split(' '), "you have no album \"Tirp\"");
+
+    // The first photo has not arrived, which does not hold up the others.
+    for image in &images[1..] {
+        done(&scene, &format!("fetch {image} --user ben"));
+    }
+    let missing = format!("veil fetch {}", images[0]);
+    scene.refused("album view trip -o new/trip --user ben".split(' '), &missing);
+    assert_eq!(scene.images("ben"), [Some(2), Some(1), Some(1)]);
+
+    done(&scene, &format!("fetch {} --user ben", images[0]));
+    let again = scene.run("album view Trip -o new/trip --user ben".split(' '));
+    assert!(again.code == Some(0) && again.err.contains("2 photos skipped"), "{again:?}");
+    assert_eq!(scene.images("ben"), [Some(1); 3]);
+    let opened =
+        fs::read_dir(scene.at("new/trip")).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap());
+    assert!(opened.collect::<Vec<_>>() == vec![fs::read(scene.at("photo.png")).unwrap(); 3]);
+
+    // He has never run a peer, so he has no library.
+    done(&scene, &format!("view {} -o single.png --user ben", images[0]));
+    done(&scene, "grant a.png ben 1 --user anna");
+
+    done(&scene, "seal photo.png --album Trip -o own.png --user ben");
+    scene.refused("album view Trip --user ben".split(' '), "choose one of anna, ben with --from");
+    assert_eq!(done(&scene, "album view Trip --from anna --json --user ben").lines().count(), 3);
 }
 
 #[test]
