@@ -5,8 +5,8 @@
 //! ```
 //!
 //! prints the rate for 1 GiB over loopback, beside that of `iperf3` (if it is installed), of plain TCP, and of TLS with nothing
-//! else, and the time for a small image over a connection that is open already. A sealed file has at most 128 MiB, so 1 GiB
-//! are many files, one after the other over one connection.
+//! else, where the processor time goes, and the time for a small image over a connection that is open already. A sealed file
+//! has at most 128 MiB, so 1 GiB are many files, one after the other over one connection.
 //!
 //! ```text
 //! cargo bench -p veil --bench transfer -- serve 10.0.0.1:7300
@@ -17,7 +17,7 @@
 
 use std::{
     fs,
-    io::{self, BufRead as _, BufReader},
+    io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::SocketAddr,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -27,6 +27,7 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use rustix::time::{ClockId, clock_gettime};
 use stego::Cover;
 use tempfile::TempDir;
 use tokio::{
@@ -51,6 +52,8 @@ use veil::{
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const IMAGE: ImageId = ImageId(9);
+/// Name of the file that is served.
+const OWN: &str = "own.png";
 /// Bytes to send in each round, for the rate. Without optimisation, the program is only tried out.
 const TOTAL: usize = if cfg!(debug_assertions) { 1 << 26 } else { 1 << 30 };
 /// How often the rates are compared.
@@ -103,7 +106,7 @@ struct OneFile(Holding);
 
 impl OneFile {
     fn new(folder: &Path, file: &[u8]) -> Self {
-        let path = folder.join("own.png");
+        let path = folder.join(OWN);
         fs::write(&path, file).expect("a file is written");
         Self(Holding::sign(&path, IMAGE, &owner(), &HashCache::default()).expect("a sealed image"))
     }
@@ -195,13 +198,18 @@ impl Fetcher {
         Self { wanted, path: folder.join("got.png"), sources: [Arc::new(owner)] }
     }
 
-    /// Fetches the file once, and returns how long that took.
+    /// Fetches the file once and deletes it. Returns how long the fetch took.
     async fn fetch(&self) -> Duration {
+        let took = self.fetch_and_keep().await;
+        fs::remove_file(&self.path).expect("the file is there");
+        took
+    }
+
+    async fn fetch_and_keep(&self) -> Duration {
         let began = Instant::now();
         let fetched = fetch(&self.wanted, &self.path, &self.sources, &Fetching::default(), &mut |_| {}).await;
         let took = began.elapsed();
         fetched.expect("an honest peer");
-        fs::remove_file(&self.path).expect("the file is there");
         took
     }
 }
@@ -250,6 +258,28 @@ async fn bytes_alone(with_tls: bool) -> io::Result<Duration> {
     Ok(began.elapsed())
 }
 
+/// Reads, hashes and writes a file, which any transfer that verifies it must do.
+fn copy_and_hash(from: &Path, to: &Path) -> io::Result<()> {
+    let (mut source, mut copy) = (fs::File::open(from)?, fs::File::create(to)?);
+    let (mut buffer, mut hasher) = (vec![0; 128 << 10], blake3::Hasher::new());
+    while let length @ 1.. = source.read(&mut buffer)? {
+        hasher.update(&buffer[..length]);
+        copy.write_all(&buffer[..length])?;
+    }
+    std::hint::black_box(hasher.finalize());
+    Ok(())
+}
+
+/// Also returns the processor time of all threads, seconds.
+fn with_processor_time<T>(work: impl FnOnce() -> T) -> (T, f64) {
+    let now = || {
+        let time = clock_gettime(ClockId::ProcessCPUTime);
+        time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+    };
+    let began = now();
+    (work(), now() - began)
+}
+
 /// What `iperf3` receives over loopback, MB/s. `None` if it is not installed.
 fn iperf3() -> io::Result<Option<f64>> {
     let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port().to_string();
@@ -290,17 +320,27 @@ fn rates(runtime: &Runtime) -> io::Result<()> {
     println!("| round | iperf3 | plain TCP | TLS alone | Veil | of iperf3 | of TLS |");
     println!("| --- | --- | --- | --- | --- | --- | --- |");
     let (mut of_iperf3, mut of_tls) = (Vec::new(), Vec::new());
+    let mut processor = [const { Vec::new() }; 3];
     for round in 1..=ROUNDS {
         let iperf3 = iperf3()?;
-        let [plain, tls] = [false, true].map(|with_tls| runtime.block_on(bytes_alone(with_tls)));
-        let (plain, tls) = (rate(TOTAL, plain?), rate(TOTAL, tls?));
-        let took = runtime.block_on(async {
-            let mut took = Duration::ZERO;
-            for _ in 0..files {
-                took += fetcher.fetch().await;
-            }
-            took
-        });
+        let plain = rate(TOTAL, runtime.block_on(bytes_alone(false))?);
+        let (tls, for_tls) = with_processor_time(|| runtime.block_on(bytes_alone(true)));
+        let tls = rate(TOTAL, tls?);
+        let (mut took, mut for_veil, mut for_files) = (Duration::ZERO, 0.0, 0.0);
+        for _ in 0..files {
+            let (time, used) = with_processor_time(|| runtime.block_on(fetcher.fetch_and_keep()));
+            took += time;
+            for_veil += used;
+            fs::remove_file(&fetcher.path)?;
+            let (copied, used) =
+                with_processor_time(|| copy_and_hash(&folder.path().join(OWN), &fetcher.path));
+            copied?;
+            for_files += used;
+            fs::remove_file(&fetcher.path)?;
+        }
+        processor[0].push(for_tls * 1e9 / TOTAL as f64);
+        processor[1].push(for_files * 1e9 / (files * length) as f64);
+        processor[2].push(for_veil * 1e9 / (files * length) as f64);
         let veil = rate(files * length, took);
         of_tls.push(100.0 * veil / tls);
         let (found, percent) = match iperf3 {
@@ -319,6 +359,10 @@ fn rates(runtime: &Runtime) -> io::Result<()> {
         println!("median: {:.0} % of iperf3", median(of_iperf3));
     }
     println!("median: {:.0} % of TLS alone", median(of_tls));
+    let [tls, files, veil] = processor.map(median);
+    println!(
+        "processor seconds per GB: TLS alone {tls:.2}; reading, hashing and writing alone {files:.2}; Veil {veil:.2}"
+    );
     Ok(())
 }
 
