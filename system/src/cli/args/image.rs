@@ -68,16 +68,20 @@ pub(crate) async fn find_named(
     let text = named.to_string_lossy();
     match find(me, &text, owner).await {
         Err(FindError::Unknown { .. }) => {
-            let albums = best_matches(&text, me.albums().await.unwrap_or_default(), |album| &album.name);
-            let why = match albums.is_empty() {
-                true => "there is no such sealed file, and you have no image of this title",
-                false => "this is an album, not an image: see `veil album --help`",
+            let why = match is_album(me, &text).await {
+                true => "this is an album, not an image: see `veil album --help`",
+                false => "there is no such sealed file, and you have no image of this title",
             };
             anyhow::bail!("{}: {why}", shown(named.as_ref()))
         }
         Err(error @ FindError::Several { .. }) => anyhow::bail!("{error}; `veil list` shows which is which"),
         found => Ok(found?),
     }
+}
+
+/// Whether the user knows an album of this name. For messages: `false` if the cluster does not answer.
+pub(crate) async fn is_album(me: &LoggedIn, name: &str) -> bool {
+    !best_matches(name, me.albums().await.unwrap_or_default(), |album| &album.name).is_empty()
 }
 
 /// Whether a text means a file, because the file exists, or because it cannot mean anything else.

@@ -8,7 +8,10 @@ use serde_json::{Value, json};
 use veil_directory::{AnswerRequest, MAX_VIEWS};
 use veil_env::moment;
 use veil_peer::Locations;
-use veil_types::{ImageId, UserName, count_of};
+use veil_types::{
+    ImageId, UserName, count_of,
+    text::{best_matches, folded},
+};
 use veil_user::{
     Album, AlbumName, Approval, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note,
 };
@@ -39,8 +42,9 @@ enum AlbumCommand {
     },
     /// Open all photos of an album. Uses one view of each.
     ///
-    /// Does what `veil view` does, for each photo. One that is in the folder already is skipped and uses no view, so the
-    /// command can be repeated. Exits with 1 if a photo could not be opened. With --json, prints a line for each.
+    /// Does what `veil view` does, for each photo. One that this command has put into the folder before is skipped and
+    /// uses no view, so it can be repeated. Exits with 1 if a photo could not be opened. With --json, prints a line for each
+    /// that is opened.
     View {
         #[command(flatten)]
         of: Named,
@@ -135,13 +139,15 @@ impl Named {
     async fn among(&self, me: &LoggedIn, owner: Option<&UserName>) -> anyhow::Result<Album> {
         let (name, mut albums) = (self.album.as_str(), me.albums().await?);
         albums.retain(|album| owner.is_none_or(|owner| album.owner == *owner));
-        let mut found = veil_types::text::best_matches(name, albums, |album: &Album| &album.name);
-        let owners: BTreeSet<_> = found.iter().map(|album| album.owner.as_str()).collect();
+        // Of any spelling, or a stranger's album could be taken for the one that was meant.
+        albums.retain(|album| folded(&album.name) == folded(name));
+        let owners: BTreeSet<_> = albums.iter().map(|album| album.owner.as_str()).collect();
         anyhow::ensure!(
             owners.len() <= 1,
             "several users have an album {name:?}: choose one of {} with --from",
             Vec::from_iter(owners).join(", ")
         );
+        let mut found = best_matches(name, albums, |album: &Album| &album.name);
         anyhow::ensure!(found.len() <= 1, "{name:?} may mean several albums: see `veil album list`");
         found.pop().with_context(|| match owner {
             Some(owner) if *owner == me.user => {

@@ -17,14 +17,11 @@ use veil_env::{
     files::{Existing, Readers},
     os_error::with_causes,
 };
-use veil_peer::{
-    Library, Named, newest_to_view,
-    transfer::{file_name, image_in},
-};
-use veil_types::ImageId;
+use veil_peer::{Library, Named, newest_to_view, transfer::file_name};
+use veil_types::{ImageId, count_of};
 use veil_user::{Album, LoggedIn, Sight, UserError, split_title};
 
-use super::{album::photos, show::Show};
+use super::show::Show;
 use crate::cli::{
     args::{
         image::{find_named, is_file},
@@ -115,7 +112,9 @@ impl SealedPath {
         let Some(named) = &args.sealed else {
             let me = args.who.session().await?;
             let newest = newest_to_view(&me).await?;
-            let newest = newest.context("you have no views left of any image of others in your library")?;
+            let newest = newest.context(
+                "you have no views left of any image of others in your library; name one that is elsewhere",
+            )?;
             return Self::in_library(&me, newest);
         };
         if is_file(named) {
@@ -137,15 +136,19 @@ impl SealedPath {
     }
 }
 
-/// The files of the user's library. Without one, those that `veil fetch` has put into the current folder.
+/// The files of the user's library. Without one, those of the current folder, where `veil fetch` puts them.
 fn sealed_files(me: &LoggedIn) -> anyhow::Result<BTreeMap<ImageId, PathBuf>> {
-    let library = Library::of(&me.home, &me.user)?;
-    if library.exists() {
-        // Of several copies, the first.
-        return Ok(library.items()?.into_iter().rev().map(|item| (item.image, item.path)).collect());
-    }
-    let names = fs::read_dir(".").into_iter().flatten().flatten().map(|file| file.file_name());
-    Ok(names.filter_map(|name| Some((image_in(name.to_str()?)?, name.into()))).collect())
+    let library = Some(Library::of(&me.home, &me.user)?).filter(Library::exists);
+    let items = library.unwrap_or_else(|| Library::at(".")).items()?;
+    // Of several copies, the first.
+    Ok(items.into_iter().rev().map(|item| (item.image, item.path)).collect())
+}
+
+/// A title without the extension of a file. It is no path: `AC/DC live` and `Dr. Who` stay whole.
+fn without_extension(title: &str) -> &str {
+    let is_extension =
+        |end: &str| matches!(end.len(), 3 | 4) && end.bytes().all(|byte| byte.is_ascii_alphabetic());
+    title.rsplit_once('.').filter(|(_, end)| is_extension(end)).map_or(title, |(stem, _)| stem)
 }
 
 fn not_in_library(image: ImageId) -> String {
@@ -159,6 +162,7 @@ pub(crate) async fn run(args: ViewArgs) -> anyhow::Result<()> {
 /// Opens each photo of an album into a folder, except those that are there already.
 pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: UserArgs) -> anyhow::Result<()> {
     let args = ViewArgs { sealed: None, output: None, force: ForceArgs::default(), show: false, who };
+    anyhow::ensure!(folder.as_os_str() != STANDARD, "-: an album needs a folder, not standard output");
     let files = sealed_files(me)?;
     fs::create_dir_all(folder).with_context(|| format!("{} cannot be made a folder", shown(folder)))?;
     let (mut present, mut failed) = (0, 0);
@@ -166,8 +170,7 @@ pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: User
         let opening = async {
             let sealed = files.get(&line.image).with_context(|| not_in_library(line.image))?.clone();
             // With the id, because titles repeat, and a file that exists must be this very photo.
-            let stem = Path::new(split_title(&line.title).1).file_stem().unwrap_or_default();
-            let near = folder.join(file_name(line.image, &stem.to_string_lossy()));
+            let near = folder.join(file_name(line.image, without_extension(split_title(&line.title).1)));
             open(&args, &SealedPath { sealed, near }, Some(me)).await
         };
         let Err(error) = opening.await else { continue };
@@ -185,9 +188,9 @@ pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: User
         }
     }
     if present > 0 {
-        complain(format_args!("{} skipped: already in {}", photos(present), shown(folder)));
+        complain(format_args!("{} skipped: already in {}", count_of(present, "photo"), shown(folder)));
     }
-    anyhow::ensure!(failed == 0, "{failed} of {} could not be opened", photos(album.photos.len()));
+    anyhow::ensure!(failed == 0, "{} could not be opened", count_of(failed, "photo"));
     Ok(())
 }
 

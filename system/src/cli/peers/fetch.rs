@@ -7,14 +7,14 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use veil_env::network::Tcp;
 use veil_peer::{
-    Downloaded, Downloads, Library, Named, OnEvent, find,
+    Downloaded, Downloads, FindError, Library, Named, OnEvent, find,
     transfer::{FetchProgress, unrelated_part},
 };
 use veil_types::ImageId;
 
 use crate::cli::{
     ClusterArgs,
-    args::session::UserArgs,
+    args::{image::is_album, session::UserArgs},
     complain,
     images::several::each,
     say_json,
@@ -55,7 +55,14 @@ pub(crate) async fn run(args: FetchArgs) -> anyhow::Result<()> {
     let mut number = 0;
     let fetched = each(images, async |named| {
         number += 1;
-        let Named { image, title } = find(&me, &named.to_string_lossy(), None).await?;
+        let name = named.to_string_lossy();
+        let Named { image, title } = match find(&me, &name, None).await {
+            Err(FindError::Unknown { .. }) if is_album(&me, &name).await => anyhow::bail!(
+                "{}: this is an album: name its photos, which `veil list` shows, or run `veil peer` to get them all",
+                shown(named.as_ref())
+            ),
+            found => found?,
+        };
         if let Some(library) = &library
             && let Some(path) = library.intact(&me, image, &title).await?
         {

@@ -85,18 +85,22 @@ fn an_album_opens_into_a_folder_and_repeating_that_uses_no_second_view() {
     let images = ["a.png", "b.png", "c.png"].map(|sealed| seal(&scene, &[], sealed));
     done(&scene, "album add Trip a.png b.png c.png --user anna");
     done(&scene, "album grant Trip ben 2 --user anna");
-    scene.refused("view Trip --user ben".split(' '), "this is an album");
+    for command in ["view", "fetch"] {
+        scene.refused([command, "Trip", "--user", "ben"], "this is an album");
+    }
+    scene.refused("album view Trip -o - --user ben".split(' '), "needs a folder");
     scene.refused("album view Tirp --user ben".split(' '), "you have no album \"Tirp\"");
 
-    // The first photo has not arrived, which does not hold up the others.
-    for image in &images[1..] {
-        done(&scene, &format!("fetch {image} --user ben"));
+    // The first photo has not arrived, which does not hold up the others. Nor is a file with its name taken for it.
+    let misnamed = format!("photo png {}.png", images[0]);
+    for (from, to) in [("a.png", "a.away"), ("b.png", misnamed.as_str())] {
+        fs::rename(scene.at(from), scene.at(to)).unwrap();
     }
     let missing = format!("veil fetch {}", images[0]);
     scene.refused("album view trip -o new/trip --user ben".split(' '), &missing);
     assert_eq!(scene.images("ben"), [Some(2), Some(1), Some(1)]);
 
-    done(&scene, &format!("fetch {} --user ben", images[0]));
+    done(&scene, &format!("fetch {} -o a.png --user ben", images[0]));
     let again = scene.run("album view Trip -o new/trip --user ben".split(' '));
     assert!(again.code == Some(0) && again.err.contains("2 photos skipped"), "{again:?}");
     assert_eq!(scene.images("ben"), [Some(1); 3]);
@@ -108,7 +112,7 @@ fn an_album_opens_into_a_folder_and_repeating_that_uses_no_second_view() {
     done(&scene, &format!("view {} -o single.png --user ben", images[0]));
     done(&scene, "grant a.png ben 1 --user anna");
 
-    done(&scene, "seal photo.png --album Trip -o own.png --user ben");
+    done(&scene, "seal photo.png --album trip -o own.png --user ben");
     scene.refused("album view Trip --user ben".split(' '), "choose one of anna, ben with --from");
     assert_eq!(done(&scene, "album view Trip --from anna --json --user ben").lines().count(), 3);
 }
