@@ -5,7 +5,7 @@
 //! nesting is limited.
 
 mod list;
-mod reader;
+pub(super) mod reader;
 
 #[cfg(test)]
 mod tests;
@@ -97,8 +97,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Malformed> {
 /// # Errors
 /// As for [`decode`], except that more bytes may follow.
 pub fn decode_first<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, Malformed> {
-    let mut reader = Reader::new(bytes);
-    let value = T::deserialize(&mut reader)?;
-    *bytes = reader.rest();
+    let (value, rest) = Reader::untrusted(bytes).read()?;
+    *bytes = rest;
     Ok(value)
 }

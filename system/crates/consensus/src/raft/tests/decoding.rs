@@ -40,9 +40,15 @@ fn likely() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(byte, 0..200)
 }
 
-/// Checks that both decoders accept the same bytes, with the same result.
+/// Checks that bincode and the codec accept the same bytes, with the same result.
 fn alike<T: DeserializeOwned + Serialize + std::fmt::Debug>(bytes: &[u8]) -> Result<(), TestCaseError> {
-    match (codec::decode::<T>(bytes), decode::<T>(bytes)) {
+    let config = bincode::config::standard().with_limit::<0x10_0000>();
+    let theirs = bincode::serde::borrow_decode_from_slice::<T, _>(bytes, config).ok();
+    let theirs =
+        theirs.filter(|(_, used)| *used == bytes.len()).map(|(value, _)| codec::encode(&value).unwrap());
+    let trusted = codec::decode::<T>(bytes);
+    prop_assert_eq!(theirs, trusted.as_ref().ok().map(|value| codec::encode(value).unwrap()));
+    match (trusted, decode::<T>(bytes)) {
         (Ok(theirs), Ok(ours)) => {
             prop_assert_eq!(codec::encode(&theirs).unwrap(), codec::encode(&ours).unwrap());
         }

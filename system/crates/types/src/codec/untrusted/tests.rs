@@ -11,7 +11,7 @@ use crate::codec;
 /// A value with all kinds of fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Everything {
-    small: (u8, i8, bool, ()),
+    small: (u8, i8, bool, char, ()),
     unsigned: (u16, u32, u64, u128),
     signed: (i16, i32, i64, i128),
     real: (f32, f64),
@@ -40,7 +40,7 @@ fn choice() -> impl Strategy<Value = Choice> {
 
 prop_compose! {
     fn everything()(
-        (a, b, c) in any::<(u8, i8, bool)>(),
+        (a, b, c, d) in any::<(u8, i8, bool, char)>(),
         unsigned in any::<(u16, u32, u64, u128)>(),
         signed in any::<(i16, i32, i64, i128)>(),
         real in (-1e9f32..1e9, -1e9f64..1e9),
@@ -49,7 +49,7 @@ prop_compose! {
         list in proptest::collection::vec(choice(), 0..300),
         map in proptest::collection::btree_map(".{0,9}", any::<[u8; 3]>().prop_map(Box::new), 0..9),
     ) -> Everything {
-        Everything { small: (a, b, c, ()), unsigned, signed, real, text, bytes: bytes.into(), list, map }
+        Everything { small: (a, b, c, d, ()), unsigned, signed, real, text, bytes: bytes.into(), list, map }
     }
 }
 
@@ -57,6 +57,7 @@ proptest! {
     #[test]
     fn whatever_is_written_is_read(value in everything()) {
         let bytes = codec::encode(&value).unwrap();
+        prop_assert_eq!(&codec::decode::<Everything>(&bytes).unwrap(), &value);
         prop_assert_eq!(decode::<Everything>(&bytes).unwrap(), value);
         // One byte less or more must be refused.
         prop_assert!(decode::<Everything>(&bytes[..bytes.len() - 1]).is_err());
