@@ -1,6 +1,6 @@
 //! Names of users, groups and clusters.
 
-use std::{cell::RefCell, collections::HashSet, fmt, str::FromStr, sync::Arc};
+use std::{cell::RefCell, cmp::Ordering, collections::HashSet, fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Visitor};
 
@@ -81,8 +81,23 @@ macro_rules! name {
         $(#[$doc])*
         ///
         /// Clones share the text, because a directory contains each name many times.
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, PartialEq, Eq, Hash)]
         pub struct $name(Arc<str>);
+
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> Ordering {
+                // Most keys of the directory begin with a name, and their neighbours with a clone of it.
+                if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { self.0.cmp(&other.0) }
+            }
+        }
+
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
 
         impl $name {
             /// Maximum length in characters.

@@ -13,8 +13,8 @@ use veil_types::UserName;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Crowd<Whose: Ord + Clone, T: Ord + Clone> {
     entries: OrdSet<(Whose, bool, UserName, T)>,
-    /// The number of entries of each sender.
-    counts: OrdMap<(Whose, bool, UserName), u64>,
+    /// The number of entries of each sender, and the oldest one.
+    senders: OrdMap<(Whose, bool, UserName), (u64, T)>,
     /// The first entry of a list is dropped first.
     ranks: OrdSet<(Whose, bool, Reverse<u64>, T, UserName)>,
     sizes: OrdMap<Whose, u64>,
@@ -22,7 +22,7 @@ pub struct Crowd<Whose: Ord + Clone, T: Ord + Clone> {
 
 impl<Whose: Ord + Clone, T: Ord + Clone> Default for Crowd<Whose, T> {
     fn default() -> Self {
-        Self { entries: OrdSet::new(), counts: OrdMap::new(), ranks: OrdSet::new(), sizes: OrdMap::new() }
+        Self { entries: OrdSet::new(), senders: OrdMap::new(), ranks: OrdSet::new(), sizes: OrdMap::new() }
     }
 }
 
@@ -37,25 +37,32 @@ pub struct Entry<T> {
 
 impl<Whose: Ord + Clone, T: Ord + Clone + Default> Crowd<Whose, T> {
     pub fn add(&mut self, of: &Whose, Entry { known, sender, at }: Entry<T>) {
-        let key = (of.clone(), known, sender);
-        self.take_rank(&key);
-        let (of, known, sender) = key.clone();
-        if self.entries.insert((of.clone(), known, sender, at)).is_none() {
-            *self.counts.entry(key.clone()).or_default() += 1;
-            *self.sizes.entry(of).or_default() += 1;
+        if self.entries.insert((of.clone(), known, sender.clone(), at.clone())).is_some() {
+            return;
         }
-        self.give_rank(key);
+        let key = (of.clone(), known, sender);
+        let (count, oldest) = match self.take_rank(&key) {
+            Some((count, oldest)) => (count + 1, oldest.min(at)),
+            None => (1, at),
+        };
+        self.give_rank(key, count, oldest);
+        self.sizes.insert(of.clone(), self.len(of) + 1);
     }
 
     pub fn remove(&mut self, of: &Whose, Entry { known, sender, at }: Entry<T>) {
+        let Some(removed) = self.entries.remove(&(of.clone(), known, sender.clone(), at)) else { return };
         let key = (of.clone(), known, sender);
-        self.take_rank(&key);
-        let (of, known, sender) = key.clone();
-        if self.entries.remove(&(of.clone(), known, sender, at)).is_some() {
-            count_down(&mut self.counts, &key);
-            count_down(&mut self.sizes, &of);
+        match self.take_rank(&key) {
+            Some((count @ 2.., oldest)) => {
+                let next = if oldest == removed.3 { self.entries.get_next(&removed) } else { None };
+                self.give_rank(key, count - 1, next.map_or(oldest, |(.., at)| at.clone()));
+            }
+            _ => drop(self.senders.remove(&key)),
         }
-        self.give_rank(key);
+        match self.sizes.get_mut(of) {
+            Some(size) if *size > 1 => *size -= 1,
+            _ => drop(self.sizes.remove(of)),
+        }
     }
 
     /// The number of entries in a list.
@@ -66,14 +73,14 @@ impl<Whose: Ord + Clone, T: Ord + Clone + Default> Crowd<Whose, T> {
     /// The number of entries that a sender has in a list.
     pub fn count(&self, of: &Whose, sender: &UserName) -> u64 {
         let count =
-            |known| self.counts.get(&(of.clone(), known, sender.clone())).copied().unwrap_or_default();
+            |known| self.senders.get(&(of.clone(), known, sender.clone())).map_or(0, |(count, _)| *count);
         count(false) + count(true)
     }
 
     /// The oldest entry of a sender. Those from before the owner knew the sender come first.
     pub fn oldest(&self, of: &Whose, sender: &UserName) -> Option<Entry<T>> {
-        let first = |known| self.first(&(of.clone(), known, sender.clone()));
-        let entry = |known| first(known).map(|at| Entry { known, sender: sender.clone(), at });
+        let first = |known| self.senders.get(&(of.clone(), known, sender.clone())).cloned();
+        let entry = |known| first(known).map(|(_, at)| Entry { known, sender: sender.clone(), at });
         entry(false).or_else(|| entry(true))
     }
 
@@ -84,34 +91,17 @@ impl<Whose: Ord + Clone, T: Ord + Clone + Default> Crowd<Whose, T> {
         (found == of).then(|| Entry { known: *known, sender: sender.clone(), at: at.clone() })
     }
 
-    fn first(&self, key: &(Whose, bool, UserName)) -> Option<T> {
-        let (of, known, sender) = key;
-        let from = (of.clone(), *known, sender.clone(), T::default());
-        let (found, class, who, at) = self.entries.range(from..).next()?;
-        (found == of && class == known && who == sender).then(|| at.clone())
-    }
-
-    fn rank(&self, key: &(Whose, bool, UserName)) -> Option<(Whose, bool, Reverse<u64>, T, UserName)> {
+    /// Takes a sender out of the ranks. Returns the number of their entries, and the oldest one.
+    fn take_rank(&mut self, key: &(Whose, bool, UserName)) -> Option<(u64, T)> {
+        let (count, oldest) = self.senders.get(key)?.clone();
         let (of, known, sender) = key.clone();
-        Some((of, known, Reverse(*self.counts.get(key)?), self.first(key)?, sender))
+        self.ranks.remove(&(of, known, Reverse(count), oldest.clone(), sender));
+        Some((count, oldest))
     }
 
-    fn take_rank(&mut self, key: &(Whose, bool, UserName)) {
-        if let Some(rank) = self.rank(key) {
-            self.ranks.remove(&rank);
-        }
-    }
-
-    fn give_rank(&mut self, key: (Whose, bool, UserName)) {
-        if let Some(rank) = self.rank(&key) {
-            self.ranks.insert(rank);
-        }
-    }
-}
-
-fn count_down<K: Ord + Clone>(counts: &mut OrdMap<K, u64>, key: &K) {
-    match counts.get_mut(key) {
-        Some(count) if *count > 1 => *count -= 1,
-        _ => drop(counts.remove(key)),
+    fn give_rank(&mut self, key: (Whose, bool, UserName), count: u64, oldest: T) {
+        let (of, known, sender) = key.clone();
+        self.ranks.insert((of, known, Reverse(count), oldest.clone(), sender));
+        self.senders.insert(key, (count, oldest));
     }
 }
