@@ -1,6 +1,6 @@
 //! Sends several append requests without waiting for each answer.
 
-use std::{future::ready, time::Duration};
+use std::{future::ready, pin::Pin, time::Duration};
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
@@ -11,7 +11,7 @@ use openraft::{
     errors::Unreachable,
     raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult},
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep};
 use veil_wire::connection::CallError;
 
 use super::{
@@ -31,7 +31,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of requests in flight, so that a follower receives the next batch while it writes one.
 pub(super) const APPENDS: usize = 4;
 /// To a distant follower, one request may be in flight for each such part of the round trip, up to a limit. A write
-/// takes two: one with its entry, and one with the commit index.
+/// may take two: one with its entry, and one with the commit index.
 const SPACING: Duration = Duration::from_millis(1);
 const MAX_APPENDS: usize = 256;
 /// Beyond this size of the entries in flight, distance allows no further request, bytes.
@@ -39,6 +39,8 @@ pub(super) const MAX_IN_FLIGHT: usize = 4 << 20;
 /// After this many bytes, requests go one by one until the link has its own connection. More would delay the probes and
 /// votes on the shared one.
 pub(super) const MAX_SHARED: usize = 64 << 10;
+/// How long a new commit index waits for entries that carry it. A request of its own costs almost as much as theirs.
+pub(super) const COMMIT_DELAY: Duration = Duration::from_millis(1);
 
 /// The result of an append request.
 pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
@@ -55,6 +57,10 @@ pub(super) struct Appending<'a, S> {
     connection: Option<ClusterConnection>,
     /// The size of all entries that were sent, bytes.
     bytes: usize,
+    /// A request that only reports the commit index. Any later one replaces it.
+    delayed: Option<AppendEntriesRequest<TypeConfig>>,
+    /// When it is sent.
+    due: Pin<Box<Sleep>>,
 }
 
 /// An append request that was answered or has timed out.
@@ -86,6 +92,8 @@ where
             in_flight: 0,
             connection: None,
             bytes: 0,
+            delayed: None,
+            due: Box::pin(sleep(COMMIT_DELAY)),
         }
     }
 
@@ -99,18 +107,28 @@ where
                 Slot::Opening(own) if !own.is_finished() && self.bytes < MAX_SHARED => self.window(),
                 _ => 1,
             };
-            tokio::select! {
+            let request = tokio::select! {
                 biased;
                 Some(answered) = self.asked.next() => {
                     self.in_flight -= answered.bytes;
                     return Some(self.settle(answered));
                 }
                 Some(request) = self.requests.next(), if self.asked.len() < room => {
-                    if let Err(error) = self.send(request).await {
-                        return Some(Err(error));
+                    // Heartbeats and the search for the end of the follower's log have streams without commands.
+                    if request.entries.is_empty() && self.bytes > 0 {
+                        if self.delayed.replace(request).is_none() {
+                            self.due.as_mut().reset(Instant::now() + COMMIT_DELAY);
+                        }
+                        continue;
                     }
+                    self.delayed = None;
+                    request
                 }
+                () = &mut self.due, if self.delayed.is_some() && self.asked.len() < room => self.delayed.take()?,
                 else => return None,
+            };
+            if let Err(error) = self.send(request).await {
+                return Some(Err(error));
             }
         }
     }

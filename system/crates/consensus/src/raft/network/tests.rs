@@ -16,7 +16,7 @@ use veil_wire::{
 };
 
 use super::{
-    appending::{APPENDS, MAX_IN_FLIGHT, MAX_SHARED},
+    appending::{APPENDS, COMMIT_DELAY, MAX_IN_FLIGHT, MAX_SHARED},
     *,
 };
 use crate::raft::{
@@ -245,6 +245,27 @@ async fn an_answer_commits_at_once_but_confirms_the_leader_only_for_its_own_requ
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
         assert_eq!(confirmations.age(1, 1, &[1, 2]), Some(age));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_commit_index_is_sent_alone_only_if_no_entries_follow() {
+    let Both { mut leader, mut came, .. } = leader_and_follower(1).await;
+    leader.connect().await.unwrap();
+    let requests = [1, 2].into_iter().flat_map(|index| {
+        let entries = vec![Entry::new(id(index), EntryPayload::Normal(Proposal::of_first_release(b"x")))];
+        [
+            AppendEntriesRequest { entries, ..request(index) },
+            AppendEntriesRequest {
+                entries: Vec::new(),
+                leader_commit: Some(id(index)),
+                ..request(index + 1)
+            },
+        ]
+    });
+    let requests = stream::iter(requests).chain(stream::pending());
+    let mut answers = leader.stream_append(requests, RPCOption::new(WHILE)).await.unwrap();
+    assert!(timeout(2 * COMMIT_DELAY, answers.next()).await.is_err());
+    assert_eq!(indexes(&drain(&mut came)), [1, 2, 2]);
 }
 
 #[tokio::test(start_paused = true)]

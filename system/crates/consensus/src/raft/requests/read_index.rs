@@ -5,7 +5,11 @@
 //! leads. Other nodes ask the leader. Reads that arrive during a round share a later one, so the number of
 //! rounds does not grow with the number of reads.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::{Future, pending},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::{
@@ -13,12 +17,16 @@ use openraft::{
     errors::{LinearizableReadError, RaftError},
     raft::{AppendEntriesResponse, linearizable_read::LinearizerOption},
 };
+use parking_lot::Mutex;
 use tokio::{
     sync::{Semaphore, mpsc, oneshot, watch},
     time::Instant,
 };
 use veil_env::{executor, network::Network};
-use veil_types::mutant::{Mutant, is_planted};
+use veil_types::{
+    NodeId,
+    mutant::{Mutant, is_planted},
+};
 use veil_wire::{client::Leadership, frame::Link, links::Links};
 
 use crate::{
@@ -51,6 +59,9 @@ const ROUNDS: usize = 2;
 const SPACING: Duration = Duration::from_millis(4);
 /// The pause before a member is asked again, if no connection to it is open.
 const RECONNECT: Duration = Duration::from_millis(5);
+
+/// The head start of the voters that confirmed the last round. If they are near, the others are not asked.
+const HEAD_START: Duration = Duration::from_millis(1);
 
 type Found = Result<u64, BarrierError>;
 
@@ -149,13 +160,14 @@ pub(crate) fn ask_majority(
     lease: Duration,
 ) -> IndexQueue {
     let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
+    let quorum = Arc::new(Quorum::default());
     in_rounds(is_distant(&contacts), move || {
         let (raft, contacts, leadership) = (raft.clone(), contacts.clone(), leadership.clone());
-        let timeout = confirmation_timeout(&contacts, lease);
+        let (timeout, quorum) = (confirmation_timeout(&contacts, lease), quorum.clone());
         async move {
             let late =
                 |_| Err(BarrierError::Unconfirmed(format!("no majority has answered within {timeout:.0?}")));
-            tokio::time::timeout(timeout, confirmed_index(&raft, &contacts, leadership))
+            tokio::time::timeout(timeout, confirmed_index(&raft, &contacts, &quorum, leadership))
                 .await
                 .unwrap_or_else(late)
         }
@@ -172,6 +184,7 @@ pub(crate) fn confirmation_timeout(contacts: &Contacts, lease: Duration) -> Dura
 async fn confirmed_index(
     raft: &Raft,
     contacts: &Contacts,
+    quorum: &Quorum,
     mut leadership: watch::Receiver<Leadership>,
 ) -> Found {
     // This accepts any heartbeat within openraft's lease, which proves nothing. Its own fresh round would wait for the
@@ -186,23 +199,46 @@ async fn confirmed_index(
     // It is at least the first entry of this leader.
     let (own, term) = (*raft.node_id(), committed.committed_leader_id().term);
     let membership = raft.server_metrics().borrow_watched().membership_config.clone();
-    let mut missing = membership.voter_ids().count() / 2 + 1;
-    let mut answers = FuturesUnordered::new();
-    for id in membership.voter_ids() {
-        match membership.get_node(&id) {
-            _ if id == own => missing -= 1,
-            Some(record) => answers.push(still_follows(contacts, record, Vote::new_committed(term, own))),
-            None => {}
-        }
+    let voters: Vec<_> = membership.voter_ids().collect();
+    let ask = |id| {
+        let record = membership.get_node(&id)?;
+        Some(still_follows(contacts, record, Vote::new_committed(term, own)))
+    };
+    tokio::select! {
+        biased;
+        () = quorum.confirm(own, &voters, ask) => Ok(committed.index()),
+        () = async { drop(leadership.wait_for(|now| now.term > term).await) } => Err(BarrierError::NotLeader),
     }
-    while missing > 0 {
-        tokio::select! {
-            biased;
-            Some(()) = answers.next() => missing -= 1,
-            () = async { drop(leadership.wait_for(|now| now.term > term).await) } => return Err(BarrierError::NotLeader),
+}
+
+/// The followers that confirmed the last round, if they were quick enough to spare the others.
+#[derive(Default)]
+struct Quorum(Mutex<Vec<NodeId>>);
+
+impl Quorum {
+    /// Waits until a majority of the voters has answered. The node `own` is not asked.
+    async fn confirm<F: Future>(&self, own: NodeId, voters: &[NodeId], ask: impl Fn(NodeId) -> Option<F>) {
+        let (began, first) = (Instant::now(), self.0.lock().clone());
+        let needed = voters.len() / 2 + usize::from(!voters.contains(&own));
+        let mut answers = FuturesUnordered::new();
+        for &id in voters.iter().filter(|id| **id != own) {
+            let Some(answer) = ask(id) else { continue };
+            let is_spare = first.len() >= needed && !first.contains(&id);
+            answers.push(async move {
+                if is_spare {
+                    tokio::time::sleep_until(began + HEAD_START).await;
+                }
+                answer.await;
+                id
+            });
         }
+        let mut confirmed = Vec::with_capacity(needed);
+        while confirmed.len() < needed {
+            let Some(id) = answers.next().await else { return pending().await };
+            confirmed.push(id);
+        }
+        *self.0.lock() = if began.elapsed() < HEAD_START { confirmed } else { Vec::new() };
     }
-    Ok(committed.index())
 }
 
 /// Asks a member until it confirms that it follows the leader with this vote.

@@ -87,3 +87,49 @@ async fn at_a_distance_a_read_waits_only_if_a_round_has_just_begun() {
     assert_eq!(rounds_after(SPACING / 4).await, ROUNDS + 1);
     assert_eq!(rounds_after(SPACING).await, ROUNDS + 2);
 }
+
+/// Lets node 1 confirm a round with followers that answer after so many milliseconds. Returns whom it asked, and how long
+/// it took.
+async fn round(
+    quorum: &Quorum,
+    voters: &[NodeId],
+    delay_ms: impl Fn(NodeId) -> u64,
+) -> (Vec<NodeId>, Duration) {
+    let (asked, began) = (Mutex::new(Vec::new()), Instant::now());
+    let ask = async |id| {
+        asked.lock().unwrap().push(id);
+        tokio::task::yield_now().await;
+        tokio::time::sleep(Duration::from_millis(delay_ms(id))).await;
+    };
+    quorum.confirm(1, voters, |id| Some(ask(id))).await;
+    (asked.into_inner().unwrap(), began.elapsed())
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_near_majority_is_asked_until_it_is_late() {
+    let (quorum, voters) = (Quorum::default(), [1, 2, 3]);
+    let silent = |node| move |id| if id == node { 1_000 } else { 0 };
+    assert_eq!(round(&quorum, &voters, silent(2)).await, (vec![2, 3], Duration::ZERO));
+    assert_eq!(round(&quorum, &voters, |_| 0).await, (vec![3], Duration::ZERO));
+    assert_eq!(round(&quorum, &voters, silent(3)).await, (vec![3, 2], HEAD_START));
+    assert_eq!(round(&quorum, &voters, silent(3)).await, (vec![2, 3], Duration::ZERO));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_round_ends_with_the_last_answer_that_a_majority_needs() {
+    let quorum = Quorum::default();
+    for (voters, last) in [
+        (&[1][..], 0),
+        (&[1, 2], 2),
+        (&[1, 2, 3], 2),
+        (&[1, 2, 3, 4], 3),
+        (&[1, 2, 3, 4, 5], 3),
+        (&[2, 3, 4], 3),
+    ] {
+        assert_eq!(
+            round(&quorum, voters, |id| 10 * id).await.1,
+            Duration::from_millis(10 * last),
+            "{voters:?}"
+        );
+    }
+}
