@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use veil_env::executor;
 use veil_types::Member;
@@ -105,8 +106,18 @@ impl Inner {
         opened
     }
 
-    /// Sends a request to one node, without retries.
-    pub(crate) async fn ask_once(
+    /// Sends a request to one node, without retries. Boxed, so that connections and their messages are compiled here, and
+    /// not again in every crate that asks a node.
+    pub(crate) fn ask_once<'a>(
+        &'a self,
+        address: &'a str,
+        request: &'a Asked,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<Answer, CallError>> {
+        Box::pin(self.connect_and_call(address, request, timeout))
+    }
+
+    async fn connect_and_call(
         &self,
         address: &str,
         request: &Asked,

@@ -214,14 +214,14 @@ impl Node {
         };
         let connections = Connections::within(Limits::of_nodes().within_open_files(limits::FILES_OF_NODES));
         // Connections are accepted and checked on this runtime, so that only nodes can reach the runtime of Raft.
-        let (runtime, answering) = (raft_runtime.clone(), Arc::new(log.clone()));
-        tasks.push(match elections.clone() {
-            None => executor::spawn(serve_on(runtime, listener, Link::Cluster, answering, connections)),
-            Some(elections) => {
-                let port = Arc::new(ClusterPort { log: answering, coordinator: elections });
-                executor::spawn(serve_on(runtime, listener, Link::Cluster, port, connections))
-            }
-        });
+        let port = Arc::new(ClusterPort { log: Arc::new(log.clone()), coordinator: elections.clone() });
+        tasks.push(executor::spawn(serve_on(
+            raft_runtime.clone(),
+            listener,
+            Link::Cluster,
+            port,
+            connections,
+        )));
 
         tasks.push(executor::spawn(metrics::count_leaders(consensus.leadership(), metrics.clone())));
         let (disk, alarms, stages) = (log.disk(), log.alarms().clone(), log.stages().clone());

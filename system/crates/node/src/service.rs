@@ -100,7 +100,8 @@ impl Service for ClientService {
             _ => {}
         }
         let mut answer = match in_flight {
-            Some(_in_flight) => self.dispatch(principal, request).await,
+            // Boxed, because the future is large, and would be copied again by each one around it.
+            Some(_in_flight) => Box::pin(self.dispatch(principal, request)).await,
             None => Err(self.not_leader().await),
         };
         match &mut answer {
@@ -164,21 +165,22 @@ impl ClientService {
             }
             Request::Seal { request, image, original, time_left_ms } => {
                 self.authorise(actor, &Permission::User(&image.owner)).await?;
-                self.sealing.seal(request, actor, image, original, Duration::from_millis(time_left_ms)).await
+                let time_left = Duration::from_millis(time_left_ms);
+                Box::pin(self.sealing.seal(request, actor, image, original, time_left)).await
             }
             Request::Members => self.members().await,
             Request::AddMember { member, timeout_ms } => {
-                self.add_member(actor, member, true, timeout_ms).await
+                Box::pin(self.add_member(actor, member, true, timeout_ms)).await
             }
             Request::AddLearner { member, timeout_ms } => {
-                self.add_member(actor, member, false, timeout_ms).await
+                Box::pin(self.add_member(actor, member, false, timeout_ms)).await
             }
             Request::RemoveMember { id } => self.remove_member(actor, id).await,
             Request::TransferLeadership { term, to } => self.transfer_leadership(actor, term, to).await,
             Request::Keys => self.tell_keys(actor).await,
             Request::Challenge => Ok(Reply::Challenge(self.challenge())),
             Request::CheckKeys { in_use, keys } => self.check_keys(actor, in_use, &keys).await,
-            Request::Rewrap => self.rewrap(actor).await,
+            Request::Rewrap => Box::pin(self.rewrap(actor)).await,
             Request::Announce { address, offers } => self.announce(principal, address, offers).await,
             Request::Heartbeat => self.heartbeat(principal).await,
             Request::Leave => self.leave(principal).await,

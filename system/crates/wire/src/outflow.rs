@@ -9,7 +9,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use crate::framing::{SLOWEST, head_of};
+use crate::framing::{HEAD, SLOWEST, head_of};
 
 /// Size of the buffer for small frames, bytes.
 const GATHERED: usize = 16 << 10;
@@ -41,10 +41,16 @@ pub(crate) async fn write_frames<T: Outgoing>(
         let mut next = Some(first);
         while let Some(outgoing) = next {
             let frame = outgoing.frame();
-            tokio::time::timeout(timeout, to.write_all(&head_of(frame.len()))).await??;
-            let whole = Instant::now() + timeout + Duration::from_secs_f64(frame.len() as f64 / SLOWEST);
-            for piece in frame.chunks(PIECE) {
-                timeout_at(whole.min(Instant::now() + timeout), to.write_all(piece)).await??;
+            if to.buffer().len() + HEAD + frame.len() < GATHERED {
+                // This only fills the buffer, so it needs no timers.
+                to.write_all(&head_of(frame.len())).await?;
+                to.write_all(frame).await?;
+            } else {
+                tokio::time::timeout(timeout, to.write_all(&head_of(frame.len()))).await??;
+                let whole = Instant::now() + timeout + Duration::from_secs_f64(frame.len() as f64 / SLOWEST);
+                for piece in frame.chunks(PIECE) {
+                    timeout_at(whole.min(Instant::now() + timeout), to.write_all(piece)).await??;
+                }
             }
             next = queue.try_recv().ok();
         }

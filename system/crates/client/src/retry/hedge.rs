@@ -52,7 +52,7 @@ impl Inner {
                 return pending().await;
             };
             doubled.store(true, Ordering::Relaxed);
-            (place, self.attempt(attempts, &other, request, attempts.time_left()).await)
+            (place, Box::pin(self.attempt(attempts, &other, request, attempts.time_left())).await)
         };
         let mut hedge = pin!(hedge);
         // The permit is kept while the request is at both nodes, and then until the first one answers.

@@ -25,6 +25,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::{
@@ -127,7 +128,20 @@ impl Consensus {
     ///
     /// # Errors
     /// If log or snapshot cannot be used, or Raft rejects the timing or stops at once.
-    pub async fn start(
+    pub fn start(
+        id: NodeId,
+        timing: Timing,
+        disk: Arc<dyn Disk>,
+        network: Arc<dyn Network>,
+        fresh: DiskId,
+        clock: UnixClock,
+        tally: Arc<dyn Tally>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        // Boxed, so that openraft is compiled in this crate alone.
+        Box::pin(Self::start_raft(id, timing, disk, network, fresh, clock, tally))
+    }
+
+    async fn start_raft(
         id: NodeId,
         timing: Timing,
         disk: Arc<dyn Disk>,

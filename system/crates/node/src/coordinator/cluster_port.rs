@@ -15,12 +15,12 @@ use veil_wire::{
 
 use crate::log::Log;
 
-/// Answers other nodes if they elect a coordinator.
+/// Answers other nodes.
 pub(crate) struct ClusterPort<C> {
     /// Answers everything that does not concern the coordinator.
     pub(crate) log: Arc<Log>,
-    /// Answers what concerns the coordinator.
-    pub(crate) coordinator: Arc<C>,
+    /// Answers what concerns the coordinator, if the nodes elect one.
+    pub(crate) coordinator: Option<Arc<C>>,
 }
 
 impl<C> Service for ClusterPort<C>
@@ -32,8 +32,8 @@ where
 
     async fn answer(self: Arc<Self>, caller: Caller, request: ClusterRequest) -> ClusterAnswer {
         match request {
-            ClusterRequest::Coordinate(request) => {
-                ClusterAnswer::Coordinated(C::answer(self.coordinator.clone(), caller, request).await)
+            ClusterRequest::Coordinate(request) if let Some(coordinator) = self.coordinator.clone() => {
+                ClusterAnswer::Coordinated(Box::pin(C::answer(coordinator, caller, request)).await)
             }
             request => Log::answer(self.log.clone(), caller, request).await,
         }

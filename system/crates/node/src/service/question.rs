@@ -27,7 +27,7 @@ impl ClientService {
                 && !self.knows(actor)
                 && (is_planted(Mutant::DeposedRefusal) || self.confirm().await.is_ok()));
         // Determined first, because entries that are applied in the meantime only make the answer younger.
-        let age = self.consensus.age();
+        let age = if consistency == Consistency::Stale { self.consensus.age() } else { None };
         let reply = match self.read_here(actor, query, up_to_date)? {
             Answered::Now(reply) => reply,
             // This needs a separate thread.

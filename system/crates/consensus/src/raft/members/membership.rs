@@ -13,6 +13,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use openraft::{
     EntryPayload,
     async_runtime::watch::WatchReceiver,
@@ -69,16 +70,18 @@ impl Consensus {
 
     /// Founds the cluster of the `founding` members if all their disks are empty. Then runs this node's
     /// background tasks: elections, leadership, housekeeping and snapshots.
-    pub async fn take_part(&self, founding: Option<BTreeMap<NodeId, Member>>) {
-        tokio::join!(
-            self.stand_once_member(founding),
-            self.look_after_leadership(),
-            self.send_heartbeats(),
-            self.rest_when_idle(),
-            self.ping_on_demand(),
-            self.run_housekeeping(),
-            self.make_snapshots()
-        );
+    pub fn take_part(&self, founding: Option<BTreeMap<NodeId, Member>>) -> BoxFuture<'_, ()> {
+        let tasks = [
+            self.stand_once_member(founding).boxed(),
+            self.look_after_leadership().boxed(),
+            self.send_heartbeats().boxed(),
+            self.rest_when_idle().boxed(),
+            self.ping_on_demand().boxed(),
+            self.run_housekeeping().boxed(),
+            self.make_snapshots().boxed(),
+        ];
+        // Not `join!`, which polls all of them whenever an applied entry wakes one.
+        FuturesUnordered::from_iter(tasks).collect().boxed()
     }
 
     /// Lets this node stand for election only once the membership contains it with its current disk. A node

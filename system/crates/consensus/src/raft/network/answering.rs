@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use openraft::{
     async_runtime::watch::WatchReceiver,
     raft::{AppendEntriesResponse, VoteRequest},
@@ -43,7 +44,12 @@ impl Service for Consensus {
 
 impl Consensus {
     /// Answers a request of another node. `connection` identifies the connection that it came on.
-    pub async fn answer(&self, request: ClusterRequest, connection: u64) -> ClusterAnswer {
+    pub fn answer(&self, request: ClusterRequest, connection: u64) -> BoxFuture<'_, ClusterAnswer> {
+        Box::pin(self.dispatch(request, connection))
+    }
+
+    /// Rare requests are boxed, because the future of every append would be as large as theirs.
+    async fn dispatch(&self, request: ClusterRequest, connection: u64) -> ClusterAnswer {
         match request {
             ClusterRequest::Raft { to, told, message } if to == self.disk => {
                 self.account(&told);
@@ -56,7 +62,7 @@ impl Consensus {
             }
             ClusterRequest::Raft { to, .. } => self.refuse(to),
             ClusterRequest::Propose { request, actor, action } => {
-                ClusterAnswer::Proposed(self.propose(request, actor, action).await)
+                ClusterAnswer::Proposed(Box::pin(self.propose(request, actor, action)).await)
             }
             ClusterRequest::ReadIndex => ClusterAnswer::ReadIndex(self.read_index().await),
             // A node that holds such elections answers this itself.
@@ -222,9 +228,12 @@ impl Consensus {
                         return ClusterAnswer::Failed(reason);
                     }
                 }
-                or_failed(self.raft.handle_transfer_leader(transfer).await, ClusterAnswer::TransferLeader)
+                or_failed(
+                    Box::pin(self.raft.handle_transfer_leader(transfer)).await,
+                    ClusterAnswer::TransferLeader,
+                )
             }
-            RaftMessage::Snapshot(piece) => self.take_snapshot_piece(piece).await,
+            RaftMessage::Snapshot(piece) => Box::pin(self.take_snapshot_piece(piece)).await,
             RaftMessage::Resign(vote) => {
                 // Ignore a late message of an earlier leader.
                 if vote == self.raft.server_metrics().borrow_watched().vote {
