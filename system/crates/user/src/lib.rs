@@ -7,7 +7,6 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod album;
-mod away;
 mod backup;
 mod close_account;
 mod deprecated;

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use tokio::time::timeout;
 use veil_client::{Client, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
@@ -111,4 +112,15 @@ impl LoggedIn {
 fn name() -> String {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     name.chars().filter(|c| !c.is_control()).take(MAX_DEVICE_LEN / 4).collect()
+}
+
+/// How long to wait for a leader.
+const BRIEF: Duration = Duration::from_millis(450);
+
+impl LoggedIn {
+    /// Whether the cluster does not seem to answer at the moment. Callers that can do without it need not wait longer.
+    pub async fn is_cluster_away(&self) -> bool {
+        let mut leadership = self.client.leadership();
+        timeout(BRIEF, leadership.wait_for(|known| known.leader.is_some())).await.is_err()
+    }
 }

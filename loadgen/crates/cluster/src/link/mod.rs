@@ -5,13 +5,13 @@
 //! after the link is healed, as with TCP. Any other cut resets open and new connections, like a firewall that rejects
 //! packets. Within a connection, nothing is reordered or lost.
 
-mod lead;
 mod proxy;
 mod pump;
 mod shape;
 
 use std::{
     collections::BTreeMap,
+    io,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -20,11 +20,17 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::Instant};
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    sync::watch,
+    time::Instant,
+};
 use veil_types::NodeId;
 
-#[doc(hidden)]
-pub use lead::{lead, reset};
+use self::pump::pump;
+
 pub use proxy::Proxy;
 #[doc(hidden)]
 pub use proxy::lead_to;
@@ -151,5 +157,36 @@ impl Lane {
         if self.shape.wait_for(Shape::is_reset).await.is_err() {
             std::future::pending::<()>().await;
         }
+    }
+}
+
+/// Forwards data between a caller and a callee, each given as a reader and a writer, until one side closes the
+/// connection, or something breaks it. `there` shapes the data from the caller, `back` the data to it.
+///
+/// # Errors
+/// If the connection was broken. Callers then have to reset both ends.
+#[doc(hidden)]
+pub async fn lead(
+    (caller_reads, caller_writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    (callee_reads, callee_writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    mut there: Lane,
+    mut back: Lane,
+    rng: &mut ChaCha8Rng,
+) -> io::Result<()> {
+    let (rng_there, rng_back) = (ChaCha8Rng::from_rng(rng), ChaCha8Rng::from_rng(rng));
+    tokio::select! {
+        // If one end closes or breaks, both directions end.
+        ended = pump(caller_reads, callee_writes, there.clone(), rng_there) => ended,
+        ended = pump(callee_reads, caller_writes, back.clone(), rng_back) => ended,
+        () = reset(&mut there, &mut back) => Err(io::ErrorKind::ConnectionReset.into()),
+    }
+}
+
+/// Waits until either direction is reset, because a connection needs both.
+#[doc(hidden)]
+pub async fn reset(there: &mut Lane, back: &mut Lane) {
+    tokio::select! {
+        () = there.reset() => {}
+        () = back.reset() => {}
     }
 }

@@ -14,7 +14,6 @@ mod looks;
 mod machine;
 mod members;
 mod mysql;
-mod port;
 mod proposing;
 mod replicated_log;
 mod servers;

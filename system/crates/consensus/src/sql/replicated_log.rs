@@ -1,17 +1,21 @@
 //! A log in a database as the [`ReplicatedLog`] of a node.
 
-use std::{future::ready, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use veil_directory::{Action, Actor, Applied};
 use veil_types::{Member, NodeId, RequestId};
-use veil_wire::client::{Leadership, MemberError, MemberRole};
+use veil_wire::{
+    client::{Leadership, MemberError, MemberRole},
+    server::{Caller, Service},
+};
 
 use super::SqlLog;
 use crate::{
     BarrierError, ChangeError, DiskId, Judgement, LocalDirectory, News, Progress, ProposeError,
-    ReplicatedLog, Time, TransferFailure, raft::who_answers_nodes,
+    ReplicatedLog, Time, TransferFailure,
+    raft::{ClusterAnswer, ClusterRequest, NodeIdentity, who_answers_nodes},
 };
 
 impl ReplicatedLog for SqlLog {
@@ -150,5 +154,33 @@ impl ReplicatedLog for SqlLog {
     fn stop(&self) -> BoxFuture<'_, ()> {
         self.lose_leader();
         Box::pin(ready(()))
+    }
+}
+
+/// Answers other nodes. Most of what they need to know about each other is in the database.
+impl Service for SqlLog {
+    type Request = ClusterRequest;
+    type Answer = ClusterAnswer;
+
+    async fn answer(self: Arc<Self>, _caller: Caller, request: ClusterRequest) -> ClusterAnswer {
+        match request {
+            ClusterRequest::Propose { request, actor, action } => {
+                ClusterAnswer::Proposed(self.append(request, actor, action).await)
+            }
+            ClusterRequest::Greet => ClusterAnswer::Identity(NodeIdentity {
+                node: self.id,
+                disk: self.disk,
+                run: self.disk,
+                empty: true,
+                held: None,
+            }),
+            ClusterRequest::Raft { .. }
+            | ClusterRequest::Hold
+            | ClusterRequest::ReadIndex
+            | ClusterRequest::Coordinate(_) => {
+                let reason = "this node keeps its log in a database: `store` has to be the same on all nodes";
+                ClusterAnswer::Failed(reason.to_owned())
+            }
+        }
     }
 }

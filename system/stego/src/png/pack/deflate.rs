@@ -2,10 +2,7 @@
 
 use std::iter;
 
-use super::{
-    bits::Bits,
-    huffman::{Code, LONGEST_CODE, SYMBOLS, code_lengths, codes},
-};
+use super::huffman::{Code, LONGEST_CODE, SYMBOLS, code_lengths, codes};
 
 /// The size of the words in which zeros are detected, bytes.
 pub(super) const WORD: usize = 16;
@@ -195,4 +192,32 @@ fn write_literals(words: &[[u8; WORD]], codes: &[Code; SYMBOLS], bits: &mut Bits
     }
     (bits.at, bits.held, bits.count) = (at, held, count);
     written
+}
+
+/// Writes bits, the first one lowest. Up to seven are held back until their byte is full.
+struct Bits<'a> {
+    out: &'a mut [u8],
+    at: usize,
+    held: u64,
+    count: u32,
+}
+
+impl Bits<'_> {
+    /// Writes the lowest `count` bits of `bits`, up to 56; the others are 0.
+    #[inline]
+    fn write(&mut self, bits: u64, count: u32) {
+        self.held |= bits << self.count;
+        self.count += count;
+        self.out[self.at..self.at + 8].copy_from_slice(&self.held.to_le_bytes());
+        self.at += (self.count / 8) as usize;
+        self.held >>= self.count & !7;
+        self.count %= 8;
+    }
+
+    /// Writes a code, and `count` bits after it.
+    #[inline]
+    fn write_code(&mut self, code: Code, extra: u64, count: u32) {
+        let length = code.0 as u32 % 64;
+        self.write(code.0.wrapping_shr(64 - length) | extra << length, length + count);
+    }
 }

@@ -8,7 +8,6 @@
 //! bytes have no others that are worth a search. Compared on both, with Huffman coding only: zlib-rs is six times
 //! slower and 1 % smaller, miniz_oxide nine times slower.
 
-mod bits;
 mod deflate;
 mod filter;
 mod huffman;
