@@ -205,8 +205,8 @@ fn browse(page: &Page, scene: &Scene) -> Vec<Measured> {
 /// From the drop of a photo to its seal, and to the library of its viewer.
 fn drop_photo(page: &Page, scene: &Scene, peer: &Child) -> Vec<Measured> {
     let mut viewer = scene.veil(["peer", "--user", "ben", "--json"]).stdout(Stdio::piped()).spawn().unwrap();
-    let mut said = BufReader::new(viewer.stdout.take().unwrap()).lines().map_while(Result::ok);
-    assert!(said.any(|event| event.contains("\"online\"")));
+    let mut printed = BufReader::new(viewer.stdout.take().unwrap()).lines().map_while(Result::ok);
+    assert!(printed.any(|event| event.contains("\"online\"")));
     let before = peak(peer);
     let (mut seed, mut sent) = (IMAGES, Vec::new());
     let sealed = median(|| {
@@ -220,7 +220,7 @@ fn drop_photo(page: &Page, scene: &Scene, peer: &Child) -> Vec<Measured> {
         });
         page.post("seal", &form).json();
         let sealed = began.elapsed();
-        assert!(said.any(|event| event.contains("\"arrived\"")));
+        assert!(printed.any(|event| event.contains("\"arrived\"")));
         sent.push(began.elapsed());
         sealed
     });

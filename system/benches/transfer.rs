@@ -288,13 +288,13 @@ fn iperf3() -> io::Result<Option<f64>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         server => server?,
     };
-    let mut said = BufReader::new(server.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?).lines();
+    let mut printed = BufReader::new(server.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?).lines();
     // It listens now.
-    said.by_ref().map_while(Result::ok).find(|line| line.contains("listening"));
+    printed.by_ref().map_while(Result::ok).find(|line| line.contains("listening"));
     let bytes = TOTAL.to_string();
     let client = ["--client", "127.0.0.1", "--port", &port, "--bytes", &bytes, "--json"];
     let report = Command::new("iperf3").args(client).output()?;
-    said.for_each(drop);
+    printed.for_each(drop);
     server.wait()?;
     let report: serde_json::Value = serde_json::from_slice(&report.stdout)?;
     let bits = report["end"]["sum_received"]["bits_per_second"].as_f64();

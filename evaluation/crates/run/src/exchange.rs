@@ -153,9 +153,9 @@ mod tests {
     use crate::Reply;
 
     /// Packs calls with their answers, each sent a nanosecond after the one before.
-    fn packed(said: Vec<(loadgen_record::Call, Option<Outcome>)>) -> Exchanges {
+    fn packed(calls: Vec<(loadgen_record::Call, Option<Outcome>)>) -> Exchanges {
         let mut packer = Packer::default();
-        for (op, (call, outcome)) in (0..).zip(said) {
+        for (op, (call, outcome)) in (0..).zip(calls) {
             let place = packer.ask(op, op as i64, call);
             if let Some(outcome) = outcome {
                 packer.answer(place, op as i64 + 5, outcome);
@@ -178,15 +178,15 @@ mod tests {
             (view(), None),
             (revoke, Some(Outcome::Ok(loadgen_record::Reply::Granted { views_left: 0 }))),
         ]);
-        let said: Vec<Exchange<'_>> = exchanges.iter().collect();
-        let Call::Seal { owner: "anna", grants, digest: [9, ..] } = said[0].call else {
-            panic!("{:?}", said[0].call)
+        let calls: Vec<Exchange<'_>> = exchanges.iter().collect();
+        let Call::Seal { owner: "anna", grants, digest: [9, ..] } = calls[0].call else {
+            panic!("{:?}", calls[0].call)
         };
         assert_eq!(grants.iter().collect::<Vec<_>>(), [("ben", 3), ("carl", 0)]);
-        assert_eq!(said[0].shown, Observed::Done(Reply::Sealed { image, intact: Some(true) }));
-        assert_eq!((said[1].shown, said[1].done_ns), (Observed::Refused(&used_up), Some(6)));
-        assert_eq!((said[2].shown, said[2].done_ns), (Observed::Unknown, None));
-        assert!(matches!(said[3].call, Call::Grant { owner: "anna", viewer: "ben", views: 0, .. }));
+        assert_eq!(calls[0].shown, Observed::Done(Reply::Sealed { image, intact: Some(true) }));
+        assert_eq!((calls[1].shown, calls[1].done_ns), (Observed::Refused(&used_up), Some(6)));
+        assert_eq!((calls[2].shown, calls[2].done_ns), (Observed::Unknown, None));
+        assert!(matches!(calls[3].call, Call::Grant { owner: "anna", viewer: "ben", views: 0, .. }));
         assert!(size_of::<Row>() <= 56, "{}", size_of::<Row>());
     }
 

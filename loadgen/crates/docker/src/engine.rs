@@ -66,8 +66,10 @@ impl Engine {
         let none = |error: Error| {
             // `ssh` only learns that it may not forward when the socket is used.
             let of_ssh = tunnel.as_ref().and_then(|tunnel| tunnel.complaint());
-            let reason = of_ssh
-                .map_or_else(|| with_causes(&error), |said| format!("{}; ssh: {said}", with_causes(&error)));
+            let reason = of_ssh.map_or_else(
+                || with_causes(&error),
+                |message| format!("{}; ssh: {message}", with_causes(&error)),
+            );
             EngineError::NoAnswer { engine: address.clone(), reason }
         };
         let connected = connected.map(|docker| docker.with_timeout(ANSWER_TIMEOUT));

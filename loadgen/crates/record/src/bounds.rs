@@ -124,20 +124,20 @@ mod tests {
     fn a_refusal_names_file_field_value_and_limit() {
         let path = Path::new("run/events.csv");
         let row = Bounds::part(path, "row", 3);
-        let said = |result: Result<(), RecordError>| result.unwrap_err().to_string();
+        let message = |result: Result<(), RecordError>| result.unwrap_err().to_string();
         assert_eq!(
-            said(row.time_s("completed_s", f64::NAN)),
+            message(row.time_s("completed_s", f64::NAN)),
             "run/events.csv: row 3: completed_s is NaN, the limit is -180000 to 180000"
         );
         assert_eq!(
-            said(Bounds::of(path).count("rows", 7, 5)),
+            message(Bounds::of(path).count("rows", 7, 5)),
             "run/events.csv: number of rows is 7, the limit is 5"
         );
         assert_eq!(
-            said(row.text("detail", "abc", 2)),
+            message(row.text("detail", "abc", 2)),
             "run/events.csv: row 3: length of detail in bytes is 3, the limit is 2"
         );
-        assert!(said(row.time_ns("at_ns", i64::MIN)).contains("-9223372036854775808"));
+        assert!(message(row.time_ns("at_ns", i64::MIN)).contains("-9223372036854775808"));
         assert!(row.time_s("at_s", MAX_TIME_S).is_ok() && row.time_ns("at_ns", -MAX_TIME_NS).is_ok());
         assert!(row.time_s("at_s", f64::INFINITY).is_err() && row.time_s("at_s", -180_001.0).is_err());
     }

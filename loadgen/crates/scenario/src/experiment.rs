@@ -211,8 +211,8 @@ cluster.policy = ["random", "two_choices"]
     #[test]
     fn a_value_that_is_not_possible_is_told_with_its_key() {
         let wrong = TEXT.replace("random", "fastest");
-        let said = experiment(&wrong, &[]).unwrap_err();
-        assert!(said.starts_with("matrix: cluster.policy = \"fastest\": cluster.policy: "), "{said}");
+        let message = experiment(&wrong, &[]).unwrap_err();
+        assert!(message.starts_with("matrix: cluster.policy = \"fastest\": cluster.policy: "), "{message}");
     }
 
     #[test]

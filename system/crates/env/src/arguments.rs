@@ -125,9 +125,11 @@ mod tests {
 
     #[test]
     fn an_error_shows_what_cannot_be_seen_in_the_command_line() {
-        let said = |line| parsed(line).unwrap_err().to_string();
-        assert!(said("veil run --anonymous").contains("'--name' comes from the variable CARGO_PKG_NAME"));
-        assert!(!said("veil run --anonymous --name=a").contains("variable"));
-        assert!(said("veil run \u{2014}user anna").contains("type '--user'"));
+        let description = |line| parsed(line).unwrap_err().to_string();
+        assert!(
+            description("veil run --anonymous").contains("'--name' comes from the variable CARGO_PKG_NAME")
+        );
+        assert!(!description("veil run --anonymous --name=a").contains("variable"));
+        assert!(description("veil run \u{2014}user anna").contains("type '--user'"));
     }
 }

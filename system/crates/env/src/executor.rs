@@ -221,14 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn in_a_simulated_world_work_runs_on_the_same_thread_and_takes_simulated_time() {
+    fn in_a_simulation_work_runs_on_the_same_thread_and_takes_simulated_time() {
         let (on, took) = simulate(|| runtime(true).block_on(work()));
         assert_eq!((on, took), (thread::current().id(), Duration::from_millis(50)));
         assert!(!is_simulated());
     }
 
     #[test]
-    fn in_a_simulated_world_work_waits_for_a_lock_as_long_as_it_would_be_held() {
+    fn in_a_simulation_work_waits_for_a_lock_as_long_as_it_would_be_held() {
         const HELD: Duration = Duration::from_millis(20);
         let waited = async {
             let (lock, began) = (Arc::new(WorkLock::new(0)), Instant::now());

@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(plain(&plain(&missing)), plain(&missing));
         assert_eq!(plain("a file named x (os error two)"), "a file named x (os error two)");
         assert_eq!(plain("cut off (os error 2"), "cut off (os error 2");
-        assert!(matches!(plain("nothing to mend"), Cow::Borrowed(_)));
+        assert!(matches!(plain("nothing to fix"), Cow::Borrowed(_)));
     }
 
     #[test]

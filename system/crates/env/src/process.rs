@@ -113,7 +113,7 @@ pub fn stdout_was_closed() -> bool {
 ///
 /// # Errors
 /// If the system does not support this.
-#[expect(clippy::disallowed_methods, reason = "a simulated world has no processes")]
+#[expect(clippy::disallowed_methods, reason = "a simulation has no processes")]
 pub fn end_with_parent() -> std::io::Result<()> {
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;

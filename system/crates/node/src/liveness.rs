@@ -81,10 +81,10 @@ impl Liveness {
             failing_since = reason.as_ref().map(|_| failing_since.unwrap_or_else(Instant::now));
             let lasting =
                 reason.filter(|_| failing_since.is_some_and(|since| since.elapsed() >= ALARM_AFTER));
-            let said = lasting.map(|reason| {
+            let message = lasting.map(|reason| {
                 format!("this node answers only stale reads: {reason}. Check that most nodes run and reach one another")
             });
-            alarms.set(Alarm::NotServing, said);
+            alarms.set(Alarm::NotServing, message);
             sleep(if failing_since.is_some() { SECOND_LOOK } else { LOOK }).await;
         }
     }

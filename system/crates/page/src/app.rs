@@ -132,12 +132,13 @@ impl App {
         done: String,
     ) -> Result<String, Problem> {
         let Locations { found, unknown, .. } = Locations::granted_by(me, &changes).await;
-        let said = match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await? {
+        let message = match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await?
+        {
             Submitted::Done => done,
             Submitted::Queued => text("frame.queued").to_owned(),
         };
         Ok(with_count(
-            with_count(said, "script.located", found.len()),
+            with_count(message, "script.located", found.len()),
             "gallery.maybe_located",
             unknown.len(),
         ))

@@ -61,10 +61,10 @@ pub fn listed(all: impl IntoIterator<Item = impl Display>) -> String {
 }
 
 /// Adds a sentence about a number of photos to a message, unless there are none.
-pub fn with_count(said: String, key: &'static str, count: usize) -> String {
+pub fn with_count(message: String, key: &'static str, count: usize) -> String {
     match count {
-        0 => said,
-        _ => format!("{said} {}", filled(key, &[("count", &photos(count))])),
+        0 => message,
+        _ => format!("{message} {}", filled(key, &[("count", &photos(count))])),
     }
 }
 

@@ -158,9 +158,9 @@ mod tests {
         // The owner is only determined later.
         assert_eq!(found("Sea", Some("anna")), Ok(3));
         for owner in [None, Some("carl")] {
-            let said = found("Lake", owner).unwrap_err();
+            let message = found("Lake", owner).unwrap_err();
             let both = format!("{}, {}", ImageId(1), ImageId(2));
-            assert_eq!(said, format!("Lake: several images have this title: {both}. Name one by its id"));
+            assert_eq!(message, format!("Lake: several images have this title: {both}. Name one by its id"));
         }
         assert_eq!(found("", None), Err(": you have no image of this title".to_owned()));
     }

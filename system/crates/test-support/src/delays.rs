@@ -9,8 +9,8 @@ const DELAYS: [&str; 4] = [
 ];
 
 /// The output without such lines. If a command has given up on the nodes, they stay, because they tell why.
-pub fn without_delays(said: &str) -> String {
-    let has_given_up = said.contains("no node answered within");
+pub fn without_delays(message: &str) -> String {
+    let has_given_up = message.contains("no node answered within");
     let is_delay = |line: &str| DELAYS.iter().any(|delay| line.starts_with(delay));
-    said.split_inclusive('\n').filter(|line| has_given_up || !is_delay(line)).collect()
+    message.split_inclusive('\n').filter(|line| has_given_up || !is_delay(line)).collect()
 }

@@ -105,8 +105,8 @@ mod tests {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["--ignored", "lacks_a_tool"]).env_remove("RUST_TEST_NOCAPTURE");
         let skipped = command.env_remove("CI").output().unwrap();
-        let said = String::from_utf8_lossy(&skipped.stderr);
-        assert!(skipped.status.success() && said.contains(": there is no such tool"), "{said}");
+        let printed = String::from_utf8_lossy(&skipped.stderr);
+        assert!(skipped.status.success() && printed.contains(": there is no such tool"), "{printed}");
         assert!(!command.env("CI", "true").output().unwrap().status.success());
     }
 }

@@ -13,7 +13,7 @@ pub fn replaces(executable: &str, function: &str) -> bool {
             matches!(&symbol[..], [_, "T" | "t", defined] if *defined == name)
         })
     };
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(defines("main"), "{executable} has no symbols to look at: {said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(defines("main"), "{executable} has no symbols to look at: {printed}");
     defines(function)
 }

@@ -120,8 +120,8 @@ fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes
     let output = ["out.jpg", "out-1.jpg"].iter().find_map(|name| fs::read(folder.path().join(name)).ok());
     let jpeg = output.filter(|_| status.success()).and_then(|jpeg| jpeg_of_heif(jpeg.into(), original));
     jpeg.ok_or_else(|| {
-        let said = fs::read_to_string(&messages).unwrap_or_default();
-        let reason = said.lines().next().map_or(status.to_string(), |line| one_line(line).to_string());
+        let message = fs::read_to_string(&messages).unwrap_or_default();
+        let reason = message.lines().next().map_or(status.to_string(), |line| one_line(line).to_string());
         PreviewError::Decoder { reason }
     })
 }

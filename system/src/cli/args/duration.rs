@@ -61,8 +61,8 @@ mod tests {
         for text in
             ["0", "0s", "0.0", "1us", "25h", "86401", "99999999999999999999999", "99999999999999999999999s"]
         {
-            let said = format!("the time is {text}, expected 1ms to 1day");
-            assert_eq!(parse(text), Err(said));
+            let message = format!("the time is {text}, expected 1ms to 1day");
+            assert_eq!(parse(text), Err(message));
         }
         for text in ["", " ", "-1", "-1s", "+5", "1e3", "inf", "nan", "s", "10 potatoes", "1.2.3", "."] {
             assert_eq!(

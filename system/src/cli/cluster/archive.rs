@@ -137,8 +137,8 @@ mod tests {
 
         let read = Archive::read(text.as_bytes()).unwrap();
         assert_eq!((read.members, read.configs, read.dump), (archive.members, archive.configs, archive.dump));
-        let said = |text: &str| Archive::read(text.as_bytes()).err().unwrap().to_string();
-        assert!(said(&text[..=text.find("{ }").unwrap()]).starts_with("not a whole backup"));
-        assert!(said(&text.replace("\"version\":1", "\"version\":2")).contains("is 2"));
+        let message = |text: &str| Archive::read(text.as_bytes()).err().unwrap().to_string();
+        assert!(message(&text[..=text.find("{ }").unwrap()]).starts_with("not a whole backup"));
+        assert!(message(&text.replace("\"version\":1", "\"version\":2")).contains("is 2"));
     }
 }

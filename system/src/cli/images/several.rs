@@ -53,8 +53,8 @@ mod tests {
             done.push(number);
             Ok(())
         });
-        let said = failed.await.unwrap().settle().unwrap_err().to_string();
-        assert_eq!((said.as_str(), done), ("1 of 3 failed", vec![1, 3]));
+        let message = failed.await.unwrap().settle().unwrap_err().to_string();
+        assert_eq!((message.as_str(), done), ("1 of 3 failed", vec![1, 3]));
         // If there is only one, its own error is returned.
         let alone = each(vec![2], async |number| Err(anyhow::anyhow!("{number} is odd")));
         assert_eq!(alone.await.unwrap_err().to_string(), "2 is odd");

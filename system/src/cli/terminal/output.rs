@@ -261,8 +261,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("photo");
         prepare(&path, Existing::Kept).unwrap().write(b"first").unwrap();
-        let said = refused(&path, Existing::Kept);
-        assert!(said.contains("photo already exists") && said.contains("--force"), "{said}");
+        let message = refused(&path, Existing::Kept);
+        assert!(message.contains("photo already exists") && message.contains("--force"), "{message}");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
         prepare(&path, Existing::Replaced).unwrap().write(b"second").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"second");
@@ -281,8 +281,8 @@ mod tests {
             (prepare(&path, Existing::Kept).unwrap(), prepare(&path, Existing::Replaced).unwrap());
         kept.ensure_free().unwrap();
         fs::write(&path, "another's").unwrap();
-        let said = with_causes(kept.ensure_free().unwrap_err().as_ref());
-        assert!(said.contains("photo already exists"), "{said}");
+        let message = with_causes(kept.ensure_free().unwrap_err().as_ref());
+        assert!(message.contains("photo already exists"), "{message}");
         replacing.ensure_free().unwrap();
     }
 
@@ -293,8 +293,8 @@ mod tests {
         fs::write(at("real"), "kept").unwrap();
         for (link, to) in [("link", "real"), ("dangling", "nothing")] {
             symlink(to, at(link)).unwrap();
-            let said = refused(&at(link), Existing::Kept);
-            assert!(said.contains(&format!("{link} (a link) already exists")), "{said}");
+            let message = refused(&at(link), Existing::Kept);
+            assert!(message.contains(&format!("{link} (a link) already exists")), "{message}");
             prepare(&at(link), Existing::Replaced).unwrap().write(b"new").unwrap();
             assert!(fs::symlink_metadata(at(link)).unwrap().is_file());
         }
@@ -322,9 +322,9 @@ mod tests {
                 (at("folder/photo/photo"), "cannot be written"),
                 (at(&"n".repeat(256)), "cannot be written"),
             ] {
-                let said = refused(&path, existing);
-                assert!(said.contains(what), "{said}");
-                assert!(!said.contains(".veil-"), "{said}");
+                let message = refused(&path, existing);
+                assert!(message.contains(what), "{message}");
+                assert!(!message.contains(".veil-"), "{message}");
             }
         }
     }

@@ -59,13 +59,13 @@ impl Runner {
             command.args(scene.checks_liveness().then_some("--liveness"));
             let output = command.output().context("cannot start the simulation")?;
             let seeds = serde_json::from_slice::<Seeds>(&output.stdout);
-            let said = || format!("there is no result: {}", String::from_utf8_lossy(&output.stderr));
-            return Ok(seeds.with_context(said)?.fate());
+            let printed = || format!("there is no result: {}", String::from_utf8_lossy(&output.stderr));
+            return Ok(seeds.with_context(printed)?.fate());
         }
         let output = command.output().context("cannot start a run")?;
         let Ok(summary) = serde_json::from_slice::<Summary>(&output.stdout) else {
-            let said = String::from_utf8_lossy(&output.stderr);
-            let reason = said.lines().last().unwrap_or("there was no output");
+            let printed = String::from_utf8_lossy(&output.stderr);
+            let reason = printed.lines().last().unwrap_or("there was no output");
             return Ok(Fate::Inconclusive { reason: format!("there is no report: {reason}") });
         };
         let ended = last_words(&out.join(&summary.run).join("nodes"));
@@ -76,8 +76,8 @@ impl Runner {
 /// The last message of a node that has ended by itself, if there is one.
 fn last_words(nodes: &Path) -> Option<String> {
     let logs = fs::read_dir(nodes).ok()?.flatten().map(|node| node.path().join("log.txt"));
-    let mut said = logs.filter_map(|log| Some(String::from_utf8_lossy(&fs::read(log).ok()?).into_owned()));
-    said.find_map(|log| {
+    let mut printed = logs.filter_map(|log| Some(String::from_utf8_lossy(&fs::read(log).ok()?).into_owned()));
+    printed.find_map(|log| {
         let mut lines = log.lines().skip_while(|line| !LAST_WORDS.iter().any(|last| line.contains(last)));
         // The message of a panic is on the next line.
         let (first, next) = (lines.next()?, lines.next().unwrap_or_default());

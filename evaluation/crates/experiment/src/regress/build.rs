@@ -70,8 +70,8 @@ fn cargo(tree: &Path, shared: &Path, commit: &str, program: &str) -> anyhow::Res
         .output()
         .context("cannot start cargo")?;
     anyhow::ensure!(output.status.success(), "{commit} cannot be built");
-    let said = String::from_utf8_lossy(&output.stdout);
-    let messages = said.lines().filter_map(|line| serde_json::from_str::<Message>(line).ok());
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let messages = printed.lines().filter_map(|line| serde_json::from_str::<Message>(line).ok());
     messages.filter_map(|message| message.executable).next_back().context("cargo has built no executable")
 }
 
@@ -102,7 +102,7 @@ fn remove(path: &Path) -> anyhow::Result<String> {
 fn git(folder: &Path, arguments: &[&str]) -> anyhow::Result<String> {
     let output =
         Command::new("git").args(arguments).current_dir(folder).output().context("cannot start git")?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "git {}: {}", arguments.join(" "), said.trim());
+    let printed = String::from_utf8_lossy(&output.stderr);
+    anyhow::ensure!(output.status.success(), "git {}: {}", arguments.join(" "), printed.trim());
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -168,8 +168,8 @@ mod tests {
             disturbance,
             Disturbance { driver: Driver::Process, total: 1000, others: 200, stolen: 100 }
         );
-        let said = disturbance.in_words().unwrap();
-        assert_eq!(said, "other processes took 20 % of the processor, and other guests of the host 10 %");
+        let message = disturbance.in_words().unwrap();
+        assert_eq!(message, "other processes took 20 % of the processor, and other guests of the host 10 %");
         assert_eq!(Times::parse("nothing", "7 (a) S"), None);
     }
 

@@ -80,8 +80,8 @@ fn run_once(program: &Path, plan: &RepeatedScenario, number: usize, out: &Path) 
         .with_context(|| program.display().to_string())?;
     let recorded = run_folders(out).unwrap_or_default().into_iter().find(|run| !before.contains(run));
     recorded.with_context(|| {
-        let said = String::from_utf8_lossy(&output.stderr);
-        let why = said.lines().last().unwrap_or("there was no output").to_owned();
+        let printed = String::from_utf8_lossy(&output.stderr);
+        let why = printed.lines().last().unwrap_or("there was no output").to_owned();
         format!("{} has recorded no run of {}: {why}", program.display(), plan.file.display())
     })
 }

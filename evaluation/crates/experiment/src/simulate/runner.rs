@@ -106,15 +106,15 @@ impl Runner {
         if let Ok(result) = serde_json::from_slice(&output.stdout) {
             return Ok(result);
         }
-        let said = String::from_utf8_lossy(&output.stderr);
+        let printed = String::from_utf8_lossy(&output.stderr);
         if output.status.code() == Some(EXIT_UNUSABLE.into()) {
-            bail!("{}", said.trim().trim_start_matches("error: "));
+            bail!("{}", printed.trim().trim_start_matches("error: "));
         }
         if output.status.signal().is_some_and(|signal| FROM_OUTSIDE.contains(&signal)) {
             bail!("its process was ended from outside, with {}", output.status);
         }
         // It has panicked or crashed.
-        Ok(SeedResult::nothing(seed, format!("{}: {}", output.status, said.trim())))
+        Ok(SeedResult::nothing(seed, format!("{}: {}", output.status, printed.trim())))
     }
 
     /// Runs a scenario with its own seed, and returns the run directory, with a report.
@@ -130,8 +130,8 @@ impl Runner {
         let output = output_within(command, hung_after(scenario)).await.context("cannot start a process")?;
         let output = output.context("there is no report: the simulation hangs")?;
         let summary = serde_json::from_slice::<Summary>(&output.stdout);
-        let said = || format!("there is no report: {}", String::from_utf8_lossy(&output.stderr).trim());
-        Ok(out.join(summary.with_context(said)?.run))
+        let printed = || format!("there is no report: {}", String::from_utf8_lossy(&output.stderr).trim());
+        Ok(out.join(summary.with_context(printed)?.run))
     }
 
     /// Writes a scenario to a new file.

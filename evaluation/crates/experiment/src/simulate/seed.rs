@@ -62,8 +62,8 @@ impl SeedResult {
     pub(super) fn compare(&mut self, again: &Self) {
         let outcome = |result: &Self| (result.history.clone(), result.findings.is_empty());
         if outcome(self) != outcome(again) {
-            let said = "the same seed gave another history or verdict when it was run again";
-            self.findings.push(Finding::of_run(said.to_owned()));
+            let message = "the same seed gave another history or verdict when it was run again";
+            self.findings.push(Finding::of_run(message.to_owned()));
         }
     }
 

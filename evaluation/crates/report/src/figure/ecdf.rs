@@ -70,14 +70,14 @@ fn draw(kinds: &[KindFigures]) -> Option<Drawing> {
 
 /// A description for readers who cannot see the figure: `kill, 100 faults: median 12 ms, p99 45 ms, worst 51 ms`.
 fn caption(kinds: &[KindFigures]) -> String {
-    let said = kinds.iter().filter(|kind| is_drawn(kind)).map(|kind| {
+    let sentences = kinds.iter().filter(|kind| is_drawn(kind)).map(|kind| {
         let marks = MARKS.map(|(name, q)| format!("{name} {}", at(&kind.unavailable, q)));
         format!("{}, {} faults: {}", kind.kind, kind.faults, marks.join(", "))
     });
     format!(
         "The share of faults of one type whose outage was at most that long, and the share after which another node \
          led within that time. Unavailable: {}.",
-        said.collect::<Vec<_>>().join("; ")
+        sentences.collect::<Vec<_>>().join("; ")
     )
 }
 

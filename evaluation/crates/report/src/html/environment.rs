@@ -49,9 +49,9 @@ fn log(cell: &LogCell) -> Markup {
 
 /// The end of every log that is not empty, folded.
 fn logs(run: &RunDirectory) -> Markup {
-    let said = run.logs.iter().filter_map(|(node, log)| Some((node, log.tail.as_ref().ok()?)));
+    let tails = run.logs.iter().filter_map(|(node, log)| Some((node, log.tail.as_ref().ok()?)));
     html! {
-        @for (node, tail) in said.filter(|(_, tail)| !tail.lines.is_empty()) {
+        @for (node, tail) in tails.filter(|(_, tail)| !tail.lines.is_empty()) {
             details {
                 summary {
                     "Log of n" (node) ", "

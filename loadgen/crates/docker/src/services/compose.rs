@@ -57,8 +57,8 @@ impl Services {
                 if running.await? {
                     return Ok(());
                 }
-                let said = fs::read_to_string(log).unwrap_or_default();
-                let lines: Vec<_> = said.lines().collect();
+                let message = fs::read_to_string(log).unwrap_or_default();
+                let lines: Vec<_> = message.lines().collect();
                 Err(DriverError::new(format!(
                     "Compose has failed:\n{}",
                     lines[lines.len().saturating_sub(10)..].join("\n")

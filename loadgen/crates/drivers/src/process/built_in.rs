@@ -102,10 +102,10 @@ impl ServerProcesses {
 
 /// The version of a server: the first line that it prints. `None` if it does not say so in time.
 async fn version(program: &Path) -> Option<String> {
-    let said = Command::new(program).arg("--version").stdin(Stdio::null()).kill_on_drop(true).output();
-    let said = timeout(VERSION_TIMEOUT, said).await.ok()?.ok()?;
-    let said = String::from_utf8_lossy(&said.stdout);
-    said.lines().next().map(|line| line.chars().take(MAX_VERSION).collect())
+    let printed = Command::new(program).arg("--version").stdin(Stdio::null()).kill_on_drop(true).output();
+    let printed = timeout(VERSION_TIMEOUT, printed).await.ok()?.ok()?;
+    let printed = String::from_utf8_lossy(&printed.stdout);
+    printed.lines().next().map(|line| line.chars().take(MAX_VERSION).collect())
 }
 
 /// Runs a server until it has prepared its data.

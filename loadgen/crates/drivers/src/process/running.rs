@@ -103,9 +103,9 @@ pub(super) async fn start(
 pub(super) fn last_words(log: &Path) -> String {
     let text = fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<_> = text.lines().rev().take(5).collect();
-    let said = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
-    let said = if said.is_empty() { "it has ended without a message" } else { &said };
-    format!("{said}\n(its log: {})", log.display())
+    let message = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
+    let message = if message.is_empty() { "it has ended without a message" } else { &message };
+    format!("{message}\n(its log: {})", log.display())
 }
 
 /// Sends a signal to a node that is running.

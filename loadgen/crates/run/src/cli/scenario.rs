@@ -378,8 +378,8 @@ mod tests {
     #[test]
     fn several_runs_are_refused_where_one_is_expected() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/policies.toml");
-        let said = scenario(&[file]).unwrap_err();
-        assert!(said.contains("stands for 18 runs"), "{said}");
+        let message = scenario(&[file]).unwrap_err();
+        assert!(message.contains("stands for 18 runs"), "{message}");
         assert!(scenario(&[file, "--once"]).is_ok());
     }
 
@@ -398,7 +398,7 @@ mod tests {
     #[test]
     fn a_mistake_is_told_with_the_option() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/leader-kill.toml");
-        for (options, said) in [
+        for (options, message) in [
             (
                 &["--rate", "fast"][..],
                 "--rate fast: load.stages[1].rate: is a string; expected operations a second",
@@ -422,7 +422,7 @@ mod tests {
             (&[file, "--duration", "5s"], "with these options: fault[0].at: 15s is not before the end"),
         ] {
             let refused = scenario(options).unwrap_err();
-            assert!(refused.contains(said), "{options:?}: {refused}");
+            assert!(refused.contains(message), "{options:?}: {refused}");
         }
     }
 }

@@ -107,7 +107,7 @@ fn drawn(model: &Model, width: u16, height: u16) -> String {
 #[test]
 fn sixty_columns_show_everything() {
     let screen = drawn(&killed(), 60, 24);
-    for said in [
+    for message in [
         "leader-kill",
         "load 7 s of 20 s at 100/s",
         "answered         4/s",
@@ -121,7 +121,7 @@ fn sixty_columns_show_everything() {
         "next: pause of random in 8 s",
         "     12  view: a node did not answer in time",
     ] {
-        assert!(screen.contains(said), "{said:?} is missing:\n{screen}");
+        assert!(screen.contains(message), "{message:?} is missing:\n{screen}");
     }
 }
 
@@ -148,9 +148,9 @@ fn a_healed_fault_affects_nobody_and_the_end_has_no_next_one() {
 
 #[test]
 fn a_line_tells_the_last_second() {
-    let said = "load 7 s of 20 s at 100/s: 4/s answered, p50 2.0 ms, p99 46 ms; 3 in flight, 12 not answered so \
+    let message = "load 7 s of 20 s at 100/s: 4/s answered, p50 2.0 ms, p99 46 ms; 3 in flight, 12 not answered so \
                 far; n2 leads term 3";
-    assert_eq!(killed().line(), said);
+    assert_eq!(killed().line(), message);
     let silent = Model::new("leader-kill", &scenario("")).line();
     assert!(silent.contains("0/s answered, p50 -, p99 -;"), "{silent}");
 }

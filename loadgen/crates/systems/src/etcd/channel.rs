@@ -113,17 +113,17 @@ mod tests {
 
     #[test]
     fn an_error_says_whether_the_request_may_have_been_carried_out() {
-        let said = |code: &'static str, message: &'static str| {
+        let error_of = |code: &'static str, message: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert("grpc-status", code.parse().unwrap());
             headers.insert("grpc-message", message.parse().unwrap());
             status(&headers)
         };
-        assert_eq!(said("0", ""), Ok(()));
+        assert_eq!(error_of("0", ""), Ok(()));
         let many = "etcdserver: too many requests";
-        assert_eq!(said("8", many), Err(AttemptError::NotDone(many.to_owned())));
+        assert_eq!(error_of("8", many), Err(AttemptError::NotDone(many.to_owned())));
         let late = "etcdserver: request timed out";
-        assert_eq!(said("14", late), Err(AttemptError::Unknown(late.to_owned())));
+        assert_eq!(error_of("14", late), Err(AttemptError::Unknown(late.to_owned())));
         assert!(matches!(status(&HeaderMap::new()), Err(AttemptError::Unknown(_))));
     }
 

@@ -11,15 +11,15 @@ use super::*;
 
 #[test]
 fn all_times_are_in_proportion() {
-    let said = |settings| options(settings, "127.0.0.1:1", "127.0.0.1:2");
+    let printed = |settings| options(settings, "127.0.0.1:1", "127.0.0.1:2");
     // These are Galera's defaults.
     let expected = "gmcast.listen_addr=tcp://127.0.0.1:1;ist.recv_addr=127.0.0.1:2;evs.suspect_timeout=PT5S;\
                     evs.inactive_timeout=PT15S;evs.keepalive_period=PT1S;evs.inactive_check_period=PT0.5S";
-    assert_eq!(said(GaleraSettings::DEFAULT), expected);
+    assert_eq!(printed(GaleraSettings::DEFAULT), expected);
     let least = GaleraSettings { suspect_timeout: Duration::from_millis(500), ..GaleraSettings::DEFAULT };
     let expected =
         "PT0.5S;evs.inactive_timeout=PT1.5S;evs.keepalive_period=PT0.1S;evs.inactive_check_period=PT0.05S";
-    assert!(said(least).ends_with(expected), "{}", said(least));
+    assert!(printed(least).ends_with(expected), "{}", printed(least));
 }
 
 #[test]
@@ -76,8 +76,8 @@ fn transfer(data: &Path, arguments: &[&str]) -> (Child, BufReader<ChildStdout>) 
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let said = BufReader::new(side.stdout.take().unwrap());
-    (side, said)
+    let printed = BufReader::new(side.stdout.take().unwrap());
+    (side, printed)
 }
 
 #[test]
@@ -96,13 +96,13 @@ fn a_node_gets_the_data_of_another_one_but_keeps_its_own_state() {
         let mut joined = joined.lines().map(Result::unwrap);
         assert_eq!(joined.next().unwrap(), "ready n2");
         let asked = [&["--role", "donor", "--address", "n2", "--gtid", "a:5"][..], bypass].concat();
-        let (mut donor, said) = transfer(&from, &asked);
-        let mut said = said.lines().map(Result::unwrap);
+        let (mut donor, printed) = transfer(&from, &asked);
+        let mut printed = printed.lines().map(Result::unwrap);
         if bypass.is_empty() {
-            assert_eq!(said.next().unwrap(), "flush tables");
+            assert_eq!(printed.next().unwrap(), "flush tables");
             fs::write(from.join("tables_flushed"), "a:7 0\n\n").unwrap();
         }
-        assert_eq!(said.collect::<Vec<_>>(), ["continue".to_owned(), format!("done {position}")]);
+        assert_eq!(printed.collect::<Vec<_>>(), ["continue".to_owned(), format!("done {position}")]);
         assert_eq!(joined.collect::<Vec<_>>(), [position]);
         assert!(donor.wait().unwrap().success() && joiner.wait().unwrap().success());
     }
@@ -126,9 +126,9 @@ fn a_node_that_is_killed_leaves_no_transfer_behind() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut said = BufReader::new(server.stdout.take().unwrap()).lines().map(Result::unwrap);
-    assert_eq!(said.next().as_deref(), Some("flush tables"));
+    let mut printed = BufReader::new(server.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(printed.next().as_deref(), Some("flush tables"));
     server.kill().unwrap();
     server.wait().unwrap();
-    assert_eq!(said.next(), None);
+    assert_eq!(printed.next(), None);
 }

@@ -218,23 +218,23 @@ mod tests {
         MessageWriter<DuplexStream>,
         MessageReader<DuplexStream>,
     ) {
-        let ((orders, heard), (said, reports)) = (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
+        let ((orders, heard), (received, reports)) = (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
         (
-            serve(Arc::new(Tcp::default()), PathBuf::from("nowhere"), heard, said),
+            serve(Arc::new(Tcp::default()), PathBuf::from("nowhere"), heard, received),
             MessageWriter::new(orders),
             MessageReader::new(reports),
         )
     }
 
     /// Its reports, without the counts.
-    async fn said(mut reports: MessageReader<DuplexStream>) -> Vec<Report> {
-        let mut said = Vec::new();
+    async fn received(mut reports: MessageReader<DuplexStream>) -> Vec<Report> {
+        let mut received = Vec::new();
         while let Some(report) = reports.next().await.unwrap() {
             if !matches!(report, Report::Counts(_)) {
-                said.push(report);
+                received.push(report);
             }
         }
-        said
+        received
     }
 
     fn task(scenario: &str) -> Task {
@@ -276,8 +276,8 @@ mod tests {
         ] {
             let (serving, mut orders, reports) = begin();
             orders.say(&order).await.unwrap();
-            let (served, said) = tokio::join!(serving, said(reports));
-            assert_eq!(said, [Report::Failed { reason: wrong.to_owned() }]);
+            let (served, received) = tokio::join!(serving, received(reports));
+            assert_eq!(received, [Report::Failed { reason: wrong.to_owned() }]);
             assert_eq!(served.unwrap_err().to_string(), wrong);
         }
     }

@@ -191,11 +191,11 @@ mod tests {
     fn a_file_without_key_encryption_keys_or_with_one_twice_is_refused() {
         let text = ClusterKeys::from_secret([7; 32]).to_text();
         let (first, second) = text.split_once('\n').unwrap();
-        let said = |text: &str| ClusterKeys::from_text(text).unwrap_err().to_string();
-        assert!(said(first).ends_with("found no key-encryption key after the first line"));
-        assert!(said(&format!("{text}\n{second}")).ends_with("found key-encryption key 1 twice"));
-        assert!(said(&format!("{first}\nabcd")).ends_with("found a line without a number"));
-        assert!(said(&format!("{first}\n1 abcd")).ends_with("found 4 digits"));
+        let description = |text: &str| ClusterKeys::from_text(text).unwrap_err().to_string();
+        assert!(description(first).ends_with("found no key-encryption key after the first line"));
+        assert!(description(&format!("{text}\n{second}")).ends_with("found key-encryption key 1 twice"));
+        assert!(description(&format!("{first}\nabcd")).ends_with("found a line without a number"));
+        assert!(description(&format!("{first}\n1 abcd")).ends_with("found 4 digits"));
     }
 
     #[test]

@@ -161,10 +161,10 @@ mod tests {
 
     #[test]
     fn text_that_is_no_key_is_refused_and_not_repeated() {
-        let said = |text: &str| text.parse::<PublicKey>().unwrap_err().to_string();
-        assert!(said("abcd").ends_with("found 4 digits"));
-        assert!(said("ab secret").ends_with("found another character at position 3"));
-        assert!(said(&"ä".repeat(32)).ends_with("position 1"));
+        let description = |text: &str| text.parse::<PublicKey>().unwrap_err().to_string();
+        assert!(description("abcd").ends_with("found 4 digits"));
+        assert!(description("ab secret").ends_with("found another character at position 3"));
+        assert!(description(&"ä".repeat(32)).ends_with("position 1"));
     }
 
     #[test]

@@ -114,7 +114,7 @@ pub fn watch_and_tell(tell: impl FnOnce() + Send + 'static) {
     watch();
 }
 
-#[expect(clippy::disallowed_methods, reason = "a simulated world gets no signals")]
+#[expect(clippy::disallowed_methods, reason = "a simulation gets no signals")]
 fn start_watch() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let ignored = ignored_signals();

@@ -225,8 +225,11 @@ mod tests {
             assert_eq!(parse(bad).unwrap_err().reason, reason, "{bad:?}");
         }
         assert_eq!(parse(&"n".repeat(300)).unwrap_err().reason, BadAddress::TooLong);
-        let said = parse("::1").unwrap_err().to_string();
-        assert!(said.starts_with("\"::1\" is not an address") && said.contains("[::1]:7101"), "{said}");
+        let message = parse("::1").unwrap_err().to_string();
+        assert!(
+            message.starts_with("\"::1\" is not an address") && message.contains("[::1]:7101"),
+            "{message}"
+        );
     }
 
     #[test]

@@ -128,13 +128,13 @@ mod tests {
 
     #[test]
     fn each_quota_that_is_near_is_named_with_what_is_used_and_how_to_raise_it() {
-        let said = |limits: &QuotaStatus| complaint(limits, &nearly_reached(limits, &BTreeSet::new()));
-        assert_eq!(said(&holding(89, 899)), None);
+        let message = |limits: &QuotaStatus| complaint(limits, &nearly_reached(limits, &BTreeSet::new()));
+        assert_eq!(message(&holding(89, 899)), None);
         let one = "the number of users of the cluster is 90 of 100 (90 % of the quota users): anything beyond it is \
                    refused. Make room, or raise it with `veil cluster limits --set users=LIMIT` if the nodes have the \
                    memory";
-        assert_eq!(said(&holding(90, 0)).as_deref(), Some(one));
-        let two = said(&holding(90, 1_999)).unwrap();
+        assert_eq!(message(&holding(90, 0)).as_deref(), Some(one));
+        let two = message(&holding(90, 1_999)).unwrap();
         let bytes = "the size of all records of the cluster is 1999 of 1000 (199 % of the quota bytes): ";
         assert!(
             two.contains(bytes) && two.contains("`veil cluster limits --set users=LIMIT --set bytes=LIMIT`")
@@ -142,16 +142,18 @@ mod tests {
         let mut answers = holding(0, 0);
         answers.answer_bytes = 1 << 20;
         assert!(
-            said(&answers).unwrap().contains("remembered answers is 1048576 of 1048576 (100 % of the quota")
+            message(&answers)
+                .unwrap()
+                .contains("remembered answers is 1048576 of 1048576 (100 % of the quota")
         );
         // Some requests are refused long before the space is used up.
         answers.answer_bytes = (1 << 20) / 4 * 3;
-        assert!(said(&answers).unwrap().contains("(75 % of the quota answer-bytes; from 75 %, users"));
+        assert!(message(&answers).unwrap().contains("(75 % of the quota answer-bytes; from 75 %, users"));
         answers.answer_bytes = (1 << 20) / 100 * 67;
-        assert_eq!(said(&answers), None);
+        assert_eq!(message(&answers), None);
         // A quota of 0 is not reached while there is nothing.
         let mut nobody = holding(0, 0);
         nobody.quotas.users = 0;
-        assert!(said(&nobody).unwrap().contains("is 0 of 0 (the quota users)"));
+        assert!(message(&nobody).unwrap().contains("is 0 of 0 (the quota users)"));
     }
 }

@@ -77,7 +77,7 @@ mod tests {
 
     use super::*;
 
-    fn said(refused: Result<(), Refusal>) -> String {
+    fn message(refused: Result<(), Refusal>) -> String {
         refused.unwrap_err().to_string()
     }
 
@@ -87,7 +87,7 @@ mod tests {
         let (image, content) = (ImageId(7), ContentKey::from_bytes([5; 32]));
         let wrapped = theirs.ring().wrap(1, image, &content, [3; 12]).unwrap();
         check_keys(theirs.ring(), 1, &[(image, wrapped.clone())]).unwrap();
-        let other = said(check_keys(ours.ring(), 1, &[(image, wrapped.clone())]));
+        let other = message(check_keys(ours.ring(), 1, &[(image, wrapped.clone())]));
         assert!(
             other.starts_with(&format!("image {image} refused: its content key cannot be unwrapped with")),
             "{other}"
@@ -96,7 +96,7 @@ mod tests {
         let mut further = theirs.clone();
         Entropy::from_seed(1).draw(|random| further.add_key(random));
         let later = further.ring().wrap(2, image, &content, [4; 12]).unwrap();
-        let missing = said(check_keys(theirs.ring(), 1, &[(image, wrapped), (image, later)]));
+        let missing = message(check_keys(theirs.ring(), 1, &[(image, wrapped), (image, later)]));
         assert!(
             missing.contains(
                 "is wrapped with key-encryption key 2, which this node's cluster.key does not have"
@@ -104,7 +104,7 @@ mod tests {
             "{missing}"
         );
         let settings = Record::Settings(SettingsRecord { wrapping_key: 2, quotas: None });
-        let in_use = said(check_records(theirs.ring(), &Restore { records: vec![settings] }));
+        let in_use = message(check_records(theirs.ring(), &Restore { records: vec![settings] }));
         assert!(in_use.starts_with("settings refused: it uses key-encryption key 2"), "{in_use}");
     }
 }

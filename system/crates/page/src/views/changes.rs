@@ -144,9 +144,9 @@ pub async fn request(State(app): State<Arc<App>>, Json(asked): Json<Request>) ->
     let (done, at_ms) = (filled("for_me.asked", &[("owner", &owner)]), system_clock()());
     app.clone()
         .change(async move |me| {
-            let said = app.submit(&me, vec![ask], done).await?;
+            let message = app.submit(&me, vec![ask], done).await?;
             app.requests.lock().insert(image, Requested { image, at_ms });
-            Ok(said)
+            Ok(message)
         })
         .await
 }
@@ -183,10 +183,10 @@ pub async fn ask(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> Ans
                 }));
                 requests.push((image, Requested { image, at_ms }));
             }
-            let said =
+            let message =
                 app.submit(&me, changes, filled("for_me.asked", &[("owner", &listed(&owners))])).await?;
             app.requests.lock().extend(requests);
-            Ok(said)
+            Ok(message)
         })
         .await
 }

@@ -280,8 +280,8 @@ mod tests {
         let titles = BTreeMap::from([(image, "Lake\u{202e}".to_owned())]);
         let granted = Notice::Granted { image, owner, views_left: 2 };
         let latest = &veil_directory::Posted { at_ms: 0, notice: granted, known: true };
-        let said = |photos, album| sentence(&NoticeGroup { latest, photos, album }, &titles);
-        assert_eq!(said(1, None), "anna gave you 2 views of \"Lake\\u{202e}\".");
-        assert_eq!(said(20, Some("Trip")), "anna gave you 2 views of 20 photos in \"Trip\".");
+        let description = |photos, album| sentence(&NoticeGroup { latest, photos, album }, &titles);
+        assert_eq!(description(1, None), "anna gave you 2 views of \"Lake\\u{202e}\".");
+        assert_eq!(description(20, Some("Trip")), "anna gave you 2 views of 20 photos in \"Trip\".");
     }
 }

@@ -60,18 +60,18 @@ pub async fn open(State(app): State<Arc<App>>, Json(opening): Json<Opening>) -> 
             app.news.tell(PageEvent::Change);
             match opened {
                 Ok((picture, viewed)) => app.pictures.add(picture, sitting, Some(viewed)),
-                Err(said) => {
+                Err(message) => {
                     return Ok(Json(
-                        json!({ "said": said, "picture": format!("cover/{image}"), "refused": true }),
+                        json!({ "said": message, "picture": format!("cover/{image}"), "refused": true }),
                     ));
                 }
             }
         }
     };
-    let said =
+    let message =
         picture.views_left.map_or_else(String::new, |left| filled("for_me.left", &[("views", &views(left))]));
     Ok(Json(
-        json!({ "said": said, "picture": format!("picture/{address}"), "extension": picture.media.extension() }),
+        json!({ "said": message, "picture": format!("picture/{address}"), "extension": picture.media.extension() }),
     ))
 }
 

@@ -130,15 +130,15 @@ mod tests {
     use crate::watched::look::list;
 
     fn examined(folder: &Path) -> Vec<(PathBuf, String)> {
-        let said = |found: Found| {
-            let said = match examine(&found, false).unwrap() {
+        let message = |found: Found| {
+            let message = match examine(&found, false).unwrap() {
                 Examined::Photo { photo, .. } => format!("photo of {} bytes", photo.bytes().len()),
                 Examined::Other(reason) => reason,
                 Examined::Changing => "changing".to_owned(),
             };
-            (found.path.file_name().unwrap().into(), said)
+            (found.path.file_name().unwrap().into(), message)
         };
-        list(folder).unwrap().into_iter().map(said).collect()
+        list(folder).unwrap().into_iter().map(message).collect()
     }
 
     #[test]
@@ -172,7 +172,7 @@ mod tests {
                     .to_owned(),
             ),
         ];
-        assert_eq!(examined(folder.path()), expected.map(|(name, said)| (name.into(), said)));
+        assert_eq!(examined(folder.path()), expected.map(|(name, message)| (name.into(), message)));
     }
 
     #[test]

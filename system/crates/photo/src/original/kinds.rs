@@ -187,11 +187,11 @@ fn a_picture_cut_off_anywhere_is_refused() {
         Original::check(&file).unwrap();
         let signature = if format == Format::Png { 8 } else { 3 };
         for bytes in signature..file.len() {
-            let said = format!("cut off: its {bytes} bytes end before the {} does", format.name());
+            let message = format!("cut off: its {bytes} bytes end before the {} does", format.name());
             let cover = Cover::decode(&file[..bytes]).unwrap_err().to_string();
-            assert_eq!(cover, format!("the cover is {said}"));
+            assert_eq!(cover, format!("the cover is {message}"));
             let original = Original::check(&file[..bytes]).unwrap_err().to_string();
-            assert_eq!(original, format!("the original is {said}"));
+            assert_eq!(original, format!("the original is {message}"));
             // A download that stopped leaves zeros.
             let hollow = [&file[..bytes], &vec![0; file.len() - bytes]].concat();
             assert!(Cover::decode(&hollow).is_err() || hollow == file, "zeros after {bytes} bytes");

@@ -23,8 +23,8 @@ fn command(place: &mut Place<'_>, words: &str, help: &str, connection: &str) {
     items.insert(format!("required:{required}"));
     // The option may take the first `--help` as its value. Nothing is carried out.
     let knows = |option: &str| {
-        let said = place.run(&format!("{words} {option} --help --help")).stderr;
-        !String::from_utf8_lossy(&said).contains("unexpected argument")
+        let message = place.run(&format!("{words} {option} --help --help")).stderr;
+        !String::from_utf8_lossy(&message).contains("unexpected argument")
     };
     let hidden = place.released.of(&subject).filter(|item| !items.contains(*item));
     let hidden = hidden.filter(|item| match item.strip_prefix("required:") {

@@ -39,35 +39,35 @@ fn it_is_read_as_people_copy_it() {
 #[test]
 fn people_are_told_what_is_wrong() {
     let text = invitation(&["10.0.0.1:7101"], Some(1)).to_text().unwrap();
-    let said = |text: &str| text.parse::<Invitation>().unwrap_err().to_string();
+    let message = |text: &str| text.parse::<Invitation>().unwrap_err().to_string();
     // Replaces character 17 with another one of the alphabet, and with one that never occurs.
     let with = |c: char| [&text[..16], &c.to_string(), &text[17..]].concat();
     let other = if text.as_bytes()[16] == b'q' { 'p' } else { 'q' };
     for c in [other, 'b', '1', 'é'] {
-        assert_eq!(said(&with(c)), format!("character 17 of the invitation, {c:?}, is mistyped"));
+        assert_eq!(message(&with(c)), format!("character 17 of the invitation, {c:?}, is mistyped"));
     }
     for damaged in [&text[..text.len() - 1], &text[..60]] {
-        assert!(said(damaged).contains("mistyped"), "{damaged}");
+        assert!(message(damaged).contains("mistyped"), "{damaged}");
     }
     assert!(
-        said("https://example.org")
+        message("https://example.org")
             .starts_with("this is not an invitation: expected a text that starts with")
     );
-    assert!(said("").starts_with("this is not an invitation"));
+    assert!(message("").starts_with("this is not an invitation"));
     assert_eq!(
-        said(&format!("veil1{}", "q".repeat(9_999))),
+        message(&format!("veil1{}", "q".repeat(9_999))),
         "the invitation has 10004 characters, the limit is 1023"
     );
-    let newer = said(&text_of(&[2, 200, 200]));
+    let newer = message(&text_of(&[2, 200, 200]));
     assert_eq!(
         newer,
         "the invitation was made for a newer veil: its format is 2, this program reads 1: upgrade the program"
     );
     for bytes in [&[][..], &[1], &[1, 0], &[1, 255, 255, 255]] {
-        assert!(said(&text_of(bytes)).starts_with("this is not a valid invitation"), "{bytes:?}");
+        assert!(message(&text_of(bytes)).starts_with("this is not a valid invitation"), "{bytes:?}");
     }
     let nobody = invitation(&["0.0.0.0:7101"], None).to_text().unwrap();
-    assert!(said(&nobody).contains("only for listening"));
+    assert!(message(&nobody).contains("only for listening"));
 }
 
 #[test]

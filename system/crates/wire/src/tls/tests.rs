@@ -177,18 +177,18 @@ async fn an_operator_cannot_pass_for_a_node() {
 async fn a_certificate_that_has_expired_or_does_not_hold_yet_is_refused() {
     let mut scene = Scene::new(1);
     let now = SystemTime::now();
-    for (from, said) in [
+    for (from, message) in [
         (now - 2 * HOUR, "it has expired, or the clock here is ahead"),
         (now + 2 * HOUR, "it is not valid yet, or the clock here is behind"),
     ] {
         let certificate = read(&scene.issue_from(CertificateRole::Node(1), from));
         let refused = NodeTls::new(scene.trusted(), certificate.clone(), SystemTime::now()).unwrap_err();
-        assert!(refused.to_string().ends_with(said), "{refused}");
+        assert!(refused.to_string().ends_with(message), "{refused}");
         let late = NodeTls { authority: scene.trusted(), shown: Arc::new(Presented::new(certificate)) };
         let late = Tls::cluster(scene.inner(), &late).unwrap();
         let good = scene.cluster(2);
-        assert!(meet(&late, &good).await.1.unwrap_err().ends_with(said));
-        assert!(meet(&good, &late).await.0.unwrap_err().ends_with(said));
+        assert!(meet(&late, &good).await.1.unwrap_err().ends_with(message));
+        assert!(meet(&good, &late).await.0.unwrap_err().ends_with(message));
     }
 }
 
@@ -238,9 +238,9 @@ async fn a_fingerprint_is_enough_to_know_a_cluster_by() {
     assert_eq!(meet(&node, &client).await.1, Ok(()));
     let found = scene.other().trusted().fingerprint();
     let impostor = scene.other().clients(1);
-    let said =
+    let message =
         format!("its certificate is from an authority with the fingerprint {found}, expected {expected}");
-    assert_eq!(meet(&impostor, &client).await.1, Err(said));
+    assert_eq!(meet(&impostor, &client).await.1, Err(message));
     // An impostor that presents our authority's certificate without having its key.
     let mut other = scene.other();
     let mut issued = other.issue(CertificateRole::Node(1));
@@ -249,8 +249,8 @@ async fn a_fingerprint_is_enough_to_know_a_cluster_by() {
     let shown = Arc::new(Presented::new(read(&issued)));
     let impostor = NodeTls { authority: scene.trusted(), shown };
     let impostor = Tls::clients(scene.inner(), &impostor).unwrap();
-    let said = "its certificate is not valid: it is not of this cluster's authority";
-    assert_eq!(meet(&impostor, &client).await.1, Err(said.to_owned()));
+    let message = "its certificate is not valid: it is not of this cluster's authority";
+    assert_eq!(meet(&impostor, &client).await.1, Err(message.to_owned()));
 }
 
 /// Remembers one authority.

@@ -114,8 +114,8 @@ mod tests {
         let titled = SealOptions { title: Some("Lake".to_owned()), ..SealOptions::default() };
         for (options, option) in [(named, "--output"), (titled, "--title")] {
             assert_eq!(check(&options, &["a.png"]), Ok(()));
-            let said = format!("{option} is for a single photo, and there are 2");
-            assert_eq!(check(&options, &["a.png", "b.png"]), Err(said));
+            let message = format!("{option} is for a single photo, and there are 2");
+            assert_eq!(check(&options, &["a.png", "b.png"]), Err(message));
         }
         assert_eq!(check(&SealOptions::default(), &["a.png", "b.png", "c/a.png"]), Ok(()));
         // The second gets a longer name.

@@ -351,12 +351,12 @@ impl Consensus {
     /// Asks a founding member to identify itself until it answers.
     async fn greet_founder(&self, member: &Member) -> NodeIdentity {
         let began = Instant::now();
-        let mut said = false;
+        let mut is_logged = false;
         loop {
             match self.greet(member).await {
                 Ok(identity) => return identity,
-                Err(reason) if !said && began.elapsed() > FOUNDING_TIMEOUT => {
-                    said = true;
+                Err(reason) if !is_logged && began.elapsed() > FOUNDING_TIMEOUT => {
+                    is_logged = true;
                     veil_env::warn!("waiting for node {} before the cluster is founded: {reason}", member.id);
                 }
                 Err(_) => {}

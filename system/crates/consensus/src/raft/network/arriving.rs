@@ -43,9 +43,9 @@ impl Consensus {
             Ok(Ok(arrived)) => arrived,
             // The snapshot or this node's disk has a problem.
             Ok(Err(PieceError::Snapshot(error))) => {
-                let said =
+                let text =
                     format!("a snapshot from the leader was rejected: {error}. The leader sends it again");
-                self.alarms.raise(Alarm::Snapshot, said);
+                self.alarms.raise(Alarm::Snapshot, text);
                 return ClusterAnswer::Failed(error.to_string());
             }
             Ok(Err(error)) => return ClusterAnswer::Failed(error.to_string()),

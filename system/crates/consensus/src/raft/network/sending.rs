@@ -71,8 +71,8 @@ impl MemberLink {
                 Ok(next) => next,
                 Err(error) => {
                     self.snapshots.report_damage(&stored);
-                    let said = format!("the snapshot on disk cannot be read: {error}. Another one is made");
-                    self.alarms.raise(Alarm::Snapshot, said);
+                    let text = format!("the snapshot on disk cannot be read: {error}. Another one is made");
+                    self.alarms.raise(Alarm::Snapshot, text);
                     return Err(RpcError::from(Unreachable::from_string(error)).into());
                 }
             };

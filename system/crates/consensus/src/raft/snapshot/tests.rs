@@ -143,15 +143,15 @@ fn what_is_wrong_is_named_with_its_chunk_and_byte() {
     let second = bounds(&bytes)[1];
     let mut damaged = bytes.clone();
     damaged[second + HEAD] ^= 1;
-    let said = read_from_disk(damaged).unwrap_err().to_string();
+    let message = read_from_disk(damaged).unwrap_err().to_string();
     assert_eq!(
-        said,
+        message,
         format!("chunk 1 of the snapshot, at byte {second}, is damaged: its checksum does not match")
     );
     let mut other = bytes;
     other[8] = 4;
-    let said = read_from_disk(other).unwrap_err().to_string();
-    assert_eq!(said, format!("the snapshot has version 4, this program reads {VERSION}"));
+    let message = read_from_disk(other).unwrap_err().to_string();
+    assert_eq!(message, format!("the snapshot has version 4, this program reads {VERSION}"));
     assert!(matches!(read_from_disk(b"VEILLOG\x06 ".to_vec()), Err(SnapshotError::NotASnapshot)));
 }
 
@@ -391,6 +391,9 @@ fn an_unknown_section_is_of_a_newer_release_and_no_damage() {
     let (mut chain, mut chunk) = (Chain::begin(), vec![0; HEAD + 1]);
     chain.seal(200, &mut chunk);
     let error = read_from_disk([&header()[..], &chunk].concat()).unwrap_err();
-    let said = crate::raft::error::OpenError::from(error).of_node(1).to_string();
-    assert!(said.contains("section 200, which this program does not read: upgrade the program"), "{said}");
+    let message = crate::raft::error::OpenError::from(error).of_node(1).to_string();
+    assert!(
+        message.contains("section 200, which this program does not read: upgrade the program"),
+        "{message}"
+    );
 }

@@ -137,13 +137,13 @@ impl Promises {
             }
             return;
         }
-        let said = format!(
+        let message = format!(
             "the data folder of node {id} was restored from an older copy: the node once had {}, and now has {}. It is being \
              brought up to date, and votes only for nodes that have what it once had",
             in_words(before.term, before.last()),
             in_words(stand.term, stand.last),
         );
-        known.broken.entry(id).or_insert(said);
+        known.broken.entry(id).or_insert(message);
         self.tell(&known);
     }
 
