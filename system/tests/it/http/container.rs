@@ -6,14 +6,10 @@ use std::{
     net::TcpStream,
     os::unix::fs::PermissionsExt,
     process::Command,
-    time::Duration,
+    thread::sleep,
+    time::{Duration, Instant},
 };
 
-use testcontainers::{
-    GenericImage, ImageExt as _,
-    core::{AccessMode, Mount, WaitFor, logs::LogFrame},
-    runners::AsyncRunner as _,
-};
 use veil::identity::ClusterKeys;
 
 /// A cluster of one.
@@ -33,26 +29,28 @@ cluster = "127.0.0.1:7200"
 /// How long the node may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs `docker`. The error is what it complains about.
-fn docker(arguments: &[&str]) -> Result<(), String> {
+/// Runs `docker`, and returns its output. The error is what it complains about.
+fn docker(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new("docker").args(arguments).output().map_err(|error| error.to_string())?;
     match output.status.success() {
-        true => Ok(()),
+        true => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
         false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
     }
 }
 
-/// The name of an image that is removed at the end.
+/// The name of an image, a network and a container, which are removed at the end.
 struct DockerImage(String);
 
 impl Drop for DockerImage {
     fn drop(&mut self) {
+        let _ = docker(&["rm", "--force", "--volumes", &self.0]);
+        let _ = docker(&["network", "rm", &self.0]);
         let _ = docker(&["image", "rm", "--force", &self.0]);
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
+#[test]
+fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
     if let Err(error) = docker(&["version"]) {
         test_support::skip(error);
         return;
@@ -68,21 +66,30 @@ async fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
     fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
     fs::write(folder.path().join("node.toml"), CONFIG).unwrap();
     fs::write(folder.path().join("cluster.key"), ClusterKeys::from_secret([7; 32]).to_text() + "\n").unwrap();
-    let config = Mount::bind_mount(folder.path().to_str().unwrap(), "/etc/veil");
-    let container = GenericImage::new(name, "latest")
-        .with_wait_for(WaitFor::healthcheck())
-        .with_startup_timeout(TIMEOUT)
-        .with_network(name)
-        .with_mount(config.with_access_mode(AccessMode::ReadOnly))
-        .with_readonly_rootfs(true)
-        .with_cap_drop("ALL")
-        .with_log_consumer(|frame: &LogFrame| eprint!("{}", String::from_utf8_lossy(frame.bytes())))
-        .start()
-        .await
-        .expect("the node becomes healthy");
+    let config = format!("--volume={}:/etc/veil:ro", folder.path().display());
+    docker(&["network", "create", name]).unwrap();
+    docker(&[
+        "run",
+        "--detach",
+        "--read-only",
+        "--cap-drop=ALL",
+        "--name",
+        name,
+        "--network",
+        name,
+        &config,
+        name,
+    ])
+    .unwrap();
+    let inspect = |format| docker(&["container", "inspect", "--format", format, name]).unwrap();
+    let began = Instant::now();
+    while inspect("{{.State.Health.Status}}") != "healthy" {
+        assert!(began.elapsed() < TIMEOUT, "{:?}", Command::new("docker").args(["logs", name]).output());
+        sleep(Duration::from_millis(250));
+    }
 
-    let address = container.get_bridge_ip_address().await.unwrap();
-    let mut stream = TcpStream::connect((address, 7300)).unwrap();
+    let address = inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}");
+    let mut stream = TcpStream::connect((address.as_str(), 7300)).unwrap();
     write!(stream, "GET /metrics HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
