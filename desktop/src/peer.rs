@@ -31,18 +31,18 @@ impl Peer {
         let mut open = veil();
         open.args(["open", "--print"]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = open.spawn().context("`veil` does not start: install it first")?;
-        let (message, complaints) = (child.stdout.take(), child.stderr.take());
-        let mut message = BufReader::new(message.context("no output")?).lines().map_while(Result::ok);
+        let (output, complaints) = (child.stdout.take(), child.stderr.take());
+        let mut lines = BufReader::new(output.context("no output")?).lines().map_while(Result::ok);
         let complaints = BufReader::new(complaints.context("no output")?).lines().map_while(Result::ok);
         // A peer may say a lot in the days that it runs.
         let last_complaint = thread::spawn(move || complaints.last());
-        let Some(address) = message.find(|line| line.starts_with("http://127.0.0.1:")) else {
+        let Some(address) = lines.find(|line| line.starts_with("http://127.0.0.1:")) else {
             child.wait()?;
             bail!(
                 last_complaint.join().ok().flatten().unwrap_or_else(|| "`veil open` says nothing".to_owned())
             );
         };
-        thread::spawn(move || message.for_each(drop));
+        thread::spawn(move || lines.for_each(drop));
         // If there is a peer already, this one ends by itself.
         match own.as_mut().map(Child::try_wait) {
             Some(Ok(None)) => drop(thread::spawn(move || child.wait())),
