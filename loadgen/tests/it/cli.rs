@@ -58,7 +58,7 @@ fn a_run_that_a_limit_ends_fails_and_names_it() {
     let load = ["--rate", "40", "--duration", "60", "--warmup", "0", "--clients", "8"];
     let watched = ["--abort-on-fail", "--json"];
     let (code, out, said) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE, &watched].concat());
-    assert_eq!(code, Some(1), "{said}");
+    assert_eq!(code, Some(1), "{out}{said}");
     let told: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(told["complete"], false, "{told:#}");
     assert!(told["interrupted"].as_str().unwrap().contains("ok <= 3"), "{told:#}");

@@ -1,6 +1,6 @@
 //! What stalls of the machine do to the verdict about a limit. Pure.
 
-use loadgen_scenario::{Limit, Metric};
+use loadgen_scenario::{Comparison, Limit, Metric, OutcomeKind};
 
 use super::{LimitReport, Measured, Stalls};
 use crate::quantity::{percent, time};
@@ -50,7 +50,7 @@ impl Exclusions {
                 (judged.holds, judged.undecided) = (false, true);
             }
             judged.undecided |= judged.samples == 0 && had_samples;
-        } else if !judged.holds && judged.samples > 0 {
+        } else if !judged.holds && judged.samples > 0 && delays_can_break(limit) {
             let rest = report(1);
             if rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0)) {
                 judged.undecided = true;
@@ -59,11 +59,21 @@ impl Exclusions {
                 judged.shown.push_str(&excuse);
             }
         }
-        let is_latency = matches!(limit.metric, Metric::Latency { .. });
+        let is_latency = matches!(limit.metric, Metric::Latency { .. }) && delays_can_break(limit);
         if is_latency && !judged.holds && !judged.undecided && stalls.has_contention() && report(2).holds {
             judged.undecided = true;
             judged.shown.push_str(", but other programs competed for the processors");
         }
         judged
+    }
+}
+
+/// Delays cause neither too many successes nor too few failures, although leaving out operations may satisfy such a limit.
+fn delays_can_break(limit: &Limit) -> bool {
+    let more_is_better = matches!(limit.metric, Metric::Count(OutcomeKind::Ok) | Metric::OkRatio);
+    match limit.comparison {
+        Comparison::Less | Comparison::AtMost => !more_is_better,
+        Comparison::AtLeast | Comparison::Greater => more_is_better,
+        Comparison::Equal => true,
     }
 }

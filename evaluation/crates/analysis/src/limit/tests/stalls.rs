@@ -35,6 +35,14 @@ fn a_machine_that_stalls_nearly_always_shows_nothing() {
 }
 
 #[test]
+fn a_stall_does_not_excuse_too_many_successes() {
+    let mut run = plan(&[]).run();
+    stall(&mut run, SyncMs, &[(0.2, 15.0)]);
+    let half = format!("ok <= {}", run.history.operations.len() / 2);
+    assert_eq!(judged(run, &half)[0], "fail");
+}
+
+#[test]
 fn a_slow_disk_of_a_node_fails_beside_stalls() {
     let mut run = plan(&regular()).run();
     stall(&mut run, SyncMs, &regular());
