@@ -188,7 +188,7 @@ impl<'a> BatchReader<'a> {
             return Ok(Next::End);
         };
         let Some((sequence, length)) = read_batch_head(head) else {
-            let Some(last) = rest.iter().rposition(|byte| *byte != 0) else { return Ok(Next::End) };
+            let Some(last) = last_written(rest) else { return Ok(Next::End) };
             let torn = match head.iter().all(|byte| *byte == 0) {
                 // The first sector was not written, but later ones may have been.
                 true => !self.goes_on(at + BATCH_HEAD),
@@ -220,7 +220,7 @@ impl<'a> BatchReader<'a> {
                 Ok(Next::Batch(Batch { at, sequence, records }))
             }
             None => {
-                let last = rest[after..].iter().all(|byte| *byte == 0);
+                let last = last_written(&rest[after..]).is_none();
                 let torn = last && (rest[end] == 0 || self.has_hole(at, at + end + 1));
                 if torn { Ok(Next::Torn) } else { damaged }
             }
@@ -245,6 +245,14 @@ impl<'a> BatchReader<'a> {
         }
         false
     }
+}
+
+/// The position of the last byte that is not zero. Compares whole sectors, because most of a segment may be empty.
+pub(super) fn last_written(bytes: &[u8]) -> Option<usize> {
+    static EMPTY: [u8; SECTOR] = [0; SECTOR];
+    let (number, sector) =
+        bytes.chunks(SECTOR).enumerate().rfind(|(_, sector)| !EMPTY.starts_with(sector))?;
+    Some(number * SECTOR + sector.iter().rposition(|byte| *byte != 0)?)
 }
 
 /// The raw form of a record.

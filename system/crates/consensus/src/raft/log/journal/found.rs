@@ -7,7 +7,7 @@ use veil_types::mutant::{Mutant, is_planted};
 
 use super::{LARGEST, State, change};
 use crate::raft::log::{
-    batch::{BatchReader, Next},
+    batch::{BatchReader, Next, last_written},
     error::LogError,
     index::Index,
     maintenance::Segment,
@@ -117,8 +117,7 @@ impl Found {
         };
         if let Some((at, continued)) = last_batch {
             let end = batches.at();
-            let until =
-                bytes.iter().rposition(|byte| torn && *byte != 0).map_or(end, |last| end.max(last + 1));
+            let until = last_written(&bytes).filter(|_| torn).map_or(end, |last| end.max(last + 1));
             let mut tail = bytes[at..until].to_vec();
             tail[end - at..].fill(0);
             self.newest = Some(Newest { segment, end, continued, tail: (at, tail) });
