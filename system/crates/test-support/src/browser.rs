@@ -14,6 +14,10 @@ use serde_json::json;
 
 /// How long something that has to come may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause before a page is asked again. Without it, the questions take the processor that the page needs.
+const POLL: Duration = Duration::from_millis(25);
+/// Parts of the browser's own window, which take as long to load as a test's pages.
+const UNUSED: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI,SpareRendererForSitePerProcess";
 
 /// The program that drives the browser.
 pub struct Driver {
@@ -39,7 +43,7 @@ impl Driver {
 
     /// A browser with these arguments, besides those that all have. With `--narrow`, pages are as wide as on a phone.
     pub async fn browser(&self, arguments: &[&str]) -> Client {
-        let all = ["--headless=new", "--no-sandbox", "--window-size=1280,900"];
+        let all = ["--headless=new", "--no-sandbox", "--window-size=1280,900", "--disable-gpu", UNUSED];
         let arguments = [&all[..], arguments].concat();
         let mut options = json!({ "args": arguments });
         if arguments.contains(&"--narrow") {
@@ -99,6 +103,7 @@ pub async fn text(browser: &Client, css: &str, expected: impl Fn(&str) -> bool) 
             Ok(text) if expected(&text) => return text,
             found => assert!(began.elapsed() < TIMEOUT, "{css} says {found:?}"),
         }
+        tokio::time::sleep(POLL).await;
     }
 }
 
@@ -118,6 +123,7 @@ pub fn until_true(browser: &Client, script: &str) -> impl Future<Output = ()> {
                 let shown = browser.execute("return document.body.innerText", Vec::new()).await;
                 panic!("{caller}: {script} gives {found:?}; the page says {shown:?}");
             }
+            tokio::time::sleep(POLL).await;
         }
     }
 }

@@ -193,8 +193,8 @@ impl Segments for Memory {
 
     fn create(&self, number: u64, head: &[u8], length: u64) -> io::Result<Arc<dyn SegmentFile>> {
         self.power.lock().check()?;
-        let mut bytes = head.to_vec();
-        bytes.resize(length as usize, 0);
+        let mut bytes = vec![0; length as usize];
+        bytes.iter_mut().zip(head).for_each(|(byte, from)| *byte = *from);
         Ok(self.insert(number, bytes))
     }
 

@@ -26,7 +26,8 @@ use crate::cluster::harness::{TIMEOUT, key, log_in, name, reason, soon};
 fn frame(session: Option<&SessionToken>, head: &[u8], filler: &[u8], length: usize) -> Bytes {
     let mut frame = codec::encode(&(1u64, session)).unwrap();
     frame.extend(head);
-    frame.extend(filler.iter().cycle().take(length - frame.len()));
+    frame.extend_from_slice(&filler.repeat(length.div_ceil(filler.len())));
+    frame.truncate(length);
     frame.into()
 }
 
