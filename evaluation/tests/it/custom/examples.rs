@@ -51,6 +51,7 @@ fn redis_loses_writes_in_a_failover_and_none_on_one_server() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn postgres_is_only_serializable_at_that_level() {
     if !has(&["python3", "/usr/lib/postgresql"]) {
         return;
@@ -68,6 +69,7 @@ fn postgres_is_only_serializable_at_that_level() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn etcd_under_compose_has_stale_reads_only_if_they_are_serializable() {
     if !has(&["etcd", "docker-compose"]) || !can_cut_containers() {
         return;

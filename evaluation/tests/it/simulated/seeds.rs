@@ -113,7 +113,7 @@ fn bugs_that_were_found_stay_fixed() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "slow: .ci/run --all runs it"]
 fn bugs_that_were_found_stay_fixed_with_further_seeds() {
     simulate_found(2, MORE_SEEDS);
 }

@@ -56,6 +56,7 @@ async fn three_containers_elect_seal_and_survive_the_loss_of_their_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn without_a_majority_nothing_is_acknowledged_and_nothing_lost() {
     let Some(cluster) = Containers::start(options()).await else { return };
     let mut users = cluster.register(0..20).await;
@@ -113,6 +114,7 @@ async fn cut_two_against_one_the_minority_refuses_and_the_majority_serves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_cut_outlasts_the_restart_of_who_is_behind_it() {
     let Some(cluster) = Containers::start(StartOptions { links: LinkNeeds::Cuts, ..options() }).await else {
         return;
@@ -130,6 +132,7 @@ async fn a_cut_outlasts_the_restart_of_who_is_behind_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn every_node_is_restarted_in_turn_and_no_request_fails() {
     let Some(cluster) = Containers::start(options()).await else { return };
     let (stop, mut stopped) = tokio::sync::watch::channel(false);
@@ -176,6 +179,7 @@ async fn every_node_is_restarted_in_turn_and_no_request_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_node_is_replaced_by_an_empty_one() {
     let raft = RaftConfig { snapshot_every: 32, ..RaftConfig::default() };
     let Some(cluster) = Containers::start(StartOptions { raft, ..options() }).await else { return };
@@ -193,6 +197,7 @@ async fn a_node_is_replaced_by_an_empty_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn three_grow_to_five_and_shrink_to_three() {
     let Some(cluster) = Containers::start(StartOptions { nodes: 5, ..options() }).await else { return };
     let mut users = cluster.register(0..20).await;
@@ -219,6 +224,7 @@ async fn three_grow_to_five_and_shrink_to_three() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_node_that_missed_more_than_the_log_holds_catches_up_by_snapshot() {
     let raft = RaftConfig { snapshot_every: 32, keep_entries: 32, ..RaftConfig::default() };
     let Some(cluster) = Containers::start(StartOptions { raft, ..options() }).await else { return };
@@ -235,6 +241,7 @@ async fn a_node_that_missed_more_than_the_log_holds_catches_up_by_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_full_disk_ends_one_node_and_loses_nothing() {
     let limits = NodeLimits { disk_bytes: Some(32 << 20), ..NodeLimits::default() };
     let Some(cluster) = Containers::start(StartOptions { limits, ..options() }).await else { return };
@@ -267,6 +274,7 @@ async fn every_container_has_an_end() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_node_that_is_killed_for_want_of_memory_is_named() {
     let limits = NodeLimits { memory_bytes: Some(64 << 20), ..NodeLimits::default() };
     let Some(cluster) = Containers::start(StartOptions { limits, ..options() }).await else { return };

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use super::*;
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn the_connection_may_break_at_every_byte() {
     let scene = Scene::small();
     let passed = Arc::new(AtomicUsize::new(0));
