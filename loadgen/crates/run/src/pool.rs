@@ -263,7 +263,7 @@ impl Generator {
             Ok(()) => Ok(()),
             // A generator that has closed the connection may have reported the reason before.
             Err(source) => Err(match self.listener.listen(&Tally::default(), |_| false).await {
-                Err(said @ (GeneratorError::Failed { .. } | GeneratorError::Ended { .. })) => said,
+                Err(cause @ (GeneratorError::Failed { .. } | GeneratorError::Ended { .. })) => cause,
                 _ => GeneratorError::Talk { generator: self.listener.name.clone(), source },
             }),
         }

@@ -249,10 +249,10 @@ async fn open(args: &ViewArgs, place: &SealedPath, me: Option<&LoggedIn>) -> any
         left => format!("{left} views left"),
     });
     let json = json!({ "image": block.image.to_string(), "file": output, "views_left": views_left });
-    let message = Form::json_if(who.cluster.json).say_done(on, format_args!("{to} ({left})"), &json);
+    let printed = Form::json_if(who.cluster.json).say_done(on, format_args!("{to} ({left})"), &json);
     // Wait even if the message could not be printed.
     looked_at.map_or(Ok(()), |looked_at| looked_at.wait())?;
-    Ok(message?)
+    Ok(printed?)
 }
 
 /// Writes the cover beside the sealed file and returns a message. Existing files are not replaced.

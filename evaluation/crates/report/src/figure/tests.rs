@@ -122,11 +122,11 @@ fn whoever_does_not_see_a_figure_is_told_its_numbers() {
 #[test]
 fn the_timeline_names_the_gap_the_fault_and_the_leaders() {
     let figures = figures(&SyntheticRun::leader_kill().run());
-    let message: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
+    let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
     for expected in ["n2 · term 1", "n3 · term 2", "kill · 8.2 s", "warm-up"] {
-        assert!(message.contains(&expected), "{expected} in {message:?}");
+        assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
-    assert!(message.iter().any(|t| t.ends_with("ms unavailable")));
+    assert!(labels.iter().any(|t| t.ends_with("ms unavailable")));
 }
 
 #[test]
@@ -167,12 +167,12 @@ fn a_hundred_faults_are_a_distribution_and_a_few_are_not() {
     let names: Vec<_> = figures.iter().map(|f| f.name.as_str()).collect();
     assert_eq!(names[..2], ["ecdf", "timeline"]);
     assert_eq!(names.iter().filter(|name| name.starts_with("fault-")).count(), closeup::CLOSEUPS.len());
-    let message: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
+    let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
     for mark in ["median ", "p99 ", "worst "] {
-        let shown = message.iter().find(|text| text.starts_with(mark)).unwrap();
+        let shown = labels.iter().find(|text| text.starts_with(mark)).unwrap();
         assert!(figures[0].caption.contains(shown), "{shown} in {}", figures[0].caption);
     }
-    assert!(message.contains(&"unavailable, of 100") && message.contains(&"elect, of 100"), "{message:?}");
+    assert!(labels.contains(&"unavailable, of 100") && labels.contains(&"elect, of 100"), "{labels:?}");
     assert_legible(&figures);
 
     let has_ecdf = |count| {
@@ -192,11 +192,11 @@ fn faults_that_did_not_end_hold_their_curve_down() {
     plan.events.remove(last);
     let figures = figures(&plan.run());
     keep("endless", &figures);
-    let message: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
-    assert!(message.contains(&"unavailable, of 20; 1 did not end"), "{message:?}");
-    assert!(message.contains(&"elect, of 20; 1 did not end"), "{message:?}");
+    let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
+    assert!(labels.contains(&"unavailable, of 20; 1 did not end"), "{labels:?}");
+    assert!(labels.contains(&"elect, of 20; 1 did not end"), "{labels:?}");
     assert!(figures[0].caption.contains("worst no end"), "{}", figures[0].caption);
-    assert!(!message.iter().any(|text| text.starts_with("worst")), "it has no place: {message:?}");
+    assert!(!labels.iter().any(|text| text.starts_with("worst")), "it has no place: {labels:?}");
     assert_legible(&figures);
 }
 
@@ -234,13 +234,13 @@ fn stages_of_a_write_are_bars_in_their_order() {
     let figure = figures.last().unwrap();
     assert_eq!(figure.name, "stages");
     assert!(figure.caption.contains("fsync on n3, 1.2 ms"), "{}", figure.caption);
-    let message: Vec<&str> = texts(figure).iter().map(|t| t.text.as_str()).collect();
+    let labels: Vec<&str> = texts(figure).iter().map(|t| t.text.as_str()).collect();
     let places: Vec<_> = STAGES
         .into_iter()
         .chain(["ponder"])
-        .map(|stage| message.iter().position(|text| *text == stage))
+        .map(|stage| labels.iter().position(|text| *text == stage))
         .collect();
-    assert!(places.is_sorted() && places.iter().all(Option::is_some), "{message:?}");
+    assert!(places.is_sorted() && places.iter().all(Option::is_some), "{labels:?}");
     assert_legible(&figures);
     run.stages.iter_mut().for_each(|sample| sample.count = 0);
     assert!(self::figures(&run).iter().all(|figure| figure.name != "stages"), "no write went through any");
@@ -347,14 +347,14 @@ fn runs_are_laid_over_one_another_each_with_its_name_its_colour_and_its_faults()
     let figures = overlaid("overlay-2", &runs);
     let names: Vec<_> = figures.iter().map(|f| f.name.as_str()).collect();
     assert_eq!(names, ["overlay-timeline", "overlay-percentiles"]);
-    let message: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
+    let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
     for expected in [
         "A  by process",
         "B  by docker",
         "kill n2 · 8.2 s · 353 to 354 ms unavailable",
         "kill n2 · 8.2 s · 899 ms unavailable",
     ] {
-        assert!(message.contains(&expected), "{expected} in {message:?}");
+        assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
     let lines = |figure: &Figure, ink| {
         let is_line = |s: &&Shape| matches!(s, Shape::Line(points, _, of) if *of == ink && points.len() > 20);
@@ -390,10 +390,9 @@ fn a_quantile_of_too_few_operations_has_no_panels() {
         plan.run()
     };
     let figures = overlaid("overlay-few", &["A  one", "B  other"].map(|name| (name.to_owned(), few())));
-    let message: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
-    let has =
-        |quantile: &str| message.iter().any(|text| text.contains(&format!("they were due: {quantile}")));
-    assert_eq!(["p50", "p99"].map(has), [true, false], "{message:?}");
+    let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
+    let has = |quantile: &str| labels.iter().any(|text| text.contains(&format!("they were due: {quantile}")));
+    assert_eq!(["p50", "p99"].map(has), [true, false], "{labels:?}");
 }
 
 #[test]
@@ -408,12 +407,12 @@ fn distributions_are_laid_over_one_another_where_two_runs_have_one() {
     let two: Vec<_> = runs([100, 40, 3]).collect();
     let figures = overlaid("overlay-ecdf", &two);
     let ecdf = figures.iter().find(|figure| figure.name == "overlay-ecdf").unwrap();
-    let message: Vec<&str> = texts(ecdf).iter().map(|t| t.text.as_str()).collect();
+    let labels: Vec<&str> = texts(ecdf).iter().map(|t| t.text.as_str()).collect();
     for expected in ["A, of 100", "B, of 40"] {
-        assert!(message.contains(&expected), "{expected} in {message:?}");
+        assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
-    assert!(message.iter().any(|text| text.starts_with("B worst ")), "{message:?}");
-    assert!(!message.iter().any(|text| text.starts_with("C, of")), "three are no distribution: {message:?}");
+    assert!(labels.iter().any(|text| text.starts_with("B worst ")), "{labels:?}");
+    assert!(!labels.iter().any(|text| text.starts_with("C, of")), "three are no distribution: {labels:?}");
     let one: Vec<_> = runs([100, 5, 3]).collect();
     assert_eq!(overlaid("overlay-no-ecdf", &one).len(), 2);
 }
@@ -471,15 +470,15 @@ fn a_close_up_shows_the_stretch_that_it_is_titled_with() {
         let fault = &assess(&run).failovers[0];
         let figures = figures(&run);
         keep(name, &figures);
-        let message: Vec<&str> = texts(&figures[1]).iter().map(|t| t.text.as_str()).collect();
-        assert!(message[0].ends_with(expected), "{message:?}");
+        let labels: Vec<&str> = texts(&figures[1]).iter().map(|t| t.text.as_str()).collect();
+        assert!(labels[0].ends_with(expected), "{labels:?}");
         // The bracket over it is there, if it can be told from no fault, and all of it within the panel.
         let main = fault.main_stretch();
         let bracket = format!("{} unavailable", evaluation_analysis::failover::words::unavailable(main));
-        assert_eq!(message.contains(&bracket.as_str()), name != "no-gap", "{bracket} in {message:?}");
+        assert_eq!(labels.contains(&bracket.as_str()), name != "no-gap", "{bracket} in {labels:?}");
         let (from, to) = closeup::range(fault);
         assert!(from < main.stretch.from_s && main.stretch.to_s < to, "{name}: {from} {to} {main:?}");
-        assert_eq!(message.contains(&"kill n2"), name != "late-gap", "{message:?}");
+        assert_eq!(labels.contains(&"kill n2"), name != "late-gap", "{labels:?}");
         assert_legible(&figures);
     }
 }

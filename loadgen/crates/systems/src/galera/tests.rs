@@ -11,15 +11,15 @@ use super::*;
 
 #[test]
 fn all_times_are_in_proportion() {
-    let printed = |settings| options(settings, "127.0.0.1:1", "127.0.0.1:2");
+    let options_of = |settings| options(settings, "127.0.0.1:1", "127.0.0.1:2");
     // These are Galera's defaults.
     let expected = "gmcast.listen_addr=tcp://127.0.0.1:1;ist.recv_addr=127.0.0.1:2;evs.suspect_timeout=PT5S;\
                     evs.inactive_timeout=PT15S;evs.keepalive_period=PT1S;evs.inactive_check_period=PT0.5S";
-    assert_eq!(printed(GaleraSettings::DEFAULT), expected);
+    assert_eq!(options_of(GaleraSettings::DEFAULT), expected);
     let least = GaleraSettings { suspect_timeout: Duration::from_millis(500), ..GaleraSettings::DEFAULT };
     let expected =
         "PT0.5S;evs.inactive_timeout=PT1.5S;evs.keepalive_period=PT0.1S;evs.inactive_check_period=PT0.05S";
-    assert!(printed(least).ends_with(expected), "{}", printed(least));
+    assert!(options_of(least).ends_with(expected), "{}", options_of(least));
 }
 
 #[test]

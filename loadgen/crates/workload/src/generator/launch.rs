@@ -33,10 +33,10 @@ impl Launcher for InProcess {
         let (transport, out) = (self.transport.clone(), out.to_owned());
         Box::pin(async move {
             let (orders, heard) = tokio::io::duplex(PIPE_CAPACITY);
-            let (said, reports) = tokio::io::duplex(PIPE_CAPACITY);
+            let (output, reports) = tokio::io::duplex(PIPE_CAPACITY);
             let mut task = JoinSet::new();
             let serving =
-                async || serve(transport, out, heard, said).await.err().map(|error| error.to_string());
+                async || serve(transport, out, heard, output).await.err().map(|error| error.to_string());
             if executor::is_simulated() {
                 task.spawn_local(serving());
             } else {

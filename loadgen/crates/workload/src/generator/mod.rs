@@ -218,9 +218,9 @@ mod tests {
         MessageWriter<DuplexStream>,
         MessageReader<DuplexStream>,
     ) {
-        let ((orders, heard), (received, reports)) = (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
+        let ((orders, heard), (output, reports)) = (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
         (
-            serve(Arc::new(Tcp::default()), PathBuf::from("nowhere"), heard, received),
+            serve(Arc::new(Tcp::default()), PathBuf::from("nowhere"), heard, output),
             MessageWriter::new(orders),
             MessageReader::new(reports),
         )

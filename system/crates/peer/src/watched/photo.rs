@@ -130,7 +130,7 @@ mod tests {
     use crate::watched::look::list;
 
     fn examined(folder: &Path) -> Vec<(PathBuf, String)> {
-        let message = |found: Found| {
+        let describe = |found: Found| {
             let message = match examine(&found, false).unwrap() {
                 Examined::Photo { photo, .. } => format!("photo of {} bytes", photo.bytes().len()),
                 Examined::Other(reason) => reason,
@@ -138,7 +138,7 @@ mod tests {
             };
             (found.path.file_name().unwrap().into(), message)
         };
-        list(folder).unwrap().into_iter().map(message).collect()
+        list(folder).unwrap().into_iter().map(describe).collect()
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub enum CodecError {
     Decode {
         /// The expected type.
         what: &'static str,
-        /// The error of bincode.
+        /// What is wrong with them.
         source: DecodeError,
     },
     /// A number is not encoded in its shortest form.
@@ -181,7 +181,6 @@ mod tests {
         let mut bytes = vec![0xfd];
         bytes.extend((1u64 << 46).to_le_bytes());
         assert!(matches!(decode::<Vec<u8>>(&bytes), Err(CodecError::Decode { .. })));
-        // Below the limit for all values, but above that for such a short input.
         bytes.splice(1.., (1u64 << 29).to_le_bytes());
         assert!(matches!(
             decode::<bytes::Bytes>(&bytes),
