@@ -50,7 +50,7 @@ impl Exclusions {
                 (judged.holds, judged.undecided) = (false, true);
             }
             judged.undecided |= judged.samples == 0 && had_samples;
-        } else if !judged.holds && judged.samples > 0 && delays_can_break(limit) {
+        } else if !judged.holds && judged.samples > 0 && delays_can_break(limit, judged.value) {
             let rest = report(1);
             if rest.holds || (!judged.undecided && (rest.undecided || rest.samples == 0)) {
                 judged.undecided = true;
@@ -59,7 +59,8 @@ impl Exclusions {
                 judged.shown.push_str(&excuse);
             }
         }
-        let is_latency = matches!(limit.metric, Metric::Latency { .. }) && delays_can_break(limit);
+        let is_latency =
+            matches!(limit.metric, Metric::Latency { .. }) && delays_can_break(limit, judged.value);
         if is_latency && !judged.holds && !judged.undecided && stalls.has_contention() && report(2).holds {
             judged.undecided = true;
             judged.shown.push_str(", but other programs competed for the processors");
@@ -69,11 +70,13 @@ impl Exclusions {
 }
 
 /// Delays cause neither too many successes nor too few failures, although leaving out operations may satisfy such a limit.
-fn delays_can_break(limit: &Limit) -> bool {
+fn delays_can_break(limit: &Limit, value: Option<f64>) -> bool {
     let more_is_better = matches!(limit.metric, Metric::Count(OutcomeKind::Ok) | Metric::OkRatio);
     match limit.comparison {
         Comparison::Less | Comparison::AtMost => !more_is_better,
         Comparison::AtLeast | Comparison::Greater => more_is_better,
-        Comparison::Equal => true,
+        Comparison::Equal => {
+            value.is_none_or(|value| value == limit.value || (value < limit.value) == more_is_better)
+        }
     }
 }
