@@ -41,3 +41,8 @@ fn the_page_of_scenario_keys_is_up_to_date() {
     }
     generated("scenario-keys", "Scenario keys", "`loadgen/crates/scenario/src/keys.rs`", &body);
 }
+
+#[test]
+fn the_commands_in_the_guides_are_valid() {
+    test_support::manual::guides(env!("CARGO_BIN_EXE_evaluation"));
+}

@@ -3,13 +3,10 @@
 mod definitions;
 mod fields;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use serde_json::json;
-use test_support::manual::generated;
+use test_support::manual::{generated, pages};
 use veil_config::NodeConfig;
 use veil_types::Member;
 
@@ -45,22 +42,6 @@ fn the_page_of_a_runs_fields_is_up_to_date() {
     generated("run-fields", "Fields of a run", source, &fields::run_fields(root()));
 }
 
-/// The Markdown files below `folder`, without builds and the reports of local runs.
-fn pages(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        let is_local =
-            name.starts_with('.') || name == "target" || (folder.ends_with("reports") && name != "reference");
-        if entry.file_type().unwrap().is_dir() && !is_local {
-            found.extend(pages(&path));
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            found.push(path);
-        }
-    }
-    found
-}
-
 /// A page without its blocks of code.
 fn prose(page: &Path) -> String {
     fs::read_to_string(page).unwrap().split("```").step_by(2).collect()
@@ -92,4 +73,9 @@ fn every_link_leads_to_a_file_and_a_heading() {
     }
     assert!(broken.is_empty(), "{broken:#?}");
     assert!(links > 100, "only {links} links were found");
+}
+
+#[test]
+fn the_commands_in_the_guides_are_valid() {
+    test_support::manual::guides(env!("CARGO_BIN_EXE_veil"));
 }
