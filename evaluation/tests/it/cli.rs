@@ -114,11 +114,11 @@ fn runs_are_laid_over_one_another_and_the_page_is_named() {
     let [one, other] = runs.each_ref().map(|run| run.to_str().unwrap());
     let out = root.path().join("side/by/side");
     let output = evaluation(&["overlay", one, other, "--out", out.to_str().unwrap()]);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(output.status.code(), Some(0), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(0), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
     let page = out.join("overlay.html");
-    assert!(said.contains("run-by-docker, docker, seed 1") && said.contains("×1.00"), "{said}");
-    assert!(said.trim_end().ends_with(page.to_str().unwrap()), "{said}");
+    assert!(printed.contains("run-by-docker, docker, seed 1") && printed.contains("×1.00"), "{printed}");
+    assert!(printed.trim_end().ends_with(page.to_str().unwrap()), "{printed}");
     for name in ["overlay.html", "overlay.md", "overlay.csv", "figures/overlay-timeline.png"] {
         assert!(out.join(name).metadata().unwrap().len() > 100, "{name}");
     }

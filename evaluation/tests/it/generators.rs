@@ -54,7 +54,7 @@ fn run_folder(folder: &Path) -> Option<PathBuf> {
 
 /// What a run directory tells of its load.
 #[derive(Debug, Default, PartialEq)]
-struct Told {
+struct RecordedLoad {
     /// Number and kind of what belongs to the set-up.
     set_up: BTreeSet<(u64, OperationKind)>,
     /// Number, due time and kind of what was offered.
@@ -63,8 +63,8 @@ struct Told {
     ended: BTreeMap<(OperationKind, OutcomeKind), u64>,
 }
 
-fn told(run: &Path) -> Told {
-    let mut told = Told::default();
+fn recorded(run: &Path) -> RecordedLoad {
+    let mut recorded = RecordedLoad::default();
     let (mut kinds, mut latest) = (BTreeMap::new(), i64::MIN);
     for record in HistoryReader::open(&run.join(file::HISTORY)).unwrap() {
         let record = record.unwrap();
@@ -78,18 +78,18 @@ fn told(run: &Path) -> Told {
             HistoryRecord::Shed { op, due_ns, kind } => (op, due_ns, kind),
             HistoryRecord::Complete { op, outcome, at_ns } => {
                 if at_ns >= 0 {
-                    *told.ended.entry((kinds[&op], outcome.kind())).or_default() += 1;
+                    *recorded.ended.entry((kinds[&op], outcome.kind())).or_default() += 1;
                 }
                 continue;
             }
         };
         assert_eq!(kinds.insert(op, kind), None, "operation {op} begins twice");
         match due_ns < 0 {
-            true => assert!(told.set_up.insert((op, kind))),
-            false => assert!(told.offered.insert((op, due_ns, kind))),
+            true => assert!(recorded.set_up.insert((op, kind))),
+            false => assert!(recorded.offered.insert((op, due_ns, kind))),
         }
     }
-    told
+    recorded
 }
 
 /// How many operations the histograms hold.
@@ -119,14 +119,18 @@ fn one_generator_and_three_offer_the_same_load_and_leave_the_same_files() {
         }
         let run = run_folder(folder.path()).unwrap();
         assert_eq!(Manifest::read(&run.join(file::MANIFEST)).unwrap().generators, generators);
-        let told = told(&run);
-        assert_eq!(counted(&run), told.ended);
+        let recorded = recorded(&run);
+        assert_eq!(counted(&run), recorded.ended);
         // Nobody looked for an image in vain, so nobody knew none.
-        assert!(told.ended.keys().all(|(_, outcome)| *outcome == OutcomeKind::Ok), "{:?}", told.ended);
+        assert!(
+            recorded.ended.keys().all(|(_, outcome)| *outcome == OutcomeKind::Ok),
+            "{:?}",
+            recorded.ended
+        );
         let mut files: Vec<_> =
             std::fs::read_dir(&run).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         files.sort();
-        (told.set_up, told.offered, files)
+        (recorded.set_up, recorded.offered, files)
     });
     assert_eq!(runs[0], runs[1]);
     assert!(runs[0].1.len() > 250, "{} operations", runs[0].1.len());
@@ -162,7 +166,7 @@ fn a_generator_that_dies_makes_the_run_inconclusive() {
     let reason = "load generator g2 ended before it was done: signal: 9 (SIGKILL)";
     assert!(summary["reasons"].to_string().contains(reason), "{summary:#}");
     // What the others recorded is there.
-    assert!(told(&run).set_up.iter().any(|(op, _)| op % 3 == 2));
+    assert!(recorded(&run).set_up.iter().any(|(op, _)| op % 3 == 2));
     assert!(!run.join("parts").exists());
     assert_eq!(started(folder.path()), [0; 0]);
 }
@@ -175,7 +179,7 @@ fn ctrl_c_ends_all_generators_and_keeps_what_they_recorded() {
     let summary = summary(child, 3);
     assert!(summary["reasons"].to_string().contains("stopped by the user"), "{summary:#}");
     let run = run_folder(folder.path()).unwrap();
-    assert_eq!(told(&run).set_up.len(), 36);
+    assert_eq!(recorded(&run).set_up.len(), 36);
     assert!(!run.join("parts").exists());
     assert_eq!(started(folder.path()), [0; 0]);
 }

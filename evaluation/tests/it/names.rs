@@ -15,7 +15,7 @@ fn evaluation(folder: &Path, arguments: &[&OsStr]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_evaluation")).current_dir(folder).args(arguments).output().unwrap()
 }
 
-fn said(output: &Output) -> String {
+fn printed(output: &Output) -> String {
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(!err.contains("panicked") && !err.contains("os error"), "{err}");
     format!("{out}\n{err}")
@@ -37,18 +37,18 @@ fn scenarios_and_folders_have_any_name() {
     std::fs::write(root.path().join(scenario), SCENARIO).unwrap();
     let out = name(b"-o u:t, \xfe");
     let output = evaluation(root.path(), &[name(b"run"), name(b"--out=-o u:t, \xfe"), name(b"--"), scenario]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    assert!(!said(&output).contains('\x1b'), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
+    assert!(!printed(&output).contains('\x1b'), "{}", printed(&output));
     let run = only_entry(&root.path().join(out));
     let page = std::fs::read_to_string(run.join("report.html")).unwrap();
     assert!(!page.contains("<c>") && page.contains("&lt;c&gt;"));
 
     let again = evaluation(root.path(), &[name(b"report"), run.as_os_str()]);
-    assert_eq!(again.status.code(), Some(0), "{}", said(&again));
+    assert_eq!(again.status.code(), Some(0), "{}", printed(&again));
     // A link to it, with a name that looks like an option.
     std::os::unix::fs::symlink(&run, root.path().join("-l")).unwrap();
     let again = evaluation(root.path(), &[name(b"report"), name(b"--json"), name(b"--"), name(b"-l")]);
-    assert_eq!(again.status.code(), Some(0), "{}", said(&again));
+    assert_eq!(again.status.code(), Some(0), "{}", printed(&again));
     let over = [
         name(b"overlay"),
         name(b"--json"),
@@ -58,7 +58,7 @@ fn scenarios_and_folders_have_any_name() {
         name(b"-l"),
     ];
     let overlay = evaluation(root.path(), &over);
-    assert_eq!(overlay.status.code(), Some(0), "{}", said(&overlay));
+    assert_eq!(overlay.status.code(), Some(0), "{}", printed(&overlay));
     assert!(root.path().join(name(b"o: \xff")).join("overlay.html").exists());
 }
 
@@ -72,14 +72,18 @@ fn photos_of_any_name_are_sealed_and_a_folder_that_no_scenario_can_name_is_refus
     let text = format!("{SCENARIO}images = \"my: photos, -1\"\nmix = {{ seal = 1 }}\n");
     std::fs::write(root.path().join("s.toml"), &text).unwrap();
     let output = evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--out"), name(b"o")]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 
     let odd = root.path().join(name(b"\xff"));
     std::fs::create_dir(&odd).unwrap();
     std::fs::write(odd.join("s.toml"), text).unwrap();
     let output = evaluation(&odd, &[name(b"run"), name(b"s.toml"), name(b"--out"), name(b"o")]);
-    assert_eq!(output.status.code(), Some(2), "{}", said(&output));
-    assert!(said(&output).contains("load.images: the path of the folder is not UTF-8"), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(2), "{}", printed(&output));
+    assert!(
+        printed(&output).contains("load.images: the path of the folder is not UTF-8"),
+        "{}",
+        printed(&output)
+    );
     assert!(!odd.join("o").exists());
 }
 
@@ -89,7 +93,7 @@ fn what_is_wrong_with_a_scenario_from_standard_input_is_told_with_its_line() {
     let output = evaluation(root.path(), &[name(b"run"), name(b"-")]);
     assert_eq!(output.status.code(), Some(2));
     // It is empty.
-    assert!(said(&output).contains("standard input:1: version: missing"), "{}", said(&output));
+    assert!(printed(&output).contains("standard input:1: version: missing"), "{}", printed(&output));
     assert!(!root.path().join("reports").exists());
 }
 
@@ -101,14 +105,14 @@ fn what_cannot_be_written_is_said_before_anything_is_done() {
     for out in ["file", "file/inside", "/proc/none"] {
         let output =
             evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--out"), OsStr::new(out)]);
-        assert_eq!(output.status.code(), Some(2), "{out}: {}", said(&output));
-        let said = said(&output);
-        assert!(said.contains(out) && said.trim().lines().count() == 1, "{said}");
+        assert_eq!(output.status.code(), Some(2), "{out}: {}", printed(&output));
+        let printed = printed(&output);
+        assert!(printed.contains(out) && printed.trim().lines().count() == 1, "{printed}");
     }
     let output =
         evaluation(root.path(), &[name(b"run"), name(b"s.toml"), name(b"--junit"), name(b"none/junit.xml")]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(said(&output).contains("none/junit.xml: no such file"), "{}", said(&output));
+    assert!(printed(&output).contains("none/junit.xml: no such file"), "{}", printed(&output));
     assert!(!root.path().join("reports").exists());
 }
 
@@ -122,15 +126,15 @@ fn what_is_asked_of_a_program_arrives_or_is_missed() {
             .output()
             .unwrap();
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
-        assert!(said(&output).contains("standard output cannot be written"), "{}", said(&output));
+        assert!(printed(&output).contains("standard output cannot be written"), "{}", printed(&output));
         // The same where there is none.
         let closed = format!("exec {:?} {} >&-", env!("CARGO_BIN_EXE_evaluation"), arguments.join(" "));
         let output = Command::new("sh").args(["-c", &closed]).output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         assert!(
-            said(&output).contains("standard output cannot be written: it is closed"),
+            printed(&output).contains("standard output cannot be written: it is closed"),
             "{}",
-            said(&output)
+            printed(&output)
         );
     }
 }
@@ -144,5 +148,5 @@ fn an_empty_variable_is_as_good_as_none() {
         command.env(variable, "");
     }
     let output = command.output().unwrap();
-    assert!(said(&output).contains("none.toml: cannot be read: no such file"), "{}", said(&output));
+    assert!(printed(&output).contains("none.toml: cannot be read: no such file"), "{}", printed(&output));
 }

@@ -41,17 +41,17 @@ fn evaluation(root: &Path, arguments: &[&str]) -> Output {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn equal_versions_are_equal_in_simulated_worlds_and_each_pair_has_another_seed() {
+fn equal_versions_are_equal_in_simulated_runs_and_each_pair_has_another_seed() {
     let scenario =
         SCENARIO.replace("nodes = 1", "nodes = 3").replace("discover = 1", "discover = 1, register = 1");
     let root = folder(&scenario);
     let versions = ["regress", "--base", "version", "--head", "version", "--allow-same", "tiny.toml"];
     let options = ["--driver", "simulated", "--at-most", "1", "--json", "--quiet"];
-    let played = evaluation(root.path(), &[&versions[..], &options].concat());
-    let json: serde_json::Value = serde_json::from_slice(&played.stdout)
-        .unwrap_or_else(|e| panic!("{e}: {}", String::from_utf8_lossy(&played.stderr)));
-    let said = String::from_utf8(played.stderr).unwrap();
-    assert!(!said.contains("is done"), "it was to be quiet: {said}");
+    let finished = evaluation(root.path(), &[&versions[..], &options].concat());
+    let json: serde_json::Value = serde_json::from_slice(&finished.stdout)
+        .unwrap_or_else(|e| panic!("{e}: {}", String::from_utf8_lossy(&finished.stderr)));
+    let printed = String::from_utf8(finished.stderr).unwrap();
+    assert!(!printed.contains("is done"), "it was to be quiet: {printed}");
     let metrics = json["scenarios"][0]["metrics"].as_array().unwrap();
     for name in ["goodput", "answered", "p99", "entries", "messages", "syncs", "bytes"] {
         let metric = metrics.iter().find(|metric| metric["name"] == name);
@@ -69,10 +69,10 @@ fn equal_versions_are_equal_in_simulated_worlds_and_each_pair_has_another_seed()
 }
 
 #[test]
-fn two_pairs_are_played_and_are_too_few_to_decide() {
+fn two_pairs_are_run_and_are_too_few_to_decide() {
     let root = folder(SCENARIO);
     let evaluation = |arguments: &[&str]| evaluation(root.path(), arguments);
-    let played = evaluation(&[
+    let finished = evaluation(&[
         "regress",
         "--base",
         "version",
@@ -88,13 +88,13 @@ fn two_pairs_are_played_and_are_too_few_to_decide() {
         "junit.xml",
         "--json",
     ]);
-    let said = String::from_utf8(played.stderr).unwrap();
-    assert_eq!(played.status.code(), Some(3), "{said}");
+    let printed = String::from_utf8(finished.stderr).unwrap();
+    assert_eq!(finished.status.code(), Some(3), "{printed}");
     assert!(
-        said.contains("::warning file=tiny.toml,title=tiny::goodput may be worse by any amount"),
-        "{said}"
+        printed.contains("::warning file=tiny.toml,title=tiny::goodput may be worse by any amount"),
+        "{printed}"
     );
-    let json: serde_json::Value = serde_json::from_slice(&played.stdout).unwrap();
+    let json: serde_json::Value = serde_json::from_slice(&finished.stdout).unwrap();
     let tiny = &json["scenarios"][0];
     assert_eq!((&tiny["verdict"], &tiny["pairs"]), (&"inconclusive".into(), &2.into()));
     assert!(tiny["notes"].to_string().contains("run more pairs with --at-most"), "{tiny}");
@@ -107,9 +107,9 @@ fn two_pairs_are_played_and_are_too_few_to_decide() {
     let [base, head] = ["tiny/base", "tiny/head"].map(|side| results.join(side));
     let judged = evaluation(&["compare", base.to_str().unwrap(), head.to_str().unwrap()]);
     assert_eq!(judged.status.code(), Some(3));
-    let said = String::from_utf8(judged.stdout).unwrap();
-    assert!(said.starts_with("tiny: inconclusive, after 2 pairs"), "{said}");
-    assert!(said.contains("the pair to look at: `evaluation overlay "), "{said}");
+    let printed = String::from_utf8(judged.stdout).unwrap();
+    assert!(printed.starts_with("tiny: inconclusive, after 2 pairs"), "{printed}");
+    assert!(printed.contains("the pair to look at: `evaluation overlay "), "{printed}");
 
     let refused =
         evaluation(&["regress", "--base", "version", "--head", base.to_str().unwrap(), "tiny.toml"]);

@@ -228,12 +228,12 @@ mod processes {
             std::thread::sleep(suspended);
         }
         let output = child.wait_with_output().unwrap();
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(3), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
-        assert!(said.contains("the load generator was in time"), "{said}");
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.code(), Some(3), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
+        assert!(printed.contains("the load generator was in time"), "{printed}");
         assert!(
-            said.contains("limit \"max < 1s\" could not be decided") && said.contains(" late itself"),
-            "{said}"
+            printed.contains("limit \"max < 1s\" could not be decided") && printed.contains(" late itself"),
+            "{printed}"
         );
     }
 
@@ -255,9 +255,9 @@ mod processes {
         signal(child.id() as i32, Signal::INT);
         let output = child.wait_with_output().unwrap();
         assert!(began.elapsed() < Duration::from_secs(300), "it waited for the fault");
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(3), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
-        assert!(said.contains("stopped by the user"), "{said}");
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.code(), Some(3), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
+        assert!(printed.contains("stopped by the user"), "{printed}");
         let run = history().unwrap();
         assert!(run.join("report.html").exists());
         assert!(!run.join("nodes/n1/data").exists() && !run.join("nodes/key").exists());

@@ -165,9 +165,9 @@ fn a_run_that_goes_on_is_not_judged_and_two_reports_of_one_do_not_meet() {
             .unwrap()
     };
     let output = report(Stdio::null()).wait_with_output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("is still being written"), "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("is still being written"), "{printed}");
     signal(child.id() as i32, Signal::INT);
     child.wait().unwrap();
     let both = [report(Stdio::null()), report(Stdio::null())];
@@ -179,9 +179,12 @@ fn a_run_that_goes_on_is_not_judged_and_two_reports_of_one_do_not_meet() {
     // A report goes to a disk that is full: that is said, and the report is there.
     let output = report(Stdio::from(File::options().write(true).open("/dev/full").unwrap()));
     let output = output.wait_with_output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("standard output cannot be written: no space left on the device\n"), "{said}");
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(
+        printed.contains("standard output cannot be written: no space left on the device\n"),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -205,9 +208,9 @@ fn a_run_that_is_killed_is_reported_as_far_as_it_got() {
         wait_until("nothing is left", || started(folder.path()).is_empty());
 
         let report = Command::new(env!("CARGO_BIN_EXE_evaluation")).arg("report").arg(&run).output().unwrap();
-        let said = String::from_utf8([report.stdout, report.stderr].concat()).unwrap();
-        assert_eq!(report.status.code(), Some(3), "{said}");
-        assert!(said.starts_with("inconclusive: the run is not complete: it did not finish"), "{said}");
+        let printed = String::from_utf8([report.stdout, report.stderr].concat()).unwrap();
+        assert_eq!(report.status.code(), Some(3), "{printed}");
+        assert!(printed.starts_with("inconclusive: the run is not complete: it did not finish"), "{printed}");
         let summary = summary(&run);
         assert_eq!(summary["faults"][0]["kind"], "pause");
         assert!(summary["operations"]["offered"].as_u64() > Some(0) && summary["machine_stalls"].is_object());

@@ -155,9 +155,12 @@ fn a_server_that_is_not_installed_is_named() {
         .env("PATH", "/nowhere")
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("etcd is not installed: on Debian, it is in the package etcd-server"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(
+        printed.contains("etcd is not installed: on Debian, it is in the package etcd-server"),
+        "{printed}"
+    );
 }
 
 #[cfg(feature = "sql")]

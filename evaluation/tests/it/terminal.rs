@@ -56,8 +56,8 @@ fn a_terminal_is_given_back_whatever_ends_the_run() {
         let sent = shown(ending);
         let (view, after) = sent.rsplit_once(LEAVE).unwrap_or_else(|| panic!("{ending:?}: {sent}"));
         assert_eq!((view.matches(ENTER).count(), view.matches(LEAVE).count()), (1, 0), "{ending:?}: {sent}");
-        for said in ["pause n1", "healed: ", "stopping: ", "report.html"] {
-            assert!(after.contains(said), "{ending:?}: {said:?} is missing: {after}");
+        for printed in ["pause n1", "healed: ", "stopping: ", "report.html"] {
+            assert!(after.contains(printed), "{ending:?}: {printed:?} is missing: {after}");
         }
         let (_, cursor) = sent.rsplit_once("\x1b[?25").unwrap();
         assert!(cursor.starts_with('h'), "{ending:?}: the cursor is hidden: {sent}");

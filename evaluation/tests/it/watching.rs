@@ -25,9 +25,9 @@ fn run(folder: &Path, options: &[&str]) -> (Option<i32>, Value, String) {
         .args(options)
         .output()
         .unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    let summary = serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {said}"));
-    (output.status.code(), summary, said)
+    let printed = String::from_utf8(output.stderr).unwrap();
+    let summary = serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {printed}"));
+    (output.status.code(), summary, printed)
 }
 
 #[test]
@@ -46,10 +46,10 @@ fn a_run_whose_limit_is_broken_ends_at_once_and_fails() {
 fn faults_are_told_when_they_happen_and_a_closed_loop_says_that_it_is_one() {
     let folder = tempfile::tempdir().unwrap();
     let options = ["--arrival", "closed", "--duration", "3", "--fault", "pause:n2@1s+1s"];
-    let (code, summary, said) = run(folder.path(), &options);
-    assert_eq!(code, Some(0), "{summary:#}\n{said}");
-    let faults: Vec<&str> = said.lines().filter(|line| line.ends_with("pause n2")).collect();
-    assert!(faults.len() == 2 && faults[1].contains("healed: "), "{said}");
+    let (code, summary, printed) = run(folder.path(), &options);
+    assert_eq!(code, Some(0), "{summary:#}\n{printed}");
+    let faults: Vec<&str> = printed.lines().filter(|line| line.ends_with("pause n2")).collect();
+    assert!(faults.len() == 2 && faults[1].contains("healed: "), "{printed}");
     assert!(summary["sentence"].as_str().unwrap().contains("coordinated omission"), "{summary:#}");
     assert!(summary["operations"]["ok"].as_u64().unwrap() > 16, "{summary:#}");
 }

@@ -20,18 +20,18 @@ fn typed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
 fn a_line_without_a_file_is_run_told_in_short_and_can_be_run_again() {
     let folder = tempfile::tempdir().unwrap();
     let load = ["--rate", "40", "--duration", "2", "--warmup", "0", "--clients", "8", "--limit", "max<1h"];
-    let (code, out, said) = typed(folder.path(), &[&["run"][..], &load].concat());
-    assert_eq!(code, Some(0), "{said}");
+    let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load].concat());
+    assert_eq!(code, Some(0), "{printed}");
     for told in
         ["were due for 2.0 s", "were answered", "sent late by", " mean ", " p95 ", "limit \"max<1h\" holds: "]
     {
-        assert!(said.contains(told), "{told:?} is missing: {said}");
+        assert!(printed.contains(told), "{told:?} is missing: {printed}");
     }
     // Nothing but the folder, for scripts.
     let run = Path::new(out.trim_end_matches('\n'));
     let scenario = run.join(file::SCENARIO);
-    let (code, out, said) = typed(folder.path(), &["run", scenario.to_str().unwrap(), "--quiet"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, out, printed) = typed(folder.path(), &["run", scenario.to_str().unwrap(), "--quiet"]);
+    assert_eq!(code, Some(0), "{printed}");
     let again = Path::new(out.trim_end_matches('\n'));
     assert!(again.file_name().unwrap().to_str().unwrap().starts_with("run-"), "{out}");
     let [first, second] = [run, again].map(|run| Scenario::load(&run.join(file::SCENARIO)).unwrap());
@@ -46,9 +46,12 @@ const IMPOSSIBLE: [&str; 4] = ["--limit", "ok <= 3", "--set", "pass.implied=[]"]
 fn a_limit_that_does_not_hold_fails_the_run_and_is_named_even_to_those_who_want_quiet() {
     let folder = tempfile::tempdir().unwrap();
     let load = ["--rate", "40", "--duration", "1", "--warmup", "0", "--clients", "8", "--quiet"];
-    let (code, out, said) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE].concat());
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.starts_with("limit \"ok <= 3\" does not hold: ") && said.lines().count() == 1, "{said}");
+    let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE].concat());
+    assert_eq!(code, Some(1), "{printed}");
+    assert!(
+        printed.starts_with("limit \"ok <= 3\" does not hold: ") && printed.lines().count() == 1,
+        "{printed}"
+    );
     assert!(Path::new(out.trim_end_matches('\n')).join(file::MANIFEST).is_file(), "{out}");
 }
 
@@ -57,8 +60,8 @@ fn a_run_that_a_limit_ends_fails_and_names_it() {
     let folder = tempfile::tempdir().unwrap();
     let load = ["--rate", "40", "--duration", "60", "--warmup", "0", "--clients", "8"];
     let watched = ["--abort-on-fail", "--json"];
-    let (code, out, said) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE, &watched].concat());
-    assert_eq!(code, Some(1), "{out}{said}");
+    let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE, &watched].concat());
+    assert_eq!(code, Some(1), "{out}{printed}");
     let told: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(told["complete"], false, "{told:#}");
     assert!(told["interrupted"].as_str().unwrap().contains("ok <= 3"), "{told:#}");
@@ -89,9 +92,9 @@ fn what_cannot_be_run_exits_with_2_and_leaves_nothing() {
         (&["run", "none.toml"], "error: none.toml: cannot be read: "),
         (&["run", "--no-such-option"], "error: "),
     ] {
-        let (code, out, said) = typed(folder.path(), arguments);
-        assert_eq!((code, out.as_str()), (Some(2), ""), "{arguments:?}: {said}");
-        assert!(said.starts_with(told), "{arguments:?}: {said}");
+        let (code, out, printed) = typed(folder.path(), arguments);
+        assert_eq!((code, out.as_str()), (Some(2), ""), "{arguments:?}: {printed}");
+        assert!(printed.starts_with(told), "{arguments:?}: {printed}");
     }
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
 }
@@ -99,25 +102,25 @@ fn what_cannot_be_run_exits_with_2_and_leaves_nothing() {
 #[test]
 fn a_new_scenario_can_be_run_and_replaces_no_file() {
     let folder = tempfile::tempdir().unwrap();
-    let (code, _, said) = typed(folder.path(), &["init", "mine.toml"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, printed) = typed(folder.path(), &["init", "mine.toml"]);
+    assert_eq!(code, Some(0), "{printed}");
     let written = std::fs::read_to_string(folder.path().join("mine.toml")).unwrap();
     Scenario::parse(&written, "mine.toml").unwrap();
     assert_eq!(typed(folder.path(), &["init"]).1, written);
-    let (code, _, said) = typed(folder.path(), &["init", "mine.toml"]);
+    let (code, _, printed) = typed(folder.path(), &["init", "mine.toml"]);
     assert_eq!(code, Some(2));
-    assert!(said.starts_with("error: mine.toml: cannot be created: "), "{said}");
+    assert!(printed.starts_with("error: mine.toml: cannot be created: "), "{printed}");
 }
 
 #[test]
 fn shells_get_completions_and_a_release_gets_man_pages() {
     let folder = tempfile::tempdir().unwrap();
     for shell in ["bash", "zsh", "fish"] {
-        let (code, out, said) = typed(folder.path(), &["completions", shell]);
-        assert!(code == Some(0) && out.contains("abort-on-fail"), "{shell}: {said}");
+        let (code, out, printed) = typed(folder.path(), &["completions", shell]);
+        assert!(code == Some(0) && out.contains("abort-on-fail"), "{shell}: {printed}");
     }
-    let (code, _, said) = typed(folder.path(), &["manual", "."]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, _, printed) = typed(folder.path(), &["manual", "."]);
+    assert_eq!(code, Some(0), "{printed}");
     let page = std::fs::read_to_string(folder.path().join("loadgen-run.1")).unwrap();
     assert!(page.contains("fault"), "{page}");
 }

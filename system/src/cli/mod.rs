@@ -356,7 +356,7 @@ mod tests {
     fn addresses_are_checked_wherever_they_are_typed() {
         let parse = |arguments: &[&str]| Cli::try_parse_from(["veil"].iter().chain(arguments));
         parse(&["status", "--nodes", " 127.0.0.1:7101, localhost:7102 ,[::1]:7103,"]).unwrap();
-        for (arguments, said) in [
+        for (arguments, message) in [
             (&["status", "--nodes", "127.0.0.1"][..], "\"127.0.0.1\" is not an address: the port is missing"),
             (&["status", "--nodes", "n1:1,::1"], "\"::1\" is not an address: an IPv6 address needs brackets"),
             (&["leader", "--nodes", " , "], "is not an address: it is empty"),
@@ -370,7 +370,7 @@ mod tests {
             (&["member", "add", "4", "--client", "http://n4:7104", "--cluster", "n4:7204"], "it is a URL"),
         ] {
             let refused = parse(arguments).unwrap_err().to_string();
-            assert!(refused.contains(said), "{arguments:?}: {refused}");
+            assert!(refused.contains(message), "{arguments:?}: {refused}");
         }
     }
 }

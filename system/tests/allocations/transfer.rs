@@ -101,11 +101,11 @@ async fn a_large_file_takes_little_memory_on_either_side() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        let shelf = OneFile(holding);
+        let library = OneFile(holding);
         while let Ok((stream, _)) = listener.accept().await {
             let (stream, caller) = accept(Box::new(stream), &owner()).await.unwrap();
             // The viewer leaves without a farewell. To panic for that would take memory, for the backtrace.
-            let _ = serve(stream, caller, &shelf, &Serving::default()).await;
+            let _ = serve(stream, caller, &library, &Serving::default()).await;
         }
     });
 

@@ -151,8 +151,8 @@ fn paint<B: DrawingBackend>(backend: &mut B, drawing: &Drawing, brush: &Brush) -
     let px = |v: f64| (v * scale).round() as i32;
     let at = |(x, y): (f64, f64)| (px(x), px(y));
     backend.ensure_prepared().map_err(failed)?;
-    let paper = [0.0, 0.0, WIDTH, drawing.height];
-    let background = Shape::Rect(paper, crate::palette::PAPER);
+    let canvas = [0.0, 0.0, WIDTH, drawing.height];
+    let background = Shape::Rect(canvas, crate::palette::PAPER);
     for shape in std::iter::once(&background).chain(&drawing.shapes) {
         match shape {
             Shape::Rect([x0, y0, x1, y1], ink) => {

@@ -21,8 +21,8 @@ fn options<'a>(own: &[&'a str]) -> Vec<&'a str> {
 fn init_replaces_nothing() {
     let project = Project::empty();
     fs::write(project.path().join("client.py"), "mine").unwrap();
-    let (code, said) = project.output(&["init", "postgres", "."]);
-    assert!(code == 2 && said.contains("client.py exists"), "{said}");
+    let (code, printed) = project.output(&["init", "postgres", "."]);
+    assert!(code == 2 && printed.contains("client.py exists"), "{printed}");
     assert_eq!(fs::read_dir(project.path()).unwrap().count(), 1);
 }
 

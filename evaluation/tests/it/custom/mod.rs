@@ -139,14 +139,14 @@ fn a_correct_store_passes_every_workload_and_its_exported_history_is_valid() {
     let Some(project) = Project::with(STORE) else { return };
     for model in ["cas-register", "key-value", "bank", "list-append"] {
         let workload = format!("workload.name={model}");
-        let (code, said) = project.output(&["try", "--set", &workload]);
-        assert!(code == 0 && said.contains("n1 → {\"id\":") && said.contains("n1 ← "), "{said}");
+        let (code, printed) = project.output(&["try", "--set", &workload]);
+        assert!(code == 0 && printed.contains("n1 → {\"id\":") && printed.contains("n1 ← "), "{printed}");
         let run = project.run(&["--set", &workload, "--duration", "2s", "--rate", "100"]);
         run.shows(0, &format!("{model}: "));
         for file in ["edn", "jsonl"].map(|ending| format!("{model}.{ending}")) {
             assert_eq!(project.output(&["export", run.folder.to_str().unwrap(), "-o", &file]).0, 0);
-            let (code, said) = project.output(&["check", &file, "--model", model]);
-            assert!(code == 0 && !said.contains(" 0 of "), "{said}");
+            let (code, printed) = project.output(&["check", &file, "--model", model]);
+            assert!(code == 0 && !printed.contains(" 0 of "), "{printed}");
         }
     }
 }
@@ -206,9 +206,9 @@ fn an_element_that_one_node_lacks_is_lost_and_drawn() {
     let run = project.run(&[]);
     run.shows(1, "but the last read lacks it").shows(1, " on n1: read");
     assert!(fs::read_to_string(run.folder.join("report.html")).unwrap().contains("<title>lost: Adding"));
-    let (code, said) = project.output(&["try"]);
-    assert!(code == 1 && said.contains("read at n1: ok with []; expected ok with [1]"), "{said}");
-    fs::remove_dir_all(said.rsplit(" are in ").next().unwrap().trim()).unwrap();
+    let (code, printed) = project.output(&["try"]);
+    assert!(code == 1 && printed.contains("read at n1: ok with []; expected ok with [1]"), "{printed}");
+    fs::remove_dir_all(printed.rsplit(" are in ").next().unwrap().trim()).unwrap();
 }
 
 #[test]
@@ -225,8 +225,8 @@ fn keys_that_are_no_longer_in_use_are_read_at_the_end() {
             ["--set", &workload, "--set", "cluster.nodes=1", "--duration", "4s", "--fault", "kill:n1@2s+1s"];
         project.run(&options).shows(1, &format!("{model}: "));
     }
-    let (code, said) = project.output(&["run", "scenario.toml", "--set", "pass.history=[]"]);
-    assert!(code == 2 && said.contains("lacks \"consistency\""), "{said}");
+    let (code, printed) = project.output(&["run", "scenario.toml", "--set", "pass.history=[]"]);
+    assert!(code == 2 && printed.contains("lacks \"consistency\""), "{printed}");
 }
 
 #[test]
@@ -263,9 +263,9 @@ fn a_node_that_does_not_start_or_is_not_empty_is_refused() {
         ("client.command=[\"python3\", \"-c\", \"1/0\"]", "ZeroDivisionError"),
         (old, "the system must start empty"),
     ] {
-        let (code, said) =
+        let (code, printed) =
             project.output(&["run", "scenario.toml", "--set", "client.setup=false", "--set", option]);
-        assert!(code == 2 && said.contains(error), "{said}");
+        assert!(code == 2 && printed.contains(error), "{printed}");
         project.wait_until_nothing_is_left();
     }
 }
@@ -287,9 +287,9 @@ fn a_run_that_is_killed_leaves_neither_a_paused_node_nor_a_client_and_its_report
 
     fs::write(project.path().join("store.py"), "open(__file__ + '.ran', 'w')").unwrap();
     let folder = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
-    let (code, said) = project.output(&["report", folder.to_str().unwrap()]);
+    let (code, printed) = project.output(&["report", folder.to_str().unwrap()]);
     assert!(
-        code != 0 && said.contains("report.html") && !project.path().join("store.py.ran").exists(),
-        "{said}"
+        code != 0 && printed.contains("report.html") && !project.path().join("store.py.ran").exists(),
+        "{printed}"
     );
 }

@@ -92,10 +92,10 @@ fn every_report_says_what_earlier_rules_do_not_check() {
         let files =
             ["report.html", "report.md", "summary.json"].map(|name| fs::read(run.path().join(name)).unwrap());
         for text in files.iter().chain([&output.stdout]).map(|bytes| String::from_utf8_lossy(bytes)) {
-            for said in
+            for printed in
                 [&format!("the release that made it, {release}"), "Not checked: ", "the verdict would be "]
             {
-                assert!(text.contains(said), "{said:?} is not in {text}");
+                assert!(text.contains(printed), "{printed:?} is not in {text}");
             }
         }
     }
@@ -151,11 +151,12 @@ fn a_newer_file_is_refused_by_name_and_nothing_is_written() {
         let content =
             || entries(run.path()).into_iter().map(|path| (fs::read(&path).ok(), path)).collect::<Vec<_>>();
         let (before, output) = (content(), report(run.path()));
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{format:?}: {said}");
-        let names_it =
-            ["format is", "version", "version:"].iter().any(|word| said.contains(&format!("{word} {newer}")));
-        assert!(said.contains(format.file) && names_it, "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{format:?}: {printed}");
+        let names_it = ["format is", "version", "version:"]
+            .iter()
+            .any(|word| printed.contains(&format!("{word} {newer}")));
+        assert!(printed.contains(format.file) && names_it, "{printed}");
         assert!(content() == before, "{format:?}");
     }
 }

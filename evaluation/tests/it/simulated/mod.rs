@@ -43,12 +43,12 @@ fn evaluation(folder: &Path, scenario: &str, command: &str, arguments: &[&str]) 
 }
 
 fn json(output: &Output) -> Value {
-    let said = String::from_utf8_lossy(&output.stderr);
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {said}"))
+    let printed = String::from_utf8_lossy(&output.stderr);
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {printed}"))
 }
 
 /// What is told of a seed, with the hash of its history.
-fn play(scenario: &str, seed: &str) -> Value {
+fn run_seed(scenario: &str, seed: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let (path, out) = (folder.path().join("scenario.toml"), folder.path().join("out"));
     std::fs::write(&path, scenario).unwrap();
@@ -64,11 +64,11 @@ fn the_same_seed_gives_the_same_history_byte_for_byte() {
     let scenario = scenario(&(fault("1s", "kill", "leader", "1s") + &bad_link));
     let mut earlier = Vec::new();
     for seed in ["1", "2", "3"] {
-        let played = play(&scenario, seed);
-        assert_eq!(played["findings"], Value::Array(Vec::new()), "{played:#}");
-        assert_eq!(play(&scenario, seed), played, "seed {seed} gives another history the second time");
-        let history = played["history"].as_str().unwrap().to_owned();
-        assert!(history.len() == 64 && !earlier.contains(&history), "seed {seed}: {played:#}");
+        let result = run_seed(&scenario, seed);
+        assert_eq!(result["findings"], Value::Array(Vec::new()), "{result:#}");
+        assert_eq!(run_seed(&scenario, seed), result, "seed {seed} gives another history the second time");
+        let history = result["history"].as_str().unwrap().to_owned();
+        assert!(history.len() == 64 && !earlier.contains(&history), "seed {seed}: {result:#}");
         earlier.push(history);
     }
 }
@@ -80,7 +80,7 @@ fn a_run_has_the_history_of_its_seed() {
     let output = evaluation(folder.path(), &scenario, "run", &["--driver", "simulated", "--seed", "7"]);
     let run = folder.path().join("reports").join(json(&output)["run"].as_str().unwrap());
     let manifest: Value = serde_json::from_slice(&std::fs::read(run.join("run.json")).unwrap()).unwrap();
-    assert_eq!(manifest["history"]["blake3"], play(&scenario, "7")["history"]);
+    assert_eq!(manifest["history"]["blake3"], run_seed(&scenario, "7")["history"]);
 }
 
 #[test]

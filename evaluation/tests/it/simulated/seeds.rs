@@ -15,7 +15,7 @@ use super::{evaluation, fault, json, scenario};
 const MORE_SEEDS: u64 = 7;
 
 #[test]
-fn seeds_are_played_until_one_breaks_something() {
+fn seeds_are_run_until_one_breaks_something() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = scenario(&fault("1s", "kill", "leader", "1s"));
     let output = evaluation(folder.path(), &scenario, "simulate", &["--seeds", "1..3", "--twice"]);
@@ -103,8 +103,8 @@ fn what_takes_another_process_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let refused = evaluation(folder.path(), &scenario(""), "simulate", &["--generators", "2"]);
     assert_eq!(refused.status.code(), Some(2));
-    let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(said.contains("load.generators: more than one load generator is not available"), "{said}");
+    let printed = String::from_utf8(refused.stderr).unwrap();
+    assert!(printed.contains("load.generators: more than one load generator is not available"), "{printed}");
 }
 
 #[test]
@@ -166,17 +166,17 @@ fn endless(folder: &Path) -> Child {
 }
 
 /// The processes that run a seed.
-fn worlds(folder: &Path) -> Vec<i32> {
+fn simulations(folder: &Path) -> Vec<i32> {
     processes(&folder.join("tmp"), |line| line.contains("\0seed\0"))
 }
 
 fn leaves_nothing(folder: &Path) {
-    wait_until("all simulations end", || worlds(folder).is_empty());
+    wait_until("all simulations end", || simulations(folder).is_empty());
     assert_eq!(std::fs::read_dir(folder.join("tmp")).unwrap().count(), 0, "temporary files are left");
 }
 
 #[test]
-fn a_signal_ends_all_worlds_and_what_was_seen_is_told() {
+fn a_signal_ends_all_simulations_and_their_results_are_printed() {
     for stop in [Signal::INT, Signal::TERM] {
         let folder = tempfile::tempdir().unwrap();
         let child = endless(folder.path());
@@ -190,24 +190,24 @@ fn a_signal_ends_all_worlds_and_what_was_seen_is_told() {
 }
 
 #[test]
-fn a_world_that_is_killed_from_outside_breaks_no_invariant() {
+fn a_simulation_that_is_killed_from_outside_breaks_no_invariant() {
     let folder = tempfile::tempdir().unwrap();
     let child = endless(folder.path());
-    signal(worlds(folder.path())[0], Signal::KILL);
+    signal(simulations(folder.path())[0], Signal::KILL);
     let output = child.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &json(&output)["broken"]), (Some(2), &0.into()), "{said}");
-    assert!(said.contains("cannot be run: its process was ended from outside"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!((output.status.code(), &json(&output)["broken"]), (Some(2), &0.into()), "{printed}");
+    assert!(printed.contains("cannot be run: its process was ended from outside"), "{printed}");
     leaves_nothing(folder.path());
 }
 
 #[test]
-fn no_world_outlives_the_command() {
+fn no_simulation_outlives_the_command() {
     let folder = tempfile::tempdir().unwrap();
     let mut child = endless(folder.path());
     child.kill().unwrap();
     child.wait().unwrap();
-    wait_until("all simulations end", || worlds(folder.path()).is_empty());
+    wait_until("all simulations end", || simulations(folder.path()).is_empty());
 }
 
 #[test]

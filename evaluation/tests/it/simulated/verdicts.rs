@@ -48,12 +48,12 @@ impl Folder {
 #[test]
 fn stale_reads_do_not_hide_that_nothing_can_be_written_and_the_errors_are_listed() {
     let folder = Folder::new();
-    let (code, said) = folder.evaluation(
+    let (code, printed) = folder.evaluation(
         "run tiny.toml -q --duration 9s --mix discover_stale=3,grant=1 --set load.timeout=500ms \
          --fault kill:majority@2s+3s --limit fault[*].unavailable<=1s",
     );
-    assert_eq!(code, 1, "{said}");
-    assert!(said.starts_with("fail: limit \"fault[*].unavailable<=1s\" does not hold: 2."), "{said}");
+    assert_eq!(code, 1, "{printed}");
+    assert!(printed.starts_with("fail: limit \"fault[*].unavailable<=1s\" does not hold: 2."), "{printed}");
     let summary: Value = serde_json::from_str(&folder.of_run("summary.json")).unwrap();
     assert_eq!(summary["faults"][0]["unavailable"]["operation"], "grant");
     assert_eq!(summary["waits"][0]["cause"], "fault");
@@ -69,33 +69,36 @@ fn stale_reads_do_not_hide_that_nothing_can_be_written_and_the_errors_are_listed
 
 #[test]
 fn a_load_that_ends_before_recovery_could_be_seen_is_inconclusive() {
-    let (code, said) = Folder::new().evaluation("run tiny.toml -q --duration 10s --fault kill:all@1s");
-    assert_eq!(code, 3, "{said}");
-    assert!(said.contains("the load ended before recovery could be seen"), "{said}");
+    let (code, printed) = Folder::new().evaluation("run tiny.toml -q --duration 10s --fault kill:all@1s");
+    assert_eq!(code, 3, "{printed}");
+    assert!(printed.contains("the load ended before recovery could be seen"), "{printed}");
 }
 
 #[test]
 fn a_slow_disk_of_a_node_fails_a_limit_that_excludes_stalls() {
-    let (code, said) = Folder::new().evaluation(
+    let (code, printed) = Folder::new().evaluation(
         "run tiny.toml -q --mix grant=1 --set cluster.nodes=1 --set cluster.slow_disk={node=1,sync='60ms'} \
          --limit p99<50ms@unstalled",
     );
-    assert_eq!(code, 1, "{said}");
-    assert!(said.contains("cluster.slow_disk adds 60 ms to each sync of n1"), "{said}");
+    assert_eq!(code, 1, "{printed}");
+    assert!(printed.contains("cluster.slow_disk adds 60 ms to each sync of n1"), "{printed}");
 }
 
 #[test]
 fn a_check_that_is_asked_for_by_name_must_examine_something() {
-    let (code, said) = Folder::new().evaluation("run tiny.toml -q --set pass.history=['sessions']");
-    assert_eq!(code, 3, "{said}");
-    assert!(said.starts_with("inconclusive: check sessions could not be made: not exercised"), "{said}");
+    let (code, printed) = Folder::new().evaluation("run tiny.toml -q --set pass.history=['sessions']");
+    assert_eq!(code, 3, "{printed}");
+    assert!(
+        printed.starts_with("inconclusive: check sessions could not be made: not exercised"),
+        "{printed}"
+    );
 }
 
 #[test]
 fn a_limit_that_cannot_be_meant_is_refused_before_the_run() {
     let folder = Folder::new();
-    let (code, said) = folder.evaluation("run tiny.toml --limit ok>=0.99");
-    assert!(code == 2 && said.contains("ok_ratio >= 0.99"), "{said}");
+    let (code, printed) = folder.evaluation("run tiny.toml --limit ok>=0.99");
+    assert!(code == 2 && printed.contains("ok_ratio >= 0.99"), "{printed}");
     assert!(!folder.path("reports").exists());
 }
 
@@ -117,8 +120,8 @@ fn no_command_leaves_the_junit_file_of_an_earlier_one() {
 fn the_tests_of_an_experiment_are_named_by_their_combination() {
     let folder = Folder::new();
     fs::write(folder.path("tiny.toml"), format!("{TINY}[matrix]\ncluster.nodes = [1, 3]\n")).unwrap();
-    let (code, said) = folder.evaluation("run tiny.toml --junit result.xml");
-    assert_eq!(code, 0, "{said}");
+    let (code, printed) = folder.evaluation("run tiny.toml --junit result.xml");
+    assert_eq!(code, 0, "{printed}");
     let xml = folder.read("result.xml");
     let suites: Vec<&str> =
         xml.split("<testsuite name=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
@@ -132,12 +135,12 @@ fn the_same_on_both_sides_is_refused_unless_it_is_asked_for() {
     fs::create_dir(folder.path("version")).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_evaluation"), folder.path("version/evaluation")).unwrap();
     for line in ["compare base base", "regress --base version --head version --at-most 1 tiny.toml"] {
-        let (code, said) = folder.evaluation(line);
-        assert!(code == 2 && said.contains("--allow-same"), "{line}: {said}");
+        let (code, printed) = folder.evaluation(line);
+        assert!(code == 2 && printed.contains("--allow-same"), "{line}: {printed}");
     }
     // A run that was killed is named.
     fs::create_dir(folder.path("base/killed")).unwrap();
     fs::write(folder.path("base/killed/scenario.toml"), TINY).unwrap();
-    let (code, said) = folder.evaluation("compare base base --allow-same");
-    assert!(code == 3 && said.contains("base/killed did not finish"), "{said}");
+    let (code, printed) = folder.evaluation("compare base base --allow-same");
+    assert!(code == 3 && printed.contains("base/killed did not finish"), "{printed}");
 }

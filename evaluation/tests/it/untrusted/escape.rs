@@ -54,9 +54,9 @@ fn nothing_that_a_terminal_obeys_is_printed() {
     for options in [&[][..], &["--json"]] {
         let output = report(&small.path(), options);
         assert_eq!(output.status.code(), Some(3), "{}", String::from_utf8_lossy(&output.stderr));
-        let said = String::from_utf8(output.stdout).unwrap();
-        assert!(!said.contains(is_obeyed), "{said:?}");
-        assert!(!said.lines().any(|line| line.starts_with("pass")), "a line is forged: {said}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(!printed.contains(is_obeyed), "{printed:?}");
+        assert!(!printed.lines().any(|line| line.starts_with("pass")), "a line is forged: {printed}");
     }
     let json: serde_json::Value = serde_json::from_slice(&report(&small.path(), &["--json"]).stdout).unwrap();
     assert_eq!(json["run"], HOSTILE, "JSON says it as it is");

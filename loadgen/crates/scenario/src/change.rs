@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn an_error_names_the_option_that_causes_it() {
-        for (changes, said) in [
+        for (changes, description) in [
             (
                 &[("load.clients", set(0))][..],
                 "--about load.clients: load.clients: 0 is out of range; expected a whole number from 1 to 1000000",
@@ -218,7 +218,7 @@ mod tests {
                 "--about load.stages: load.stages: missing; expected a list of stages such as [{ for = \"40s\", rate = 400 }]",
             ),
         ] {
-            assert_eq!(changed(changes).unwrap_err(), said);
+            assert_eq!(changed(changes).unwrap_err(), description);
         }
     }
 

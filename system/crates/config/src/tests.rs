@@ -83,7 +83,7 @@ fn the_leader_coordinates_unless_the_file_says_otherwise() {
         assert_eq!(config.coordinator, expected);
         assert_eq!(load(&toml::to_string(&config).unwrap()).unwrap(), config);
     }
-    for (keys, said) in [
+    for (keys, message) in [
         (
             "strategy = \"oldest\"",
             "unknown variant `oldest`, expected one of `raft`, `load_bully`, `next_in_line`",
@@ -94,7 +94,7 @@ fn the_leader_coordinates_unless_the_file_says_otherwise() {
         ("answer_timeout = \"0s\"", "coordinator.answer_timeout is 0s: expected 1ms to 1h"),
     ] {
         let error = with(keys).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }
 
@@ -154,7 +154,7 @@ fn a_cluster_key_that_is_missing_or_malformed_is_named_with_what_makes_one() {
     let missing = refused();
     assert!(names_it(&missing) && missing.contains("No such file"), "{missing}");
     let keys = ClusterKeys::from_secret([0xab; 32]).to_text();
-    for (text, said) in [
+    for (text, message) in [
         ("", "found 0 digits"),
         (&keys[1..], "found 63 digits"),
         (&"0".repeat(5_000), "found 5000 digits"),
@@ -162,7 +162,7 @@ fn a_cluster_key_that_is_missing_or_malformed_is_named_with_what_makes_one() {
     ] {
         std::fs::write(&path, text).unwrap();
         let malformed = refused();
-        assert!(names_it(&malformed) && malformed.contains(said), "{malformed}");
+        assert!(names_it(&malformed) && malformed.contains(message), "{malformed}");
         assert!(!malformed.contains("abab"), "{malformed}");
     }
     std::fs::write(&path, [0xff; 32]).unwrap();
@@ -186,7 +186,7 @@ fn either_tls_or_plain_tcp_on_loopback() {
     assert_eq!(config.tls, Some(files));
     assert_eq!(load(&toml::to_string(&config).unwrap()).unwrap(), config);
 
-    for (text, said) in [
+    for (text, message) in [
         (GOOD.replace("plain = true", ""), "tls is missing: expected either [tls] with"),
         (GOOD.replace("plain = true", "plain = false"), "tls is missing: expected either [tls] with"),
         (GOOD.replace("plain = true", &format!("plain = true\n{TLS}")), "plain is true beside [tls]"),
@@ -196,14 +196,14 @@ fn either_tls_or_plain_tcp_on_loopback() {
         (GOOD.replace("127.0.0.1:0\" }", "[::]:0\" }"), "listen.cluster is [::]:0"),
     ] {
         let error = load(&text).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }
 
 #[test]
 fn addresses_that_cannot_be_ones_or_are_there_twice_are_named() {
     const LISTEN: &str = r#"listen = { client = "127.0.0.1:0", cluster = "127.0.0.1:0" }"#;
-    for (from, to, said) in [
+    for (from, to, message) in [
         (
             "127.0.0.1:7101",
             "127.0.0.1",
@@ -238,13 +238,13 @@ fn addresses_that_cannot_be_ones_or_are_there_twice_are_named() {
         ),
     ] {
         let error = load(&GOOD.replace(from, to)).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }
 
 #[test]
 fn bad_values_are_named() {
-    for (from, to, said) in [
+    for (from, to, message) in [
         ("heartbeat = \"50ms\"", "heartbeat = \"90ms\"", "raft.heartbeat is 90ms"),
         ("heartbeat = \"50ms\"", "heartbeat = \"50\"", "not a duration"),
         ("heartbeat = \"50ms\"", "hartbeat = \"50ms\"", "unknown field `hartbeat`"),
@@ -267,6 +267,6 @@ fn bad_values_are_named() {
         ("[raft]", "[experiment]\nsync = \"1s\"\n[raft]", "unknown field `sync`"),
     ] {
         let error = load(&GOOD.replace(from, to)).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_simulated_world_a_result_arrives_when_its_work_is_done() {
+    fn in_a_simulated_run_a_result_arrives_when_its_work_is_done() {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_time().start_paused(true).build().unwrap();
         let working = async {

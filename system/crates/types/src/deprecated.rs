@@ -82,13 +82,13 @@ mod tests {
         for json in [plain, both, json!({ "id": 1, "client": "a", "peer": "b" })] {
             assert_eq!(from_value::<Member>(json).unwrap(), member());
         }
-        for (json, said) in [
+        for (json, message) in [
             (json!({ "id": 1, "client": "a", "cluster": "b", "peer": "c" }), "`peer`, its earlier name, is"),
             (json!({ "id": 1, "client": "a" }), "missing field `cluster`"),
             (json!({ "id": 1, "client": "a", "pear": "b" }), "unknown field `pear`"),
         ] {
             let refused = from_value::<Member>(json).unwrap_err().to_string();
-            assert!(refused.contains(said), "{refused}");
+            assert!(refused.contains(message), "{refused}");
         }
     }
 

@@ -114,7 +114,7 @@ mod tests {
         let titles = BTreeMap::from([(image, "The sea".to_owned())]);
         let owner = || "anna".parse().unwrap();
         let group = || "choir".parse().unwrap();
-        for (notice, said) in [
+        for (notice, message) in [
             (
                 Notice::Granted { image, owner: owner(), views_left: 2 },
                 "anna gave you 2 views of {} \"The sea\"",
@@ -129,7 +129,7 @@ mod tests {
                 "anna took {} \"The sea\" back from group choir",
             ),
         ] {
-            assert_eq!(alone(notice, &titles), said.replace("{}", &image.to_string()));
+            assert_eq!(alone(notice, &titles), message.replace("{}", &image.to_string()));
         }
         let untitled = alone(Notice::Granted { image: other, owner: owner(), views_left: 3 }, &titles);
         assert_eq!(untitled, format!("anna gave you 3 views of {other}"));

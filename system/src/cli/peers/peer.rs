@@ -203,11 +203,11 @@ pub(crate) async fn keep(
     let end = shutdown_signal().context("signals cannot be watched")?;
     log::detach().context("cannot start a thread")?;
     let printer = Printer::start(Form::json_if(who.cluster.json)).context("cannot start a thread")?;
-    let (news, said) = (News::default(), printer.on_event());
+    let (news, print_event) = (News::default(), printer.on_event());
     let (authority, told) = (who.cluster.authority().ok(), news.clone());
     let on_event = OnEvent::new(move |event| {
         told.note(&event);
-        said.call(event);
+        print_event.call(event);
     });
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {

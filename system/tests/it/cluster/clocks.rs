@@ -56,10 +56,13 @@ async fn a_leader_whose_clock_goes_wrong_hands_over_and_nobody_notices() {
         let wrong = leader(&client).await;
         cluster.set_clock(wrong, ahead_ms);
         leader_but(&client, wrong).await;
-        let said = alarmed(&client, &cluster, wrong, Some(Alarm::Clock)).await;
+        let message = alarmed(&client, &cluster, wrong, Some(Alarm::Clock)).await;
         let direction = if ahead_ms > 0 { "ahead of" } else { "behind" };
         let expected = format!("this node's clock is 365 days {direction} the clocks of nodes ");
-        assert!(said.starts_with(&expected) || said.contains(&format!("364 days {direction}")), "{said}");
+        assert!(
+            message.starts_with(&expected) || message.contains(&format!("364 days {direction}")),
+            "{message}"
+        );
         // The other nodes are unaffected, and so is the directory's clock.
         for id in (1..=3).filter(|id| *id != wrong) {
             alarmed(&client, &cluster, id, None).await;
@@ -186,8 +189,11 @@ async fn an_operator_sets_a_directory_right_that_is_a_year_ahead() {
     (1..=3).for_each(|id| cluster.set_clock(id, 0));
 
     let leads = leader(&client).await;
-    let said = alarmed(&client, &cluster, leads, Some(Alarm::DirectoryClock)).await;
-    assert!(said.contains("days ahead of the nodes'") && said.contains("veil cluster set-clock"), "{said}");
+    let message = alarmed(&client, &cluster, leads, Some(Alarm::DirectoryClock)).await;
+    assert!(
+        message.contains("days ahead of the nodes'") && message.contains("veil cluster set-clock"),
+        "{message}"
+    );
     let carl = client.request_id();
     let refused =
         client.register(name("carl"), key("carl").public(), None).request(carl).deadline(soon()).await;
@@ -218,8 +224,8 @@ async fn of_two_nodes_that_disagree_neither_is_believed_and_both_say_so() {
     let wrong = leader(&client).await;
     cluster.set_clock(wrong, YEAR_MS);
     for id in 1..=2 {
-        let said = alarmed(&client, &cluster, id, Some(Alarm::Clock)).await;
-        assert!(said.contains("no majority says which one is wrong"), "{said}");
+        let message = alarmed(&client, &cluster, id, Some(Alarm::Clock)).await;
+        assert!(message.contains("no majority says which one is wrong"), "{message}");
     }
     // It rejects changes from clients whose clock differs, and says why.
     let deadline = || tokio::time::Instant::now() + Duration::from_secs(1);

@@ -199,8 +199,8 @@ async fn a_node_does_not_start_from_a_damaged_folder_and_says_how_to_rejoin() {
             match cluster.try_start_node(victim).await.err() {
                 Some(NodeError::Raft(StartError::Damaged { node, reason })) => {
                     assert_eq!(node, victim, "{what}: {reason}");
-                    let said = StartError::Damaged { node, reason }.to_string();
-                    assert!(said.contains(&format!("`veil member remove {victim}`")), "{said}");
+                    let message = StartError::Damaged { node, reason }.to_string();
+                    assert!(message.contains(&format!("`veil member remove {victim}`")), "{message}");
                 }
                 other => panic!("{what}: {:?}", other.map(|error| error.to_string())),
             }

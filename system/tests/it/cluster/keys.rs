@@ -280,11 +280,11 @@ async fn what_is_wrapped_under_keys_of_another_cluster_is_refused_and_nothing_is
     let address = &ours.members[&leader(&to).await].client;
     let before = to.node(address).hash(TIMEOUT).await.unwrap();
     let refused = |refused: ClientError| {
-        let said = refused.to_string();
-        assert!(said.contains(&format!("image {} refused", keys[0].0)), "{said}");
+        let message = refused.to_string();
+        assert!(message.contains(&format!("image {} refused", keys[0].0)), "{message}");
         assert!(
-            said.contains("cannot be unwrapped with key-encryption key 1 of this node's cluster.key"),
-            "{said}"
+            message.contains("cannot be unwrapped with key-encryption key 1 of this node's cluster.key"),
+            "{message}"
         );
     };
     refused(to.operator().check_keys(1, &keys).deadline(soon()).await.unwrap_err());

@@ -176,7 +176,7 @@ async fn an_address_at_which_the_node_is_not_is_refused_before_anything_changes(
         assert_eq!(voters(&client).await, [1, 2, 3], "{refused}");
         refused.to_string()
     };
-    for (at, said) in [
+    for (at, message) in [
         (
             ("n3:client", "n4:cluster"),
             "the address for clients, n3:client, is already that of node 3 for clients",
@@ -215,7 +215,7 @@ async fn an_address_at_which_the_node_is_not_is_refused_before_anything_changes(
         (("n4:client", "n6:cluster"), "nobody answers nodes there"),
     ] {
         let refused = add(at).await;
-        assert!(refused.contains(said), "{at:?}: {refused}");
+        assert!(refused.contains(message), "{at:?}: {refused}");
     }
     client.operator().add_member(member(4)).deadline(soon()).await.unwrap();
     assert_eq!(voters(&client).await, [1, 2, 3, 4]);

@@ -78,11 +78,11 @@ async fn a_quota_that_is_nearly_reached_is_an_alarm_until_there_is_room_again() 
         register(&client, &format!("user-{number}"), soon()).await.unwrap();
     }
     for id in 1..=3 {
-        let said = alarmed(id, true).await.unwrap();
+        let message = alarmed(id, true).await.unwrap();
         assert!(
-            said.starts_with("the number of users of the cluster is 9 of 10 (90 % of the quota users): ")
+            message.starts_with("the number of users of the cluster is 9 of 10 (90 % of the quota users): ")
         );
-        assert!(said.contains("`veil cluster limits --set users=LIMIT`"), "{said}");
+        assert!(message.contains("`veil cluster limits --set users=LIMIT`"), "{message}");
     }
     set(100).await;
     for id in 1..=3 {
@@ -91,8 +91,8 @@ async fn a_quota_that_is_nearly_reached_is_an_alarm_until_there_is_room_again() 
     // Nine users take 262 bytes each.
     client.operator().set_quotas(vec![(Quota::Bytes, 2_600)]).deadline(soon()).await.unwrap();
     for id in 1..=3 {
-        let said = alarmed(id, true).await.unwrap();
-        assert!(said.starts_with("the size of all records of the cluster is "), "{said}");
+        let message = alarmed(id, true).await.unwrap();
+        assert!(message.starts_with("the size of all records of the cluster is "), "{message}");
     }
 }
 

@@ -226,8 +226,8 @@ async fn who_guesses_is_stopped_and_the_user_is_not_locked_out() {
         match try_log_in(&client, "anna", &password("a wrong guess")).await.err() {
             Some(ClientError::NotProven) => assert!(Instant::now() < deadline, "nobody is stopped"),
             Some(stopped @ ClientError::TooManyAttempts { .. }) => {
-                let said = stopped.to_string();
-                assert!(said.starts_with("too many attempts: try again in "), "{said}");
+                let message = stopped.to_string();
+                assert!(message.starts_with("too many attempts: try again in "), "{message}");
                 break;
             }
             other => panic!("{other:?}"),

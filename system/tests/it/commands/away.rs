@@ -26,10 +26,13 @@ fn what_was_asked_for_while_the_cluster_was_away_is_done_once() {
     queued(&scene, &["grant", "photo.sealed.png", "ben", "5", "--user", "anna"]);
     queued(&scene, &["request", "anna", "photo.sealed.png", "--views", "2", "--user", "ben"]);
     queued(&scene, &["grant", "photo.sealed.png", "ben", "7", "--user", "anna"]);
-    let said = scene.done(["queue", "--user", "anna"]);
-    assert!(said.contains("grant ben 5 views of image") && said.contains("grant ben 7 views"), "{said}");
-    let said = scene.done(["queue", "--cancel", "2", "--user", "anna"]);
-    assert!(said.starts_with("cancelled: grant ben 7 views of image"), "{said}");
+    let printed = scene.done(["queue", "--user", "anna"]);
+    assert!(
+        printed.contains("grant ben 5 views of image") && printed.contains("grant ben 7 views"),
+        "{printed}"
+    );
+    let printed = scene.done(["queue", "--cancel", "2", "--user", "anna"]);
+    assert!(printed.starts_with("cancelled: grant ben 7 views of image"), "{printed}");
     signal(&followers, Signal::CONT);
 
     let list = ["list", "--user", "anna"];
@@ -82,14 +85,14 @@ fn own_images_open_while_the_cluster_is_away_and_those_of_others_say_when_they_w
     // A file of that name would be opened instead.
     fs::rename(scene.at("photo.png"), scene.at("original.png")).unwrap();
     for (named, output) in [("photo.sealed.png", "a.png"), ("photo.png", "b.png")] {
-        let said = scene.done(["view", named, "--user", "anna", "-o", output]);
-        assert!(said.contains("you are the owner: not counted"), "{said}");
+        let printed = scene.done(["view", named, "--user", "anna", "-o", output]);
+        assert!(printed.contains("you are the owner: not counted"), "{printed}");
         assert_eq!(fs::read(scene.at(output)).unwrap(), photo);
     }
     let view = ["view", "photo.sealed.png", "--user", "ben", "-o", "c.png"];
     let offline = [&view[..], &["--timeout", "2s"]].concat();
-    let said = "only the cluster can open this image, and it does not answer. This attempt used no view";
-    scene.refused(offline, said);
+    let printed = "only the cluster can open this image, and it does not answer. This attempt used no view";
+    scene.refused(offline, printed);
     signal(&nodes, Signal::CONT);
     until("the cluster answers again", || scene.run(["list", "--user", "ben"]).code == Some(0));
     scene.done(view);

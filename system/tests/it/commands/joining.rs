@@ -56,8 +56,8 @@ impl Scene {
     }
 
     fn invitation(&self, options: &[&str]) -> String {
-        let said = self.done(["invite", "--user", "anna", "--json"].iter().chain(options));
-        let json: Value = serde_json::from_str(&said).unwrap();
+        let printed = self.done(["invite", "--user", "anna", "--json"].iter().chain(options));
+        let json: Value = serde_json::from_str(&printed).unwrap();
         json["invitation"].as_str().unwrap().to_owned()
     }
 }
@@ -65,16 +65,16 @@ impl Scene {
 #[test]
 fn who_was_invited_gets_in_once_and_needs_nothing_else() {
     let scene = Scene::new();
-    let said = scene.operator_does(&["cluster", "registration", "invited"]);
-    assert!(said.starts_with("invited: only users with an invitation can register\n"), "{said}");
+    let printed = scene.operator_does(&["cluster", "registration", "invited"]);
+    assert!(printed.starts_with("invited: only users with an invitation can register\n"), "{printed}");
     scene.refused(["register", "cy", "--no-password"], "only users with an invitation can register");
 
     let invitation = scene.invitation(&[]);
     let cy = Newcomer::new();
-    let said = cy.done(&["join", &invitation, "cy", "--no-password"]);
+    let printed = cy.done(&["join", &invitation, "cy", "--no-password"]);
     assert!(
-        said.starts_with("cy is registered and logged in; this cluster is called 127.0.0.1 here"),
-        "{said}"
+        printed.starts_with("cy is registered and logged in; this cluster is called 127.0.0.1 here"),
+        "{printed}"
     );
     assert_eq!(cy.done(&["list", "--json"]), "[]\n");
     assert_eq!(without_delays(&cy.done(&["status"])).lines().count(), 4);
@@ -115,8 +115,8 @@ fn clusters_stand_side_by_side_and_none_passes_for_another() {
     let (ours, theirs): (Invitation, Invitation) = (first.parse().unwrap(), second.parse().unwrap());
     let forged = Invitation { nodes: theirs.nodes, ..ours.clone() }.to_text().unwrap();
     let join = ["join", &forged, "cy", "--no-password", "--timeout", "2s"];
-    let said = cy.refused(&join, &format!("expected {}", ours.authority));
-    assert!(said.contains(&theirs.authority.to_string()), "{said}");
+    let printed = cy.refused(&join, &format!("expected {}", ours.authority));
+    assert!(printed.contains(&theirs.authority.to_string()), "{printed}");
     assert!(!cy.home().join("clusters.toml").exists());
 
     cy.done(&["join", &first, "cy", "--no-password", "--as", "family"]);

@@ -41,28 +41,28 @@ fn every_name_is_read_written_and_shown_on_one_line() {
         let [own, sealed, opened, again] =
             [".png", ".sealed.png", ".sealed.opened.png", ".again.png"].map(|ending| name(stem, ending));
         fs::write(scene.at(&own), &photo).unwrap();
-        let line = |said: String, words: String| {
-            assert!(said.contains(&words), "{words:?} is not in {said:?}");
-            assert!(!said.trim_end().contains(|c: char| c.is_control() || c == '\u{202e}'), "{said:?}");
+        let line = |printed: String, words: String| {
+            assert!(printed.contains(&words), "{words:?} is not in {printed:?}");
+            assert!(!printed.trim_end().contains(|c: char| c.is_control() || c == '\u{202e}'), "{printed:?}");
         };
-        let said = scene.done(arguments(&["seal", "--user", "anna", "--for", "ben=5"], &[&own]));
-        line(said, format!(" sealed in {shown}.sealed.png ("));
-        let said = scene.done(arguments(&["view", "--user", "ben"], &[&sealed]));
-        line(said, format!("opened in {shown}.sealed.opened.png (4 views left)"));
+        let printed = scene.done(arguments(&["seal", "--user", "anna", "--for", "ben=5"], &[&own]));
+        line(printed, format!(" sealed in {shown}.sealed.png ("));
+        let printed = scene.done(arguments(&["view", "--user", "ben"], &[&sealed]));
+        line(printed, format!("opened in {shown}.sealed.opened.png (4 views left)"));
         assert_eq!(fs::read(scene.at(&opened)).unwrap(), photo);
         // JSON has the exact name. The error about an existing file contains it, too.
         let mut option = OsStr::new("--output=").to_owned();
         option.push(&again);
         let mut command = arguments(&["view", "--user", "ben", "--json"], &[&sealed]);
         command.insert(1, &option);
-        let said = scene.done(&command);
-        let json: Value = serde_json::from_str(&said).unwrap();
+        let printed = scene.done(&command);
+        let json: Value = serde_json::from_str(&printed).unwrap();
         let file = match again.to_str() {
             Some(text) => json!(text),
             None => json!({ "bytes": STANDARD.encode(again.as_encoded_bytes()) }),
         };
         assert_eq!(json["file"], file);
-        line(said, "views_left".to_owned());
+        line(printed, "views_left".to_owned());
         line(scene.run(&command).err, format!("error: {shown}.again.png already exists"));
         for (command, words) in [
             (&["inspect"][..], "owner"),
@@ -70,8 +70,11 @@ fn every_name_is_read_written_and_shown_on_one_line() {
             (&["describe", "--user", "anna"], "owner"),
             (&["views", "--user", "anna"], "ben"),
         ] {
-            let said = scene.done(arguments(command, &[&sealed]));
-            assert!(said.contains(words) && !said.contains('\u{1b}') && !said.contains('\r'), "{said:?}");
+            let printed = scene.done(arguments(command, &[&sealed]));
+            assert!(
+                printed.contains(words) && !printed.contains('\u{1b}') && !printed.contains('\r'),
+                "{printed:?}"
+            );
         }
         let hidden = scene.at(name(stem, ".hidden.png"));
         let mut hide = scene.veil(["hide", "--json", "--passphrase-file", "pass", "-o"]);
@@ -82,11 +85,11 @@ fn every_name_is_read_written_and_shown_on_one_line() {
         line(missing.err, format!("error: {shown}.missing: "));
     }
     // A folder of such files, as JSON and as text.
-    let said = scene.done(["restore", ".", "--user", "ben", "--json"]);
-    let json: Value = serde_json::from_str(&said).unwrap();
+    let printed = scene.done(["restore", ".", "--user", "ben", "--json"]);
+    let json: Value = serde_json::from_str(&printed).unwrap();
     assert_eq!(json["files"].as_array().unwrap().len(), NAMES.len());
-    let said = scene.done(["restore", ".", "--user", "ben"]);
-    assert_eq!(said.lines().count(), NAMES.len(), "{said}");
+    let printed = scene.done(["restore", ".", "--user", "ben"]);
+    assert_eq!(printed.lines().count(), NAMES.len(), "{printed}");
 }
 
 #[test]
@@ -95,11 +98,11 @@ fn folders_have_such_names_too() {
     for (stem, shown) in NAMES.iter().filter(|(stem, _)| !stem.starts_with(b"-")) {
         let folder = OsStr::from_bytes(stem);
         let command = [OsStr::new("cluster"), OsStr::new("init"), folder];
-        let said = scene.done(command);
-        assert!(said.contains(&format!("{shown}/ca.pem")), "{said}");
-        assert_eq!(said.lines().count(), 8, "{said}");
-        let said = scene.refused(command, "already exists");
-        assert_eq!(said.lines().count(), 1, "{said}");
+        let printed = scene.done(command);
+        assert!(printed.contains(&format!("{shown}/ca.pem")), "{printed}");
+        assert_eq!(printed.lines().count(), 8, "{printed}");
+        let printed = scene.refused(command, "already exists");
+        assert_eq!(printed.lines().count(), 1, "{printed}");
         for more in [&["renew"][..], &["add-node", "--id", "4"], &["add-key"]] {
             let command =
                 ["cluster"].iter().chain(more).map(OsStr::new).chain([folder, OsStr::new("--json")]);
@@ -109,9 +112,9 @@ fn folders_have_such_names_too() {
         let home = scene.at(folder).join("home");
         let register =
             scene.veil(["register", "--no-password", "--json", "--home"]).arg(&home).arg("cy").output();
-        let said = register.unwrap();
+        let printed = register.unwrap();
         // The name is taken from the second on, which is said of every home.
-        assert!(matches!(said.status.code(), Some(0 | 1)), "{said:?}");
+        assert!(matches!(printed.status.code(), Some(0 | 1)), "{printed:?}");
     }
 }
 
@@ -122,9 +125,9 @@ fn the_longest_names_have_room_and_longer_ones_are_refused_before() {
     let photo = fs::read(scene.at("photo.png")).unwrap();
     fs::write(scene.at(&long), &photo).unwrap();
     let before = scene.names(&scene.work());
-    let said =
+    let printed =
         scene.refused(["seal", &long, "--user", "anna", "--for", "ben=1"], ".sealed.png cannot be written");
-    assert_eq!(said.lines().count(), 1);
+    assert_eq!(printed.lines().count(), 1);
     assert_eq!((scene.images("anna").len(), scene.names(&scene.work())), (0, before));
     let output = format!("{}.png", "m".repeat(251));
     scene.done(["seal", &long, "--user", "anna", "--for", "ben=1", "-o", &output]);

@@ -108,8 +108,8 @@ fn nothing_is_overwritten_unless_that_was_said() {
             fs::write(scene.at(name), "kept").unwrap();
         }
         let before = fs::read(scene.at(name)).unwrap();
-        let said = scene.refused(command, &format!("{name} already exists: "));
-        assert!(said.contains("--force"), "{said}");
+        let printed = scene.refused(command, &format!("{name} already exists: "));
+        assert!(printed.contains("--force"), "{printed}");
         assert_eq!(fs::read(scene.at(name)).unwrap(), before, "{command:?}");
     }
     assert_eq!((scene.left(), scene.images("anna").len()), (3, 1), "nothing was asked");
@@ -137,10 +137,10 @@ fn nothing_is_overwritten_unless_that_was_said() {
 fn a_cluster_of_ones_own_replaces_no_picture() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("photo.png"), "kept").unwrap();
-    let said = File::create(folder.path().join("said")).unwrap();
+    let printed = File::create(folder.path().join("said")).unwrap();
     let mut dev = std::process::Command::new(crate::commands::scene::VEIL);
     dev.args(["dev", "--port", &test_support::ports::reserve(), "--keep"]);
-    let mut dev = dev.arg(folder.path()).stdout(said).spawn().unwrap();
+    let mut dev = dev.arg(folder.path()).stdout(printed).spawn().unwrap();
     crate::commands::scene::until("the cluster serves", || folder.path().join("env").exists());
     dev.kill().unwrap();
     dev.wait().unwrap();

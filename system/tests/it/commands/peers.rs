@@ -71,8 +71,8 @@ impl Peer {
         let online = peer.wait_for("online");
         // It is online when others see it.
         until("others see the peer", || {
-            let said = scene.done(["online", user, "--user", user, "--json"]);
-            said.contains(online["address"].as_str().unwrap())
+            let printed = scene.done(["online", user, "--user", user, "--json"]);
+            printed.contains(online["address"].as_str().unwrap())
         });
         (peer, online)
     }
@@ -106,8 +106,8 @@ impl Drop for Peer {
 fn seal(scene: &Scene, grants: &[&str], output: &str) -> String {
     let grants = grants.iter().flat_map(|grant| ["--for", grant]);
     let seal = ["seal", "photo.png", "--user", "anna", "-o", output, "--json"];
-    let said = scene.done(seal.into_iter().chain(grants));
-    serde_json::from_str::<Value>(&said).unwrap()["image"].as_str().unwrap().to_owned()
+    let printed = scene.done(seal.into_iter().chain(grants));
+    serde_json::from_str::<Value>(&printed).unwrap()["image"].as_str().unwrap().to_owned()
 }
 
 /// Replaces the photo by one that cannot be compressed, so that its file is large.
@@ -136,10 +136,10 @@ fn what_is_sealed_is_at_the_viewers_peer_and_opens_by_its_title() {
     fs::rename(scene.at("photo.png"), scene.at("original.png")).unwrap();
     let original = fs::read(scene.at("original.png")).unwrap();
     for (named, left) in [("photo.png", 2), (&image, 1)] {
-        let said = scene.done(["view", named, "--user", "ben", "--json", "--force"]);
-        let said: Value = serde_json::from_str(&said).unwrap();
-        assert_eq!(fs::read(scene.at(said["file"].as_str().unwrap())).unwrap(), original);
-        assert_eq!(said["views_left"], left);
+        let printed = scene.done(["view", named, "--user", "ben", "--json", "--force"]);
+        let printed: Value = serde_json::from_str(&printed).unwrap();
+        assert_eq!(fs::read(scene.at(printed["file"].as_str().unwrap())).unwrap(), original);
+        assert_eq!(printed["views_left"], left);
     }
     let library = scene.done(["library", "--user", "ben"]);
     assert!(
@@ -156,8 +156,11 @@ fn the_newest_image_opens_without_a_name() {
     images.iter().for_each(|_| drop(ben.wait_for("arrived")));
     let view = ["view", "--user", "ben", "--json", "-o"];
     for (image, output) in images.iter().rev().zip(["first.png", "second.png"]) {
-        let said: Value = serde_json::from_str(&scene.done(view.iter().chain(&[output]))).unwrap();
-        assert_eq!((said["image"].as_str(), said["views_left"].as_u64()), (Some(image.as_str()), Some(0)));
+        let printed: Value = serde_json::from_str(&scene.done(view.iter().chain(&[output]))).unwrap();
+        assert_eq!(
+            (printed["image"].as_str(), printed["views_left"].as_u64()),
+            (Some(image.as_str()), Some(0))
+        );
     }
     scene.refused(&view[..3], "you have no views left of any image of others in your library");
 }
@@ -215,8 +218,8 @@ fn another_viewer_hands_on_what_the_owner_cannot_and_only_to_those_who_may_have_
     until("ben offers the image", || {
         scene.done(["online", "ben", "--user", "ben", "--json"]).contains(&image)
     });
-    let said = scene.done(["fetch", &image, "--user", "carl", "-o", "carls.png"]);
-    assert!(said.contains("from ben at 127.0.0.1:"), "{said}");
+    let printed = scene.done(["fetch", &image, "--user", "carl", "-o", "carls.png"]);
+    assert!(printed.contains("from ben at 127.0.0.1:"), "{printed}");
     scene.done(["view", "carls.png", "--user", "carl", "-o", "opened.png"]);
     assert_eq!(fs::read(scene.at("opened.png")).unwrap(), fs::read(scene.at("photo.png")).unwrap());
     scene.refused(["fetch", &image, "--user", "dora"], &format!("dora has no grant for image {image}"));
@@ -304,9 +307,9 @@ fn a_fetch_draws_its_progress_unless_it_is_to_be_quiet() {
     for (option, is_drawn) in [("", true), ("-q", false)] {
         let fetch = format!("veil fetch {image} --user ben -o ben{option}.png {option}");
         // On a terminal of its own.
-        let said = scene.bash(&format!("TERM=xterm script -qec '{fetch}' /dev/null"));
-        assert!(said.status.success(), "{said:?}");
-        assert_eq!(String::from_utf8_lossy(&said.stdout).contains("/s, "), is_drawn, "{said:?}");
+        let printed = scene.bash(&format!("TERM=xterm script -qec '{fetch}' /dev/null"));
+        assert!(printed.status.success(), "{printed:?}");
+        assert_eq!(String::from_utf8_lossy(&printed.stdout).contains("/s, "), is_drawn, "{printed:?}");
     }
 }
 
@@ -321,8 +324,8 @@ fn a_peer_is_reached_at_the_address_that_works() {
     link.forward_to(online["listening"].as_str().unwrap());
     link.let_through(u64::MAX);
     let image = seal(&scene, &["ben=1"], "s.png");
-    let said = scene.done(["fetch", &image, "--user", "ben", "-o", "ben.png"]);
-    assert!(said.ends_with(&format!(" from anna at {}\n", link.address())), "{said}");
+    let printed = scene.done(["fetch", &image, "--user", "ben", "-o", "ben.png"]);
+    assert!(printed.ends_with(&format!(" from anna at {}\n", link.address())), "{printed}");
 }
 
 #[test]

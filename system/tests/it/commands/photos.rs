@@ -25,9 +25,9 @@ pub fn located_photo() -> Vec<u8> {
 fn shared(scene: &Scene, name: &str, content: &[u8]) -> (Vec<u8>, String) {
     fs::write(scene.at(name), content).unwrap();
     scene.done(["seal", name, "--user", "anna", "--for", "ben=1", "--thumbnail", "--force", "-o", "s.png"]);
-    let said: Value =
+    let printed: Value =
         serde_json::from_str(&scene.done(["view", "s.png", "--user", "ben", "--json"])).unwrap();
-    let opened = said["file"].as_str().unwrap();
+    let opened = printed["file"].as_str().unwrap();
     (fs::read(scene.at(opened)).unwrap(), opened.to_owned())
 }
 

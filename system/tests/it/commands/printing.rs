@@ -72,8 +72,8 @@ fn an_answer_that_cannot_be_printed_is_an_error() {
     for command in commands {
         let ended = Ended::of(scene.veil(&command).stdout(full()).output().unwrap());
         assert_eq!(ended.code, Some(1), "{command:?}: {ended:?}");
-        let said = "standard output cannot be written";
-        assert!(ended.err.contains(said) && ended.err.lines().count() == 1, "{command:?}: {ended:?}");
+        let printed = "standard output cannot be written";
+        assert!(ended.err.contains(printed) && ended.err.lines().count() == 1, "{command:?}: {ended:?}");
         assert!(!ended.err.contains("os error"), "{command:?}: {ended:?}");
         // Without a reader there is no error message, and the exit code is that of a program ended by
         // SIGPIPE.
@@ -86,8 +86,8 @@ fn an_answer_that_cannot_be_printed_is_an_error() {
     // Standard output is closed from the start.
     for command in ["list --user ben", "list --user ben --json", "--help", "capacity", "status"] {
         let ended = Ended::of(scene.bash(&format!("veil {command} >&-")));
-        let said = ended.err.contains("standard output cannot be written");
-        assert!(ended.code == Some(1) && said, "{command}: {ended:?}");
+        let printed = ended.err.contains("standard output cannot be written");
+        assert!(ended.code == Some(1) && printed, "{command}: {ended:?}");
         let ended = Ended::of(scene.bash(&format!("veil {command} > /dev/null < /dev/null")));
         assert_eq!((ended.code, &*ended.err), (Some(0), ""), "{command}");
     }

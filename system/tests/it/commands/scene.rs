@@ -40,10 +40,10 @@ impl Scene {
         let (cluster, guide) = (folder.path().join("cluster"), folder.path().join("dev.txt"));
         let port = test_support::ports::reserve();
         let spawn = || {
-            let said = fs::File::create(&guide).unwrap();
+            let printed = fs::File::create(&guide).unwrap();
             let mut dev = Command::new(VEIL);
             dev.args(["dev", "--port", &port, "--keep"]).arg(&cluster);
-            dev.stdin(Stdio::null()).stdout(said).spawn().unwrap()
+            dev.stdin(Stdio::null()).stdout(printed).spawn().unwrap()
         };
         let mut scene = Self { dev: spawn(), folder, environment: Vec::new() };
         until("the cluster serves", || cluster.join("env").exists());
@@ -169,8 +169,8 @@ impl Scene {
 
     /// The processes of the leader and of the followers.
     fn by_leadership(&self) -> (Vec<Pid>, Vec<Pid>) {
-        let said = self.done(["leader", "--json"]);
-        let leader: Value = serde_json::from_str(&said).unwrap();
+        let printed = self.done(["leader", "--json"]);
+        let leader: Value = serde_json::from_str(&printed).unwrap();
         let leader = leader["leader"]["id"].as_u64().unwrap();
         let (leaders, followers): (Vec<_>, Vec<_>) =
             self.nodes().into_iter().partition(|(id, _)| *id == leader);

@@ -15,8 +15,8 @@ fn a_photo_that_cannot_be_sealed_does_not_hold_up_the_others() {
     let seal = ["seal", "--user", "anna", "--for", "ben=1", "--json"];
     let ended = scene.run([&seal[..], &photos].concat());
     assert_eq!(ended.code, Some(1), "{ended:?}");
-    let said: Vec<Value> = ended.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let files: Vec<_> = said.iter().map(|line| line["file"].as_str().unwrap()).collect();
+    let printed: Vec<Value> = ended.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let files: Vec<_> = printed.iter().map(|line| line["file"].as_str().unwrap()).collect();
     assert_eq!(files, ["photo.sealed.png", "lake.sealed.png"]);
     let told: Vec<_> = ended.err.lines().collect();
     assert!(told[0].starts_with("error: text.png: "), "{told:?}");
@@ -38,9 +38,9 @@ fn an_original_is_kept_in_the_library_by_choice() {
     let seal = |more: &[&str]| scene.done([&["seal", "photo.png", "--user", "anna"], more].concat());
     seal(&["--title", "kept", "--keep-original", "-o", "a.png"]);
     seal(&["--title", "not kept", "-o", "b.png"]);
-    let said: Value = serde_json::from_str(&scene.done(["library", "--user", "anna", "--json"])).unwrap();
-    let images = said["images"].as_array().unwrap();
-    assert_eq!(images.len(), 2, "{said}");
+    let printed: Value = serde_json::from_str(&scene.done(["library", "--user", "anna", "--json"])).unwrap();
+    let images = printed["images"].as_array().unwrap();
+    assert_eq!(images.len(), 2, "{printed}");
     for image in images {
         match (image["title"].as_str().unwrap(), image["original"].as_str()) {
             ("kept", Some(original)) => {

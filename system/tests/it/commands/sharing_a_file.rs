@@ -20,8 +20,8 @@ fn a_link_to_a_sealed_file_stays_one_and_the_file_is_brought_up_to_date() {
     save_anew(&scene.at("photo.sealed.png"), &scene.at("real/s.png"));
     fs::copy(scene.at("photo.sealed.png"), scene.at("real/own.png")).unwrap();
     let revision = |name: &str| {
-        let said = scene.done(["inspect", name, "--json"]);
-        serde_json::from_str::<serde_json::Value>(&said).unwrap()["revision"].as_u64().unwrap()
+        let printed = scene.done(["inspect", name, "--json"]);
+        serde_json::from_str::<serde_json::Value>(&printed).unwrap()["revision"].as_u64().unwrap()
     };
     let mut expected = 0;
     for name in ["s.png", "own.png"] {

@@ -66,12 +66,12 @@ fn whoever_stays_online_leaves_in_order_at_any_signal() {
     let scene = Scene::new();
     for end in [Signal::INT, Signal::TERM, Signal::HUP, Signal::QUIT] {
         let mut staying = scene.veil(["peer", "--user", "ben"]).stdout(Stdio::piped()).spawn().unwrap();
-        let mut said = String::new();
-        BufReader::new(staying.stdout.take().unwrap()).read_line(&mut said).unwrap();
-        assert!(said.contains("ben is online at"), "{said}");
+        let mut printed = String::new();
+        BufReader::new(staying.stdout.take().unwrap()).read_line(&mut printed).unwrap();
+        assert!(printed.contains("ben is online at"), "{printed}");
         signal(&[Pid::from_child(&staying)], end);
         assert_eq!(staying.wait().unwrap().code(), Some(0), "{end:?}");
-        let said = scene.done(["online", "ben", "--user", "anna"]);
-        assert!(said.contains("nobody is online"), "{said}");
+        let printed = scene.done(["online", "ben", "--user", "anna"]);
+        assert!(printed.contains("nobody is online"), "{printed}");
     }
 }

@@ -137,9 +137,9 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
 #[test]
 fn what_it_prints_works_when_typed_and_ctrl_c_leaves_nothing() {
     let mut dev = Dev::start(&[]);
-    let said = dev.type_in(&dev.commands);
-    assert!(said.contains("ben is registered") && said.contains("sealed in"), "{said}");
-    assert!(said.contains("(1 view left)"), "{said}");
+    let printed = dev.type_in(&dev.commands);
+    assert!(printed.contains("ben is registered") && printed.contains("sealed in"), "{printed}");
+    assert!(printed.contains("(1 view left)"), "{printed}");
     let read = |name: &str| fs::read(dev.folder.join(name)).unwrap();
     assert_eq!(read("photo.sealed.opened.png"), read("photo.png"));
     // Empty variables count as unset.
@@ -172,8 +172,8 @@ fn the_leadership_is_moved_and_a_stale_list_says_how_old_it_is() {
     let other = leader % 3 + 1;
 
     let operator = dev.folder.join("operator");
-    let said = type_in(&format!("leader transfer --to {other} --operator {}", operator.display()));
-    assert_eq!(said, format!("node {other} leads, after node {leader}\n"));
+    let printed = type_in(&format!("leader transfer --to {other} --operator {}", operator.display()));
+    assert_eq!(printed, format!("node {other} leads, after node {leader}\n"));
     let after = type_in("leader --json");
     assert_eq!(number(&after, "id"), other);
     assert!(number(&after, "term") > term, "{before}{after}");
@@ -185,9 +185,9 @@ fn the_leadership_is_moved_and_a_stale_list_says_how_old_it_is() {
 
     // After a change of leader, a node does not know the age of its data until it hears from the new one.
     until("a node knows the age of what it holds", || {
-        let said = type_in("list --user ben --stale");
-        assert!(said.contains("1  anna"), "{said}");
-        said.starts_with("as it was at most ")
+        let printed = type_in("list --user ben --stale");
+        assert!(printed.contains("1  anna"), "{printed}");
+        printed.starts_with("as it was at most ")
     });
     let json = type_in("list --user ben --stale --json");
     assert!(number(&json, "age_ms") < 10_000, "{json}");
@@ -198,11 +198,11 @@ fn a_user_sees_what_they_have_and_an_operator_that_the_cluster_is_nearly_full() 
     let dev = Dev::start(&[]);
     dev.type_in(&dev.commands);
     let type_in = |command: &str| dev.type_in(&[format!("{VEIL} {command}")]);
-    let said = type_in("usage --user anna");
-    let rows: Vec<Vec<&str>> = said.lines().map(|line| line.split_whitespace().collect()).collect();
+    let printed = type_in("usage --user anna");
+    let rows: Vec<Vec<&str>> = printed.lines().map(|line| line.split_whitespace().collect()).collect();
     assert_eq!(rows[0], ["QUOTA", "USED", "LIMIT", "USED", "%"]);
     assert_eq!(rows[1], ["images-per-user", "1", "100000", "0.0"]);
-    assert_eq!((rows[4][0], rows[4][2], rows.len()), ("bytes-per-user", "67108864", 5), "{said}");
+    assert_eq!((rows[4][0], rows[4][2], rows.len()), ("bytes-per-user", "67108864", 5), "{printed}");
 
     // An operator can change the quotas.
     let operator = dev.folder.join("operator");
@@ -240,8 +240,8 @@ fn a_cluster_that_is_kept_goes_on_with_the_same_users() {
     assert!(dev.is_gone() && keep.join("n1/data").exists() && !keep.join("env").exists());
 
     let mut dev = Dev::start(&arguments);
-    let said = dev.type_in(&dev.commands);
-    assert!(said.contains("own  anna"), "{said}");
+    let printed = dev.type_in(&dev.commands);
+    assert!(printed.contains("own  anna"), "{printed}");
     until("the file for shells is there", || keep.join("env").exists());
     let more = bash(&format!(". '{}/env'; {VEIL} list --user ben", keep.display()), parent.path());
     assert!(String::from_utf8_lossy(&more.stdout).contains("1  anna"), "{more:?}");

@@ -49,7 +49,7 @@ impl Nodes {
         let log = fs::File::options()
             .create(true)
             .append(true)
-            .open(self.folder.join(format!("n{id}.said")))
+            .open(self.folder.join(format!("n{id}.log")))
             .unwrap();
         let child = self.command(id).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
         self.running.push((id, child));
@@ -64,7 +64,7 @@ impl Nodes {
 
     /// Returns the error of a node that does not start, or soon ends.
     fn refused(&mut self, id: u64) -> String {
-        let before = self.said(id).len();
+        let before = self.log_of(id).len();
         self.start(id);
         let mut ended = None;
         until("it is refused", || {
@@ -73,11 +73,11 @@ impl Nodes {
         });
         self.running.pop();
         assert_eq!(ended.unwrap().code(), Some(1));
-        self.said(id).split_off(before)
+        self.log_of(id).split_off(before)
     }
 
-    fn said(&self, id: u64) -> String {
-        fs::read_to_string(self.folder.join(format!("n{id}.said"))).unwrap_or_default()
+    fn log_of(&self, id: u64) -> String {
+        fs::read_to_string(self.folder.join(format!("n{id}.log"))).unwrap_or_default()
     }
 
     fn end(&mut self, id: u64, signal: Signal) -> Option<i32> {
@@ -94,21 +94,21 @@ impl Nodes {
 
     /// Repeats a command until it succeeds.
     fn type_in(&self, line: &str) -> String {
-        let mut said = String::new();
+        let mut log_of = String::new();
         until(line, || {
             let output = self.try_type(line);
-            said = String::from_utf8_lossy(&output.stdout).into_owned();
+            log_of = String::from_utf8_lossy(&output.stdout).into_owned();
             output.status.success()
         });
-        said
+        log_of
     }
 
     /// Waits until all three nodes answer, and have applied the same. Other commands only need two of them.
     fn wait_until_equal(&self) {
         until("all nodes have applied the same", || {
-            let said = self.type_in("status");
+            let log_of = self.type_in("status");
             let of_row = |row: &str| row.split_whitespace().nth(4).and_then(|word| word.parse::<u64>().ok());
-            let applied: Vec<_> = said.lines().skip(1).take(3).filter_map(of_row).collect();
+            let applied: Vec<_> = log_of.lines().skip(1).take(3).filter_map(of_row).collect();
             applied.len() == 3 && applied.iter().all(|one| *one == applied[0])
         });
     }
@@ -116,8 +116,8 @@ impl Nodes {
     fn recover(&self, id: u64, more: &str) -> (Option<i32>, String) {
         let output =
             self.try_type(&format!("cluster recover --config '{}' {more}", self.config(id).display()));
-        let said = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&said).into_owned())
+        let log_of = [output.stdout, output.stderr].concat();
+        (output.status.code(), String::from_utf8_lossy(&log_of).into_owned())
     }
 }
 
@@ -144,10 +144,10 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     let operator = format!("--operator '{}'", nodes.folder.join("operator").display());
     // With two other nodes alive, nothing is lost.
     nodes.end(1, Signal::TERM);
-    let (code, said) = nodes.recover(1, "--yes");
-    assert!(code == Some(1) && said.contains("answers at") && said.contains("is not lost"), "{said}");
-    let (code, said) = nodes.recover(2, "--yes");
-    assert!(code == Some(1) && said.contains("the data folder is in use: stop the node first"), "{said}");
+    let (code, log_of) = nodes.recover(1, "--yes");
+    assert!(code == Some(1) && log_of.contains("answers at") && log_of.contains("is not lost"), "{log_of}");
+    let (code, log_of) = nodes.recover(2, "--yes");
+    assert!(code == Some(1) && log_of.contains("the data folder is in use: stop the node first"), "{log_of}");
 
     nodes.start(1);
     nodes.type_in("leader");
@@ -159,31 +159,31 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     let alone = nodes.try_type("register yan --no-password --timeout 1s");
     assert_eq!(alone.status.code(), Some(1), "one of three serves: {alone:?}");
     nodes.end(1, Signal::TERM);
-    let (code, said) = nodes.recover(1, "");
-    assert!(code == Some(1) && said.contains("nothing was changed: use --yes"), "{said}");
+    let (code, log_of) = nodes.recover(1, "");
+    assert!(code == Some(1) && log_of.contains("nothing was changed: use --yes"), "{log_of}");
     // Yan may or may not be in the log: nobody acknowledged the registration, and recovery keeps everything
     // that may have been acknowledged.
     let users = ["3 users and 1 images", "4 users and 1 images"];
-    assert!(users.iter().any(|users| said.contains(users)) && said.contains("node 3 ("), "{said}");
-    let (code, said) = nodes.recover(1, "--yes");
-    assert!(code == Some(0) && said.contains("node 1 is the only member now"), "{said}");
+    assert!(users.iter().any(|users| log_of.contains(users)) && log_of.contains("node 3 ("), "{log_of}");
+    let (code, log_of) = nodes.recover(1, "--yes");
+    assert!(code == Some(0) && log_of.contains("node 1 is the only member now"), "{log_of}");
 
     nodes.start(1);
     nodes.type_in("register xia --no-password");
-    let said = nodes.type_in("list --user ben");
-    assert!(said.contains("1  anna"), "what was acknowledged is gone: {said}");
+    let log_of = nodes.type_in("list --user ben");
+    assert!(log_of.contains("1  anna"), "what was acknowledged is gone: {log_of}");
     for id in [2, 3] {
         nodes.start(id);
         let toml = fs::read_to_string(nodes.config(id)).unwrap();
         let listen = toml.lines().find(|line| line.starts_with("listen")).unwrap();
         let address: Vec<_> = listen.split('"').skip(1).step_by(2).collect();
-        let said = nodes
+        let log_of = nodes
             .type_in(&format!("member add {id} --client {} --cluster {} {operator}", address[0], address[1]));
-        assert_eq!(said, format!("node {id} is a member\n"));
+        assert_eq!(log_of, format!("node {id} is a member\n"));
     }
     nodes.end(1, Signal::KILL);
-    let said = nodes.type_in("list --user ben");
-    assert!(said.contains("1  anna"), "{said}");
+    let log_of = nodes.type_in("list --user ben");
+    assert!(log_of.contains("1  anna"), "{log_of}");
 
     // A node that was given up returns with its old data.
     nodes.start(1);
@@ -191,7 +191,7 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     fs::remove_dir_all(nodes.data(3)).unwrap();
     fs::rename(nodes.folder.join("lost-3"), nodes.data(3)).unwrap();
     nodes.start(3);
-    until("it is told that it is no member", || nodes.said(3).contains("was recovered from node 1 alone"));
+    until("it is told that it is no member", || nodes.log_of(3).contains("was recovered from node 1 alone"));
     until("it has ended", || {
         nodes.running.iter_mut().any(|(id, child)| *id == 3 && child.try_wait().unwrap().is_some())
     });
@@ -203,8 +203,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
     let mut nodes = Nodes::make();
     fs::rename(nodes.data(1), nodes.folder.join("own")).unwrap();
     copy(&nodes.data(2), &nodes.data(1));
-    let said = nodes.refused(1);
-    assert!(said.contains("it is the folder of node 2, and this is node 1"), "{said}");
+    let log_of = nodes.refused(1);
+    assert!(log_of.contains("it is the folder of node 2, and this is node 1"), "{log_of}");
     fs::remove_dir_all(nodes.data(1)).unwrap();
     fs::rename(nodes.folder.join("own"), nodes.data(1)).unwrap();
 
@@ -213,8 +213,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
         fs::rename(&own, nodes.folder.join(file)).unwrap();
         fs::copy(nodes.folder.join("n2").join(file), &own).unwrap();
     }
-    let said = nodes.refused(1);
-    assert!(said.contains("n1/node.pem: this is not the certificate of node 1"), "{said}");
+    let log_of = nodes.refused(1);
+    assert!(log_of.contains("n1/node.pem: this is not the certificate of node 1"), "{log_of}");
     for file in ["node.pem", "node.key"] {
         fs::rename(nodes.folder.join(file), nodes.folder.join("n1").join(file)).unwrap();
     }
@@ -230,8 +230,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
     let listen = toml.lines().find(|line| line.starts_with("listen")).unwrap();
     let elsewhere = "listen = { client = \"127.0.0.1:0\", cluster = \"127.0.0.1:0\" }";
     fs::write(nodes.config(9), toml.replace(listen, elsewhere)).unwrap();
-    let said = nodes.refused(9);
-    assert!(said.contains("another process runs as node 1, from a copy of this folder"), "{said}");
+    let log_of = nodes.refused(9);
+    assert!(log_of.contains("another process runs as node 1, from a copy of this folder"), "{log_of}");
 }
 
 #[test]

@@ -247,8 +247,8 @@ async fn a_quota_that_is_nearly_reached_is_in_the_metrics_and_the_status_until_i
         let (_, status) = ask(&network, 1, "GET", "/status").await;
         let status: NodeStatus = serde_json::from_str(&status).unwrap();
         let reasons: Vec<_> = status.alarms.iter().map(|active| active.reason.as_str()).collect();
-        let said = reasons.iter().any(|reason| reason.contains("1 of 1 (100 % of the quota users)"));
-        assert_eq!(said, expected == 1.0, "{reasons:?}");
+        let printed = reasons.iter().any(|reason| reason.contains("1 of 1 (100 % of the quota users)"));
+        assert_eq!(printed, expected == 1.0, "{reasons:?}");
     }
     node.kill();
 }

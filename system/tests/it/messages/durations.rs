@@ -1,6 +1,6 @@
 //! Times on the command line.
 
-use super::program::{said, veil, waited};
+use super::program::{decoded, veil, waited};
 
 #[test]
 fn a_time_that_is_none_is_refused_with_field_value_and_limits() {
@@ -12,7 +12,7 @@ fn a_time_that_is_none_is_refused_with_field_value_and_limits() {
         ("soon", "expected seconds, or a time such as 10s, 500ms or 2m"),
     ] {
         let output = veil(&["leader", "--timeout", text]).output().unwrap();
-        let (out, complaint, code) = said(&output);
+        let (out, complaint, code) = decoded(&output);
         assert_eq!((out.as_str(), code), ("", Some(2)), "{text}: {complaint}");
         let begins = format!("error: invalid value '{text}' for '--timeout <TIME>': {why}\n");
         assert!(complaint.starts_with(&begins), "{complaint}");
@@ -23,7 +23,7 @@ fn a_time_that_is_none_is_refused_with_field_value_and_limits() {
 fn a_number_is_a_number_of_seconds() {
     for text in ["1", "1s", "1000ms"] {
         let arguments = ["leader", "--timeout", text, "--plain", "--nodes", "127.0.0.1:1"];
-        let (_, complaint, code) = said(&veil(&arguments).output().unwrap());
+        let (_, complaint, code) = decoded(&veil(&arguments).output().unwrap());
         assert_eq!(code, Some(1));
         // A busy machine wakes it late. Without the option, it would wait for 10 s.
         assert!((500..5_000).contains(&waited(&complaint).as_millis()), "{complaint}");

@@ -22,7 +22,7 @@ pub fn veil(arguments: &[&str]) -> Command {
 }
 
 /// Standard output, standard error, and exit code.
-pub fn said(output: &Output) -> (String, String, Option<i32>) {
+pub fn decoded(output: &Output) -> (String, String, Option<i32>) {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
     (text(&output.stdout), text(&output.stderr), output.status.code())
 }
@@ -90,7 +90,7 @@ impl Cluster {
     }
 
     pub fn run(&self, arguments: &[&str]) -> (String, String, Option<i32>) {
-        let (out, complaint, code) = said(&self.command(arguments).output().unwrap());
+        let (out, complaint, code) = decoded(&self.command(arguments).output().unwrap());
         (out, without_delays(&complaint), code)
     }
 

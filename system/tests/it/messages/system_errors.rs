@@ -1,6 +1,6 @@
 //! Errors of the operating system, which every command reports in words.
 
-use super::program::{file, said, veil};
+use super::program::{decoded, file, veil};
 
 #[test]
 fn no_command_shows_a_number_of_the_system_or_a_name_that_nobody_has_typed() {
@@ -45,7 +45,7 @@ fn no_command_shows_a_number_of_the_system_or_a_name_that_nobody_has_typed() {
     ];
     for (arguments, expected) in table {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        let (out, complaint, code) = said(&veil(&arguments).output().unwrap());
+        let (out, complaint, code) = decoded(&veil(&arguments).output().unwrap());
         let all = format!("{out}{complaint}");
         assert_ne!(code, Some(0), "{arguments:?}: {all}");
         assert!(!all.contains("os error") && !all.contains(".veil-"), "{arguments:?}: {all}");

@@ -9,7 +9,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::program::{Cluster, said, veil, waited};
+use super::program::{Cluster, decoded, veil, waited};
 
 const REMEDY: &str = "is the cluster running, and are these its addresses (--nodes, VEIL_NODES)?";
 
@@ -70,7 +70,7 @@ fn who_accepts_and_says_nothing_is_no_node() {
 fn whoever_gives_up_sooner_is_told_with_the_error() {
     let address = nobody();
     let arguments = ["leader", "--plain", "--nodes", &address, "--timeout", "200ms"];
-    let (out, complaint, code) = said(&veil(&arguments).output().unwrap());
+    let (out, complaint, code) = decoded(&veil(&arguments).output().unwrap());
     assert_eq!((out.as_str(), code), ("", Some(1)));
     let error = format!("cannot reach {address}: connection refused");
     assert!(complaint.starts_with("error: no node answered within "), "{complaint}");
@@ -83,7 +83,7 @@ fn whoever_gives_up_sooner_is_told_with_the_error() {
 fn it_is_said_before_the_error_and_the_error_does_not_say_it_again() {
     let address = nobody();
     let arguments = ["leader", "--plain", "--nodes", &address, "--timeout", "2"];
-    let (_, complaint, code) = said(&veil(&arguments).output().unwrap());
+    let (_, complaint, code) = decoded(&veil(&arguments).output().unwrap());
     let lines: Vec<&str> = complaint.lines().collect();
     assert_eq!((lines.len(), code), (2, Some(1)), "{complaint}");
     assert!(lines[0].starts_with("veil: no node answers at ") && lines[0].contains(REMEDY), "{complaint}");

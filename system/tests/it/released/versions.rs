@@ -187,10 +187,10 @@ fn other_newer_files_are_refused_by_name_and_left_as_they_are() {
             .current_dir(release.at(""))
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
+        let printed = String::from_utf8_lossy(&output.stderr);
         assert!(
-            output.status.code() == Some(1) && said.contains(&refusal(file, format)),
-            "{command}: {said}"
+            output.status.code() == Some(1) && printed.contains(&refusal(file, format)),
+            "{command}: {printed}"
         );
         assert_eq!(files(&folder), before, "{command}");
         original

@@ -35,10 +35,10 @@ fn run(script: &str, folder: &Path) -> (bool, String) {
     let path = env::join_paths(
         [programs.to_owned()].into_iter().chain(env::split_paths(&env::var_os("PATH").unwrap())),
     );
-    let (home, work, said) = (folder.join("home"), folder.join("work"), folder.join("said"));
+    let (home, work, output) = (folder.join("home"), folder.join("work"), folder.join("said"));
     fs::create_dir(&home).unwrap();
     fs::create_dir(&work).unwrap();
-    let out = File::create(&said).unwrap();
+    let out = File::create(&output).unwrap();
     let status = Command::new("bash")
         .args(["-euo", "pipefail", "-c", script])
         .env_clear()
@@ -50,7 +50,7 @@ fn run(script: &str, folder: &Path) -> (bool, String) {
         .stderr(out.try_clone().unwrap())
         .stdout(out)
         .status();
-    (status.unwrap().success(), test_support::delays::without_delays(&fs::read_to_string(said).unwrap()))
+    (status.unwrap().success(), test_support::delays::without_delays(&fs::read_to_string(output).unwrap()))
 }
 
 #[test]
@@ -58,10 +58,10 @@ fn what_the_tutorial_says_is_what_happens() {
     let steps = steps(&fs::read_to_string(PAGE).unwrap());
     assert!(steps.len() > 10, "the page has {} steps", steps.len());
     let folder = tempfile::tempdir().unwrap();
-    let (succeeded, said) = run(&script(&steps), folder.path());
-    let mut parts = said.split(MARK).skip(1);
+    let (succeeded, output) = run(&script(&steps), folder.path());
+    let mut parts = output.split(MARK).skip(1);
     for (number, step) in steps.iter().enumerate() {
-        let part = parts.next().unwrap_or_else(|| panic!("step {number} was not reached:\n{said}"));
+        let part = parts.next().unwrap_or_else(|| panic!("step {number} was not reached:\n{output}"));
         let printed = part.split_once('\n').map_or("", |(_, printed)| printed);
         if let Some(expected) = &step.prints {
             let Step { commands, line, .. } = step;
@@ -71,7 +71,7 @@ fn what_the_tutorial_says_is_what_happens() {
             );
         }
     }
-    assert!(succeeded, "the last step failed:\n{said}");
+    assert!(succeeded, "the last step failed:\n{output}");
     let left: Vec<_> = fs::read_dir(folder.path().join("work")).unwrap().collect();
     assert!(left.is_empty(), "left behind: {left:?}");
 }

@@ -271,6 +271,6 @@ fn without_request(call: views::Call, reply: Option<views::Reply>) -> Option<Cal
             Some((views::Call::Set(views), Some(views::Reply::Left(views))))
         }
         (views::Call::Answer(Some(views)), reply) => Some((views::Call::Set(views), reply)),
-        said => Some(said),
+        observed => Some(observed),
     }
 }

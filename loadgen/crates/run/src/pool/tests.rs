@@ -18,11 +18,11 @@ impl Launcher for FakeGenerators {
         _out: &'a std::path::Path,
     ) -> BoxFuture<'a, std::io::Result<Launched>> {
         let (orders, heard) = tokio::io::duplex(1 << 16);
-        let (said, reports) = tokio::io::duplex(1 << 16);
+        let (output, reports) = tokio::io::duplex(1 << 16);
         let mut task = JoinSet::new();
-        let playing = (self.0)(part, MessageReader::new(heard), MessageWriter::new(said));
+        let running = (self.0)(part, MessageReader::new(heard), MessageWriter::new(output));
         task.spawn(async move {
-            playing.await;
+            running.await;
             Some("exit status: 9".to_owned())
         });
         let (orders, reports): (Box<_>, Box<_>) = (Box::new(orders), Box::new(reports));

@@ -58,9 +58,9 @@ fn each_bad_line_gets_its_message() {
         let expected = lines.next().and_then(|line| line.strip_prefix("  -> ")).unwrap();
         let expected = expected.replace("{faults}", &all).replace("{faults with cut}", &with_cut);
         let expected = expected.replace("{operations}", &mixed).replace("{operation|operation}", &measured);
-        let said = complaint(number.parse().unwrap(), &text.replace('⏎', "\n"));
-        if said != expected {
-            wrong += &format!("\n{case}\n   is: {said}\n  not: {expected}");
+        let message = complaint(number.parse().unwrap(), &text.replace('⏎', "\n"));
+        if message != expected {
+            wrong += &format!("\n{case}\n   is: {message}\n  not: {expected}");
         }
         cases += 1;
     }
@@ -71,9 +71,9 @@ fn each_bad_line_gets_its_message() {
 #[test]
 fn a_limit_on_faults_needs_faults() {
     let text = format!("{LEAST}[pass]\nlimits = ['fault[*].elect < 1s']");
-    let said = Scenario::parse(&text, "b.toml").unwrap_err().to_string();
+    let message = Scenario::parse(&text, "b.toml").unwrap_err().to_string();
     assert_eq!(
-        said,
+        message,
         "b.toml:5: pass.limits[0]: fault[*] needs a fault, and the scenario has none; \
          expected a [[fault]], or a limit on something else"
     );
@@ -81,14 +81,14 @@ fn a_limit_on_faults_needs_faults() {
 
 #[test]
 fn some_faults_need_several_nodes() {
-    let said = |fault: &str| {
+    let message = |fault: &str| {
         let text = format!("{LEAST}[cluster]\nnodes = 1\n[[fault]]\nat = '1s'\n{fault}");
         Scenario::parse(&text, "b.toml").unwrap_err().to_string()
     };
     let expected = "halves needs other nodes; expected cluster.nodes to be at least 3";
-    assert_eq!(said("do = 'halves'"), format!("b.toml:8: fault[0].do: {expected}"));
+    assert_eq!(message("do = 'halves'"), format!("b.toml:8: fault[0].do: {expected}"));
     assert_eq!(
-        said("do = 'kill'\ntarget = 'minority'"),
+        message("do = 'kill'\ntarget = 'minority'"),
         "b.toml:9: fault[0].target: \"minority\" of one node is empty; \
          expected one of leader, coordinator, random, majority, all, n1"
     );
@@ -97,9 +97,9 @@ fn some_faults_need_several_nodes() {
 #[test]
 fn nodes_of_other_systems_have_no_coordinator() {
     let cluster = "[cluster]\nsystem = 'etcd'\n[[fault]]\nat = '1s'\ndo = 'kill'\ntarget = 'coordinator'";
-    let said = Scenario::parse(&format!("{LEAST}{cluster}"), "b.toml").unwrap_err().to_string();
+    let message = Scenario::parse(&format!("{LEAST}{cluster}"), "b.toml").unwrap_err().to_string();
     assert_eq!(
-        said,
+        message,
         "b.toml:9: fault[0].target: \"coordinator\" needs nodes of Veil; \
          expected one of leader, random, minority, majority, all, n1 to n3"
     );
@@ -107,36 +107,36 @@ fn nodes_of_other_systems_have_no_coordinator() {
 
 #[test]
 fn peers_take_the_faults_that_make_sense_for_them() {
-    let said = |mix: &str, fault: &str| {
+    let message = |mix: &str, fault: &str| {
         let text = format!("{LEAST}{mix}[[fault]]\nat = '1s'\n{fault}\ntarget = 'peer'");
         Scenario::parse(&text, "b.toml").map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     };
     let fetch = "mix = { fetch = 1 }\n";
     let expected = "a node, or one of kill, stop, restart, pause, throttle, ignore, link";
     for fault in ["partition", "replace", "disk_full", "flapping"] {
-        let found = said(fetch, &format!("do = '{fault}'"));
+        let found = message(fetch, &format!("do = '{fault}'"));
         // Some faults have further requirements.
         let is_refused = found.contains("fault[0].target: \"peer\" cannot be combined with")
             && found.ends_with(&format!("expected {expected}"));
         assert!(is_refused || found.contains("fault[0].do"), "{found}");
     }
-    let found = said(fetch, "do = 'partition'");
+    let found = message(fetch, "do = 'partition'");
     assert_eq!(
         found,
         format!("b.toml:8: fault[0].target: \"peer\" cannot be combined with partition; expected {expected}")
     );
     assert_eq!(
-        said("", "do = 'kill'"),
+        message("", "do = 'kill'"),
         "b.toml:7: fault[0].target: there are no peers; expected load.mix to have fetch, story or thumbnail above 0"
     );
     for fault in ["do = 'kill'", "do = 'pause'", "do = 'ignore'", "do = 'link'\nrate = '1MB/s'"] {
-        assert_eq!(said(fetch, fault), "accepted", "{fault}");
+        assert_eq!(message(fetch, fault), "accepted", "{fault}");
     }
 }
 
 #[test]
 fn what_is_drawn_is_checked_as_what_is_written() {
-    let said = |keys: &str| {
+    let message = |keys: &str| {
         let text = format!("{LEAST}[chaos]\n{keys}");
         Scenario::parse(&text, "b.toml").map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     };
@@ -164,23 +164,23 @@ fn what_is_drawn_is_checked_as_what_is_written() {
         } else {
             format!("{between}{keys}")
         };
-        assert_eq!(said(&keys), format!("b.toml:{expected}"));
+        assert_eq!(message(&keys), format!("b.toml:{expected}"));
     }
-    assert_eq!(said(&format!("{between}[pass]\nlimits = ['fault[*].elect < 1s']")), "accepted");
+    assert_eq!(message(&format!("{between}[pass]\nlimits = ['fault[*].elect < 1s']")), "accepted");
 }
 
 #[test]
 fn what_a_driver_cannot_do_is_told_before_anything_is_started() {
-    let said = |faults: &str| {
+    let message = |faults: &str| {
         let text = format!("{LEAST}[cluster]\ndisk = '64MiB'\n{faults}");
         Scenario::parse(&text, "b.toml").unwrap().settle().unwrap_err().to_string()
     };
     let reason = "disk_full is not available with the process driver: \
                   it needs a volume of limited size for each node, and processes share this machine's disk";
     let faults = "[[fault]]\nat = '2s'\ndo = 'disk_full'\n[[fault]]\nat = '1s'\ndo = 'kill'";
-    assert_eq!(said(faults), format!("fault[1]: {reason}"));
+    assert_eq!(message(faults), format!("fault[1]: {reason}"));
     let chaos = "[chaos]\nbetween = ['1s', '9s']\nfaults = ['kill', 'disk_full']";
-    assert_eq!(said(chaos), format!("chaos.faults[1]: {reason}"));
+    assert_eq!(message(chaos), format!("chaos.faults[1]: {reason}"));
     let mut inside = Scenario::parse(LEAST, "b.toml").unwrap();
     inside.load.from = Origin::Inside;
     assert_eq!(
@@ -208,14 +208,14 @@ fn a_log_in_a_database_is_not_simulated_as_another_one() {
 
 #[test]
 fn hosts_are_needed_to_place_nodes_on_and_each_is_one() {
-    let said = |keys: &str| {
+    let message = |keys: &str| {
         let scenario = Scenario::parse(&format!("{LEAST}[cluster]\ndriver = 'hosts'\n{keys}"), "b.toml");
         scenario.and_then(Scenario::settle).map_err(|error| error.to_string())
     };
-    assert!(said("").unwrap_err().starts_with("cluster.hosts: missing; expected the hosts"));
+    assert!(message("").unwrap_err().starts_with("cluster.hosts: missing; expected the hosts"));
     let host = |engine: &str, address: &str| format!("{{ engine = '{engine}', address = '{address}' }}");
     let (one, two) = (host("tcp://10.0.0.2:2375", "10.0.0.2"), host("unix:///run/b.sock", "10.0.0.3"));
-    let settled = said(&format!("hosts = [{one}, {two}]")).unwrap();
+    let settled = message(&format!("hosts = [{one}, {two}]")).unwrap();
     assert_eq!(settled.cluster.hosts[1].address.to_string(), "10.0.0.3");
     for (hosts, wrong) in [
         (String::new(), "cluster.hosts: is empty"),
@@ -228,7 +228,7 @@ fn hosts_are_needed_to_place_nodes_on_and_each_is_one() {
         ),
         (host("tcp://b:2375", "b"), "cluster.hosts[0].address: \"b\" is not possible"),
     ] {
-        let error = said(&format!("hosts = [{hosts}]")).unwrap_err();
+        let error = message(&format!("hosts = [{hosts}]")).unwrap_err();
         assert!(error.contains(wrong), "{error}");
     }
     let mut inside = settled;
@@ -241,14 +241,17 @@ fn hosts_are_needed_to_place_nodes_on_and_each_is_one() {
 
 #[test]
 fn stages_are_needed() {
-    let said = |text| Scenario::parse(text, "b.toml").unwrap_err().to_string();
+    let message = |text| Scenario::parse(text, "b.toml").unwrap_err().to_string();
     let expected = "expected a list of stages such as [{ for = \"40s\", rate = 400 }]";
-    assert_eq!(said("version = 1\nload.stages = []"), format!("b.toml:2: load.stages: is empty; {expected}"));
     assert_eq!(
-        said("version = 1\n\n[load]\nclients = 5"),
+        message("version = 1\nload.stages = []"),
+        format!("b.toml:2: load.stages: is empty; {expected}")
+    );
+    assert_eq!(
+        message("version = 1\n\n[load]\nclients = 5"),
         format!("b.toml:3: load.stages: missing; {expected}")
     );
-    assert_eq!(said("version = 1"), format!("b.toml:1: load.stages: missing; {expected}"));
+    assert_eq!(message("version = 1"), format!("b.toml:1: load.stages: missing; {expected}"));
 }
 
 #[test]

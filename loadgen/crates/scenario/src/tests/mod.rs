@@ -96,13 +96,13 @@ fn another_system_is_written_as_it_was_read() {
 
 #[test]
 fn another_system_is_not_asked_for_what_it_lacks() {
-    let said = |more: &str| {
+    let message = |more: &str| {
         let text = LEAST.replace("[load]", "cluster.system = 'etcd'\n[load]") + more;
         Scenario::parse(&text, "a.toml").unwrap_err().to_string()
     };
-    let groups = said("mix = { view = 1, group = 1 }");
+    let groups = message("mix = { view = 1, group = 1 }");
     assert!(groups.contains("load.mix: group cannot be combined with system = \"etcd\""), "{groups}");
-    let replaced = said("[[fault]]\nat = '1s'\ndo = 'replace'\nheal = '1s'");
+    let replaced = message("[[fault]]\nat = '1s'\ndo = 'replace'\nheal = '1s'");
     let expected = "replace needs nodes of Veil; expected one of kill, stop, restart, pause, throttle, ignore, \
                     partition, halves, one_way, bridge, flapping, link";
     assert!(replaced.contains(expected), "{replaced}");
@@ -322,7 +322,7 @@ fn the_servers_of_a_database_that_the_run_starts_are_targets() {
     let scenario = read("galera", "partition", "d3").unwrap();
     assert_eq!(scenario.faults[0].target, Target::Database(3));
     assert_eq!(parse(&scenario.to_toml()), scenario);
-    for (store, kind, target, said) in [
+    for (store, kind, target, message) in [
         ("galera", "kill", "d4", "n1 to n3, d1 to d3"),
         ("mariadb", "kill", "d2", "n1 to n3, d1"),
         ("mariadb", "partition", "d1", "cannot be combined with partition"),
@@ -330,7 +330,7 @@ fn the_servers_of_a_database_that_the_run_starts_are_targets() {
         ("mysql://127.0.0.1/veil", "kill", "d1", "\"d1\" is unknown"),
     ] {
         let error = read(store, kind, target).unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(message), "{error}");
     }
 }
 

@@ -144,7 +144,7 @@ mod tests {
         ] {
             assert!(Servers::at(url).is_ok(), "{url}");
         }
-        for (url, said) in [
+        for (url, text) in [
             ("veil", "relative URL without a base"),
             ("postgres://localhost/veil", "Unsupported connection URL scheme `postgres'"),
             ("mysql://localhost", "the name of the database is missing"),
@@ -153,7 +153,7 @@ mod tests {
             ("mysql://veil:secret@127.0.0.1,10.0.0.2/veil", "10.0.0.2 is not on loopback"),
         ] {
             let error = Servers::at(url).err().unwrap().to_string();
-            assert!(error.contains(said) && !error.contains("secret"), "{url}: {error}");
+            assert!(error.contains(text) && !error.contains("secret"), "{url}: {error}");
         }
     }
 

@@ -33,8 +33,8 @@ fn an_image_is_described_and_its_viewers_read_it() {
     for unseen in ["ab\n", "ab\u{1b}[2J", "ab\u{202e}c"] {
         assert_eq!(refused(&mut fixture, unseen, ""), text);
     }
-    let foreign = fixture.does(describe("ben", image, "mine", ""));
-    assert_eq!(foreign, Err(Refusal::NotOwner { image, user: name("ben") }));
+    let unauthorised = fixture.does(describe("ben", image, "mine", ""));
+    assert_eq!(unauthorised, Err(Refusal::NotOwner { image, user: name("ben") }));
 }
 
 #[test]

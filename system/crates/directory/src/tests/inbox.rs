@@ -118,17 +118,17 @@ fn what_cannot_be_recorded_tells_nobody() {
         Action::RecordImage(RecordImage { group_grants, title, ..new_image("anna", &[("ben", 2)], 1) })
     };
     let long = "x".repeat(MAX_TITLE_LEN + 1);
-    for (action, said) in [
+    for (action, message) in [
         (new(&long, &[]), "length of the title in characters is 101, the limit is 100"),
         (new("a\u{1b}", &[]), "title refused: character 2 is a control character, such as a line break"),
         (new("", &[("choir", MAX_VIEWS + 1)]), "views of a grant is 1000001, the limit is 1000000"),
         (new("", &[("band", 1)]), "no group band"),
     ] {
-        assert_eq!(fixture.does(action).unwrap_err().to_string(), said);
+        assert_eq!(fixture.does(action).unwrap_err().to_string(), message);
     }
     fixture.create("dora", "duo").unwrap();
-    let foreign = fixture.does(new("", &[("duo", 1)]));
-    assert_eq!(foreign, Err(Refusal::NotMember { group: fixture::group("duo"), user: name("anna") }));
+    let unauthorised = fixture.does(new("", &[("duo", 1)]));
+    assert_eq!(unauthorised, Err(Refusal::NotMember { group: fixture::group("duo"), user: name("anna") }));
     assert_eq!((fixture.inbox("ben"), fixture.directory.counts().1), (vec![], 0));
 }
 

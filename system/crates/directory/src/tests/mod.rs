@@ -269,8 +269,8 @@ fn the_cluster_clock_never_goes_back() {
 #[test]
 fn only_the_owner_sets_grants_and_zero_revokes() {
     let (mut directory, image) = fixture();
-    let foreign = directory.apply(command(20, grant("ben", image, "ben", 9)));
-    assert_eq!(foreign, Err(Refusal::NotOwner { image, user: name("ben") }));
+    let unauthorised = directory.apply(command(20, grant("ben", image, "ben", 9)));
+    assert_eq!(unauthorised, Err(Refusal::NotOwner { image, user: name("ben") }));
     let revoked = directory.apply(command(21, grant("anna", image, "ben", 0)));
     assert_eq!(revoked, Ok(Effect::Granted { views_left: 0, revision: 1 }));
     assert!(directory.apply(command(22, open("ben", image))).is_err());

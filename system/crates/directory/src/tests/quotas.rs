@@ -5,7 +5,7 @@ use super::{
     *,
 };
 
-fn said(answer: Applied) -> String {
+fn message(answer: Applied) -> String {
     answer.unwrap_err().to_string()
 }
 
@@ -17,7 +17,7 @@ fn every_quota_refuses_growth_and_says_the_limit() {
     fixture.image("anna", &[]);
     let remedy = "withdraw some, or ask an operator for more";
     assert_eq!(
-        said(fixture.does(record("anna", &[], 1))),
+        message(fixture.does(record("anna", &[], 1))),
         format!("number of images of anna is 3, the quota is 2: {remedy}")
     );
     // Only growth is refused. Existing records stay when the quota is lowered, and deleting them makes room.
@@ -25,7 +25,7 @@ fn every_quota_refuses_growth_and_says_the_limit() {
     assert_eq!(fixture.list("anna").len(), 2);
     fixture.does(grant("anna", image, "ben", 1)).unwrap();
     fixture.withdraws("anna", image).unwrap();
-    assert!(said(fixture.does(record("anna", &[], 1))).contains("is 2, the quota is 1"));
+    assert!(message(fixture.does(record("anna", &[], 1))).contains("is 2, the quota is 1"));
     fixture.sets(Quota::ImagesPerUser, 10);
 
     let image = fixture.image("anna", &[]);
@@ -33,15 +33,15 @@ fn every_quota_refuses_growth_and_says_the_limit() {
     fixture.create("anna", "choir").unwrap();
     fixture.asks("ben", "choir").unwrap();
     let waits = "number of requests that wait of ben is 2, the quota is 1";
-    assert!(said(fixture.asks_for("ben", image, 1)).starts_with(waits));
+    assert!(message(fixture.asks_for("ben", image, 1)).starts_with(waits));
     fixture.leaves("ben", "choir").unwrap();
     fixture.asks_for("ben", image, 1).unwrap();
     // Asking again replaces the request, and does not count as another one.
     fixture.asks_for("ben", image, 2).unwrap();
-    assert!(said(fixture.asks("ben", "choir")).starts_with(waits));
+    assert!(message(fixture.asks("ben", "choir")).starts_with(waits));
 
     fixture.sets(Quota::Users, 2);
-    let text = said(fixture.does(register("carl")));
+    let text = message(fixture.does(register("carl")));
     assert!(
         text.starts_with("number of users of the cluster is 3, the quota is 2: an operator has to"),
         "{text}"
@@ -55,11 +55,11 @@ fn every_quota_refuses_growth_and_says_the_limit() {
         Action::Describe(Describe { owner: name("anna"), image, title, description })
     };
     fixture.does(describe(&"x".repeat(100))).unwrap();
-    let text = said(fixture.does(describe(&"x".repeat(101))));
+    let text = message(fixture.does(describe(&"x".repeat(101))));
     let limit = used + 100;
     assert!(text.starts_with(&format!("size of all records of anna is {}, the quota is {limit}", limit + 1)));
     for action in [record("anna", &[], 1), grant("anna", image, "ben", 1)] {
-        assert!(said(fixture.does(action)).starts_with("size of all records of anna"));
+        assert!(message(fixture.does(action)).starts_with("size of all records of anna"));
     }
     // Removing data needs no space.
     fixture.does(describe("")).unwrap();
@@ -68,7 +68,7 @@ fn every_quota_refuses_growth_and_says_the_limit() {
 
     fixture.sets(Quota::Bytes, fixture.directory.limits().bytes);
     for action in [record("ben", &[], 1), register("carl")] {
-        assert!(said(fixture.does(action)).starts_with("size of all records of the cluster"));
+        assert!(message(fixture.does(action)).starts_with("size of all records of the cluster"));
     }
     fixture.assert_sound();
 }
@@ -111,7 +111,7 @@ fn whoever_has_used_up_all_bytes_grows_in_no_way() {
             Action::AskForViews(AskForViews { user: anna.clone(), image: bens, views: 1, note }),
             Action::Block(Block { user: anna.clone(), blocked: name("carl") }),
         ] {
-            let text = said(fixture.does(action));
+            let text = message(fixture.does(action));
             assert!(text.starts_with(&format!("size of all records of {whose} is ")), "{text}");
         }
         assert_eq!(fixture.directory.usage(&anna), before);
@@ -156,7 +156,7 @@ fn quotas_are_set_by_operators_and_once_by_whoever_founds() {
         (Quota::AnswerBytes, 5, "quota answer-bytes is 5, the minimum is 1048576"),
     ] {
         let set = SetQuotas { set: vec![(quota, limit)], founding: false };
-        assert_eq!(said(fixture.does(Action::SetQuotas(set))), text);
+        assert_eq!(message(fixture.does(Action::SetQuotas(set))), text);
     }
     fixture.assert_sound();
 }

@@ -108,14 +108,14 @@ fn invitations_are_limited_as_the_policy_says() {
     let expected =
         RegistrationPolicy { mode: RegistrationMode::Invited, valid_s: 60, longest_s: 60, per_user: 2 };
     assert_eq!(fixture.directory.registration(), expected);
-    for (set, said) in [
+    for (set, message) in [
         (set(Some(61), None, None), "usual validity of invitations in s is 61, the limit is 60"),
         (set(Some(0), None, None), "usual validity of invitations in s is 0, the minimum is 1"),
         (set(None, Some(u64::MAX), None), "the limit is 31536000"),
         (set(None, None, Some(1_001)), "number of open invitations of a user is 1001, the limit is 1000"),
     ] {
         let refused = fixture.does(set.into()).unwrap_err().to_string();
-        assert!(refused.contains(said), "{said:?} is not in {refused:?}");
+        assert!(refused.contains(message), "{message:?} is not in {refused:?}");
     }
     assert_eq!(fixture.directory.registration(), expected);
 

@@ -42,20 +42,20 @@ fn requests_have_their_limits_and_say_them() {
     let mut fixture = Fixture::of(&["anna", "ben"]);
     let image = fixture.image("anna", &[]);
     assert_eq!(fixture.asks_for("anna", image, 1), Err(Refusal::OwnImage { image }));
-    let said = |answer: Applied| answer.unwrap_err().to_string();
-    assert_eq!(said(fixture.asks_for("ben", image, 0)), "views asked for is 0, the minimum is 1");
+    let message = |answer: Applied| answer.unwrap_err().to_string();
+    assert_eq!(message(fixture.asks_for("ben", image, 0)), "views asked for is 0, the minimum is 1");
     let text = "views asked for is 1000001, the limit is 1000000";
-    assert_eq!(said(fixture.asks_for("ben", image, MAX_VIEWS + 1)), text);
+    assert_eq!(message(fixture.asks_for("ben", image, MAX_VIEWS + 1)), text);
     let note = "x".repeat(MAX_NOTE_LEN + 1);
     let ask = Action::AskForViews(AskForViews { user: name("ben"), image, views: 1, note });
-    assert_eq!(said(fixture.does(ask)), "length of the note in characters is 201, the limit is 200");
+    assert_eq!(message(fixture.does(ask)), "length of the note in characters is 201, the limit is 200");
     for _ in 0..MAX_ASKS_OF_ONE {
         let image = fixture.image("anna", &[]);
         fixture.asks_for("ben", image, 1).unwrap();
     }
     let (last, one_more) = (ImageId(fixture.last().0 - 1), fixture.image("anna", &[]));
     let text = "number of your requests that wait for the owner is 101, the limit is 100";
-    assert_eq!(said(fixture.asks_for("ben", one_more, 1)), text);
+    assert_eq!(message(fixture.asks_for("ben", one_more, 1)), text);
     fixture.asks_for("ben", last, 2).unwrap();
     fixture.settles("anna", last, "ben", None).unwrap();
     fixture.asks_for("ben", one_more, 1).unwrap();

@@ -177,7 +177,7 @@ fn invitation(byte: u8) -> InvitationId {
 }
 
 /// Anna owns the image and made the choir; Ben was granted views; Mia is a member of the choir, Ada an admin.
-fn world() -> (Directory, ImageId) {
+fn populated() -> (Directory, ImageId) {
     let mut fixture = Fixture::of(&["anna", "ben", "mia", "ada", "zoe", "ike"]);
     let image = fixture.image("anna", &[("ben", 1)]);
     fixture.create("anna", "choir").unwrap();
@@ -208,7 +208,7 @@ impl Who {
 
 #[test]
 fn every_action_by_everybody() {
-    let (directory, image) = world();
+    let (directory, image) = populated();
     for who in EVERYBODY {
         let (identity, me) = who.identity();
         let mut last = None;
@@ -224,7 +224,7 @@ fn every_action_by_everybody() {
 
 #[test]
 fn every_question_by_everybody() {
-    let (directory, image) = world();
+    let (directory, image) = populated();
     for who in EVERYBODY {
         let (identity, me) = who.identity();
         let mut last = None;
@@ -240,7 +240,7 @@ fn every_question_by_everybody() {
 
 #[test]
 fn every_other_permission_by_everybody() {
-    let (directory, _) = world();
+    let (directory, _) = populated();
     for who in EVERYBODY {
         let (identity, me) = who.identity();
         let may = |permission| directory.authorise(&identity, &permission).is_ok();
@@ -252,7 +252,7 @@ fn every_other_permission_by_everybody() {
 
 #[test]
 fn who_may_register_is_for_the_policy_to_say() {
-    let (mut directory, _) = world();
+    let (mut directory, _) = populated();
     let may = |directory: &Directory, who: Who, invitation| {
         directory.authorise(&who.identity().0, &Permission::Newcomer(invitation)).is_ok()
     };

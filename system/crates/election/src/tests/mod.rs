@@ -137,9 +137,9 @@ fn the_search_finds_strategies_that_elect_two_or_nobody() {
     for nobody in [searched, ClusterState::<Broken<false>>::recover(THREE, 1, 1)].map(Result::unwrap_err) {
         assert!(nobody.contains("nobody is elected"), "{nobody}");
     }
-    let mut world = ClusterState::<Broken<true>>::new(THREE);
-    world.pass(LONG, &[]).unwrap();
-    let two = world.search(1).unwrap_err();
+    let mut cluster = ClusterState::<Broken<true>>::new(THREE);
+    cluster.pass(LONG, &[]).unwrap();
+    let two = cluster.search(1).unwrap_err();
     assert!(two.contains("two nodes coordinate"), "{two}");
 }
 
@@ -155,12 +155,12 @@ fn planted_bugs_are_found() {
 
 /// The coordinator after the start, the one after its death, and how many nodes asked for votes meanwhile.
 fn succession<M: Machine>() -> (NodeId, NodeId, usize) {
-    let mut world = ClusterState::<M>::new(THREE);
-    world.pass(LONG, &[]).unwrap();
-    let first = world.coordinator().unwrap();
-    world.crash(first.node);
-    let sent = world.pass(LONG, &[]).unwrap();
-    let second = world.coordinator().unwrap();
+    let mut cluster = ClusterState::<M>::new(THREE);
+    cluster.pass(LONG, &[]).unwrap();
+    let first = cluster.coordinator().unwrap();
+    cluster.crash(first.node);
+    let sent = cluster.pass(LONG, &[]).unwrap();
+    let second = cluster.coordinator().unwrap();
     assert!(second > first);
     (first.node, second.node, sent.get("election").copied().unwrap_or_default())
 }
@@ -176,33 +176,33 @@ fn the_least_loaded_node_coordinates_and_then_the_next_one() {
 
 #[test]
 fn whoever_is_next_in_line_and_dead_is_passed_over() {
-    let mut world = ClusterState::<NextInLine>::new(FOUR);
-    world.pass(LONG, &[]).unwrap();
-    assert_eq!(world.coordinator().unwrap().node, 2);
+    let mut cluster = ClusterState::<NextInLine>::new(FOUR);
+    cluster.pass(LONG, &[]).unwrap();
+    assert_eq!(cluster.coordinator().unwrap().node, 2);
     // Node 4 is next, and then node 3.
-    world.crash(2);
-    world.crash(4);
-    let sent = world.pass(LONG, &[]).unwrap();
-    assert_eq!(world.coordinator().unwrap().node, 3);
+    cluster.crash(2);
+    cluster.crash(4);
+    let sent = cluster.pass(LONG, &[]).unwrap();
+    assert_eq!(cluster.coordinator().unwrap().node, 3);
     assert!(!sent.contains_key("election"), "{sent:?}");
     // The last one is in line itself.
-    world.crash(3);
-    world.pass(LONG, &[]).unwrap();
-    assert_eq!(world.coordinator().unwrap().node, 1);
+    cluster.crash(3);
+    cluster.pass(LONG, &[]).unwrap();
+    assert_eq!(cluster.coordinator().unwrap().node, 1);
 }
 
 #[test]
 fn nobody_waits_for_the_heartbeats_of_a_process_that_has_ended() {
     fn pause<M: Machine>() -> Duration {
-        let mut world = ClusterState::<M>::new(THREE);
-        world.pass(LONG, &[]).unwrap();
-        let first = world.coordinator().unwrap();
-        world.crash(first.node);
-        world.lose(first.node).unwrap();
+        let mut cluster = ClusterState::<M>::new(THREE);
+        cluster.pass(LONG, &[]).unwrap();
+        let first = cluster.coordinator().unwrap();
+        cluster.crash(first.node);
+        cluster.lose(first.node).unwrap();
         let mut passed = Duration::ZERO;
-        while world.coordinator().is_none_or(|now| now == first) {
+        while cluster.coordinator().is_none_or(|now| now == first) {
             passed += Duration::from_millis(100);
-            world.pass(Duration::from_millis(100), &[]).unwrap();
+            cluster.pass(Duration::from_millis(100), &[]).unwrap();
         }
         passed
     }
@@ -212,10 +212,10 @@ fn nobody_waits_for_the_heartbeats_of_a_process_that_has_ended() {
 }
 
 fn split<M: Machine>() {
-    let mut world = ClusterState::<M>::new(THREE);
-    world.pass(LONG, &[]).unwrap();
-    world.pass(LONG, &[1]).unwrap();
-    let mut both = world.coordinators();
+    let mut cluster = ClusterState::<M>::new(THREE);
+    cluster.pass(LONG, &[]).unwrap();
+    cluster.pass(LONG, &[1]).unwrap();
+    let mut both = cluster.coordinators();
     both.sort_unstable();
     let [earlier, later] = both[..] else { panic!("{both:?}") };
     // Each part has its own coordinator, and a worker that knows both obeys the later one.
@@ -224,8 +224,8 @@ fn split<M: Machine>() {
     let at = Situation { now: LONG, load: 0, others: &others, leader: None, timing: &timing };
     worker.hear(later.node, Message::Heartbeat { epoch: later, line: Vec::new() }, &at);
     assert!(earlier.is_stale(worker.epoch()) && !later.is_stale(worker.epoch()));
-    world.pass(LONG, &[]).unwrap();
-    assert_eq!(world.coordinator(), Some(later));
+    cluster.pass(LONG, &[]).unwrap();
+    assert_eq!(cluster.coordinator(), Some(later));
 }
 
 #[test]

@@ -171,35 +171,35 @@ impl<M: Machine> ClusterState<M> {
             if place > 0 && self.mail[place] == self.mail[place - 1] {
                 continue;
             }
-            let mut world = self.clone();
-            let (from, to, message) = world.mail.remove(place);
-            world.act(index(to), |machine, at| machine.hear(from, message, at))?;
-            next.push(world);
+            let mut cluster = self.clone();
+            let (from, to, message) = cluster.mail.remove(place);
+            cluster.act(index(to), |machine, at| machine.hear(from, message, at))?;
+            next.push(cluster);
         }
         for node in 0..self.nodes.len() {
-            let mut world = self.clone();
+            let mut cluster = self.clone();
             if self.nodes[node].is_none() {
-                world.nodes[node] = Some(M::begin(number(node)));
-                next.push(world);
+                cluster.nodes[node] = Some(M::begin(number(node)));
+                next.push(cluster);
                 continue;
             }
-            world.act(node, |machine, at| machine.tick(at))?;
-            next.push(world);
+            cluster.act(node, |machine, at| machine.tick(at))?;
+            next.push(cluster);
             if self.crashes > 0 {
-                let mut world = self.clone();
-                world.crash(number(node));
-                world.crashes -= 1;
-                next.push(world);
+                let mut cluster = self.clone();
+                cluster.crash(number(node));
+                cluster.crashes -= 1;
+                next.push(cluster);
             }
             if self.terms > 0 {
-                let mut world = self.clone();
-                world.leader = Some(self.leader.unwrap_or_default().next(number(node)));
-                world.terms -= 1;
-                next.push(world);
+                let mut cluster = self.clone();
+                cluster.leader = Some(self.leader.unwrap_or_default().next(number(node)));
+                cluster.terms -= 1;
+                next.push(cluster);
             }
         }
         // The order in which messages were sent does not matter.
-        next.iter_mut().for_each(|world| world.mail.sort_unstable());
+        next.iter_mut().for_each(|cluster| cluster.mail.sort_unstable());
         Ok(next)
     }
 
@@ -240,17 +240,17 @@ impl<M: Machine> ClusterState<M> {
         let mut seen = HashSet::from([self]);
         for _ in 0..steps {
             let mut found = Vec::new();
-            for world in &layer {
-                for world in world.next()? {
-                    if !seen.insert(world.clone()) {
+            for cluster in &layer {
+                for cluster in cluster.next()? {
+                    if !seen.insert(cluster.clone()) {
                         continue;
                     }
-                    world.check()?;
-                    let mut without_mail = world.clone();
+                    cluster.check()?;
+                    let mut without_mail = cluster.clone();
                     without_mail.mail.clear();
                     without_mail.settle()?;
-                    world.clone().settle()?;
-                    found.push(world);
+                    cluster.clone().settle()?;
+                    found.push(cluster);
                 }
             }
             layer = found;
@@ -270,18 +270,18 @@ impl<M: Machine> ClusterState<M> {
         let combinations: usize = states.iter().map(Vec::len).product();
         let mut settled = HashSet::new();
         for combination in (0..combinations).step_by(step) {
-            let mut world = Self::new(loads);
+            let mut cluster = Self::new(loads);
             let mut rest = combination;
-            for (node, states) in world.nodes.iter_mut().zip(&states) {
+            for (node, states) in cluster.nodes.iter_mut().zip(&states) {
                 node.clone_from(&states[rest % states.len()]);
                 rest /= states.len();
             }
-            world.now = EXPIRED;
-            world.leader = Some(Epoch { number: elections + 1, node: 1 });
+            cluster.now = EXPIRED;
+            cluster.leader = Some(Epoch { number: elections + 1, node: 1 });
             // After the first messages, there are few different states left.
-            world.pass(Duration::ZERO, &[])?;
-            if settled.insert(world.nodes.clone()) {
-                world.settle()?;
+            cluster.pass(Duration::ZERO, &[])?;
+            if settled.insert(cluster.nodes.clone()) {
+                cluster.settle()?;
             }
         }
         Ok(combinations.div_ceil(step))

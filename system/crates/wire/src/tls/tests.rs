@@ -130,19 +130,19 @@ async fn whoever_is_no_node_is_refused_on_the_link_of_nodes() {
 async fn a_node_of_another_cluster_is_refused_both_ways() {
     let mut scene = Scene::new(1);
     let (ours, theirs) = (scene.cluster(1), scene.other().cluster(1));
-    let foreign = "its certificate is not valid: it is not of this cluster's authority".to_owned();
-    assert_eq!(meet(&ours, &theirs).await.1, Err(foreign.clone()));
-    assert_eq!(meet(&theirs, &ours).await.1, Err(foreign.clone()));
+    let untrusted = "its certificate is not valid: it is not of this cluster's authority".to_owned();
+    assert_eq!(meet(&ours, &theirs).await.1, Err(untrusted.clone()));
+    assert_eq!(meet(&theirs, &ours).await.1, Err(untrusted.clone()));
 
     // A caller that does not verify the node is refused by it.
     let mut other = scene.other();
     let shown = other.certificate(CertificateRole::Node(1));
     let careless = scene.client(Trust::Authority(scene.trusted()), Some(shown));
-    assert_eq!(meet(&ours, &careless).await.0, Err(foreign.clone()));
+    assert_eq!(meet(&ours, &careless).await.0, Err(untrusted.clone()));
     // The same on the client port: a certificate is optional there, but an invalid one is refused.
     let shown = other.certificate(CertificateRole::Operator);
     let careless = scene.client(Trust::Authority(scene.trusted()), Some(shown));
-    assert_eq!(meet(&scene.clients(1), &careless).await.0, Err(foreign));
+    assert_eq!(meet(&scene.clients(1), &careless).await.0, Err(untrusted));
 }
 
 #[tokio::test]

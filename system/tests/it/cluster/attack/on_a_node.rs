@@ -296,7 +296,7 @@ async fn registrations_of_strangers_are_few_and_those_of_operators_are_not() {
         let registered = join_all(registering).await;
         let done = registered.iter().filter(|done| done.is_ok()).count();
         let refused: Vec<_> = registered.into_iter().filter_map(Result::err).map(reason).collect();
-        let is_limit = |said: &String| said.starts_with("too many registrations: try again in ");
+        let is_limit = |message: &String| message.starts_with("too many registrations: try again in ");
         assert!(refused.iter().any(is_limit), "{:?}", refused.first());
         // An operator can register any number of users from the same address.
         let operator = victim.client(Some(veil::identity::CertificateRole::Operator));

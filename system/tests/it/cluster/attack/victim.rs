@@ -79,9 +79,9 @@ impl Victim {
         };
         config.listen.http = Some(ANY.to_owned());
         // A minimal configuration, so that older builds accept it, too.
-        let mut said = toml::Table::try_from(&config).unwrap();
-        said.remove("raft");
-        fs::write(at("node.toml"), said.to_string()).unwrap();
+        let mut table = toml::Table::try_from(&config).unwrap();
+        table.remove("raft");
+        fs::write(at("node.toml"), table.to_string()).unwrap();
         // Another build, for comparison.
         let program = std::env::var_os("VEIL_UNDER_ATTACK");
         let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_veil").into());

@@ -12,8 +12,8 @@ fn a_rule_answers_the_first_request_of_a_user_and_no_other() {
     scene.done(["group", "create", "family", "--user", "anna"]);
     scene.done(["group", "ask", "family", "--user", "ben"]);
     scene.done(["group", "accept", "family", "ben", "--user", "anna"]);
-    let said = scene.done(["rules", "--for-group", "family=3", "--for-contacts", "1", "--user", "anna"]);
-    assert_eq!(said, "members of group family get 3 views\ncontacts get 1 view\n");
+    let printed = scene.done(["rules", "--for-group", "family=3", "--for-contacts", "1", "--user", "anna"]);
+    assert_eq!(printed, "members of group family get 3 views\ncontacts get 1 view\n");
     let (anna, _) = Peer::start(&scene, "anna", &[]);
     let image = seal(&scene, &[], "s.png");
 

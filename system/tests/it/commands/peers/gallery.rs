@@ -14,8 +14,8 @@ use crate::commands::scene::{Scene, TIMEOUT, until};
 
 /// What a user sees in anna's gallery: for each image, its title and the file with its thumbnail.
 fn gallery(scene: &Scene, user: &str) -> Vec<(String, Option<String>)> {
-    let said = scene.done(["gallery", "anna", "--user", user, "--json"]);
-    let images: Vec<Value> = serde_json::from_str(&said).unwrap();
+    let printed = scene.done(["gallery", "anna", "--user", user, "--json"]);
+    let images: Vec<Value> = serde_json::from_str(&printed).unwrap();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     images.iter().map(|row| (text(&row["title"]).unwrap(), text(&row["thumbnail"]))).collect()
 }
@@ -58,9 +58,9 @@ fn a_thumbnail_reaches_those_who_may_view_the_image_and_nobody_else() {
 
     // What was fetched stays when anna is away; the rest is told in one sentence.
     anna.kill();
-    let said = scene.run(["gallery", "anna", "--user", "ben", "-o", "page.html"]);
-    assert_eq!(said.code, Some(0), "{said:?}");
-    assert_eq!(said.err.lines().count(), 1, "{said:?}");
+    let printed = scene.run(["gallery", "anna", "--user", "ben", "-o", "page.html"]);
+    assert_eq!(printed.code, Some(0), "{printed:?}");
+    assert_eq!(printed.err.lines().count(), 1, "{printed:?}");
     let page = fs::read_to_string(scene.at("page.html")).unwrap();
     assert_eq!(page.matches("data:image/jpeg;base64,").count(), 1);
 }
@@ -84,9 +84,9 @@ fn a_thumbnail_comes_from_whichever_device_has_it() {
     let phone = Peer::spawn(&scene, "anna", &home);
     let address = phone.wait_for("online")["address"].clone();
     until("only the phone has the sealed file", || {
-        let said: Value =
+        let printed: Value =
             serde_json::from_str(&scene.done(["online", "anna", "--user", "anna", "--json"])).unwrap();
-        let devices = said["online"].as_array().unwrap();
+        let devices = printed["online"].as_array().unwrap();
         let has = |device: &Value| device["offers"].as_array().is_some_and(|offers| !offers.is_empty());
         devices.len() == 2 && devices.iter().all(|device| has(device) == (device["address"] == address))
     });

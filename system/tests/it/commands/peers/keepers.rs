@@ -12,8 +12,8 @@ fn the_owner_goes_offline_once_a_keeper_has_the_image() {
     assert_eq!(scene.done(["keepers", "add", "carl", "--user", "anna"]), "carl\n");
     let (carl, _) = Peer::start(&scene, "carl", &["--keep-for", "anna"]);
     // Anna's peer does not run, and ben's neither.
-    let said = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
-    assert!(said.contains("ben gets it from carl, who keeps it: you can go offline"), "{said}");
+    let printed = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
+    assert!(printed.contains("ben gets it from carl, who keeps it: you can go offline"), "{printed}");
     let image = carl.wait_for("arrived")["image"].as_str().unwrap().to_owned();
     until("the leader misses anna", || {
         scene.done(["online", "anna", "--user", "ben"]).contains("nobody is online")
@@ -40,8 +40,8 @@ fn whoever_is_in_a_group_keeps_for_its_members() {
     let (carl, _) = Peer::start(&scene, "carl", &["--keep-for", "@family"]);
     scene.done(["group", "ask", "family", "--user", "carl"]);
     scene.done(["group", "accept", "family", "carl", "--user", "anna"]);
-    let said = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
-    assert!(said.contains("ben gets it from carl, who keeps it: you can go offline"), "{said}");
+    let printed = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
+    assert!(printed.contains("ben gets it from carl, who keeps it: you can go offline"), "{printed}");
     let image = carl.wait_for("arrived")["image"].as_str().unwrap().to_owned();
     until("the leader misses anna", || {
         scene.done(["online", "anna", "--user", "ben"]).contains("nobody is online")

@@ -161,9 +161,9 @@ async fn tell(stream: TcpStream, lie: Lie, key: KeyPair, holding: Holding) -> Op
     let mut manifest = *holding.manifest().unverified();
     (lie.describe)(&mut manifest);
     let manifest = to_frame(&manifest.sign(if lie.other_signer { &other } else { &key })).unwrap();
-    let shelf = OneFile(holding);
+    let library = OneFile(holding);
     let serving = Serving { timeout: Duration::from_secs(5), ..Serving::default() };
-    let serving = serve(Box::new(honest), caller, &shelf, &serving);
+    let serving = serve(Box::new(honest), caller, &library, &serving);
     let (mut from_caller, mut to_caller) = tokio::io::split(outside);
     let (mut from_honest, mut to_honest) = tokio::io::split(inside);
     let asking = tokio::io::copy(&mut from_caller, &mut to_honest);

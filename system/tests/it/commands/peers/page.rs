@@ -210,10 +210,10 @@ fn contacts_groups_rules_and_invitations_are_dealt_with_on_the_page() {
     assert_eq!(scene.done(["rules", "--user", "anna"]), "contacts get 2 views\n");
 
     let modes = [("open", "Everybody who can"), ("invited", "It works once. It is valid until <time")];
-    for (mode, said) in modes {
+    for (mode, printed) in modes {
         scene.done(["cluster", "registration", mode, "--operator", scene.operator().to_str().unwrap()]);
         let invitation = page.post("invite", &json!({})).json()["invitation"].as_str().unwrap().to_owned();
-        assert!(invitation.contains(said) && invitation.contains("<code>veil join veil1"), "{invitation}");
+        assert!(invitation.contains(printed) && invitation.contains("<code>veil join veil1"), "{invitation}");
         let has = |what: &str| invitation.contains(what);
         assert!(has("<a href=\"veil:veil1") && has("<svg class=\"qr\""), "{invitation}");
     }

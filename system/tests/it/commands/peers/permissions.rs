@@ -5,8 +5,8 @@ use crate::commands::scene::{Scene, until};
 
 /// The revision of the permissions in a file.
 fn revision(scene: &Scene, file: &str) -> u64 {
-    let said = scene.done(["inspect", file, "--json"]);
-    serde_json::from_str::<serde_json::Value>(&said).unwrap()["revision"].as_u64().unwrap()
+    let printed = scene.done(["inspect", file, "--json"]);
+    serde_json::from_str::<serde_json::Value>(&printed).unwrap()["revision"].as_u64().unwrap()
 }
 
 #[test]

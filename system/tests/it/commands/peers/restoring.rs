@@ -23,10 +23,10 @@ fn a_lost_library_is_fetched_from_those_who_have_the_images() {
 
     let restored = scene.run(["restore", "--user", "anna"]);
     assert_eq!(restored.code, Some(1), "{restored:?}");
-    let said = |outcome: &str, image: &str| restored.out.contains(&format!("{outcome:8}  {image}"));
-    assert!(said("fetched", &own) && said("fetched", &bens), "{restored:?}");
+    let lists = |outcome: &str, image: &str| restored.out.contains(&format!("{outcome:8}  {image}"));
+    assert!(lists("fetched", &own) && lists("fetched", &bens), "{restored:?}");
     // Nobody else has this one.
-    assert!(said("missing", &only_hers), "{restored:?}");
+    assert!(lists("missing", &only_hers), "{restored:?}");
     assert!(restored.err.contains("1 of the missing images could not be fetched"), "{restored:?}");
     for (image, output) in [(&own, "own.png"), (&bens, "bens.opened.png")] {
         scene.done(["view", image, "--user", "anna", "-o", output]);
@@ -60,10 +60,10 @@ fn a_damaged_file_is_set_aside_and_fetched_again() {
         damage(&mut bytes, middle);
         fs::write(&file, &bytes).unwrap();
 
-        let said = scene.done(["restore", "--user", "anna"]);
+        let lists = scene.done(["restore", "--user", "anna"]);
         assert!(
-            said.contains(&format!("damaged   {image}")) && said.contains(&format!("fetched   {image}")),
-            "{said}"
+            lists.contains(&format!("damaged   {image}")) && lists.contains(&format!("fetched   {image}")),
+            "{lists}"
         );
         assert_eq!(fs::read(file.with_added_extension("damaged")).unwrap(), bytes);
         scene.done(["view", &image, "--user", "anna", "-o", "seen.png", "--force"]);

@@ -45,16 +45,16 @@ fn interrupt(sending: Child) -> String {
 fn sending_ends_when_the_viewers_have_it_and_says_who_has_not() {
     let scene = scene();
     let (ben, _) = Peer::start(&scene, "ben", &[]);
-    let said = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
-    assert!(said.ends_with("ben has it\n"), "{said}");
+    let printed = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
+    assert!(printed.ends_with("ben has it\n"), "{printed}");
     ben.wait_for("arrived");
     scene.refused(["send", "photo.sealed.png", "--to", "nobody=1", "--user", "anna"], "nobody");
     // Dora is offline, and anna does not wait for her.
     let mut sending = send(&scene, &["photo.sealed.png", "--to", "ben=2", "--to", "dora=1"]);
     wait_for_dora(&mut sending);
-    let said = interrupt(sending);
-    assert!(said.contains(DORA_IS_OFFLINE) && !said.contains("ben"), "{said}");
-    assert!(said.contains("they get it whenever your peer runs"), "{said}");
+    let printed = interrupt(sending);
+    assert!(printed.contains(DORA_IS_OFFLINE) && !printed.contains("ben"), "{printed}");
+    assert!(printed.contains("they get it whenever your peer runs"), "{printed}");
 }
 
 #[test]
@@ -65,19 +65,19 @@ fn whoever_interrupts_it_early_is_told_that_nothing_was_handed_over() {
     let followers = scene.stop_followers();
     let sending = send(&scene, &["s.png", "--to", "dora=1"]);
     until("it has begun", || library.join(".veil/lock").exists());
-    let said = interrupt(sending);
-    assert!(said.contains("nothing was handed over"), "{said}");
+    let printed = interrupt(sending);
+    assert!(printed.contains("nothing was handed over"), "{printed}");
     let sending = send(&scene, &["photo.png", "--to", "dora=1"]);
     until("it seals the photo", || scene.names(&scene.work()).len() > before.len());
-    let said = interrupt(sending);
-    assert!(said.contains("nothing was handed over"), "{said}");
+    let printed = interrupt(sending);
+    assert!(printed.contains("nothing was handed over"), "{printed}");
     assert_eq!((scene.names(&scene.work()), scene.names(&library)), (before, vec![".veil".to_owned()]));
     signal(&followers, Signal::CONT);
     // A photo that is sealed waits for its viewers like any other image.
     let mut sending = send(&scene, &["photo.png", "--to", "dora=1"]);
     wait_for_dora(&mut sending);
-    let said = interrupt(sending);
-    assert!(said.contains(DORA_IS_OFFLINE), "{said}");
+    let printed = interrupt(sending);
+    assert!(printed.contains(DORA_IS_OFFLINE), "{printed}");
     assert_eq!(scene.images("dora"), [Some(1)]);
 }
 
@@ -106,8 +106,8 @@ fn sending_goes_on_when_the_peer_ends_and_says_what_became_of_queued_changes() {
     anna.kill();
     let ended = online["address"].as_str().unwrap();
     until("the command serves the library", || {
-        let said = scene.done(["online", "anna", "--user", "ben", "--json"]);
-        said.contains("127.0.0.1:") && !said.contains(ended)
+        let printed = scene.done(["online", "anna", "--user", "ben", "--json"]);
+        printed.contains("127.0.0.1:") && !printed.contains(ended)
     });
     let nodes = scene.stop_nodes();
     let grant = ["grant", &image, "ben", "2", "--user", "anna", "--timeout", "1s"];
@@ -150,8 +150,8 @@ fn a_sealed_file_that_cannot_be_read_is_not_taken_for_a_photo() {
     scene.refused(send("s.png"), "s.png: another program has kept the file locked");
     drop(locked);
     assert_eq!((scene.images("anna").len(), scene.images("ben").len()), (1, 0));
-    let said = scene.done(["send", "s.png", "--to", "ben=1", "--user", "anna"]);
-    assert!(said.ends_with("ben has it\n"), "{said}");
+    let printed = scene.done(["send", "s.png", "--to", "ben=1", "--user", "anna"]);
+    assert!(printed.ends_with("ben has it\n"), "{printed}");
 }
 
 #[test]

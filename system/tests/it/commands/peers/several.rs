@@ -14,8 +14,8 @@ fn an_image_that_cannot_be_fetched_does_not_hold_up_the_others() {
     let [first, second] = ["a.png", "b.png"].map(|name| seal(&scene, &["ben=1"], name));
     let ended = scene.run(["fetch", &first, "no such title", &second, "--user", "ben", "--json"]);
     assert_eq!(ended.code, Some(1), "{ended:?}");
-    let said = "error: no such title: you have no image of this title\nerror: 1 of 3 failed\n";
-    assert_eq!(ended.err, said);
+    let printed = "error: no such title: you have no image of this title\nerror: 1 of 3 failed\n";
+    assert_eq!(ended.err, printed);
     let lines: Vec<Value> = ended.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     // All lines before are about its progress.
     assert!(lines.iter().all(|line| line["image"].is_string()), "{lines:?}");
@@ -39,8 +39,8 @@ fn what_is_here_is_neither_fetched_again_nor_overwritten() {
     let file = arrived["file"].as_str().unwrap();
     fs::write(scene.at("taken.png"), "mine").unwrap();
     let fetch = ["fetch", &image, "--user", "ben"];
-    let said = "taken.png: there is a file of that name already";
-    scene.refused([&fetch[..], &["-o", "taken.png"]].concat(), said);
+    let printed = "taken.png: there is a file of that name already";
+    scene.refused([&fetch[..], &["-o", "taken.png"]].concat(), printed);
     assert_eq!(fs::read(scene.at("taken.png")).unwrap(), b"mine");
     // Nobody else has to be online.
     anna.kill();
@@ -67,9 +67,9 @@ fn an_image_that_cannot_be_sent_does_not_hold_up_the_others() {
 fn only_owners_send_their_images() {
     let scene = Scene::new();
     let image = seal(&scene, &["ben=1"], "s.png");
-    let said = format!("image {image} belongs to anna, and only anna can send it");
+    let printed = format!("image {image} belongs to anna, and only anna can send it");
     for named in ["s.png", &image] {
-        scene.refused(["send", named, "--user", "ben"], &said);
+        scene.refused(["send", named, "--user", "ben"], &printed);
     }
     // Nothing was put into his library.
     assert_eq!(scene.names(&scene.home().join("library/ben")), [".veil"]);

@@ -12,8 +12,8 @@ fn whoever_is_not_reached_directly_is_reached_through_iroh() {
     let address = online["address"].as_str().unwrap();
     let (_, through_iroh) = address.split_once(",iroh:").unwrap();
     let image = seal(&scene, &["ben=2"], "s.png");
-    let said = scene.done(["fetch", &image, "--user", "ben", "-o", "ben.png"]);
-    assert!(said.ends_with(&format!(" from anna at iroh:{through_iroh}\n")), "{said}");
+    let printed = scene.done(["fetch", &image, "--user", "ben", "-o", "ben.png"]);
+    assert!(printed.ends_with(&format!(" from anna at iroh:{through_iroh}\n")), "{printed}");
     // The image may arrive before the peer is online.
     let ben = Peer::spawn(&scene, "ben", &[]);
     assert_eq!(ben.wait_for("arrived")["image"], *image);

@@ -26,8 +26,8 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
     };
     let all = break_in(0, 12);
     assert_eq!(all.verdict, Verdict::Fail);
-    let said = "limit \"ok_ratio >= 0.99\" was broken in 12 of 12 runs of the head, and in 0 of the base";
-    assert_eq!(all.reasons, [said]);
+    let message = "limit \"ok_ratio >= 0.99\" was broken in 12 of 12 runs of the head, and in 0 of the base";
+    assert_eq!(all.reasons, [message]);
     assert_eq!(break_in(0, 1).verdict, Verdict::Inconclusive, "one may be chance, and holds nothing");
     assert_eq!(break_in(3, 4).verdict, Verdict::Pass);
     assert_eq!(break_in(12, 12).verdict, Verdict::Pass);
@@ -37,7 +37,7 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
 fn limits_are_read_and_those_that_cannot_be_seen_refused() {
     assert_eq!(Limits::parse("seal.p50=10%"), Ok((SEAL, 0.1)));
     assert_eq!(Limits::parse("answered=1%"), Ok((Metric::Answered, 0.01)));
-    for (text, said) in [
+    for (text, message) in [
         ("seal.p50", "invalid limit \"seal.p50\"; expected METRIC=PERCENT, for instance view.p50=10%"),
         (
             "seal.p50=fast",
@@ -46,7 +46,7 @@ fn limits_are_read_and_those_that_cannot_be_seen_refused() {
         ("seal.p50=2%", "seal.p50: the limit is 2 %, and must be from 5 to 10000 %"),
         ("answered=0.1%", "answered: the limit is 0.1 %, and must be from 0.5 to 10000 %"),
     ] {
-        assert_eq!(Limits::parse(text).unwrap_err().to_string(), said);
+        assert_eq!(Limits::parse(text).unwrap_err().to_string(), message);
     }
     let unknown = Limits::parse("speed=10%").unwrap_err().to_string();
     assert!(

@@ -114,10 +114,10 @@ fn every_list_and_map_in_a_request_has_a_limit_of_its_own() {
         let change = Change::Restore(Restore { records: vec![Record::User(record); count] });
         Request::Execute { request, change }
     };
-    let check = |at_limit: Request, beyond: Request, said: &str| {
+    let check = |at_limit: Request, beyond: Request, message: &str| {
         let read = |request: &Request| decode::<Request>(&codec::encode(request).unwrap());
         assert_eq!(read(&at_limit), Ok(at_limit));
-        assert_eq!(read(&beyond), Err(Malformed::Value(said.to_owned())));
+        assert_eq!(read(&beyond), Err(Malformed::Value(message.to_owned())));
     };
     check(seal(4 * MAX_GRANTS), seal(4 * MAX_GRANTS + 1), "a map of more than 192 entries");
     check(

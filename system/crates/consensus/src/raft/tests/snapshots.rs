@@ -294,7 +294,7 @@ async fn what_cannot_be_read_is_told_apart_from_what_is_damaged() {
     assert!(matches!(other, StartError::OtherVersion { .. }), "{other}");
     let damaged = start(with(b"VEILSNAP\x05and so on")).await;
     assert!(matches!(damaged, StartError::Damaged { node: 3, .. }), "{damaged}");
-    let said = damaged.to_string();
-    assert!(said.contains("keep it") && said.contains("a majority of the members"), "{said}");
+    let text = damaged.to_string();
+    assert!(text.contains("keep it") && text.contains("a majority of the members"), "{text}");
     assert!(!other.to_string().contains("empty"), "{other}");
 }

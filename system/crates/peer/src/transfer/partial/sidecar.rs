@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_torn_or_foreign_counts_as_absent() {
+    fn what_is_torn_or_unrelated_counts_as_absent() {
         let bytes = description().to_bytes().unwrap();
         let owner = owner().public();
         for end in 0..bytes.len() {

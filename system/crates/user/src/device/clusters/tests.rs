@@ -54,7 +54,7 @@ fn the_file_is_held_still_and_people_are_told_what_they_got_wrong() {
          fingerprint = \"{fingerprint}\"\n"
     );
     assert_eq!(text.strip_prefix(HEADER), Some(expected.as_str()));
-    for (from, to, said) in [
+    for (from, to, message) in [
         ("version = 1", "version = 2", "clusters.toml: version is 2, this program reads 1"),
         ("[::1]:7101", "::1", "cluster cluster: \"::1\" is not an address"),
         ("fingerprint", "finger", "line 9: unknown field `finger`"),
@@ -63,7 +63,7 @@ fn the_file_is_held_still_and_people_are_told_what_they_got_wrong() {
     ] {
         fs::write(&clusters.path, text.replace(from, to)).unwrap();
         let wrong = clusters.find(None).unwrap_err().to_string();
-        assert!(wrong.contains(said), "{said:?} is not in {wrong:?}");
+        assert!(wrong.contains(message), "{message:?} is not in {wrong:?}");
         // Nor is it replaced.
         assert!(clusters.remember(&joined).is_err());
     }

@@ -115,10 +115,10 @@ async fn strangers(victim: &Victim, address: Ipv4Addr) -> Vec<(String, Client)> 
             let register = there.register(name(&user), key(&user).public(), None);
             match register.request(request).deadline(soon()).await.map_err(reason) {
                 Ok(()) => break,
-                Err(said) => {
+                Err(message) => {
                     assert!(
-                        said.starts_with("too many registrations") && Instant::now() < deadline,
-                        "{said}"
+                        message.starts_with("too many registrations") && Instant::now() < deadline,
+                        "{message}"
                     );
                 }
             }

@@ -232,11 +232,11 @@ async fn a_newcomer_joins_and_a_second_device_is_paired_without_a_terminal() {
     let code = text(&browser, "#invitation code", |_| true).await;
 
     let device = async |home: &str| {
-        let said = scene.at(format!("{home}.txt"));
+        let printed = scene.at(format!("{home}.txt"));
         let mut open = scene.veil(["open", "--print", "--join", "--home", home]);
-        let child = open.stdout(fs::File::create(&said).unwrap()).stderr(Stdio::null()).spawn().unwrap();
-        until("the address is printed", || fs::read_to_string(&said).unwrap().ends_with('\n'));
-        browser.goto(fs::read_to_string(&said).unwrap().trim()).await.unwrap();
+        let child = open.stdout(fs::File::create(&printed).unwrap()).stderr(Stdio::null()).spawn().unwrap();
+        until("the address is printed", || fs::read_to_string(&printed).unwrap().ends_with('\n'));
+        browser.goto(fs::read_to_string(&printed).unwrap().trim()).await.unwrap();
         text(&browser, "h1", |text| text == "Welcome to Veil").await;
         Peer { child, events: channel().1 }
     };
