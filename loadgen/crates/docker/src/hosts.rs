@@ -13,7 +13,7 @@ use veil_config::NodeConfig;
 use veil_types::{Member, NodeId};
 
 use crate::{
-    DockerCluster, config,
+    Boxed, DockerCluster, config,
     container::{CLIENT_PORT, CLUSTER_PORT, Location, Spec},
     engine::Engine,
     error::EngineError,
@@ -35,7 +35,11 @@ impl DockerCluster {
     /// # Errors
     /// If an engine does not answer, something cannot be created, or a node does not start. Everything that was created is
     /// then removed.
-    pub async fn start_on(hosts: &[Host], options: StartOptions) -> Result<Self, DriverError> {
+    pub fn start_on(hosts: &[Host], options: StartOptions) -> Boxed<'_, Self> {
+        Box::pin(Self::create_on(hosts, options))
+    }
+
+    async fn create_on(hosts: &[Host], options: StartOptions) -> Result<Self, DriverError> {
         let engines = try_join_all(hosts.iter().map(Engine::at)).await?;
         let ([first, others @ ..], [host, ..]) = (&engines[..], hosts) else {
             return Err(EngineError::NoHosts.into());

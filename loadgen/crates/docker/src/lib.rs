@@ -57,6 +57,9 @@ use self::{
     nodes::{Node, Nodes},
 };
 
+/// What an entry point returns. With a plain `async fn`, the caller's crate would compile the engine's API again.
+type Boxed<'a, T> = BoxFuture<'a, Result<T, DriverError>>;
+
 /// Nodes as containers. Dropping it removes them, their network and their volumes; logs are kept.
 #[derive(Debug)]
 pub struct DockerCluster(Arc<Nodes>);
@@ -83,7 +86,11 @@ impl DockerCluster {
     ///
     /// # Errors
     /// Those of [`start`](Self::start).
-    pub async fn start_with(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
+    pub fn start_with(options: StartOptions, programs: NodePrograms) -> Boxed<'static, Self> {
+        Box::pin(Self::create(options, programs))
+    }
+
+    async fn create(options: StartOptions, programs: NodePrograms) -> Result<Self, DriverError> {
         let engine = Engine::connect().await?;
         engine.ensure_reachable().await?;
         let swept = owner::sweep(&engine).await?;

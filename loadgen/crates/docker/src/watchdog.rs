@@ -16,12 +16,13 @@ use futures_util::StreamExt as _;
 use loadgen_cluster::{DriverError, Host};
 use loadgen_console as console;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, Stdin},
     task::{AbortHandle, JoinSet},
     time::{interval, timeout},
 };
 
 use crate::{
+    Boxed,
     container::{HOLDER_MEMORY, confined, create_container, no_health_check},
     engine::Engine,
     error::{EngineError, failed},
@@ -165,16 +166,18 @@ fn name(run: &str) -> String {
 ///
 /// # Errors
 /// If no engine answers, or it is not the engine of this host.
-pub async fn watch(run: &str, heard: impl AsyncRead + Unpin) -> Result<(), DriverError> {
-    let engine = Engine::connect().await?;
-    if !owner::watched(&engine).await?.contains(run) {
-        return Err(EngineError::OtherEngine.into());
-    }
-    console::print(WATCHING).map_err(DriverError::new)?;
-    until_silence(heard).await;
-    // Repeated, because the engine may still have been creating something, or a volume may have been in use.
-    while owner::remove_run(&engine, run).await? > 0 {}
-    Ok(())
+pub fn watch(run: &str, heard: Stdin) -> Boxed<'_, ()> {
+    Box::pin(async move {
+        let engine = Engine::connect().await?;
+        if !owner::watched(&engine).await?.contains(run) {
+            return Err(EngineError::OtherEngine.into());
+        }
+        console::print(WATCHING).map_err(DriverError::new)?;
+        until_silence(heard).await;
+        // Repeated, because the engine may still have been creating something, or a volume may have been in use.
+        while owner::remove_run(&engine, run).await? > 0 {}
+        Ok(())
+    })
 }
 
 /// Waits until nothing has been heard for the length of a lease, or the other side has hung up.

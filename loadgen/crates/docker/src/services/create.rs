@@ -19,6 +19,7 @@ use veil_types::NodeId;
 
 use super::{Made, Origin, Routing, Service, ServiceOptions, Services};
 use crate::{
+    Boxed,
     container::{DATA, HOST_NETWORK, PERIOD, at, create_container, hold, limited_disk, quota},
     engine::Engine,
     error::failed,
@@ -40,7 +41,11 @@ impl Services {
     /// # Errors
     /// If the faults cannot work, something cannot be created, or a node does not start. Everything that was created is
     /// then removed.
-    pub async fn start(options: ServiceOptions, render: Render<'_>) -> Result<Self, DriverError> {
+    pub fn start(options: ServiceOptions, render: Render<'_>) -> Boxed<'_, Self> {
+        Box::pin(Self::start_all(options, render))
+    }
+
+    async fn start_all(options: ServiceOptions, render: Render<'_>) -> Result<Self, DriverError> {
         let by_kernel = by_kernel(&options).await?;
         let engines = match options.hosts[..] {
             [] => vec![Engine::connect().await?],
