@@ -3,7 +3,7 @@
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -18,6 +18,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(25);
 /// Parts of the browser's own window, which take as long to load as a test's pages.
 const UNUSED: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI,SpareRendererForSitePerProcess";
+/// Chromium without its user interface, where Debian installs it. It takes less processor time.
+const HEADLESS_SHELL: &str = "/usr/lib/chromium/chromium-headless-shell";
 
 /// The program that drives the browser.
 pub struct Driver {
@@ -44,8 +46,15 @@ impl Driver {
     /// A browser with these arguments, besides those that all have. With `--narrow`, pages are as wide as on a phone.
     pub async fn browser(&self, arguments: &[&str]) -> Client {
         let all = ["--headless=new", "--no-sandbox", "--window-size=1280,900", "--disable-gpu", UNUSED];
-        let arguments = [&all[..], arguments].concat();
+        let mut arguments = [&all[..], arguments].concat();
+        if arguments.contains(&"--force-dark-mode") {
+            // The headless shell has no theme for pages to follow.
+            arguments.push("--blink-settings=preferredColorScheme=0");
+        }
         let mut options = json!({ "args": arguments });
+        if Path::new(HEADLESS_SHELL).exists() {
+            options["binary"] = HEADLESS_SHELL.into();
+        }
         if arguments.contains(&"--narrow") {
             // No window is narrower than 500 pixels.
             let screen =
