@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_simulation_holds_only_so_many_images() {
+    fn a_workload_holds_only_so_many_images() {
         let state = WorkloadState::new(2, Part::WHOLE, Names::default(), Photos::built_in(1));
         let publish = |image| {
             let (owner, viewers) = (state.names.user(0), Vec::new());

@@ -94,21 +94,21 @@ impl Nodes {
 
     /// Repeats a command until it succeeds.
     fn type_in(&self, line: &str) -> String {
-        let mut log_of = String::new();
+        let mut logged = String::new();
         until(line, || {
             let output = self.try_type(line);
-            log_of = String::from_utf8_lossy(&output.stdout).into_owned();
+            logged = String::from_utf8_lossy(&output.stdout).into_owned();
             output.status.success()
         });
-        log_of
+        logged
     }
 
     /// Waits until all three nodes answer, and have applied the same. Other commands only need two of them.
     fn wait_until_equal(&self) {
         until("all nodes have applied the same", || {
-            let log_of = self.type_in("status");
+            let logged = self.type_in("status");
             let of_row = |row: &str| row.split_whitespace().nth(4).and_then(|word| word.parse::<u64>().ok());
-            let applied: Vec<_> = log_of.lines().skip(1).take(3).filter_map(of_row).collect();
+            let applied: Vec<_> = logged.lines().skip(1).take(3).filter_map(of_row).collect();
             applied.len() == 3 && applied.iter().all(|one| *one == applied[0])
         });
     }
@@ -116,8 +116,8 @@ impl Nodes {
     fn recover(&self, id: u64, more: &str) -> (Option<i32>, String) {
         let output =
             self.try_type(&format!("cluster recover --config '{}' {more}", self.config(id).display()));
-        let log_of = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&log_of).into_owned())
+        let logged = [output.stdout, output.stderr].concat();
+        (output.status.code(), String::from_utf8_lossy(&logged).into_owned())
     }
 }
 
@@ -144,10 +144,10 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     let operator = format!("--operator '{}'", nodes.folder.join("operator").display());
     // With two other nodes alive, nothing is lost.
     nodes.end(1, Signal::TERM);
-    let (code, log_of) = nodes.recover(1, "--yes");
-    assert!(code == Some(1) && log_of.contains("answers at") && log_of.contains("is not lost"), "{log_of}");
-    let (code, log_of) = nodes.recover(2, "--yes");
-    assert!(code == Some(1) && log_of.contains("the data folder is in use: stop the node first"), "{log_of}");
+    let (code, logged) = nodes.recover(1, "--yes");
+    assert!(code == Some(1) && logged.contains("answers at") && logged.contains("is not lost"), "{logged}");
+    let (code, logged) = nodes.recover(2, "--yes");
+    assert!(code == Some(1) && logged.contains("the data folder is in use: stop the node first"), "{logged}");
 
     nodes.start(1);
     nodes.type_in("leader");
@@ -159,31 +159,31 @@ fn two_of_three_disks_are_lost_and_the_cluster_goes_on_with_the_third() {
     let alone = nodes.try_type("register yan --no-password --timeout 1s");
     assert_eq!(alone.status.code(), Some(1), "one of three serves: {alone:?}");
     nodes.end(1, Signal::TERM);
-    let (code, log_of) = nodes.recover(1, "");
-    assert!(code == Some(1) && log_of.contains("nothing was changed: use --yes"), "{log_of}");
+    let (code, logged) = nodes.recover(1, "");
+    assert!(code == Some(1) && logged.contains("nothing was changed: use --yes"), "{logged}");
     // Yan may or may not be in the log: nobody acknowledged the registration, and recovery keeps everything
     // that may have been acknowledged.
     let users = ["3 users and 1 images", "4 users and 1 images"];
-    assert!(users.iter().any(|users| log_of.contains(users)) && log_of.contains("node 3 ("), "{log_of}");
-    let (code, log_of) = nodes.recover(1, "--yes");
-    assert!(code == Some(0) && log_of.contains("node 1 is the only member now"), "{log_of}");
+    assert!(users.iter().any(|users| logged.contains(users)) && logged.contains("node 3 ("), "{logged}");
+    let (code, logged) = nodes.recover(1, "--yes");
+    assert!(code == Some(0) && logged.contains("node 1 is the only member now"), "{logged}");
 
     nodes.start(1);
     nodes.type_in("register xia --no-password");
-    let log_of = nodes.type_in("list --user ben");
-    assert!(log_of.contains("1  anna"), "what was acknowledged is gone: {log_of}");
+    let logged = nodes.type_in("list --user ben");
+    assert!(logged.contains("1  anna"), "what was acknowledged is gone: {logged}");
     for id in [2, 3] {
         nodes.start(id);
         let toml = fs::read_to_string(nodes.config(id)).unwrap();
         let listen = toml.lines().find(|line| line.starts_with("listen")).unwrap();
         let address: Vec<_> = listen.split('"').skip(1).step_by(2).collect();
-        let log_of = nodes
+        let logged = nodes
             .type_in(&format!("member add {id} --client {} --cluster {} {operator}", address[0], address[1]));
-        assert_eq!(log_of, format!("node {id} is a member\n"));
+        assert_eq!(logged, format!("node {id} is a member\n"));
     }
     nodes.end(1, Signal::KILL);
-    let log_of = nodes.type_in("list --user ben");
-    assert!(log_of.contains("1  anna"), "{log_of}");
+    let logged = nodes.type_in("list --user ben");
+    assert!(logged.contains("1  anna"), "{logged}");
 
     // A node that was given up returns with its old data.
     nodes.start(1);
@@ -203,8 +203,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
     let mut nodes = Nodes::make();
     fs::rename(nodes.data(1), nodes.folder.join("own")).unwrap();
     copy(&nodes.data(2), &nodes.data(1));
-    let log_of = nodes.refused(1);
-    assert!(log_of.contains("it is the folder of node 2, and this is node 1"), "{log_of}");
+    let logged = nodes.refused(1);
+    assert!(logged.contains("it is the folder of node 2, and this is node 1"), "{logged}");
     fs::remove_dir_all(nodes.data(1)).unwrap();
     fs::rename(nodes.folder.join("own"), nodes.data(1)).unwrap();
 
@@ -213,8 +213,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
         fs::rename(&own, nodes.folder.join(file)).unwrap();
         fs::copy(nodes.folder.join("n2").join(file), &own).unwrap();
     }
-    let log_of = nodes.refused(1);
-    assert!(log_of.contains("n1/node.pem: this is not the certificate of node 1"), "{log_of}");
+    let logged = nodes.refused(1);
+    assert!(logged.contains("n1/node.pem: this is not the certificate of node 1"), "{logged}");
     for file in ["node.pem", "node.key"] {
         fs::rename(nodes.folder.join(file), nodes.folder.join("n1").join(file)).unwrap();
     }
@@ -230,8 +230,8 @@ fn a_folder_a_certificate_or_a_copy_of_another_node_is_refused_in_words() {
     let listen = toml.lines().find(|line| line.starts_with("listen")).unwrap();
     let elsewhere = "listen = { client = \"127.0.0.1:0\", cluster = \"127.0.0.1:0\" }";
     fs::write(nodes.config(9), toml.replace(listen, elsewhere)).unwrap();
-    let log_of = nodes.refused(9);
-    assert!(log_of.contains("another process runs as node 1, from a copy of this folder"), "{log_of}");
+    let logged = nodes.refused(9);
+    assert!(logged.contains("another process runs as node 1, from a copy of this folder"), "{logged}");
 }
 
 #[test]
