@@ -10,6 +10,12 @@ use veil_wire::{connection::CallError, frame::WireError};
 
 use crate::{Client, ClientError, Inner};
 
+/// Round trips until a new client's first change is answered: TCP, TLS, the hello, finding the leader, the request, and
+/// replication.
+const ROUND_TRIPS: u32 = 6;
+/// A connection that takes longer to open has probably lost a packet.
+const MAX_ROUND_TRIP: Duration = Duration::from_millis(500);
+
 /// Whether a client has reached its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reach {
@@ -70,6 +76,23 @@ impl Client {
     /// ```
     pub fn reached(&self) -> watch::Receiver<Reach> {
         self.inner.reach.subscribe()
+    }
+
+    /// The deadline for a request that may take `limit` if the cluster is near. It is up to 3 s later if the cluster is
+    /// distant. A client without a connection first waits for one, up to `limit` or half a second, to measure that.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use veil::client::Client;
+    /// # async fn example(client: Client) {
+    /// let deadline = client.deadline_after(Duration::from_secs(1)).await;
+    /// println!("has a leader: {}", client.leader().deadline(deadline).await.is_ok());
+    /// # }
+    /// ```
+    pub async fn deadline_after(&self, limit: Duration) -> Instant {
+        let near = Instant::now() + limit;
+        drop(timeout(limit.min(MAX_ROUND_TRIP), self.reached().wait_for(Reach::is_reached)).await);
+        near + ROUND_TRIPS * self.inner.links.round_trip().min(MAX_ROUND_TRIP)
     }
 }
 

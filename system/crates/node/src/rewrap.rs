@@ -17,8 +17,8 @@ use crate::{
     keys::SharedKeys,
 };
 
-/// How long a member may take to report its keys.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a member may take to report its keys. With a new connection, that is four round trips.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for a batch to be committed.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(5);
 

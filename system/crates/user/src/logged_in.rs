@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use tokio::time::timeout;
+use tokio::time::Instant;
 use veil_client::{Client, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
@@ -91,7 +91,9 @@ impl LoggedIn {
             let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
             let renew = Renew { user: self.user.clone(), session: self.session.token.id(), lifetime_ms };
             // If the session is no longer valid, the next request will show it.
-            if let Ok(expires_ms) = self.client.renew(renew).timeout(self.timeout.min(RENEWAL)).await {
+            if let Ok(expires_ms) =
+                self.client.renew(renew).deadline(self.short_deadline(RENEWAL).await).await
+            {
                 let renewed = StoredSession { expires_ms, ..self.session.clone() };
                 // If this fails, it is renewed again the next time.
                 self.home.update_session(&self.user, &renewed)?;
@@ -111,16 +113,20 @@ impl LoggedIn {
 /// The name of this device in the list of sessions.
 fn name() -> String {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    name.chars().filter(|c| !c.is_control()).take(MAX_DEVICE_LEN / 4).collect()
+    name.chars().filter(|c| !veil_types::is_unprintable(*c)).take(MAX_DEVICE_LEN / 4).collect()
 }
 
-/// How long to wait for a leader.
+/// How long to wait for the leader of a near cluster.
 const BRIEF: Duration = Duration::from_millis(450);
 
 impl LoggedIn {
     /// Whether the cluster does not seem to answer at the moment. Callers that can do without it need not wait longer.
     pub async fn is_cluster_away(&self) -> bool {
-        let mut leadership = self.client.leadership();
-        timeout(BRIEF, leadership.wait_for(|known| known.leader.is_some())).await.is_err()
+        self.client.leader().deadline(self.client.deadline_after(BRIEF).await).await.is_err()
+    }
+
+    /// The deadline for a request that the caller can do without: [`Client::deadline_after`], within the user's timeout.
+    pub async fn short_deadline(&self, limit: Duration) -> Instant {
+        self.deadline().min(self.client.deadline_after(limit.min(self.timeout)).await)
     }
 }

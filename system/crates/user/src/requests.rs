@@ -23,7 +23,7 @@ impl LoggedIn {
     /// If the image belongs to somebody else.
     pub async fn ensure_belongs(&self, image: ImageId, owner: &UserName) -> Result<(), ClientError> {
         let details = self.client.image(self.user.clone(), image);
-        match details.timeout(self.timeout.min(OWNER_TIMEOUT)).await {
+        match details.deadline(self.short_deadline(OWNER_TIMEOUT).await).await {
             Ok(details) if details.owner != *owner => {
                 Err(Refusal::NotOwner { image, user: owner.clone() }.into())
             }

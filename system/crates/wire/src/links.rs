@@ -104,6 +104,11 @@ where
         Self { network, link, each: each.max(1), slots: Mutex::default(), next: AtomicUsize::new(0) }
     }
 
+    /// See [`Network::round_trip`].
+    pub fn round_trip(&self) -> Duration {
+        self.network.round_trip()
+    }
+
     /// Returns an open connection to `address`.
     ///
     /// # Errors

@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::Context;
 use clap::Args;
+use tokio::time::Instant;
 use veil_env::os_error::with_causes;
 use veil_types::UserName;
 use veil_user::{Home, LoggedIn, UserError};
@@ -30,8 +31,11 @@ impl UserArgs {
     /// The user's session on this device. Sends what was queued while the cluster was away.
     pub(crate) async fn logged_in(&self) -> anyhow::Result<LoggedIn> {
         let me = self.session().await?;
-        let delivered = me.queue().deliver(DELIVERY.min(me.timeout), complain).await;
-        match delivered {
+        if me.queue().waiting().is_ok_and(|waiting| waiting.is_empty()) {
+            return Ok(me);
+        }
+        let left = me.short_deadline(DELIVERY).await.saturating_duration_since(Instant::now());
+        match me.queue().deliver(left, complain).await {
             Ok(()) | Err(UserError::Client(_) | UserError::Delivering { .. }) => {}
             Err(error) => complain(with_causes(&error)),
         }

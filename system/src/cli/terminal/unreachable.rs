@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use tokio::time::{Instant, timeout_at};
 use veil_client::{Client, ClientError};
 use veil_env::{executor, os_error::plain};
 use veil_types::ClusterName;
@@ -36,16 +37,21 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
     let (mut reached, mut leadership) = (client.reached(), client.leadership());
     let nodes = client.nodes().join(", ");
     let of = joined.map_or(String::new(), |name| format!(" of cluster {name}"));
+    let (client, end) = (client.clone(), Instant::now() + timeout);
     // This task ends with the program.
     executor::spawn(async move {
+        let deadline = client.deadline_after(TIMEOUT).await;
+        drop(client);
         let answered = async { reached.wait_for(|reach| reach.is_reached()).await.is_ok() };
-        let answers = tokio::time::timeout(TIMEOUT, answered).await;
-        if answers == Ok(false) || (answers.is_err() && timeout <= TIMEOUT) {
+        let answers = timeout_at(deadline, answered).await;
+        if answers == Ok(false) || (answers.is_err() && end <= deadline) {
             return;
         }
         if answers.is_err() {
             let why = reached.borrow().failure().map(|why| format!(" ({})", plain(why)));
-            let (why, left) = (why.unwrap_or_default(), humantime::format_duration(timeout - TIMEOUT));
+            let tenths = ((end - deadline).as_secs_f64() * 10.0).round() as u64;
+            let left = Duration::from_millis(tenths.max(1).saturating_mul(100));
+            let (why, left) = (why.unwrap_or_default(), humantime::format_duration(left));
             ONCE.call_once(|| {
                 complain(format_args!(
                     "no node{of} answers at {nodes}{why}: {REMEDY} Trying for another {left}; Ctrl-C stops"

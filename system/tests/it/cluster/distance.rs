@@ -7,9 +7,13 @@ use veil::{
     client::Client,
     env::disk::{Folder, SlowDisk},
     node::RaftConfig,
+    user::LoggedIn,
 };
 
-use super::harness::{Cluster, TIMEOUT, join, leader, member, name, register, register_many, soon};
+use super::{
+    harness::{Cluster, TIMEOUT, join, leader, member, name, register, register_many, soon},
+    sealing::{device, registered},
+};
 
 const DISTANCES_MS: [u64; 4] = [20, 80, 200, 400];
 /// What a write takes on the simulated clock apart from the network: a few syncs.
@@ -78,6 +82,29 @@ async fn a_distant_client_connects_and_is_answered_by_any_node() {
     assert!(wrong_port.contains("is this the right address?"), "{wrong_port}");
     let ben = join(&far, "ben").await;
     ben.list(name("ben"), None).deadline(soon()).await.unwrap();
+}
+
+#[test_support::simulated]
+async fn a_new_command_tells_a_distant_cluster_from_one_that_is_away() {
+    let (mut cluster, _, _) = apart(400).await;
+    let (device, _home) = device(&cluster.client());
+    let ben = registered(device, &name("ben")).await;
+    let command = |cluster: &Cluster| {
+        let far = Client::new(cluster.wires.of(0), (1..=3).map(|id| member(id).client).collect(), 1).unwrap();
+        LoggedIn { client: far.in_session(ben.session.token.clone()), ..ben.clone() }
+    };
+    let mut renewing = command(&cluster);
+    renewing.session.expires_ms -= 6 * 24 * 3_600_000;
+    renewing.renew().await.unwrap();
+    let is_renewed = renewing.session.expires_ms > ben.session.expires_ms;
+    assert_eq!((command(&cluster).is_cluster_away().await, is_renewed), (false, true));
+
+    (1..=3).for_each(|id| cluster.crash_node(id));
+    for (round_trip_ms, limit_ms) in [(400, 3_000), (0, 450)] {
+        cluster.wires.set_round_trip(Duration::from_millis(round_trip_ms));
+        let took = timed(async { assert!(command(&cluster).is_cluster_away().await) }).await;
+        assert!(took <= Duration::from_millis(limit_ms), "{round_trip_ms} ms: {took:?}");
+    }
 }
 
 #[test_support::simulated]

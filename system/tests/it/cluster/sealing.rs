@@ -21,7 +21,7 @@ use super::{
 };
 
 /// A new device without keys or sessions.
-fn device(client: &Client) -> (Device, tempfile::TempDir) {
+pub fn device(client: &Client) -> (Device, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
     let (timeout, on_progress) = (Duration::from_secs(30), OnProgress::new(drop));
     (Device { home: Home::new(folder.path()), client: client.clone(), timeout, on_progress }, folder)
@@ -31,7 +31,7 @@ fn password() -> Password {
     Password::try_from("correct horse".to_owned()).unwrap()
 }
 
-async fn registered(device: Device, user: &UserName) -> LoggedIn {
+pub async fn registered(device: Device, user: &UserName) -> LoggedIn {
     let key = device.register(user, Some(password()), None).await.unwrap();
     device.log_in(user, &Credential::Key(key.pair)).await.unwrap();
     device.logged_in(None).await.unwrap()

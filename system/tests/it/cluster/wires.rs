@@ -148,7 +148,7 @@ impl Wires {
 
     /// The network as node `from` sees it.
     pub fn of(&self, from: u64) -> Arc<dyn Network> {
-        Arc::new(Wire { wires: self.clone(), from })
+        Arc::new(Wire { wires: self.clone(), measured: Arc::default(), from })
     }
 
     /// Closes every connection that `from` has opened to `to`.
@@ -198,13 +198,14 @@ impl Wires {
 struct Wire {
     wires: Wires,
     from: u64,
+    measured: Arc<Mutex<Duration>>,
 }
 
 impl Network for Wire {
     fn dial(&self, address: &str) -> BoxFuture<'static, io::Result<BoxedStream>> {
         let to = address.strip_prefix('n').and_then(|rest| rest.split(':').next()).unwrap().parse().unwrap();
         let (way, wires) = ((self.from, to), self.wires.clone());
-        let dialling = wires.pipes.dial(address);
+        let (dialling, measured) = (wires.pipes.dial(address), self.measured.clone());
         Box::pin(async move {
             let hangs = {
                 let mut state = wires.state.lock();
@@ -219,7 +220,10 @@ impl Network for Wire {
             }
             let round_trip = wires.state.lock().round_trip;
             if !round_trip.is_zero() {
-                sleep(2 * round_trip).await;
+                // TCP, then TLS.
+                sleep(round_trip).await;
+                *measured.lock() = round_trip;
+                sleep(round_trip).await;
             }
             wires.wait_until_whole(way).await;
             // A connection needs both directions.
@@ -243,5 +247,9 @@ impl Network for Wire {
 
     fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<Box<dyn Listener>>> {
         self.wires.pipes.listen(address)
+    }
+
+    fn round_trip(&self) -> Duration {
+        *self.measured.lock()
     }
 }

@@ -7,7 +7,7 @@ pub mod loopback;
 mod pipes;
 mod tcp;
 
-use std::{io, os::fd::AsFd};
+use std::{io, os::fd::AsFd, time::Duration};
 
 use futures_util::future::BoxFuture;
 use tokio::{
@@ -64,6 +64,12 @@ pub trait Network: Send + Sync {
     /// If it is malformed, or only valid for listening.
     fn check(&self, _address: &str) -> Result<(), NoAddress> {
         Ok(())
+    }
+
+    /// How long the latest TCP connection took to open, or zero if that is unknown. A network with a handshake of its own
+    /// can tell the distance by this, long before `dial` returns.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
     }
 }
 

@@ -17,13 +17,16 @@ mod tests;
 use std::{
     io,
     sync::{Arc, LazyLock},
+    time::Duration,
 };
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use rustls::{
     ClientConfig, ServerConfig, client::Resumption, crypto::CryptoProvider, pki_types::ServerName,
     server::NoServerSessionStorage, version::TLS13,
 };
+use tokio::time::Instant;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::{
@@ -50,6 +53,7 @@ pub struct Tls {
     dialling: Dialling,
     /// `None` for clients, which do not listen.
     listening: Option<Arc<ServerConfig>>,
+    round_trip: Arc<Mutex<Duration>>,
 }
 
 /// How nodes are verified.
@@ -87,7 +91,7 @@ impl Tls {
         listening.send_tls13_tickets = 0;
         let verifier = NodeVerifier::Authority(node.authority.clone());
         let dialling = Dialling::Alike(Arc::new(dialling(verifier, Some(node.shown.clone()))?));
-        Ok(Self { inner, dialling, listening: Some(Arc::new(listening)) })
+        Ok(Self { inner, dialling, listening: Some(Arc::new(listening)), round_trip: Arc::default() })
     }
 
     /// For a client, with or without a certificate.
@@ -104,11 +108,12 @@ impl Tls {
             Trust::Authority(authority) => NodeVerifier::Authority(authority),
             Trust::Fingerprint(fingerprint) => NodeVerifier::Fingerprint(fingerprint),
             Trust::FirstUse(known) => {
-                return Ok(Self { inner, dialling: Dialling::FirstUse { known, shown }, listening: None });
+                let dialling = Dialling::FirstUse { known, shown };
+                return Ok(Self { inner, dialling, listening: None, round_trip: Arc::default() });
             }
         };
         let dialling = Dialling::Alike(Arc::new(dialling(verifier, shown)?));
-        Ok(Self { inner, dialling, listening: None })
+        Ok(Self { inner, dialling, listening: None, round_trip: Arc::default() })
     }
 }
 
@@ -135,11 +140,14 @@ impl Network for Tls {
                     .map(|config| (Arc::new(config), Some((known.clone(), address.to_owned()))))
             }
         };
-        let connecting = self.inner.dial(address);
+        let (connecting, round_trip) = (self.inner.dial(address), self.round_trip.clone());
         Box::pin(async move {
             let (config, remember) = config.map_err(io::Error::other)?;
             let name = ServerName::try_from(NODE_NAME).map_err(io::Error::other)?;
-            let connected = TlsConnector::from(config).connect(name, connecting.await?).await;
+            let began = Instant::now();
+            let stream = connecting.await?;
+            *round_trip.lock() = began.elapsed();
+            let connected = TlsConnector::from(config).connect(name, stream).await;
             let stream = connected.map_err(in_plain_words)?;
             if let Some((known, address)) = remember {
                 // The node has only now proven that it has the private key.
@@ -150,6 +158,10 @@ impl Network for Tls {
             }
             Ok(Box::new(stream) as BoxedStream)
         })
+    }
+
+    fn round_trip(&self) -> Duration {
+        *self.round_trip.lock()
     }
 
     fn check(&self, address: &str) -> Result<(), NoAddress> {

@@ -283,3 +283,30 @@ async fn the_first_authority_is_remembered_and_a_second_one_is_refused() {
     assert!(refused.ends_with("has changed"), "{refused}");
     assert_eq!(*known.0.lock(), Some(scene.trusted().fingerprint()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_round_trip_is_known_before_the_handshake_has_ended() {
+    const ROUND_TRIP: Duration = Duration::from_millis(400);
+    struct Distant(Pipes);
+    impl Network for Distant {
+        fn dial(&self, address: &str) -> BoxFuture<'static, io::Result<BoxedStream>> {
+            let dialling = self.0.dial(address);
+            Box::pin(async {
+                tokio::time::sleep(ROUND_TRIP).await;
+                dialling.await
+            })
+        }
+
+        fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<Box<dyn Listener>>> {
+            self.0.listen(address)
+        }
+    }
+    let scene = Scene::new(1);
+    let _silent = scene.pipes.listen("node").await.unwrap();
+    let client =
+        Tls::client(Arc::new(Distant(scene.pipes.clone())), Trust::Authority(scene.trusted()), None).unwrap();
+    assert!(client.dial("nobody").await.is_err());
+    assert_eq!(client.round_trip(), Duration::ZERO);
+    assert!(tokio::time::timeout(HOUR, client.dial("node")).await.is_err());
+    assert_eq!(client.round_trip(), ROUND_TRIP);
+}
