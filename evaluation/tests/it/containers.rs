@@ -67,7 +67,7 @@ fn assert_nothing_is_left(folder: &Path) {
 }
 
 /// Whether there is an engine. In CI there has to be one.
-fn engine_answers() -> bool {
+pub fn engine_answers() -> bool {
     let asked = Command::new("docker").arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     let answers = asked.is_ok_and(|status| status.success());
     if !answers {

@@ -8,6 +8,7 @@ mod cli;
 mod containers;
 mod custom;
 mod dashboard;
+mod distance;
 mod existing;
 mod generators;
 mod hosts;
