@@ -76,7 +76,8 @@ fn read_tail(folder: &Path, way: &Path) -> io::Result<LogTail> {
     };
     let all: Vec<&str> = text.lines().collect();
     let first = all.len().saturating_sub(TAIL_LINES);
-    let printable = |line: &&str| line.chars().filter(|c| !c.is_control() || *c == '\t').collect();
+    let printable =
+        |line: &&str| line.chars().filter(|c| !veil_types::is_unprintable(*c) || *c == '\t').collect();
     Ok(LogTail {
         bytes,
         lines: all[first..].iter().map(printable).collect(),
@@ -106,10 +107,10 @@ mod tests {
 
     #[test]
     fn a_short_log_is_shown_whole_without_what_cannot_be_printed() {
-        let tail = tail_of(b"first\n\x1b[31msecond\xff\n");
+        let tail = tail_of(b"fir\xe2\x80\xaest\n\x1b[31msecond\xff\n");
         assert_eq!(
             tail,
-            LogTail { bytes: 19, lines: vec!["first".into(), "[31msecond\u{fffd}".into()], whole: true }
+            LogTail { bytes: 22, lines: vec!["first".into(), "[31msecond\u{fffd}".into()], whole: true }
         );
         assert_eq!(tail_of(b""), LogTail { bytes: 0, lines: vec![], whole: true });
     }

@@ -72,7 +72,7 @@ pub fn reason(outcome: &Outcome) -> Option<String> {
     }
     let words: Vec<String> = text.split_whitespace().map(alike).collect();
     let told = words.join(" ").replace("within some time", "in time").replace(" after some time", "");
-    Some(told.chars().filter(|c| !c.is_control()).take(200).collect())
+    Some(told.chars().filter(|c| !veil_types::is_unprintable(*c)).take(200).collect())
 }
 
 /// A word of a reason, or its replacement if it is a node, a time or a number.

@@ -278,7 +278,7 @@ pub fn simulate(mut options: RunOptions, reseed: Option<Reseed>) -> anyhow::Resu
 /// The name of a run's folder: that of the scenario file, shortened and without unusual characters.
 fn run_name(scenario: &Path) -> String {
     let stem = scenario.file_stem().unwrap_or_default().to_string_lossy();
-    let shown = stem.chars().map(|c| if c.is_control() { '-' } else { c });
+    let shown = stem.chars().map(|c| if veil_types::is_unprintable(c) { '-' } else { c });
     let mut name = String::new();
     for c in shown {
         if name.len() + c.len_utf8() > MAX_RUN_NAME {

@@ -135,7 +135,8 @@ fn result(answer: Answer, value: Option<&Value>) -> String {
 
 fn show((node, answered): (usize, &Answered)) {
     for line in &answered.transcript {
-        let line: String = line.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+        let line: String =
+            line.chars().map(|c| if veil_types::is_unprintable(c) { ' ' } else { c }).collect();
         // A closed output is reported with the result.
         let _ = console::print(&format!("n{} {}\n", node + 1, line.trim_end()));
     }

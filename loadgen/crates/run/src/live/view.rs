@@ -46,7 +46,7 @@ impl Model {
         let [text, bar] = Layout::vertical([Constraint::Length(1), Constraint::Length(1)]).areas(area);
         let phase = Line::from(self.phase()).right_aligned();
         let room = usize::from(text.width).saturating_sub(phase.width() + 1);
-        let name: String = self.name.chars().filter(|c| !c.is_control()).take(room).collect();
+        let name: String = self.name.chars().filter(|c| !veil_types::is_unprintable(*c)).take(room).collect();
         frame.render_widget(phase, text);
         frame.render_widget(Line::from(name.bold()), Rect { width: room as u16, ..text });
         let length = self.load.length().as_secs_f64().max(f64::MIN_POSITIVE);
