@@ -25,7 +25,7 @@ async fn sole_leader() -> Consensus {
 }
 
 /// Otherwise, requests that wait for the next leader would be woken continuously.
-#[tokio::test]
+#[test_support::simulated]
 async fn when_raft_has_stopped_no_leader_is_known_and_nobody_is_told_of_another() {
     let consensus = sole_leader().await;
     let mut leadership = consensus.leadership();
@@ -35,7 +35,7 @@ async fn when_raft_has_stopped_no_leader_is_known_and_nobody_is_told_of_another(
     assert!(leadership.changed().now_or_never().is_none());
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_leader_that_has_resigned_says_at_once_that_it_does_not_lead() {
     let consensus = sole_leader().await;
     consensus.leader_caught_up().await.unwrap();

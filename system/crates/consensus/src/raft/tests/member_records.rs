@@ -63,7 +63,7 @@ pub(super) fn only_member(index: u64, record: MemberRecord) -> RaftMessage {
     })
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn what_is_meant_for_another_disk_is_refused() {
     let (lost, disk) = (DiskId::new(1, 1), DiskId::new(2, 2));
     let consensus = node(disk).await;
@@ -80,7 +80,7 @@ async fn what_is_meant_for_another_disk_is_refused() {
 }
 
 /// The cluster may have continued elsewhere, without node 1 or with more members.
-#[tokio::test]
+#[test_support::simulated]
 async fn a_vote_that_another_disk_once_had_elects_nobody() {
     let (lost, disk) = (DiskId::new(1, 1), DiskId::new(2, 2));
     let consensus = node(disk).await;
@@ -109,7 +109,7 @@ async fn a_vote_that_another_disk_once_had_elects_nobody() {
 }
 
 /// Otherwise, followers whose disks stall for longer than the lease would elect another leader.
-#[tokio::test]
+#[test_support::simulated]
 async fn a_leader_is_heard_before_a_slow_disk_has_written_what_it_says() {
     let disk = DiskId::new(1, 1);
     let slow = SlowDisk::new(Arc::new(Memory::default()), Duration::from_millis(400));
@@ -135,7 +135,7 @@ async fn a_leader_is_heard_before_a_slow_disk_has_written_what_it_says() {
 }
 
 /// Waiting proposals take memory, so their number is limited.
-#[tokio::test]
+#[test_support::simulated]
 async fn a_proposal_beyond_the_limit_is_answered_busy_and_not_taken() {
     let consensus = node(DiskId::new(1, 1)).await;
     let places = consensus.places.clone();

@@ -15,7 +15,7 @@ fn purged(consensus: &Consensus) -> u64 {
 /// The last index that the snapshot covers which is being sent.
 const SENT: u64 = 20;
 
-#[tokio::test]
+#[test_support::simulated]
 async fn what_comes_after_a_snapshot_that_is_being_sent_is_kept_until_it_has_come() {
     let consensus = leader_with(brisk(), &Memory::default()).await;
     let sending = consensus.housekeeping.transfers.begin(SENT);
@@ -29,7 +29,7 @@ async fn what_comes_after_a_snapshot_that_is_being_sent_is_kept_until_it_has_com
     until(|| (purged(&consensus) > 200).then_some(())).await;
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_snapshot_that_is_being_sent_holds_on_to_no_more_entries_than_the_bound() {
     let timing = Timing { keep_entries: 100, ..brisk() };
     let consensus = leader_with(timing, &Memory::default()).await;
@@ -41,7 +41,7 @@ async fn a_snapshot_that_is_being_sent_holds_on_to_no_more_entries_than_the_boun
 }
 
 /// A segment of the log has 4 MiB.
-#[tokio::test]
+#[test_support::simulated]
 async fn nor_to_more_bytes_and_a_log_of_many_bytes_is_covered_before_a_snapshot_is_due() {
     let timing = Timing { snapshot_every: 1_000_000, keep_bytes: 12 << 20, ..brisk() };
     let consensus = leader_with(timing, &Memory::default()).await;

@@ -60,7 +60,7 @@ pub(super) async fn leader_with(timing: Timing, memory: &Memory) -> Consensus {
     consensus
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_snapshot_that_cannot_be_written_is_an_alarm_and_not_the_end() {
     let memory = Memory::default();
     let consensus = leader(&memory).await;
@@ -83,7 +83,7 @@ async fn a_snapshot_that_cannot_be_written_is_an_alarm_and_not_the_end() {
     assert!(memory.snapshot().is_some());
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_snapshot_is_made_every_so_many_entries() {
     let memory = Memory::default();
     let consensus = leader(&memory).await;
@@ -133,7 +133,7 @@ async fn send(consensus: &Consensus, piece: SnapshotPiece) -> ClusterAnswer {
     consensus.answer(ClusterRequest::Raft { to: disk_id(), told: Default::default(), message }, 0).await
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_follower_refuses_damaged_pieces_and_takes_them_when_they_are_whole() {
     let memory = Memory::default();
     let consensus = node_on(disk_id(), &memory).await;
@@ -177,7 +177,7 @@ async fn a_follower_refuses_damaged_pieces_and_takes_them_when_they_are_whole() 
     assert!(memory.snapshot().is_some());
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn pieces_out_of_order_or_of_another_transfer_are_refused() {
     let consensus = node_on(disk_id(), &Memory::default()).await;
     let mut pieces = pieces(1).into_iter();
@@ -193,7 +193,7 @@ async fn pieces_out_of_order_or_of_another_transfer_are_refused() {
     assert!(matches!(send(&consensus, other).await, ClusterAnswer::Failed(_)));
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_follower_without_room_says_so_and_goes_on() {
     let memory = Memory::default();
     let consensus = node_on(disk_id(), &memory).await;
@@ -215,7 +215,7 @@ async fn a_follower_without_room_says_so_and_goes_on() {
     assert_eq!(consensus.directory().applied(), 5);
 }
 
-#[tokio::test]
+#[test_support::simulated]
 async fn a_snapshot_that_cannot_take_its_place_is_an_alarm_until_it_can() {
     let memory = Memory::default();
     let consensus = node_on(disk_id(), &memory).await;
@@ -276,7 +276,7 @@ fn unfinished_snapshots_are_gone_with_their_end_and_at_the_next_start() {
 }
 
 /// A read error must not lead anybody to delete an intact snapshot.
-#[tokio::test]
+#[test_support::simulated]
 async fn what_cannot_be_read_is_told_apart_from_what_is_damaged() {
     let start = async |memory: Memory| {
         let (network, disk) = (Arc::new(Pipes::default()), Arc::new(memory));
