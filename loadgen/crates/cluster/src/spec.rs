@@ -12,7 +12,7 @@ use crate::{DriverError, access::NodeAccess, launch::Launch};
 
 /// The addresses and folders that a driver has given to a node.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub struct Placement {
     /// The number of the node.
     pub id: NodeId,
     /// The address at which it has to listen.
@@ -31,7 +31,7 @@ pub struct Place {
     pub data: String,
 }
 
-impl Place {
+impl Placement {
     /// The node as a member, with its first port.
     pub fn member(&self) -> Member {
         let at = |ip| SocketAddr::new(ip, self.ports[0].1).to_string();
@@ -39,8 +39,8 @@ impl Place {
     }
 
     /// How clients reach these nodes: there is a route from each `node:port`, such as `n1:client`.
-    pub fn access(places: &[Self]) -> NodeAccess {
-        let routes = places.iter().flat_map(|Self { id, outside, ports, .. }| {
+    pub fn access(placements: &[Self]) -> NodeAccess {
+        let routes = placements.iter().flat_map(|Self { id, outside, ports, .. }| {
             let address = |port| SocketAddr::new(*outside, port).to_string();
             ports.iter().map(move |(name, port)| (format!("n{id}:{name}"), address(*port)))
         });
@@ -48,10 +48,10 @@ impl Place {
     }
 }
 
-/// Says what to run at the place with this index.
-pub type Render<'a> = &'a (dyn Fn(&[Place], usize) -> Result<NodeSpec, DriverError> + Sync);
+/// Says what to run as the node with this index.
+pub type Render<'a> = &'a (dyn Fn(&[Placement], usize) -> Result<NodeSpec, DriverError> + Sync);
 
-/// What runs at a place.
+/// What runs as a node.
 #[derive(Debug, Clone)]
 pub struct NodeSpec {
     /// Programs with their arguments, which run side by side.

@@ -140,9 +140,9 @@ impl Engine {
     }
 
     async fn logs_of(&self, container: &str, which: LogsOptions) -> Result<Vec<u8>, DriverError> {
-        let mut logs_of = self.docker.logs(container, Some(which));
+        let mut output = self.docker.logs(container, Some(which));
         let mut log = Vec::new();
-        while let Some(piece) = logs_of.next().await {
+        while let Some(piece) = output.next().await {
             log.extend_from_slice(
                 &piece.map_err(failed(format!("read the log of {container}")))?.into_bytes(),
             );

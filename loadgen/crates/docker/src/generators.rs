@@ -66,7 +66,7 @@ impl Inside {
         let reports = output.filter_map(move |piece| {
             let report = match piece {
                 Ok(LogOutput::StdErr { message }) => {
-                    veil_env::warn!(generator = speaker, logs_of = %String::from_utf8_lossy(&message).trim_end());
+                    veil_env::warn!(generator = speaker, said = %String::from_utf8_lossy(&message).trim_end());
                     None
                 }
                 Ok(piece) => Some(Ok(piece.into_bytes())),

@@ -106,11 +106,11 @@ impl Watchdog {
         let started = engine.docker.start_container(&name, None).await;
         started.map_err(failed(format!("start {name}")))?;
 
-        let mut logs_of = String::new();
+        let mut printed = String::new();
         let listening = async {
             while let Some(Ok(piece)) = output.next().await {
-                logs_of.push_str(&String::from_utf8_lossy(&piece.into_bytes()));
-                if logs_of.contains(WATCHING) {
+                printed.push_str(&String::from_utf8_lossy(&piece.into_bytes()));
+                if printed.contains(WATCHING) {
                     return true;
                 }
             }
@@ -118,9 +118,9 @@ impl Watchdog {
         };
         let watches = timeout(START_TIMEOUT, listening).await.unwrap_or(false);
         if !watches {
-            let reason = match logs_of.trim() {
+            let reason = match printed.trim() {
                 "" => "it says nothing".to_owned(),
-                logs_of => logs_of.to_owned(),
+                printed => printed.to_owned(),
             };
             return Err(EngineError::NoWatchdog { engine: host.engine.clone(), reason }.into());
         }
@@ -131,11 +131,11 @@ impl Watchdog {
             let mut beats = interval(BEAT);
             loop {
                 beats.tick().await;
-                let logs_of = async {
+                let beat = async {
                     input.write_all(b"\n").await?;
                     input.flush().await
                 };
-                if let Err(error) = logs_of.await {
+                if let Err(error) = beat.await {
                     veil_env::warn!(watchdog = name, %error, "a watchdog is gone");
                     return;
                 }

@@ -20,7 +20,7 @@ use loadgen_cluster::{
     DriverError,
     error::LocalError,
     link::{ACCEPT_PAUSE, Links, OUTSIDE, lead, lead_to},
-    spec::Place,
+    spec::Placement,
 };
 use parking_lot::Mutex;
 use rand::SeedableRng;
@@ -64,9 +64,9 @@ impl Gates {
     ///
     /// # Errors
     /// When a port is taken.
-    pub async fn open(places: &[Place], seed: u64) -> Result<Self, DriverError> {
+    pub async fn open(placements: &[Placement], seed: u64) -> Result<Self, DriverError> {
         let mut gates = Vec::new();
-        for Place { id, host, outside, ports, .. } in places {
+        for Placement { id, host, outside, ports, .. } in placements {
             gates.extend(ports.iter().map(|(_, port)| (*host, *port, Gate::Port(*port))));
             if outside != host {
                 gates.extend(ports.iter().map(|(_, port)| (*outside, *port, Gate::Outside(*port))));
@@ -75,9 +75,9 @@ impl Gates {
             }
         }
         let nodes: Vec<NodeId> =
-            std::iter::once(OUTSIDE).chain(places.iter().map(|place| place.id)).collect();
-        let (links, places) = (Links::between(&nodes), places.to_vec());
-        let ways = Arc::new(Ways { links, places, supervisors: Mutex::default(), is_used: false.into() });
+            std::iter::once(OUTSIDE).chain(placements.iter().map(|placement| placement.id)).collect();
+        let (links, placements) = (Links::between(&nodes), placements.to_vec());
+        let ways = Arc::new(Ways { links, placements, supervisors: Mutex::default(), is_used: false.into() });
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (mut socks, mut accepting) = (BTreeMap::new(), JoinSet::new());
         for (address, port, gate) in gates {
@@ -108,7 +108,7 @@ impl Gates {
 
     /// How long it takes to connect from one process to the last port of another, until that one answers `greeting`;
     /// `None` if it fails.
-    pub(crate) async fn greet(&self, from: &Place, to: &Place, greeting: &str) -> Option<Duration> {
+    pub(crate) async fn greet(&self, from: &Placement, to: &Placement, greeting: &str) -> Option<Duration> {
         let asking = async {
             let socket = TcpSocket::new_v4()?;
             socket.bind(SocketAddr::new(from.direct, 0))?;
@@ -192,7 +192,7 @@ async fn accept(listener: TcpListener, gate: Gate, ways: Arc<Ways>, mut rng: Cha
 #[derive(Debug)]
 struct Ways {
     links: Links,
-    places: Vec<Place>,
+    placements: Vec<Placement>,
     /// The ancestor of the processes of each node that is recognised by them.
     supervisors: Mutex<BTreeMap<NodeId, Pid>>,
     /// Whether a node has ever connected to another one.
@@ -210,8 +210,8 @@ impl Ways {
                 Err(_) => return,
             },
         };
-        let has_port = |place: &&Place| place.ports.iter().any(|(_, own)| *own == port);
-        let Some(Place { id: to, direct, .. }) = self.places.iter().find(has_port) else { return };
+        let has_port = |placement: &&Placement| placement.ports.iter().any(|(_, own)| *own == port);
+        let Some(Placement { id: to, direct, .. }) = self.placements.iter().find(has_port) else { return };
         // What an unknown caller has sent must not cross a cut.
         if from.is_none() && self.links.all().any(|((_, end), shape)| end == *to && shape.is_cut()) {
             return;
@@ -226,8 +226,8 @@ impl Ways {
 
     /// Who connects from this address to a gate; `None` if it has already closed its socket.
     async fn caller(&self, address: SocketAddr, gate: u16) -> Option<NodeId> {
-        if let Some(place) = self.places.iter().find(|place| place.direct == address.ip()) {
-            return Some(place.id);
+        if let Some(placement) = self.placements.iter().find(|placement| placement.direct == address.ip()) {
+            return Some(placement.id);
         }
         let supervisors = self.supervisors.lock().clone();
         if supervisors.is_empty() {
@@ -269,8 +269,8 @@ mod tests {
     use super::*;
 
     /// The gates of three servers, each of which says its number to other servers that connect.
-    async fn gates() -> (Gates, Vec<Place>, JoinSet<()>) {
-        let (mut places, mut servers) = (Vec::new(), JoinSet::new());
+    async fn gates() -> (Gates, Vec<Placement>, JoinSet<()>) {
+        let (mut placements, mut servers) = (Vec::new(), JoinSet::new());
         for (id, port) in (1..).zip(ports::free(3).unwrap()) {
             let (host, bind) = (Ipv4Addr::LOCALHOST.into(), Ipv4Addr::new(127, 0, 0, 1 + id).into());
             let listener = TcpListener::bind((bind, port)).await.unwrap();
@@ -280,16 +280,26 @@ mod tests {
                 }
             });
             let (ports, dir, data) = (vec![(String::new(), port)], String::new(), String::new());
-            places.push(Place { id: id.into(), bind, direct: bind, host, outside: host, ports, dir, data });
+            placements.push(Placement {
+                id: id.into(),
+                bind,
+                direct: bind,
+                host,
+                outside: host,
+                ports,
+                dir,
+                data,
+            });
         }
-        (Gates::open(&places, 1).await.unwrap(), places, servers)
+        (Gates::open(&placements, 1).await.unwrap(), placements, servers)
     }
 
     #[tokio::test]
     async fn a_cut_server_reaches_nobody_and_the_others_reach_each_other() {
-        let (gates, places, _servers) = gates().await;
-        let greet =
-            |from: NodeId, to: NodeId| gates.greet(&places[from as usize - 1], &places[to as usize - 1], "");
+        let (gates, placements, _servers) = gates().await;
+        let greet = |from: NodeId, to: NodeId| {
+            gates.greet(&placements[from as usize - 1], &placements[to as usize - 1], "")
+        };
         let cut = [(1, 2), (2, 1), (1, 3), (3, 1)];
         // On a busy machine, an answer may take longer than one attempt.
         let reached = async |(from, to)| {
@@ -308,11 +318,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_reaches_the_others_through_its_socks_proxy() {
-        let (gates, places, _servers) = gates().await;
+        let (gates, placements, _servers) = gates().await;
         gates.links().change(&[(1, 2)], &|shape| shape.resets += 1);
         for (to, answer) in [(1, None), (2, Some(3))] {
             let mut stream = TcpStream::connect(gates.socks(1).unwrap()).await.unwrap();
-            let port = places[to].ports[0].1;
+            let port = placements[to].ports[0].1;
             // What Go sends.
             stream.write_all(&[5, 1, 0]).await.unwrap();
             assert_eq!(stream.read_u16().await.unwrap(), 0x0500);

@@ -189,8 +189,8 @@ mod tests {
             let AttachContainerResults { mut output, mut input } = attached;
             input.write_all(b"beat\n").await.unwrap();
             input.flush().await.unwrap();
-            let logs_of = output.next().await.unwrap().unwrap().into_bytes();
-            assert_eq!(&logs_of[..], b"beat\n");
+            let echo = output.next().await.unwrap().unwrap().into_bytes();
+            assert_eq!(&echo[..], b"beat\n");
         };
         tokio::join!(serving, asking);
     }

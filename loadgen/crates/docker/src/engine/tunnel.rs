@@ -94,9 +94,9 @@ impl Tunnel {
 
 /// The last line that `ssh` wrote to standard error, which says why it ended.
 fn last_words(complaints: &Path) -> Option<String> {
-    let logs_of = fs::read(complaints).unwrap_or_default();
-    let logs_of = String::from_utf8_lossy(&logs_of);
-    let last = logs_of.lines().map(str::trim).rfind(|line| !line.is_empty());
+    let stderr = fs::read(complaints).unwrap_or_default();
+    let stderr = String::from_utf8_lossy(&stderr);
+    let last = stderr.lines().map(str::trim).rfind(|line| !line.is_empty());
     last.map(str::to_owned)
 }
 

@@ -29,8 +29,8 @@ struct Rule {
 /// The rules for packets to the node, and for those from the node to the outside.
 #[derive(Debug, Default, PartialEq)]
 struct Ends {
-    heard: Vec<Rule>,
-    logs_of: Vec<Rule>,
+    ingress: Vec<Rule>,
+    egress: Vec<Rule>,
 }
 
 /// Checks whether this process can use the emulator, by trying it in a new namespace.
@@ -51,10 +51,10 @@ pub(crate) async fn emulate(
     links: impl Iterator<Item = (DirectedLink, Shape)>,
     addresses: impl Fn(NodeId) -> Vec<String>,
 ) -> io::Result<()> {
-    let Ends { heard, logs_of } = around(node, links, addresses);
+    let Ends { ingress, egress } = around(node, links, addresses);
     let outer = outer_device(namespace)?;
-    namespace.inside(move || feed(tc(), &script(INNER, &logs_of))).await?;
-    let emulating = tokio::task::spawn_blocking(move || feed(tc(), &script(&outer, &heard)));
+    namespace.inside(move || feed(tc(), &script(INNER, &egress))).await?;
+    let emulating = tokio::task::spawn_blocking(move || feed(tc(), &script(&outer, &ingress)));
     emulating.await.unwrap_or_else(|panic| Err(io::Error::other(panic)))
 }
 
@@ -74,8 +74,8 @@ fn around(
     for ((from, to), quality) in links.map(|(link, shape)| (link, shape.quality())) {
         let (rules, end, other) = match (from, to) {
             _ if quality == Quality::default() => continue,
-            (from, to) if to == node => (&mut ends.heard, "src", from),
-            (from, OUTSIDE) if from == node => (&mut ends.logs_of, "dst", OUTSIDE),
+            (from, to) if to == node => (&mut ends.ingress, "src", from),
+            (from, OUTSIDE) if from == node => (&mut ends.egress, "dst", OUTSIDE),
             _ => continue,
         };
         rules.extend(addresses(other).into_iter().map(|address| Rule { end, address, quality }));
@@ -157,8 +157,8 @@ mod tests {
         assert_eq!(around(1), Ends::default());
         links.change(&[(2, 1), (1, OUTSIDE), (OUTSIDE, 1)], &|shape| shape.worsen(slow()));
         let rule = |end, address: &str| Rule { end, address: address.to_owned(), quality: slow() };
-        let heard = vec![rule("src", "10.0.0.0"), rule("src", "10.0.0.2")];
-        assert_eq!(around(1), Ends { heard, logs_of: vec![rule("dst", "10.0.0.0")] });
+        let ingress = vec![rule("src", "10.0.0.0"), rule("src", "10.0.0.2")];
+        assert_eq!(around(1), Ends { ingress, egress: vec![rule("dst", "10.0.0.0")] });
         assert_eq!(around(2), Ends::default());
     }
 

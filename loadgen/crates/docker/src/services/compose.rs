@@ -85,8 +85,8 @@ impl Services {
         }
         up("--detach").await?;
         // Not before the start: Compose takes a container out of networks that the file does not name.
-        for place in &self.places {
-            let (node, IpAddr::V4(address)) = (self.node(place.id)?, place.direct) else { continue };
+        for placement in &self.placements {
+            let (node, IpAddr::V4(address)) = (self.node(placement.id)?, placement.direct) else { continue };
             // A restart by the engine would hide that a node has ended.
             let never = RestartPolicy { name: Some(RestartPolicyNameEnum::NO), ..RestartPolicy::default() };
             let change =

@@ -12,7 +12,7 @@ use loadgen_cluster::{
     Containers, DriverError, LinkNeeds, NodeControl as _,
     error::at_path,
     link::{Links, OUTSIDE},
-    spec::{NodeSpec, Place, Render},
+    spec::{NodeSpec, Placement, Render},
 };
 use loadgen_drivers::gates::{FOR_CLIENTS, Gates};
 use veil_types::NodeId;
@@ -80,7 +80,7 @@ impl Services {
         let mut started = Self {
             made: Arc::new(Made { run, labels, engines, watchdogs, nodes, keep_data, crash, is_removed }),
             options,
-            places: Vec::new(),
+            placements: Vec::new(),
             members: Vec::new(),
             routing: Routing::Direct,
             description,
@@ -89,7 +89,7 @@ impl Services {
             changing: Default::default(),
         };
         started.place(by_kernel).await?;
-        let specs = (0..started.places.len()).map(|index| render(&started.places, index));
+        let specs = (0..started.placements.len()).map(|index| render(&started.placements, index));
         let specs = specs.collect::<Result<Vec<_>, _>>()?;
         match started.options.origin.clone() {
             Origin::Image(name) => started.create_all(&name, own.as_ref(), specs).await?,
@@ -133,11 +133,11 @@ impl Services {
         for ((id, direct), ports) in ids.clone().zip(addresses).zip(ports) {
             let (host, outside) = if has_gates { (here, FOR_CLIENTS) } else { (direct, direct) };
             let (ports, dir, data) = (ports.clone(), FILES.to_owned(), DATA.to_owned());
-            self.places.push(Place { id, bind: direct, direct, host, outside, ports, dir, data });
+            self.placements.push(Placement { id, bind: direct, direct, host, outside, ports, dir, data });
         }
-        self.members = self.places.iter().map(Place::member).collect();
+        self.members = self.placements.iter().map(Placement::member).collect();
         if has_gates {
-            self.routing = Routing::Gates(Gates::open(&self.places, *seed).await?);
+            self.routing = Routing::Gates(Gates::open(&self.placements, *seed).await?);
         } else if by_kernel {
             let all: Vec<_> = std::iter::once(OUTSIDE).chain(ids).collect();
             self.routing =
@@ -162,7 +162,7 @@ impl Services {
         image::send(&image, &made.engines[0], &made.engines[1..]).await?;
         for ((index, spec), engine) in specs.into_iter().enumerate().zip(made.engines.iter().cycle()) {
             let container = format!("veil-{}-n{}", made.run, index + 1);
-            self.create(engine, &container, (name, own), &self.places[index], &spec).await?;
+            self.create(engine, &container, (name, own), &self.placements[index], &spec).await?;
             self.adopt(engine, &container, spec).await?;
         }
         Ok(())
@@ -174,7 +174,7 @@ impl Services {
         engine: &Engine,
         name: &str,
         (image, own): (&str, Option<&NodeImage>),
-        place: &Place,
+        placement: &Placement,
         spec: &NodeSpec,
     ) -> Result<(), DriverError> {
         let (labels, limits) = (Some(self.made.labels.clone()), self.options.limits);
@@ -197,7 +197,7 @@ impl Services {
             image: Some(image.to_owned()),
             cmd: spec.commands.first().cloned(),
             env: Some(spec.env.iter().map(|(name, value)| format!("{name}={value}")).collect()),
-            networking_config: match place.direct {
+            networking_config: match placement.direct {
                 IpAddr::V4(address) if self.options.hosts.is_empty() => {
                     Some(at(&self.description.network, address))
                 }

@@ -26,7 +26,7 @@ use loadgen_cluster::{
     access::NodeAccess,
     error::{LocalError, at_path},
     link::Links,
-    spec::{NodeSpec, Place},
+    spec::{NodeSpec, Placement},
 };
 use loadgen_drivers::gates::Gates;
 use parking_lot::Mutex;
@@ -85,7 +85,7 @@ pub struct Services {
     /// Shared with the thread that cleans up.
     made: Arc<Made>,
     options: ServiceOptions,
-    places: Vec<Place>,
+    placements: Vec<Placement>,
     members: Vec<Member>,
     routing: Routing,
     description: Containers,
@@ -210,7 +210,7 @@ impl Cluster for Services {
     }
 
     fn access(&self) -> NodeAccess {
-        Place::access(&self.places)
+        Placement::access(&self.placements)
     }
 
     fn disks(&self) -> Option<&dyn DiskControl> {

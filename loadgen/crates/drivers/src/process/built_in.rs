@@ -69,20 +69,21 @@ impl ServerProcesses {
             started.version = version(&server.program).await;
         }
         let mut specs = Vec::new();
-        for ((server, place), node) in servers.into_iter().zip(&started.places).zip(&started.nodes) {
+        for ((server, placement), node) in servers.into_iter().zip(&started.placements).zip(&started.nodes) {
             let Server { program, arguments, starter, first_run, .. } = server;
-            let socks = started.gates.as_ref().and_then(|gates| gates.socks(place.id));
-            let (host, socks) = (place.bind.to_string(), socks.map(|at| at.to_string()).unwrap_or_default());
+            let socks = started.gates.as_ref().and_then(|gates| gates.socks(placement.id));
+            let (host, socks) =
+                (placement.bind.to_string(), socks.map(|at| at.to_string()).unwrap_or_default());
             let in_place = |arguments: Vec<String>| -> Vec<String> {
                 let known =
                     arguments.iter().map(|text| text.replace("@host", &host).replace("@socks", &socks));
                 // The folder comes last, because its path may contain anything.
-                known.map(|text| text.replace("@data", &place.data)).collect()
+                known.map(|text| text.replace("@data", &placement.data)).collect()
             };
             if let Some(FirstRun { arguments, input }) = first_run {
                 let mut command = Command::new(&program);
                 command.args(in_place(arguments));
-                prepare(place.id, command, &input, &node.process.log).await?;
+                prepare(placement.id, command, &input, &node.process.log).await?;
             }
             specs.push(NodeSpec {
                 commands: vec![in_place(
@@ -91,7 +92,7 @@ impl ServerProcesses {
                 init: Vec::new(),
                 env: BTreeMap::new(),
                 files: Vec::new(),
-                ready: Ready::Port(SocketAddr::new(place.direct, place.ports[0].1)),
+                ready: Ready::Port(SocketAddr::new(placement.direct, placement.ports[0].1)),
                 ready_timeout: START_TIMEOUT,
                 stop_signal: "TERM",
             });

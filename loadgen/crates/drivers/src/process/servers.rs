@@ -18,7 +18,7 @@ use loadgen_cluster::{
     error::{LocalError, at_path},
     launch::Launch,
     link::{DirectedLink, Shape},
-    spec::{NodeSpec, Place, Render},
+    spec::{NodeSpec, Placement, Render},
 };
 use rustix::process::{Pid, Signal};
 use tempfile::TempDir;
@@ -58,7 +58,7 @@ pub struct CommandOptions {
 /// Servers as processes. Dropping it kills them and, unless asked to keep it, removes their data.
 pub struct ServerProcesses {
     pub(super) members: Vec<Member>,
-    pub(super) places: Vec<Place>,
+    pub(super) placements: Vec<Placement>,
     pub(super) nodes: Vec<Node>,
     pub(super) states: Option<Arc<dyn NodeStates>>,
     pub(super) version: Option<String>,
@@ -94,7 +94,7 @@ impl ServerProcesses {
     #[doc(hidden)]
     pub async fn start_commands(options: CommandOptions, render: Render<'_>) -> Result<Self, DriverError> {
         let started = Self::place(options, None).await?;
-        let specs = (0..started.places.len()).map(|index| render(&started.places, index));
+        let specs = (0..started.placements.len()).map(|index| render(&started.placements, index));
         let specs = specs.collect::<Result<_, _>>()?;
         started.launch(specs).await
     }
@@ -119,7 +119,7 @@ impl ServerProcesses {
         let temporary =
             (user.is_some() && folder.ancestors().any(is_closed)).then(|| TempDir::with_prefix("veil-"));
         let temporary = temporary.transpose().map_err(at_path(&std::env::temp_dir()))?;
-        let (mut places, mut nodes) = (Vec::new(), Vec::new());
+        let (mut placements, mut nodes) = (Vec::new(), Vec::new());
         for (id, ports) in (1..).zip(ports) {
             let own = folder.join(format!("n{id}"));
             let home =
@@ -136,7 +136,7 @@ impl ServerProcesses {
             let own_ip = IpAddr::from(Ipv4Addr::from(u32::from(Ipv4Addr::LOCALHOST) + id as u32));
             let bind = if links == LinkNeeds::None { LOOPBACK } else { own_ip };
             let outside = if links == LinkNeeds::None || greeting.is_some() { LOOPBACK } else { FOR_CLIENTS };
-            places.push(Place { id, bind, direct: bind, host: LOOPBACK, outside, ports, dir, data });
+            placements.push(Placement { id, bind, direct: bind, host: LOOPBACK, outside, ports, dir, data });
             let (config, log, child) = (own.join("server.json"), own.join("log.txt"), Mutex::default());
             let process =
                 Supervised { id, program: program.clone(), command: SUPERVISOR, config, log, child };
@@ -145,12 +145,12 @@ impl ServerProcesses {
         let gates = match links {
             LinkNeeds::None => None,
             LinkNeeds::Cuts | LinkNeeds::Shapes | LinkNeeds::Breaks => {
-                Some(Gates::open(&places, seed).await?)
+                Some(Gates::open(&placements, seed).await?)
             }
         };
         Ok(Self {
-            members: places.iter().map(Place::member).collect(),
-            places,
+            members: placements.iter().map(Placement::member).collect(),
+            placements,
             nodes,
             states: None,
             version: None,
@@ -165,16 +165,16 @@ impl ServerProcesses {
 
     /// Writes the files of each node, initialises it, and starts it.
     pub(super) async fn launch(mut self, specs: Vec<NodeSpec>) -> Result<Self, DriverError> {
-        for ((node, place), spec) in self.nodes.iter_mut().zip(&self.places).zip(specs) {
+        for ((node, placement), spec) in self.nodes.iter_mut().zip(&self.placements).zip(specs) {
             for (name, text) in &spec.files {
-                let path = Path::new(&place.dir).join(name);
+                let path = Path::new(&placement.dir).join(name);
                 fs::write(&path, text).map_err(at_path(&path))?;
                 hand_over(&path, self.user)?;
             }
             let launch = Launch {
                 parent: std::process::id(),
                 commands: spec.commands.clone(),
-                folder: Some(place.dir.clone().into()),
+                folder: Some(placement.dir.clone().into()),
                 env: spec.env.clone(),
                 // Their settings must be those of the scenario alone.
                 clears_env: self.greeting.is_some(),
@@ -186,7 +186,7 @@ impl ServerProcesses {
             for command in &spec.init {
                 let init = Launch { commands: vec![command.clone()], ..launch.clone() };
                 if !init.run(program, log).await.map_err(at_path(log))?.success() {
-                    return Err(LocalError::Start { node: place.id, reason: last_words(log) }.into());
+                    return Err(LocalError::Start { node: placement.id, reason: last_words(log) }.into());
                 }
             }
             let text = serde_json::to_vec_pretty(&launch).map_err(io::Error::other);
@@ -198,9 +198,9 @@ impl ServerProcesses {
         Ok(self)
     }
 
-    fn node(&self, id: NodeId) -> Result<(&Supervised, &NodeSpec, &Place), DriverError> {
-        let found = self.nodes.iter().zip(&self.places).find(|(_, place)| place.id == id);
-        let found = found.and_then(|(node, place)| Some((&node.process, node.spec.as_ref()?, place)));
+    fn node(&self, id: NodeId) -> Result<(&Supervised, &NodeSpec, &Placement), DriverError> {
+        let found = self.nodes.iter().zip(&self.placements).find(|(_, placement)| placement.id == id);
+        let found = found.and_then(|(node, placement)| Some((&node.process, node.spec.as_ref()?, placement)));
         found.ok_or_else(|| LocalError::UnknownNode { node: id }.into())
     }
 
@@ -224,7 +224,7 @@ fn hand_over(path: &Path, user: Option<(u32, u32)>) -> Result<(), DriverError> {
 }
 
 /// The far end of a connection without a gate from a descendant of `from` to the node `to`, whose supervisor is `callee`.
-fn direct_connection(from: Pid, to: &Place, callee: Option<Pid>) -> Option<SocketAddr> {
+fn direct_connection(from: Pid, to: &Placement, callee: Option<Pid>) -> Option<SocketAddr> {
     let sockets: Vec<_> = procfs::sockets(std::process::id().into()).collect();
     let held_by = |root: Pid| {
         let inodes: HashSet<_> =
@@ -339,7 +339,7 @@ impl Cluster for ServerProcesses {
     }
 
     fn access(&self) -> NodeAccess {
-        if self.greeting.is_some() { NodeAccess::plain() } else { Place::access(&self.places) }
+        if self.greeting.is_some() { NodeAccess::plain() } else { Placement::access(&self.placements) }
     }
 
     fn states(&self) -> Option<Arc<dyn NodeStates>> {
@@ -385,7 +385,7 @@ impl Drop for ServerProcesses {
         if let Some(folder) = self.temporary.take_if(|_| self.keep_data) {
             veil_env::warn!(path = %folder.keep().display(), "the data is kept outside the run directory");
         }
-        for Place { data, dir, .. } in self.places.iter().filter(|_| !self.keep_data) {
+        for Placement { data, dir, .. } in self.placements.iter().filter(|_| !self.keep_data) {
             if let Err(error) = remove_folder(Path::new(data)) {
                 veil_env::warn!(%error, path = data, "data folder left behind");
             }

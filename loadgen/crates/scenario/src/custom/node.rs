@@ -10,7 +10,7 @@ use std::{
 use loadgen_cluster::{
     Driver,
     launch::Launch,
-    spec::{NodeSpec, Place, Ready},
+    spec::{NodeSpec, Placement, Ready},
 };
 use serde_json::{Map, Value as Json, json};
 use toml::Table;
@@ -292,21 +292,22 @@ impl Custom {
         Ok((prepare, render_all(self.node.all.env.iter().filter(|_| is_compose), &context)?))
     }
 
-    /// What runs at the place with this index.
+    /// What runs as the node with this index.
     ///
     /// # Errors
     /// If a template cannot be filled in.
     #[doc(hidden)]
-    pub fn render(&self, places: &[Place], index: usize) -> Result<NodeSpec, TemplateError> {
-        let (node, place) = (&self.node, &places[index]);
-        let seen = |host: fn(&Place) -> String| {
-            let addresses: Vec<_> = places.iter().map(|place| (host(place), place.ports.clone())).collect();
+    pub fn render(&self, placements: &[Placement], index: usize) -> Result<NodeSpec, TemplateError> {
+        let (node, placement) = (&self.node, &placements[index]);
+        let seen = |host: fn(&Placement) -> String| {
+            let addresses: Vec<_> =
+                placements.iter().map(|placement| (host(placement), placement.ports.clone())).collect();
             self.context(&addresses, index)
         };
-        let mut context = seen(|place| place.host.to_string());
-        context["bind"] = place.bind.to_string().into();
-        (context["dir"], context["data"]) = (place.dir.as_str().into(), place.data.as_str().into());
-        let own = node.single.get(&place.id).map_or(&node.all, |(own, _)| own);
+        let mut context = seen(|placement| placement.host.to_string());
+        context["bind"] = placement.bind.to_string().into();
+        (context["dir"], context["data"]) = (placement.dir.as_str().into(), placement.data.as_str().into());
+        let own = node.single.get(&placement.id).map_or(&node.all, |(own, _)| own);
         let folder = (node.source == Source::Commands).then_some(self.folder.as_path());
         let commands = |of: fn(&Settings) -> &Option<Vec<Vec<Template>>>| {
             let all = of(own).as_ref().or(of(&node.all).as_ref()).into_iter().flatten();
@@ -316,11 +317,11 @@ impl Custom {
             Probe::Command(command) => Ready::Command(Box::new(self.launch(
                 command,
                 &[],
-                &seen(|place| place.direct.to_string()),
+                &seen(|placement| placement.direct.to_string()),
             )?)),
             Probe::Port(name, path) => {
-                let port = place.ports.iter().find(|(own, _)| own == name).map_or(0, |(_, port)| *port);
-                let address = SocketAddr::new(place.direct, port);
+                let port = placement.ports.iter().find(|(own, _)| own == name).map_or(0, |(_, port)| *port);
+                let address = SocketAddr::new(placement.direct, port);
                 path.clone().map_or(Ready::Port(address), |path| Ready::Http(address, path))
             }
         };

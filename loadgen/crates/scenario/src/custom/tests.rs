@@ -1,6 +1,6 @@
 use std::net::{IpAddr, Ipv4Addr};
 
-use loadgen_cluster::spec::Place;
+use loadgen_cluster::spec::Placement;
 
 use crate::{HistoryCheck, Scenario, Target};
 
@@ -23,21 +23,21 @@ name = "set"
 stages = [{ for = "9s", rate = 9 }]
 "#;
 
-fn places() -> Vec<Place> {
+fn placements() -> Vec<Placement> {
     let host = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    let place = |id: u8| {
+    let placement = |id: u8| {
         let bind = Ipv4Addr::new(127, 0, 0, 1 + id).into();
         let ports = vec![("client".to_owned(), 10 + u16::from(id)), ("peer".to_owned(), 20 + u16::from(id))];
         let (dir, data) = (String::new(), "/a b; $(c)".to_owned());
-        Place { id: id.into(), bind, direct: bind, host, outside: host, ports, dir, data }
+        Placement { id: id.into(), bind, direct: bind, host, outside: host, ports, dir, data }
     };
-    vec![place(1), place(2)]
+    vec![placement(1), placement(2)]
 }
 
 #[test]
 fn placeholders_become_arguments_and_files() {
     let custom = Scenario::parse(SCENARIO, "s").unwrap().cluster.custom.unwrap();
-    let [first, second] = [0, 1].map(|index| custom.render(&places(), index).unwrap());
+    let [first, second] = [0, 1].map(|index| custom.render(&placements(), index).unwrap());
     assert_eq!(first.commands, [["././db", "/a b; $(c)", ""]]);
     assert_eq!(second.commands, [["././db", "/a b; $(c)", "--join=21", ""]]);
     assert_eq!(first.files[0].1, "127.0.0.2 true ${#x} n2=127.0.0.1\n");
@@ -47,7 +47,7 @@ fn placeholders_become_arguments_and_files() {
 #[test]
 fn an_unknown_placeholder_is_named_with_those_that_exist() {
     let scenario = Scenario::parse(&SCENARIO.replace("{{ data }}", "{{ port.http }}"), "s").unwrap();
-    let error = scenario.cluster.custom.unwrap().render(&places(), 0).unwrap_err().to_string();
+    let error = scenario.cluster.custom.unwrap().render(&placements(), 0).unwrap_err().to_string();
     assert!(error.starts_with("node.command[1]: undefined value") && error.contains("port.peer"), "{error}");
 }
 

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::{name, place::Place};
+use super::{name, sandbox::Sandbox};
 
-pub(super) fn walk(place: &mut Place<'_>) {
-    let (help, connection) = (place.printed("--help").unwrap(), place.printed("help connection"));
-    command(place, "", &help, &connection.unwrap_or_default());
+pub(super) fn walk(sandbox: &mut Sandbox<'_>) {
+    let (help, connection) = (sandbox.printed("--help").unwrap(), sandbox.printed("help connection"));
+    command(sandbox, "", &help, &connection.unwrap_or_default());
 }
 
-fn command(place: &mut Place<'_>, words: &str, help: &str, connection: &str) {
-    let program = name(place.program);
+fn command(sandbox: &mut Sandbox<'_>, words: &str, help: &str, connection: &str) {
+    let program = name(sandbox.program);
     let subject = format!("command {program}{words}");
     let (usage, body) = help.split_once("Usage: ").unwrap().1.split_once("\n\n").unwrap();
     let mut items = options(body);
@@ -23,25 +23,25 @@ fn command(place: &mut Place<'_>, words: &str, help: &str, connection: &str) {
     items.insert(format!("required:{required}"));
     // The option may take the first `--help` as its value. Nothing is carried out.
     let knows = |option: &str| {
-        let message = place.run(&format!("{words} {option} --help --help")).stderr;
+        let message = sandbox.run(&format!("{words} {option} --help --help")).stderr;
         !String::from_utf8_lossy(&message).contains("unexpected argument")
     };
-    let hidden = place.released.of(&subject).filter(|item| !items.contains(*item));
+    let hidden = sandbox.released.of(&subject).filter(|item| !items.contains(*item));
     let hidden = hidden.filter(|item| match item.strip_prefix("required:") {
         Some(count) => required <= count.parse().unwrap(),
         None => item.starts_with('-') && !item.contains('=') && knows(item) && !knows("--no-such-option"),
     });
     let hidden: Vec<String> = hidden.map(str::to_owned).collect();
-    items.into_iter().chain(hidden).for_each(|item| place.seen.add(&subject, item));
+    items.into_iter().chain(hidden).for_each(|item| sandbox.seen.add(&subject, item));
 
     let released =
-        place.released.items().filter_map(|(other, _)| other.strip_prefix(&subject)?.strip_prefix(' '));
+        sandbox.released.items().filter_map(|(other, _)| other.strip_prefix(&subject)?.strip_prefix(' '));
     let inner: BTreeSet<&str> = released.filter(|word| !word.contains(' ')).chain(commands(body)).collect();
     for word in inner.into_iter().filter(|word| *word != "help") {
         let words = format!("{words} {word}");
         // If the word is taken for an argument, the help is the same.
-        if let Some(help) = place.printed(&format!("{words} --help")).filter(|inner| inner != help) {
-            command(place, &words, &help, connection);
+        if let Some(help) = sandbox.printed(&format!("{words} --help")).filter(|inner| inner != help) {
+            command(sandbox, &words, &help, connection);
         }
     }
 }

@@ -5,8 +5,8 @@
 //! code observes a release and today's program, so the list must be a subset of what it sees today.
 
 mod help;
-mod place;
 mod runs;
+mod sandbox;
 mod surface;
 mod veil;
 
@@ -15,7 +15,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use self::{place::Place, surface::Surface};
+use self::{sandbox::Sandbox, surface::Surface};
 
 /// The folder with a folder for each release.
 pub fn folder() -> PathBuf {
@@ -99,15 +99,15 @@ fn listed(program: &Path) -> Surface {
 
 /// What a program offers, and the messages of the commands that failed. The `released` surface names what may be hidden.
 fn observe(program: &Path, released: &Surface) -> (Surface, String) {
-    let parts: &[fn(&mut Place<'_>)] = match name(program) {
+    let parts: &[fn(&mut Sandbox<'_>)] = match name(program) {
         "veil" => &[help::walk, veil::without_cluster, veil::with_cluster],
         "loadgen" => &[help::walk, runs::loadgen, runs::metrics],
         _ => &[help::walk, runs::evaluation, runs::reports, runs::simulated],
     };
-    let observe = |part: fn(&mut Place<'_>)| {
-        let mut place = Place::new(program, released);
-        part(&mut place);
-        (place.seen, place.failures)
+    let observe = |part: fn(&mut Sandbox<'_>)| {
+        let mut sandbox = Sandbox::new(program, released);
+        part(&mut sandbox);
+        (sandbox.seen, sandbox.failures)
     };
     let (mut all, mut failures) = (Surface::default(), String::new());
     std::thread::scope(|scope| {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures_util::future::LocalBoxFuture;
-use loadgen_cluster::{Cluster, Driver, DriverError, NodeStates, error::at_path, spec::Place};
+use loadgen_cluster::{Cluster, Driver, DriverError, NodeStates, error::at_path, spec::Placement};
 use loadgen_docker::services::{Origin, ServiceOptions, Services};
 use loadgen_drivers::{CommandOptions, ServerProcesses};
 use loadgen_record::Readback;
@@ -176,7 +176,8 @@ impl SystemUnderTest for CustomSystem {
         let mut free = loadgen_systems::ports::free(nodes as usize * custom.node.ports.len())?.into_iter();
         let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
         let ports = (0..nodes).map(|_| custom.node.ports.iter().filter_map(&mut number).collect()).collect();
-        let render = |places: &[Place], index| custom.render(places, index).map_err(DriverError::new);
+        let render =
+            |placements: &[Placement], index| custom.render(placements, index).map_err(DriverError::new);
         let connect = |cluster: &dyn Cluster| {
             let (program, folder, routes) =
                 (program.clone(), folder.clone(), cluster.access().routes.into_iter().collect());

@@ -54,9 +54,9 @@ pub struct Promise {
 
 impl Promise {
     /// Adds what the member reports about itself.
-    fn note(&mut self, stand: &DiskState) {
-        self.term = self.term.max(stand.term);
-        self.held = self.held.max(stand.held);
+    fn note(&mut self, state: &DiskState) {
+        self.term = self.term.max(state.term);
+        self.held = self.held.max(state.held);
     }
 
     fn acknowledge(&mut self, term: u64, entry: LogId) {
@@ -77,11 +77,11 @@ impl Promise {
 
     /// Whether a member with this disk has kept the promise. A later leader may have removed entries that
     /// were acknowledged to an earlier one, but not committed entries.
-    fn is_kept_by(&self, stand: &DiskState) -> bool {
-        let acknowledged = self.acknowledged.filter(|(term, _)| *term >= stand.term);
-        stand.term >= self.term
-            && stand.last >= self.held
-            && acknowledged.is_none_or(|(_, entry)| stand.last >= Some(entry))
+    fn is_kept_by(&self, state: &DiskState) -> bool {
+        let acknowledged = self.acknowledged.filter(|(term, _)| *term >= state.term);
+        state.term >= self.term
+            && state.last >= self.held
+            && acknowledged.is_none_or(|(_, entry)| state.last >= Some(entry))
     }
 }
 
@@ -122,16 +122,16 @@ impl Promises {
     }
 
     /// A member reports what it has. `before` is what was remembered when it was asked.
-    pub(crate) fn note(&self, id: NodeId, disk: DiskId, stand: &DiskState, before: &Promise) {
+    pub(crate) fn note(&self, id: NodeId, disk: DiskId, state: &DiskState, before: &Promise) {
         let mut known = self.inner.lock();
-        known.entry(id, disk).note(stand);
-        if !stand.put_back {
+        known.entry(id, disk).note(state);
+        if !state.put_back {
             known.logged.remove(&id);
         } else if known.logged.insert(id) {
             // It may already have caught up, so that no alarm would be raised.
             veil_env::warn!("node {id} reports that its data folder was restored from an older copy");
         }
-        if before.is_kept_by(stand) {
+        if before.is_kept_by(state) {
             if known.broken.remove(&id).is_some() {
                 self.tell(&known);
             }
@@ -141,7 +141,7 @@ impl Promises {
             "the data folder of node {id} was restored from an older copy: the node once had {}, and now has {}. It is being \
              brought up to date, and votes only for nodes that have what it once had",
             in_words(before.term, before.last()),
-            in_words(stand.term, stand.last),
+            in_words(state.term, state.last),
         );
         known.broken.entry(id).or_insert(message);
         self.tell(&known);
@@ -157,10 +157,10 @@ impl Promises {
         }
     }
 
-    /// Another node remembers that this one promised `told`, while it has `stand`.
-    pub(crate) fn remind(&self, told: &Promise, stand: &DiskState) {
+    /// Another node remembers that this one promised `told`, while it has `state`.
+    pub(crate) fn remind(&self, told: &Promise, state: &DiskState) {
         let mut known = self.inner.lock();
-        if told.is_kept_by(stand) {
+        if told.is_kept_by(state) {
             return;
         }
         match &mut known.debt {
@@ -171,7 +171,7 @@ impl Promises {
                     "the data folder of this node was restored from an older copy: the node once had {}, and now has {}. Until it \
                      has caught up, it does not stand for election, and votes only for nodes that have what it once had",
                     in_words(told.term, told.last()),
-                    in_words(stand.term, stand.last),
+                    in_words(state.term, state.last),
                 ));
                 self.tell(&known);
             }
@@ -179,9 +179,9 @@ impl Promises {
     }
 
     /// Ends the restrictions once this node has everything again that it promised.
-    pub(crate) fn catch_up(&self, stand: &DiskState) {
+    pub(crate) fn catch_up(&self, state: &DiskState) {
         let mut known = self.inner.lock();
-        let caught_up = known.debt.is_some_and(|debt| stand.held >= debt.last() && stand.term >= debt.term);
+        let caught_up = known.debt.is_some_and(|debt| state.held >= debt.last() && state.term >= debt.term);
         if caught_up {
             known.debt = None;
             known.own = Some(
@@ -258,7 +258,7 @@ mod tests {
         LogId::new(CommittedLeaderId::new(term), index)
     }
 
-    fn stand(term: u64, last: LogId, held: LogId) -> DiskState {
+    fn state(term: u64, last: LogId, held: LogId) -> DiskState {
         DiskState { term, last: Some(last), held: Some(held), put_back: false }
     }
 
@@ -276,36 +276,36 @@ mod tests {
 
     #[test]
     fn a_node_that_holds_less_than_it_was_heard_to_hold_was_put_back_until_it_holds_it_again() {
-        let (promises, alarms) = remembering(&stand(3, entry(3, 9), entry(3, 8)));
-        let note = |stand: DiskState| promises.note(2, disk(), &stand, &promises.of(2, disk()));
+        let (promises, alarms) = remembering(&state(3, entry(3, 9), entry(3, 8)));
+        let note = |state: DiskState| promises.note(2, disk(), &state, &promises.of(2, disk()));
         // A leader has removed entries that were not committed.
-        note(stand(4, entry(3, 8), entry(3, 8)));
+        note(state(4, entry(3, 8), entry(3, 8)));
         assert!(!alarms.is_active(Alarm::PutBack));
-        for less in [stand(4, entry(3, 7), entry(3, 7)), stand(3, entry(3, 9), entry(3, 8))] {
+        for less in [state(4, entry(3, 7), entry(3, 7)), state(3, entry(3, 9), entry(3, 8))] {
             note(less);
             assert!(alarms.is_active(Alarm::PutBack), "{less:?}");
-            note(stand(4, entry(4, 10), entry(3, 8)));
+            note(state(4, entry(4, 10), entry(3, 8)));
             assert!(!alarms.is_active(Alarm::PutBack), "{less:?}");
         }
     }
 
     #[test]
     fn what_was_acknowledged_to_the_leader_of_a_term_is_held_as_long_as_that_term() {
-        let (promises, alarms) = remembering(&stand(3, entry(3, 5), entry(3, 5)));
+        let (promises, alarms) = remembering(&state(3, entry(3, 5), entry(3, 5)));
         promises.acknowledge(2, disk(), 3, entry(3, 7));
-        let note = |stand: DiskState| promises.note(2, disk(), &stand, &promises.of(2, disk()));
-        note(stand(4, entry(3, 6), entry(3, 5)));
+        let note = |state: DiskState| promises.note(2, disk(), &state, &promises.of(2, disk()));
+        note(state(4, entry(3, 6), entry(3, 5)));
         assert!(!alarms.is_active(Alarm::PutBack), "a later leader may take it back");
-        let (promises, alarms) = remembering(&stand(3, entry(3, 5), entry(3, 5)));
+        let (promises, alarms) = remembering(&state(3, entry(3, 5), entry(3, 5)));
         promises.acknowledge(2, disk(), 3, entry(3, 7));
-        promises.note(2, disk(), &stand(3, entry(3, 6), entry(3, 5)), &promises.of(2, disk()));
+        promises.note(2, disk(), &state(3, entry(3, 6), entry(3, 5)), &promises.of(2, disk()));
         assert!(alarms.is_active(Alarm::PutBack));
     }
 
     #[test]
     fn who_is_no_member_any_more_is_told_of_no_more() {
-        let (promises, alarms) = remembering(&stand(3, entry(3, 9), entry(3, 9)));
-        let less = stand(3, entry(3, 4), entry(3, 4));
+        let (promises, alarms) = remembering(&state(3, entry(3, 9), entry(3, 9)));
+        let less = state(3, entry(3, 4), entry(3, 4));
         promises.note(2, disk(), &less, &promises.of(2, disk()));
         assert!(alarms.is_active(Alarm::PutBack));
         promises.forget(2);
@@ -315,7 +315,7 @@ mod tests {
 
     #[test]
     fn another_disk_under_the_same_number_has_promised_nothing() {
-        let (promises, alarms) = remembering(&stand(3, entry(3, 9), entry(3, 9)));
+        let (promises, alarms) = remembering(&state(3, entry(3, 9), entry(3, 9)));
         let other = DiskId::new(2, 2);
         promises.note(2, other, &DiskState::default(), &promises.of(2, other));
         assert!(!alarms.is_active(Alarm::PutBack));
@@ -326,7 +326,7 @@ mod tests {
         let alarms = Alarms::default();
         let promises = Promises::new(alarms.clone());
         let told = Promise { term: 5, held: Some(entry(3, 9)), acknowledged: None };
-        promises.remind(&told, &stand(3, entry(3, 4), entry(3, 4)));
+        promises.remind(&told, &state(3, entry(3, 4), entry(3, 4)));
         assert!(alarms.is_active(Alarm::PutBack));
         let vote = |term| Vote::new(term, 1);
         assert!(promises.forbids(&vote(6), Some(entry(3, 8)), true).is_some(), "it lacks what was held");
@@ -338,9 +338,9 @@ mod tests {
             "or nobody would get past term 5"
         );
         assert_eq!(promises.forbids(&vote(6), Some(entry(3, 9)), true), None);
-        promises.catch_up(&stand(4, entry(3, 9), entry(3, 9)));
+        promises.catch_up(&state(4, entry(3, 9), entry(3, 9)));
         assert!(promises.debt().is_some(), "term 5 is not over");
-        promises.catch_up(&stand(6, entry(6, 10), entry(3, 9)));
+        promises.catch_up(&state(6, entry(6, 10), entry(3, 9)));
         assert_eq!(promises.debt(), None);
         assert_eq!(promises.forbids(&vote(6), None, true), None);
         assert!(alarms.is_active(Alarm::PutBack), "it is told until the node is started again");
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn a_candidate_that_was_heard_to_hold_more_is_known() {
-        let (promises, _) = remembering(&stand(3, entry(3, 9), entry(3, 8)));
+        let (promises, _) = remembering(&state(3, entry(3, 9), entry(3, 8)));
         assert!(promises.is_known_to_lack(2, Some(entry(3, 7))));
         assert!(!promises.is_known_to_lack(2, Some(entry(3, 8))));
         assert!(!promises.is_known_to_lack(1, None));

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{name, surface::Surface};
 use crate::processes::{signal, wait_until};
 
-pub(super) struct Place<'a> {
+pub(super) struct Sandbox<'a> {
     pub program: &'a Path,
     pub released: &'a Surface,
     pub seen: Surface,
@@ -25,7 +25,7 @@ pub(super) struct Place<'a> {
     folder: tempfile::TempDir,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Sandbox<'a> {
     pub fn new(program: &'a Path, released: &'a Surface) -> Self {
         let (seen, failures, variables) = Default::default();
         Self { program, released, seen, failures, variables, folder: tempfile::tempdir().unwrap() }
