@@ -6,41 +6,37 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod account;
 mod album;
 mod backup;
-mod close_account;
 mod deprecated;
 mod device;
-mod device_sealer;
 mod error;
 mod folder;
 mod formats;
 mod group;
-mod hint;
 mod inbox;
 mod invitation;
-mod join;
 mod lists;
 mod logged_in;
-mod noted_seal;
-pub(crate) mod own_images;
-mod pairing;
-mod photo;
 mod preview;
 mod progress;
 mod queue;
-mod register;
 mod requests;
 mod seal;
-mod sealed_before;
 #[doc(hidden)]
 pub mod sealed_copy;
 mod user_or_group;
 mod view;
 
 #[doc(hidden)]
-pub use self::close_account::removed;
+pub use self::account::close::removed;
 pub use self::{
+    account::{
+        join::Joined,
+        pairing::{PAIRING_LIFETIME, PairingCode, PairingError},
+        register::Rekeyed,
+    },
     album::{
         Album, AlbumName, Approval, InvalidAlbumName, NoticeGroup, Sharing, ViewerSummary, group_notices,
         overview, requested_album, split_note, split_title,
@@ -58,16 +54,15 @@ pub use self::{
     formats::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT},
     inbox::Inbox,
     invitation::{BadInvitation, Invitation},
-    join::Joined,
     logged_in::{Device, LoggedIn, SESSION_LIFETIME},
-    noted_seal::{NotSealed, NotedSeal},
-    pairing::{PAIRING_LIFETIME, PairingCode, PairingError},
-    photo::{Photo, PhotoError, is_ignored_name},
     preview::{PreviewError, for_browser, preview},
     progress::{OnProgress, Progress},
     queue::{Queue, QueuedChange, Settled, SettledAs, Submitted, Waiting},
-    register::Rekeyed,
-    seal::{SealRequest, Sealer},
+    seal::{
+        SealRequest, Sealer,
+        noted_seal::{NotSealed, NotedSeal},
+        photo::{Photo, PhotoError, is_ignored_name},
+    },
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
     user_or_group::UserOrGroup,
     view::{KeySource, Sight, Viewed},

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use veil_directory::Grant;
 use veil_types::ImageId;
 
-use crate::{Queue, QueuedChange, UserOrGroup, hint::write_hint, removed};
+use crate::{Queue, QueuedChange, UserOrGroup, device::hint::write_hint, removed};
 
 impl Queue {
     fn revoked_hint(&self, image: ImageId, whom: &UserOrGroup) -> PathBuf {

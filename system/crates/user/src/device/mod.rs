@@ -2,6 +2,7 @@
 
 pub(super) mod answer_rules;
 pub(super) mod clusters;
+pub(super) mod hint;
 pub(super) mod home;
 pub(super) mod known_nodes;
 pub(super) mod pending;

@@ -17,7 +17,10 @@ use veil_crypto::{
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
-use crate::{LoggedIn, Photo, Reading, UserError, device_sealer::on_a_thread, hint::write_hint, split_title};
+use crate::{
+    LoggedIn, Photo, Reading, UserError, device::hint::write_hint, seal::device_sealer::on_a_thread,
+    split_title,
+};
 
 impl LoggedIn {
     pub(crate) fn hints(&self) -> PathBuf {

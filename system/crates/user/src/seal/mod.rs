@@ -1,5 +1,11 @@
 //! Seals pictures, and withdraws images.
 
+mod device_sealer;
+pub(super) mod noted_seal;
+mod own_images;
+pub(super) mod photo;
+mod sealed_before;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +20,7 @@ use veil_wire::client::NewImage;
 use crate::{
     LoggedIn, Progress, UserError,
     device::pending::{Answered, Intent, Pending, forget_image},
-    device_sealer::DeviceSealer,
+    seal::device_sealer::DeviceSealer,
 };
 
 /// Who seals a picture.

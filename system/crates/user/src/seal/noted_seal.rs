@@ -17,7 +17,7 @@ use veil_wire::client::NewImage;
 use crate::{
     LoggedIn, UserError,
     device::pending::{Outcome, Turn, outcome},
-    device_sealer::DeviceSealer,
+    seal::device_sealer::DeviceSealer,
 };
 
 /// A request to seal a picture, which the program has already recorded.
