@@ -11,6 +11,9 @@ permissions:
 concurrency:
   group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
+env:
+  # A newer Clippy may find more.
+  RUSTUP_TOOLCHAIN: "1.95"
 jobs:
   change:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
@@ -18,7 +21,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
+      # Tests with network namespaces need root.
+      - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run
   nightly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
@@ -28,4 +33,5 @@ jobs:
         with:
           # `cargo install --git` cannot read a shallow clone.
           fetch-depth: 0
-      - run: .ci/run --all
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
+      - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run --all
