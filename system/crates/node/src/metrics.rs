@@ -266,7 +266,7 @@ fn of_tasks((open, counts): (usize, TaskCounts)) -> Registry {
         ("tasks_assigned", "Sealing tasks that this node has assigned", assigned),
         ("tasks_reassigned", "How often a sealing task was given to another worker", reassigned),
         ("tasks_acknowledged", "Sealing tasks whose clients have acknowledged the result", acknowledged),
-        ("tasks_orphaned", "Sealing tasks whose clients were not heard any more", orphaned),
+        ("tasks_orphaned", "Sealing tasks whose clients timed out", orphaned),
     ] {
         registry.register(name, help, ConstCounter::new(count as f64));
     }

@@ -18,7 +18,7 @@ use crate::cli::{
 /// Invite somebody to the cluster.
 ///
 /// Prints one text, and the same as a QR code. Whoever you give it to types `veil join TEXT`. It contains the
-/// addresses of the nodes and the fingerprint of the cluster. If the cluster takes only who was invited, it also
+/// addresses of the nodes and the fingerprint of the cluster. If the cluster requires an invitation, it also
 /// contains the right to register once: send it to nobody else.
 #[derive(Debug, Args)]
 pub(crate) struct InviteArgs {

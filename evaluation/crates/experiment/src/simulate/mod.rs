@@ -57,7 +57,7 @@ pub struct SimulateArgs {
     /// Also check that, while a majority is connected, each operation is answered within a number of round trips.
     #[arg(long)]
     liveness: bool,
-    /// Let each seed draw a quiet spell of up to three minutes before one of the stages, and whether the load only reads.
+    /// Let each seed draw an idle period of up to three minutes before one of the stages, and whether the load only reads.
     #[arg(long)]
     vary_load: bool,
     /// The folder in which the run directory is created.
@@ -102,7 +102,7 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
     scenario.clone().settle()?;
     anyhow::ensure!(
         !args.vary_load || scenario.load.arrival != Arrival::Closed,
-        "--vary-load: a closed loop has no quiet spells; expected load.arrival = \"poisson\" or \"constant\""
+        "--vary-load: a closed loop has no idle periods; expected load.arrival = \"poisson\" or \"constant\""
     );
     if !scenario.pass.limits.is_empty() {
         console::aside(

@@ -1,4 +1,4 @@
-//! `--vary-load`: draws a quiet spell from the seed, and whether the load only reads.
+//! `--vary-load`: draws an idle period from the seed, and whether the load only reads.
 
 use std::time::Duration;
 

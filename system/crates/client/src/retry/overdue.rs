@@ -17,7 +17,7 @@ use crate::{
 
 /// No answer is overdue sooner.
 const MIN_TIMEOUT: Duration = Duration::from_millis(5);
-/// After a quiet spell, the leader may rest, and nobody else would notice its silence. An answer is then overdue this long
+/// After an idle period, the leader may rest, and nobody else would notice its silence. An answer is then overdue this long
 /// after the round trip to the node at the latest.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(20);
 const QUIET_SPELL: Duration = Duration::from_secs(1);
