@@ -79,7 +79,7 @@ impl Client {
     }
 
     /// The deadline for a request that may take `limit` if the cluster is near. It is up to 3 s later if the cluster is
-    /// distant. A client without a connection first waits for one, up to `limit` or half a second, to measure that.
+    /// distant. A client that knows no leader first waits for one, up to `limit` or half a second, to measure that.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -91,7 +91,7 @@ impl Client {
     /// ```
     pub async fn deadline_after(&self, limit: Duration) -> Instant {
         let near = Instant::now() + limit;
-        drop(timeout(limit.min(MAX_ROUND_TRIP), self.reached().wait_for(Reach::is_reached)).await);
+        drop(self.leader().timeout(limit.min(MAX_ROUND_TRIP)).await);
         near + ROUND_TRIPS * self.inner.links.round_trip().min(MAX_ROUND_TRIP)
     }
 }

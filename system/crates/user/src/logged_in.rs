@@ -2,11 +2,13 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use tokio::time::Instant;
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use tokio::time::{Instant, timeout_at};
 use veil_client::{Client, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
 use veil_types::UserName;
+use veil_wire::alarm::Alarm;
 
 use crate::{
     Home, OnProgress, StoredSession, UserError,
@@ -122,7 +124,24 @@ const BRIEF: Duration = Duration::from_millis(450);
 impl LoggedIn {
     /// Whether the cluster does not seem to answer at the moment. Callers that can do without it need not wait longer.
     pub async fn is_cluster_away(&self) -> bool {
-        self.client.leader().deadline(self.client.deadline_after(BRIEF).await).await.is_err()
+        let deadline = self.short_deadline(BRIEF).await;
+        if self.client.leader().deadline(deadline).await.is_err() {
+            return true;
+        }
+        // Without a majority, nodes still name their last leader.
+        let mut statuses = FuturesUnordered::new();
+        for address in self.client.nodes() {
+            statuses.push(async move { self.client.node(address).status(self.timeout).await });
+        }
+        let mut has_alarm = false;
+        while let Ok(Some(status)) = timeout_at(deadline, statuses.next()).await {
+            let Ok(status) = status else { continue };
+            has_alarm = status.alarms.iter().any(|active| active.alarm == Alarm::NotServing);
+            if !has_alarm {
+                break;
+            }
+        }
+        has_alarm
     }
 
     /// The deadline for a request that the caller can do without: [`Client::deadline_after`], within the user's timeout.

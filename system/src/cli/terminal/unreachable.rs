@@ -37,20 +37,19 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
     let (mut reached, mut leadership) = (client.reached(), client.leadership());
     let nodes = client.nodes().join(", ");
     let of = joined.map_or(String::new(), |name| format!(" of cluster {name}"));
-    let (client, end) = (client.clone(), Instant::now() + timeout);
+    let client = client.clone();
     // This task ends with the program.
     executor::spawn(async move {
-        let deadline = client.deadline_after(TIMEOUT).await;
+        let (began, deadline) = (Instant::now(), client.deadline_after(TIMEOUT).await);
         drop(client);
+        let left = timeout.saturating_sub(Duration::from_secs((deadline - began).as_secs()));
         let answered = async { reached.wait_for(|reach| reach.is_reached()).await.is_ok() };
         let answers = timeout_at(deadline, answered).await;
-        if answers == Ok(false) || (answers.is_err() && end <= deadline) {
+        if answers == Ok(false) || (answers.is_err() && began + timeout <= deadline) {
             return;
         }
         if answers.is_err() {
             let why = reached.borrow().failure().map(|why| format!(" ({})", plain(why)));
-            let tenths = ((end - deadline).as_secs_f64() * 10.0).round() as u64;
-            let left = Duration::from_millis(tenths.max(1).saturating_mul(100));
             let (why, left) = (why.unwrap_or_default(), humantime::format_duration(left));
             ONCE.call_once(|| {
                 complain(format_args!(

@@ -99,10 +99,14 @@ async fn a_new_command_tells_a_distant_cluster_from_one_that_is_away() {
     let is_renewed = renewing.session.expires_ms > ben.session.expires_ms;
     assert_eq!((command(&cluster).is_cluster_away().await, is_renewed), (false, true));
 
-    (1..=3).for_each(|id| cluster.crash_node(id));
-    for (round_trip_ms, limit_ms) in [(400, 3_000), (0, 450)] {
+    // The leader resigns, but still accepts connections.
+    let leading = leader(&ben.client).await;
+    (1..=3).filter(|id| *id != leading).for_each(|id| cluster.crash_node(id));
+    sleep(2 * TIMEOUT).await;
+    for (round_trip_ms, timeout_s, limit_ms) in [(400, 10, 2_850), (400, 1, 1_000), (0, 10, 450)] {
         cluster.wires.set_round_trip(Duration::from_millis(round_trip_ms));
-        let took = timed(async { assert!(command(&cluster).is_cluster_away().await) }).await;
+        let me = LoggedIn { timeout: Duration::from_secs(timeout_s), ..command(&cluster) };
+        let took = timed(async { assert!(me.is_cluster_away().await) }).await;
         assert!(took <= Duration::from_millis(limit_ms), "{round_trip_ms} ms: {took:?}");
     }
 }

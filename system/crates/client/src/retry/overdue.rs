@@ -20,7 +20,7 @@ const MIN_TIMEOUT: Duration = Duration::from_millis(5);
 /// After an idle period, the leader may rest, and nobody else would notice its silence. An answer is then overdue this long
 /// after the round trip to the node at the latest.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(20);
-const QUIET_SPELL: Duration = Duration::from_secs(1);
+const IDLE_PERIOD: Duration = Duration::from_secs(1);
 
 /// How fast the leader answers a client.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Latency {
     /// When to tell the followers of a request that was `sent` then. A leader that answers other requests is not silent.
     fn due(&self, sent: Instant) -> Instant {
         let mut timeout = self.usual.map_or(Duration::MAX, |usual| usual.bound().max(MIN_TIMEOUT));
-        if self.answered.is_none_or(|answered| answered + QUIET_SPELL < sent) {
+        if self.answered.is_none_or(|answered| answered + IDLE_PERIOD < sent) {
             timeout = timeout.min(FIRST_TIMEOUT + self.distance);
         }
         let due = self.answered.map_or(sent, |answered| answered.max(sent)) + timeout;

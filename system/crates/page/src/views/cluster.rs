@@ -20,8 +20,8 @@ use crate::{
     words::{filled, text},
 };
 
-/// Time limit for a node's answer.
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// Time limit for a connection, which takes three round trips, and then for a node's answer.
+const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
     let events = app.news.events();

@@ -60,10 +60,11 @@ fn a_damaged_file_is_set_aside_and_fetched_again() {
         damage(&mut bytes, middle);
         fs::write(&file, &bytes).unwrap();
 
-        let lists = scene.done(["restore", "--user", "anna"]);
+        let printed = scene.done(["restore", "--user", "anna"]);
         assert!(
-            lists.contains(&format!("damaged   {image}")) && lists.contains(&format!("fetched   {image}")),
-            "{lists}"
+            printed.contains(&format!("damaged   {image}"))
+                && printed.contains(&format!("fetched   {image}")),
+            "{printed}"
         );
         assert_eq!(fs::read(file.with_added_extension("damaged")).unwrap(), bytes);
         scene.done(["view", &image, "--user", "anna", "-o", "seen.png", "--force"]);
