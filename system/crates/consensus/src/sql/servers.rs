@@ -22,8 +22,10 @@ const MAX_IDLE: Duration = Duration::from_secs(30);
 pub(super) const NO_DATABASE: u16 = 1049;
 pub(super) const NO_TABLE: u16 = 1146;
 pub(super) const IS_THERE: u16 = 1062;
+/// "Lock wait timeout". With [`SYNC_WAIT`], a server of Galera without a majority answers this, too.
+const LOCK_WAIT: u16 = 1205;
 /// The row was changed in the meantime, was locked for too long, or there was a deadlock.
-pub(super) const CONFLICTS: [u16; 3] = [1020, 1205, 1213];
+pub(super) const CONFLICTS: [u16; 3] = [1020, LOCK_WAIT, 1213];
 
 /// The servers that have the database.
 pub(super) struct Servers {
@@ -107,6 +109,7 @@ impl Attempt<'_> {
     pub(super) fn end<T>(mut self, answer: Result<T, Error>) -> Result<T, Error> {
         self.is_answered = match &answer {
             Ok(_) => true,
+            Err(Error::Server(ServerError { code: LOCK_WAIT, .. })) => false,
             Err(Error::Server(ServerError { code, .. })) => {
                 [NO_DATABASE, NO_TABLE, IS_THERE].contains(code) || CONFLICTS.contains(code)
             }
@@ -180,5 +183,7 @@ mod tests {
         assert_eq!(used(), 3);
         drop(servers.attempt());
         assert_eq!(used(), 1);
+        end(1205);
+        assert_eq!(used(), 2);
     }
 }
