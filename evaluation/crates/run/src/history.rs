@@ -4,11 +4,11 @@ use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome,
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use crate::{
+    RunDirectory,
     errors::{ErrorCount, Errors},
     exchange::{self, Exchanges},
     hash::HashMap,
     listings::{self, Asked, Listings},
-    release::Release,
     sort::sort,
     standard::{Events, StandardHistory},
 };
@@ -202,6 +202,32 @@ pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
         Some("the records that are there are not those that were made".to_owned())
     } else {
         None
+    }
+}
+
+/// A release whose runs are judged by its own rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Release {
+    /// Commit fcad41b.
+    First,
+    /// Commit facbc0a.
+    Second,
+}
+
+impl Release {
+    /// Both call themselves 0.1.0. Only the second one counts records, and notes when the load began.
+    pub(crate) fn of(manifest: &Manifest) -> Option<Self> {
+        let is_first = manifest.history.is_none() && manifest.load_began.is_none();
+        (manifest.version == "0.1.0").then_some(if is_first { Self::First } else { Self::Second })
+    }
+}
+
+impl RunDirectory {
+    /// The release that made the run, if it had other rules than this program.
+    #[doc(hidden)]
+    pub fn release(&self) -> Option<Release> {
+        // Neither of them measured the machine.
+        Release::of(&self.manifest).filter(|_| self.machine.is_empty())
     }
 }
 

@@ -24,7 +24,6 @@ pub mod parallel;
 mod phases;
 mod quotes;
 mod reading;
-mod release;
 mod sample;
 mod sort;
 #[doc(hidden)]
@@ -55,14 +54,14 @@ pub use call::Call;
 pub use errors::ErrorCount;
 #[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
+#[doc(hidden)]
+pub use history::Release;
 pub use history::{History, HistoryError};
 pub use listings::{Line, Listing, Listings};
 pub use loadgen_record::Operation;
 pub use log::{LogTail, NodeLog};
 pub use phases::Phases;
 pub use quotes::{LogLine, is_around};
-#[doc(hidden)]
-pub use release::Release;
 pub use sample::Sample;
 
 /// Maximum size of a scenario, bytes. It is a page of text.

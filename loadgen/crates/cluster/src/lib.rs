@@ -13,7 +13,6 @@ pub mod link;
 #[doc(hidden)]
 pub mod options;
 pub mod pool;
-mod server;
 #[doc(hidden)]
 pub mod spec;
 
@@ -27,4 +26,4 @@ pub use options::{
     StartOptions, process_name,
 };
 
-pub use server::{FirstRun, Program, Server};
+pub use launch::{FirstRun, Program, Server};

@@ -16,7 +16,6 @@ mod grant;
 mod group;
 mod hot;
 mod inbox;
-mod memory;
 mod names;
 mod plan;
 mod published;

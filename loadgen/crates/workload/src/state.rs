@@ -3,9 +3,13 @@
 //! Users share their images with users of the same generator. So a generator knows every image that its users may view,
 //! and how many views they should have left, without asking others. And no two generators act for the same user.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU32, Ordering},
+use std::{
+    any::{Any, TypeId},
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use loadgen_cluster::pool::Part;
@@ -23,7 +27,6 @@ use veil_types::UserName;
 
 use crate::{
     Names,
-    memory::Memory,
     published::{Gallery, NO_IMAGE, Published, Viewer},
 };
 
@@ -215,6 +218,23 @@ impl WorkloadState {
     }
 }
 
+/// What simulated users remember between operations. Each kind of operation stores one value of its own type, so that
+/// the workload state need not know these types.
+#[derive(Default)]
+pub(crate) struct Memory(RwLock<HashMap<TypeId, Arc<dyn Any + Send + Sync>>>);
+
+impl Memory {
+    /// The value of this type. Its initial value is the default.
+    pub(crate) fn of<T: Default + Send + 'static>(&self) -> Arc<Mutex<T>> {
+        let id = TypeId::of::<T>();
+        let known = self.0.read().get(&id).cloned();
+        let value = known.unwrap_or_else(|| {
+            self.0.write().entry(id).or_insert_with(|| Arc::new(Mutex::new(T::default()))).clone()
+        });
+        value.downcast().expect("every value is kept under its own type")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -274,5 +294,13 @@ mod tests {
         // The oldest ten are gone.
         let oldest = images.all.iter().map(|published| published.image).min();
         assert_eq!(oldest, Some(ImageId(10)));
+    }
+
+    #[test]
+    fn every_type_has_one_value() {
+        let memory = Memory::default();
+        *memory.of::<u32>().lock() += 3;
+        memory.of::<String>().lock().push('x');
+        assert_eq!((*memory.of::<u32>().lock(), memory.of::<String>().lock().as_str()), (3, "x"));
     }
 }

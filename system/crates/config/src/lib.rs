@@ -10,7 +10,6 @@ pub mod database;
 mod error;
 mod legacy;
 mod settings;
-mod timing;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,8 +22,7 @@ pub use self::{
     certificates::{TlsFileError, TlsFiles},
     coordinator::CoordinatorConfig,
     error::ConfigError,
-    settings::{ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig},
-    timing::Timing,
+    settings::{ExperimentConfig, LimitsConfig, RaftConfig, SealingConfig, Timing},
 };
 use veil_crypto::identity::ClusterKeys;
 use veil_directory::Quotas;

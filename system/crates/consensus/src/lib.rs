@@ -7,7 +7,6 @@
 
 mod error;
 mod formats;
-mod gate;
 mod news;
 pub mod raft;
 mod replicated_log;

@@ -19,7 +19,6 @@ mod library;
 mod listed;
 pub(crate) mod live_library;
 mod locations;
-pub(crate) mod lock;
 mod notices;
 pub(crate) mod own_key;
 mod receiving;

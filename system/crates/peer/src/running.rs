@@ -1,7 +1,13 @@
 //! The running peer: keeps the library, tells the cluster what is in it, serves it, and fetches what others grant.
 
 use std::{
-    collections::BTreeSet, convert::Infallible, fs, io, net::IpAddr, path::PathBuf, sync::Arc, time::Duration,
+    collections::BTreeSet,
+    convert::Infallible,
+    fs, io,
+    net::IpAddr,
+    path::{Path, PathBuf, absolute},
+    sync::Arc,
+    time::Duration,
 };
 
 use futures_util::future::OptionFuture;
@@ -24,11 +30,11 @@ use veil_user::LoggedIn;
 use veil_wire::client::with_seen;
 
 use crate::{
-    Accept, Downloads, Event, Library, OnEvent, PeerError,
+    Accept, Downloads, Event, KeepError, Kept, Library, OnEvent, PeerError,
     addresses::{self, listen_at, own_addresses},
     lan::Lan,
+    library::lock,
     live_library::LiveLibrary,
-    lock::PeerLock,
     own_key::OwnKey,
     receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping, own::follow_other_devices},
     sharing::{announced::Announced, answers::Answers, outbox::keep_delivering, serving::serve_all},
@@ -276,5 +282,37 @@ async fn keep_session(mut me: LoggedIn) -> Infallible {
         if let Err(error) = me.renew().await {
             veil_env::warn!("the renewed session is not stored: {}", with_causes(&error));
         }
+    }
+}
+
+/// The library of a running peer. Other peers are kept away until this is dropped.
+pub struct PeerLock {
+    pub library: Library,
+    _kept: [Kept; 2],
+}
+
+impl PeerLock {
+    /// Opens the user's library, or the one in `folder`, which is remembered.
+    ///
+    /// # Errors
+    /// If another peer of the user runs on this device, or keeps the library, or a file cannot be used.
+    pub fn with_library(me: &LoggedIn, folder: Option<&Path>) -> Result<Self, PeerError> {
+        let LoggedIn { home, user, .. } = me;
+        // The lock of a library does not keep a peer with another library away.
+        let Some(only) = lock(&home.peer_lock(user))? else {
+            return Err(KeepError::Taken { user: user.clone(), folder: home.library(user)? }.into());
+        };
+        let (folder, before) =
+            (folder.map(|folder| absolute(folder).map_err(FileError::at(folder))), home.library(user));
+        let other = folder.transpose()?.filter(|folder| before.ok().as_ref() != Some(folder));
+        let kept = match other {
+            Some(folder) => {
+                let kept = Library::at(&folder).keep(user)?;
+                home.store_library(user, &folder)?;
+                kept
+            }
+            None => Library::of(home, user)?.keep(user)?,
+        };
+        Ok(Self { library: Library::of(home, user)?, _kept: [only, kept] })
     }
 }

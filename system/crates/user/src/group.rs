@@ -1,7 +1,9 @@
-//! Creates and leaves groups. A repeated request creates a group only once.
+//! Groups: creating and leaving them, and their names as people type them, with an @.
+
+use std::{fmt, str::FromStr};
 
 use veil_directory::{CreateGroup, LeaveGroup};
-use veil_types::{GroupName, UserName};
+use veil_types::{GroupName, InvalidName, UserName};
 
 use crate::{
     LoggedIn, UserError,
@@ -34,5 +36,34 @@ impl LoggedIn {
         forget(&self.home.pending(), intent(&self.user, group));
         let leave = LeaveGroup { user: self.user.clone(), group: group.clone() };
         Ok(self.client.leave_group(leave).timeout(self.timeout).await?)
+    }
+}
+
+/// A user, or all members of a group.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UserOrGroup {
+    /// Written as the name alone.
+    User(UserName),
+    /// Written with an `@` before the name.
+    Group(GroupName),
+}
+
+impl FromStr for UserOrGroup {
+    type Err = InvalidName;
+
+    fn from_str(text: &str) -> Result<Self, InvalidName> {
+        match text.strip_prefix('@') {
+            Some(group) => GroupName::typed(group).map(Self::Group),
+            None => UserName::typed(text).map(Self::User),
+        }
+    }
+}
+
+impl fmt::Display for UserOrGroup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::User(user) => user.fmt(f),
+            Self::Group(group) => write!(f, "@{group}"),
+        }
     }
 }

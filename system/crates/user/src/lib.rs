@@ -26,7 +26,6 @@ mod requests;
 mod seal;
 #[doc(hidden)]
 pub mod sealed_copy;
-mod user_or_group;
 mod view;
 
 #[doc(hidden)]
@@ -52,6 +51,7 @@ pub use self::{
     error::UserError,
     folder::{Restoration, Restored, RestoredFile, pictures, sealed_images},
     formats::{CLUSTERS_FORMAT, HOME_FORMAT, INVITATION_FORMAT, QUEUE_FORMAT, RULES_FORMAT},
+    group::UserOrGroup,
     inbox::Inbox,
     invitation::{BadInvitation, Invitation},
     logged_in::{Device, LoggedIn, SESSION_LIFETIME},
@@ -64,6 +64,5 @@ pub use self::{
         photo::{Photo, PhotoError, is_ignored_name},
     },
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
-    user_or_group::UserOrGroup,
     view::{KeySource, Sight, Viewed},
 };

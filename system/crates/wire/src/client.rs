@@ -1,6 +1,5 @@
 //! The messages between clients and nodes.
 
-mod clock;
 mod convert;
 mod error;
 mod reply;
@@ -16,9 +15,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    clock::ClockError,
     convert::{Stale, Unexpected},
-    error::{AddressOf, MemberError, PresenceError, RewrapError, ServiceError, TransferError},
+    error::{AddressOf, ClockError, MemberError, PresenceError, RewrapError, ServiceError, TransferError},
     reply::{Answer, MemberRole, Reply},
     seen::with_seen,
     status::{ElectionCost, Leadership, NodeStatus, NodeTiming, NodeVersions, StageTimes},

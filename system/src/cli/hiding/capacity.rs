@@ -8,7 +8,7 @@ use serde_json::json;
 use stego::{Cover, carrier::EmbeddingPlan, layout::Geometry, lsb::Density};
 use veil_crypto::seal::{MAX_HIDDEN_BYTES, hidden_len};
 
-use super::picture::bits_a_channel;
+use super::bits_a_channel;
 use crate::cli::{COVER_LIMIT, read_file, say, say_json, terminal::escape::shown};
 
 /// Show how much data fits into a cover picture.

@@ -9,7 +9,7 @@ use stego::{Cover, carrier::EmbeddingPlan, png, quality};
 use veil_crypto::seal::{self, MAX_HIDDEN_BYTES, SALT_LEN};
 use veil_env::{Entropy, files::Readers};
 
-use super::{capacity::read_cover, picture::Carrying};
+use super::{Carrying, capacity::read_cover};
 use crate::cli::{
     args::{file::ensure_read_once, passphrase::PassphraseArgs},
     ensure_apart, read_file,

@@ -12,9 +12,7 @@ use veil_crypto::{
 };
 use veil_types::UserName;
 
-use crate::cli::{
-    args::session::UserArgs, block_on, hiding::picture::Carrying, read_sealed, terminal::escape::shown,
-};
+use crate::cli::{args::session::UserArgs, block_on, hiding::Carrying, read_sealed, terminal::escape::shown};
 
 /// Show what a sealed file contains.
 ///

@@ -26,7 +26,7 @@ use veil_user::{LoggedIn, Photo, Sealer};
 use crate::cli::{
     args::session::UserArgs,
     complain, ensure_apart,
-    hiding::{capacity::read_cover, picture::Carrying},
+    hiding::{Carrying, capacity::read_cover},
     read_file,
     terminal::{
         escape::{in_json, shown},

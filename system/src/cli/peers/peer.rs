@@ -23,11 +23,7 @@ use veil_wire::client::MAX_ADDRESSES;
 
 use self::printer::Printer;
 use crate::cli::{
-    args::{
-        rate,
-        session::UserArgs,
-        user_or_group::{UserOrGroup, apart},
-    },
+    args::{UserOrGroup, apart, rate, session::UserArgs},
     images::seal::{granted, unique},
     terminal::{log, print::Form},
 };

@@ -7,10 +7,7 @@ use veil_directory::{SetKeeperGroups, SetKeepers};
 use veil_user::LoggedIn;
 
 use crate::cli::{
-    args::{
-        session::UserArgs,
-        user_or_group::{UserOrGroup, apart},
-    },
+    args::{UserOrGroup, apart, session::UserArgs},
     say, say_json,
 };
 

@@ -7,7 +7,7 @@
 use evaluation_run::{Call, Exchange, Observed, Reply, hash::HashMap};
 use veil_types::ImageId;
 
-use super::subject::Subject;
+use super::Subject;
 use crate::{Evidence, spans::Span};
 
 /// Maximum number of events of a grant. If there are more, nothing is said about whether a change causes a notice.

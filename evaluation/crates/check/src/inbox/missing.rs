@@ -6,12 +6,11 @@ use evaluation_run::{Call, escape::line, hash::HashMap};
 use veil_directory::Notice;
 
 use super::{
-    InboxHistory, Read, Source,
+    InboxHistory, Read, Source, Subject,
     cause::Causes,
     crowd::Crowd,
     due::{self, Due},
     seen::words,
-    subject::Subject,
 };
 use crate::{
     Evidence, Violations,

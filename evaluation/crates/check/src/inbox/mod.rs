@@ -16,13 +16,13 @@ mod crowd;
 mod due;
 mod missing;
 mod seen;
-mod subject;
 
 use std::collections::BTreeMap;
 
 use evaluation_run::{Call, Exchange, Observed, Reply};
 use loadgen_record::quantity::thousands;
 use veil_directory::Notice;
+use veil_types::ImageId;
 
 use self::{cause::Causes, missing::Count, seen::SeenInbox};
 use crate::{Checker, Evidence, Examined, Violations, spans::Span};
@@ -207,4 +207,36 @@ fn read_back<'a>(
         }
     }
     nodes.len()
+}
+
+/// The subject of a notice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Subject<'a> {
+    /// The reader's views of an image.
+    Views(ImageId),
+    /// A user's request for views of an image.
+    Request(ImageId, &'a str),
+    /// A user's request to join a group.
+    Join(&'a str, &'a str),
+    /// The reader's role in a group.
+    Part(&'a str),
+    /// The group's views of an image.
+    GroupViews(ImageId, &'a str),
+}
+
+impl<'a> Subject<'a> {
+    fn of(notice: &'a Notice) -> Self {
+        match notice {
+            Notice::Requested { image, user, .. } => Self::Request(*image, user.as_str()),
+            Notice::Granted { image, .. }
+            | Notice::Refused { image, .. }
+            | Notice::Withdrawn { image, .. } => Self::Views(*image),
+            Notice::JoinRequested { group, user } => Self::Join(group.as_str(), user.as_str()),
+            Notice::Joined { group }
+            | Notice::JoinRefused { group }
+            | Notice::Removed { group }
+            | Notice::NowAdmin { group } => Self::Part(group.as_str()),
+            Notice::GrantedToGroup { image, group, .. } => Self::GroupViews(*image, group.as_str()),
+        }
+    }
 }

@@ -3,7 +3,6 @@
 //! Every seed has a process of its own: only a process that has done nothing before repeats a simulation exactly.
 
 mod liveness;
-mod progress;
 mod runner;
 mod seed;
 mod shrink;
@@ -22,16 +21,17 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use futures_util::TryStreamExt as _;
+use indicatif::ProgressBar;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_run::cli::ScenarioArgs;
 use loadgen_scenario::{Arrival, Driver, Scenario};
 
-pub use self::seed::{Finding, SeedArgs, SeedResult, run_seed};
 use self::{
-    progress::Progress,
     runner::Runner,
     summary::{Kept, Summary},
 };
+
+pub use self::seed::{Finding, SeedArgs, SeedResult, run_seed};
 
 /// The scenario with the fewest faults, in the run directory.
 const LEAST: &str = "least.toml";
@@ -173,6 +173,43 @@ async fn keep(runner: &Runner, scenario: &Scenario, result: &SeedResult, out: &P
     let path = run.join(LEAST);
     fs::write(&path, least.to_toml()).with_context(|| path.display().to_string())?;
     Ok(Kept { run, faults: least.faults.len(), least: path })
+}
+
+/// The interval between lines without a terminal.
+const PERIOD: Duration = Duration::from_secs(60);
+
+/// Shows progress on standard error until it is dropped.
+struct Progress {
+    bar: ProgressBar,
+    all: u64,
+    last_line: Instant,
+}
+
+impl Progress {
+    /// Begins to count up to `all` seeds.
+    fn begin(all: u64) -> Self {
+        let bar = if console::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new(all) };
+        bar.enable_steady_tick(Duration::from_millis(200));
+        Self { bar, all, last_line: Instant::now() }
+    }
+
+    /// Shows a seed that has ended. `before` counts the earlier ones.
+    fn show(&mut self, result: &SeedResult, before: &Summary) {
+        if self.bar.is_hidden() && self.last_line.elapsed() >= PERIOD {
+            self.last_line = Instant::now();
+            console::remark(format_args!("{} of {} seeds: {} broken", before.seeds, self.all, before.broken));
+        }
+        if result.is_broken() {
+            self.bar.suspend(|| result.in_words().lines().take(1).for_each(console::remark));
+        }
+        self.bar.inc(1);
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        self.bar.finish_and_clear();
+    }
 }
 
 #[cfg(test)]

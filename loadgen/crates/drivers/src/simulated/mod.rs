@@ -6,7 +6,6 @@ mod control;
 mod log;
 mod machine;
 mod network;
-mod power;
 mod simulation;
 mod socket;
 mod storage;
@@ -29,7 +28,10 @@ use loadgen_cluster::{
 };
 
 use self::{
-    clock::MachineClock, machine::Machine, network::Adapter, power::PowerCuts, simulation::Simulation,
+    clock::MachineClock,
+    machine::Machine,
+    network::{Adapter, PowerCuts},
+    simulation::Simulation,
 };
 
 /// How long a sync of a disk takes on average.

@@ -1,7 +1,12 @@
 //! The network of a simulation. Connections pass through the same links as with the link proxy, so that faults
 //! disturb them in the same ways. If a machine loses its power, the other ends of its connections stay open.
 
-use std::{collections::BTreeMap, future::ready, io, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::ready,
+    io,
+    sync::Arc,
+};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::link::{self, Lane, Links, OUTSIDE};
@@ -10,13 +15,13 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::{
     io::AsyncReadExt as _,
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     task::JoinSet,
 };
 use veil_env::network::{BoxedStream, Listener, Network, Opening, Standing};
 use veil_types::NodeId;
 
-use super::{power::PowerCuts, socket::Socket};
+use super::socket::Socket;
 
 /// How many connections may wait until they are accepted.
 const BACKLOG: usize = 1024;
@@ -186,6 +191,39 @@ impl Listener for Port {
 
     fn local_address(&self) -> String {
         self.address.clone()
+    }
+}
+
+/// The machines without power, whose connections stay open at the other end. Clones share state.
+#[derive(Debug, Clone, Default)]
+pub(super) struct PowerCuts(watch::Sender<BTreeSet<NodeId>>);
+
+impl PowerCuts {
+    /// A machine loses its power.
+    pub(super) fn begin(&self, machine: NodeId) {
+        self.0.send_modify(|dark| {
+            dark.insert(machine);
+        });
+    }
+
+    /// It has power again.
+    pub(super) fn end(&self, machine: NodeId) {
+        self.0.send_if_modified(|dark| dark.remove(&machine));
+    }
+
+    /// Waits until a machine has power.
+    pub(super) async fn until_over(&self, machine: NodeId) {
+        // This cannot fail, because `self` keeps the sender.
+        let _ = self.0.subscribe().wait_for(|dark| !dark.contains(&machine)).await;
+    }
+
+    /// Waits until one of these machines loses its power, and returns its number.
+    pub(super) async fn of_either(&self, one: NodeId, other: NodeId) -> NodeId {
+        let mut dark = self.0.subscribe();
+        // This cannot fail, because `self` keeps the sender.
+        let _ = dark.wait_for(|dark| dark.contains(&one) || dark.contains(&other)).await;
+        let is_first = dark.borrow().contains(&one);
+        if is_first { one } else { other }
     }
 }
 

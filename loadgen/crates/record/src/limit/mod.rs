@@ -5,7 +5,6 @@ mod exclusions;
 mod judged;
 mod measured;
 mod population;
-mod spans;
 mod stalls;
 
 use std::collections::BTreeSet;

@@ -1,15 +1,13 @@
 //! A TOML file as a tree of values. Each value knows its key and its line, so that errors can name both.
 
 mod item;
-mod spelling;
-mod write;
 
-use std::{borrow::Cow, fmt::Display};
+use std::{borrow::Cow, fmt::Display, time::Duration};
 
 use toml::de::DeTable;
+use veil_types::text::quantity;
 
 pub use item::{Item, MAX_DURATION, duration};
-pub use write::{quoted, size, time};
 
 /// Something in the file is invalid.
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +44,7 @@ impl<'a> Source<'a> {
             if self.text.lines().nth(line).is_some_and(|line| line.starts_with("```")) {
                 return self.invalid(at, "syntax", "this is a code block of Markdown", "no lines with ```");
             }
-            if let Some(instead) = spelling::instead(self.text, at) {
+            if let Some(instead) = instead(self.text, at) {
                 return self.invalid(at, "syntax", "this value is not TOML", instead);
             }
             match wrong.split_once(", expected ") {
@@ -178,4 +176,51 @@ fn distance(from: &str, to: &str) -> usize {
         }
     }
     row[to.chars().count()]
+}
+
+/// How to write the value around the byte `at`, if it is a quantity in an everyday spelling, such as `1k`, `95%` or `2s`.
+fn instead(text: &str, at: usize) -> Option<String> {
+    let line_start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
+    let start = line_start + text[line_start..at].rfind('=')? + 1;
+    let value = text[start..].split(['\n', '#', '}', ']']).next()?.split(", ").next()?;
+    let value = value.trim().trim_end_matches(',');
+    if format!("value = {value}").parse::<toml::Table>().is_ok() {
+        return None;
+    }
+    match quantity::number(value).or_else(|| quantity::share(value)) {
+        Some(number) => Some(format!("{number} instead of {value}")),
+        None => value
+            .starts_with(|first: char| first.is_ascii_digit())
+            .then(|| format!("\"{value}\""))
+            .filter(|_| {
+                quantity::duration(value).is_some()
+                    || quantity::bytes(value).is_some()
+                    || quantity::bytes_per_second(value).is_ok()
+            }),
+    }
+}
+
+/// A size in the largest unit of which it is a multiple.
+pub fn size(bytes: u64) -> String {
+    const UNITS: [(&str, u64); 6] = [
+        ("GiB", 1 << 30),
+        ("GB", 1_000_000_000),
+        ("MiB", 1 << 20),
+        ("MB", 1_000_000),
+        ("KiB", 1 << 10),
+        ("kB", 1_000),
+    ];
+    let whole = UNITS.into_iter().find(|(_, unit)| bytes > 0 && bytes.is_multiple_of(*unit));
+    let (name, unit) = whole.unwrap_or(("B", 1));
+    format!("{}{name}", bytes / unit)
+}
+
+/// A string in TOML syntax.
+pub fn quoted(text: &str) -> String {
+    toml::Value::from(text).to_string()
+}
+
+/// A duration in TOML syntax: a string with units.
+pub fn time(length: Duration) -> String {
+    quoted(&humantime::format_duration(length).to_string())
 }

@@ -8,8 +8,9 @@ use veil_types::{Member, RequestId, codec};
 
 use super::SqlLog;
 use crate::{
-    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError, gate,
+    COMMAND_LIMIT, PROPOSAL_BYTES, PROPOSAL_LIMIT, ProposeError,
     raft::{ClusterAnswer, ClusterRequest},
+    replicated_log,
 };
 
 /// How long another node may take to answer a proposal.
@@ -26,7 +27,7 @@ impl SqlLog {
         if self.leads_in().is_none() {
             return Err(ProposeError::NotLeader);
         }
-        gate::check(self, &action).await?;
+        replicated_log::check(self, &action).await?;
         let at_ms = self.clock.time().now_ms;
         in_time(request, at_ms).map_err(ProposeError::Declined)?;
         let command = Command { request, at_ms, actor, action };
@@ -61,7 +62,7 @@ impl SqlLog {
         if leader.id == self.id {
             return self.append(request, actor, action).await;
         }
-        gate::check(self, &action).await?;
+        replicated_log::check(self, &action).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,

@@ -4,7 +4,6 @@
 //! This module is pure: it does no I/O and has no clock, and callers supply keys and salts.
 
 mod block;
-mod body;
 mod error;
 mod grants;
 mod key;
@@ -13,8 +12,8 @@ mod sealed;
 mod thumbnail;
 mod ticket;
 
+pub use block::BodyHash;
 pub use block::{PermissionBlock, SignedBlock};
-pub use body::BodyHash;
 pub use error::SealError;
 pub use grants::MaskedGrants;
 pub use key::Nonce;

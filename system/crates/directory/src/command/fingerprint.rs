@@ -5,10 +5,10 @@ use veil_types::{UserName, codec};
 use super::{
     Action,
     earlier_grants::{SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrantEarlier},
+    operator::SetClock,
     record_image::RecordImage,
-    register_invited::RegisterInvited,
+    register::RegisterInvited,
     session::{EndSession, EndSessions, LogIn},
-    set_clock::SetClock,
 };
 use crate::{Actor, Fingerprint, Identity};
 

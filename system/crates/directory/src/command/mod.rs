@@ -6,26 +6,18 @@ mod ask;
 mod block;
 mod cluster_version;
 mod credentials;
-mod describe;
 mod earlier_grants;
 mod fingerprint;
 mod group;
+mod image;
 mod invite;
+mod keepers;
 mod open_view;
-mod record_earlier;
+mod operator;
 mod record_image;
 mod register;
-mod register_invited;
-mod restore;
-mod rewrap;
 mod session;
-mod set_clock;
 mod set_grant;
-mod set_keeper_groups;
-mod set_keepers;
-mod set_quotas;
-mod set_registration;
-mod withdraw;
 
 use serde::{Deserialize, Serialize};
 
@@ -35,25 +27,17 @@ pub use self::{
     block::{Block, Unblock},
     cluster_version::RaiseClusterVersion,
     credentials::{NewKey, NewPassword, SetKey, SetPassword},
-    describe::Describe,
     earlier_grants::{SetGrantAlwaysRecorded, SetGrantEarlier, SetGroupGrantEarlier},
     group::{AnswerJoin, AskToJoin, CreateGroup, LeaveGroup, RemoveMember, SetGroupGrant, SetRole},
+    image::{Describe, Withdraw},
     invite::{Invite, RevokeInvitation},
+    keepers::{SetKeeperGroups, SetKeepers},
     open_view::{OpenView, Opened},
-    record_earlier::RecordEarlier,
-    record_image::{RecordImage, SealedByOwner, check_first_views},
-    register::{Register, Registration},
-    register_invited::{InvitedRegistration, RegisterInvited},
-    restore::Restore,
-    rewrap::{MAX_REWRAPPED, Rewrap},
+    operator::{ClockCorrection, MAX_REWRAPPED, Restore, Rewrap, SetClock, SetQuotas},
+    record_image::{RecordEarlier, RecordImage, SealedByOwner, check_first_views},
+    register::{InvitedRegistration, Register, RegisterInvited, Registration, SetRegistration},
     session::{EndSession, EndSessions, LogIn, Login, Renew},
-    set_clock::{ClockCorrection, SetClock},
     set_grant::SetGrant,
-    set_keeper_groups::SetKeeperGroups,
-    set_keepers::SetKeepers,
-    set_quotas::SetQuotas,
-    set_registration::SetRegistration,
-    withdraw::Withdraw,
 };
 use veil_types::RequestId;
 

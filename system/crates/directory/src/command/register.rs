@@ -1,12 +1,16 @@
+//! Registering users, with or without an invitation, and deciding who may register.
+
 use serde::{Deserialize, Serialize};
-use veil_crypto::identity::{Password, PasswordHash, PublicKey};
+use veil_crypto::identity::{InvitationId, InvitationToken, Password, PasswordHash, PublicKey};
 use veil_types::{
     RequestId, UserName,
     mutant::{Mutant, is_planted},
 };
 
 use super::Execute;
-use crate::{Applied, Directory, Effect, Permission, Quota, Refusal, Usage, User, UserRequest};
+use crate::{
+    Applied, Directory, Effect, Permission, Quota, Refusal, RegistrationMode, Usage, User, UserRequest,
+};
 
 /// The request to register a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,5 +64,79 @@ impl Execute for Register {
         directory.users.insert(user, record);
         directory.work.touch(1);
         Ok(Effect::Registered)
+    }
+}
+
+/// The request to register a user with an invitation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvitedRegistration {
+    /// Name, key and password.
+    pub registration: Registration,
+    /// The token of the invitation. It is not written to the log.
+    pub invitation: InvitationToken,
+}
+
+impl UserRequest for InvitedRegistration {
+    const NAME: &'static str = "register_invited";
+    type Reply = ();
+}
+
+/// Registers a user with an invitation, which is then used up.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegisterInvited {
+    /// Name, key and password hash.
+    pub register: Register,
+    /// The id of the invitation.
+    pub invitation: InvitationId,
+}
+
+impl Execute for RegisterInvited {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Newcomer(Some(self.invitation))
+    }
+
+    fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+        // If the registration is refused, for instance because the name is in use, the invitation stays valid.
+        let registered = self.register.execute(directory, request)?;
+        directory.forget_invitation(self.invitation);
+        Ok(registered)
+    }
+}
+
+/// Sets who may register, and the limits for users' invitations. Only operators may do this. `None` leaves a value as
+/// it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct SetRegistration {
+    /// Who may register.
+    pub mode: Option<RegistrationMode>,
+    /// How long invitations are valid by default, in seconds.
+    pub valid_s: Option<u64>,
+    /// The longest possible validity, in seconds.
+    pub longest_s: Option<u64>,
+    /// How many open invitations one user may have.
+    pub per_user: Option<u32>,
+}
+
+impl UserRequest for SetRegistration {
+    const NAME: &'static str = "set_registration";
+    type Reply = ();
+}
+
+impl Execute for SetRegistration {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Operator
+    }
+
+    fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+        let Self { mode, valid_s, longest_s, per_user } = self;
+        let mut policy = directory.registration();
+        policy.mode = mode.unwrap_or(policy.mode);
+        policy.longest_s = longest_s.unwrap_or(policy.longest_s);
+        // Shortening the maximum also shortens the default if necessary.
+        policy.valid_s = valid_s.unwrap_or(policy.valid_s.min(policy.longest_s));
+        policy.per_user = per_user.unwrap_or(policy.per_user);
+        policy.check()?;
+        directory.registration = Some(policy);
+        Ok(Effect::Done)
     }
 }

@@ -5,8 +5,7 @@ use veil_types::UnreadableVersion;
 
 use super::{
     DUMP_FORMAT, MAX_RECORDS, MAX_WEIGHT,
-    hex::Hex,
-    record::{GroupRecord, ImageRecord, InboxRecord, Record, SettingsRecord, UserRecord},
+    record::{GroupRecord, Hex, ImageRecord, InboxRecord, Record, SettingsRecord, UserRecord},
 };
 use crate::{Directory, Refusal, RegistrationPolicy, legacy::dump_as_version_2};
 

@@ -5,8 +5,6 @@
 //! key, as in the log, and passwords are hashed. So a dump contains no plain secrets.
 
 mod backup;
-mod fit;
-mod hex;
 mod load;
 mod record;
 
@@ -14,12 +12,11 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 
-use self::hex::hex_of_key;
+use self::record::hex_of_key;
 pub use self::{
     backup::{Backup, BackupError, ImageLine},
-    hex::Hex,
     record::{
-        AskRecord, GrantRecord, GroupMemberRecord, GroupRecord, ImageRecord, InboxRecord, JoinRecord,
+        AskRecord, GrantRecord, GroupMemberRecord, GroupRecord, Hex, ImageRecord, InboxRecord, JoinRecord,
         NoticeRecord, Record, SettingsRecord, UserRecord, ViewRecord,
     },
 };

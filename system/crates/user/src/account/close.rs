@@ -9,7 +9,7 @@ use veil_directory::{EndSessions, Refusal, RevokeInvitation, SetKeeperGroups, Se
 use veil_env::FileError;
 use veil_types::ImageId;
 
-use crate::{LoggedIn, UserError, queue::several::AT_A_TIME};
+use crate::{LoggedIn, UserError, queue::AT_A_TIME};
 
 /// The extensions of a user's files in the folder `users`.
 const FILES: [&str; 6] = ["answers.toml", "refused", "library", "key.next", "key", "session"];

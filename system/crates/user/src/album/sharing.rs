@@ -11,7 +11,7 @@ use veil_directory::{AnswerRequest, AskForViews, Describe, Refusal, SetGrant, Se
 use veil_types::{ImageId, UserName};
 
 use super::{Album, AlbumName, Sharing, WHOLE_ALBUM, split_note, split_title};
-use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::several::AT_A_TIME};
+use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::AT_A_TIME};
 
 /// What approving a request does.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

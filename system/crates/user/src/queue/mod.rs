@@ -6,23 +6,28 @@
 
 mod change;
 mod file;
-pub(crate) mod several;
 
-use std::{fmt, path::PathBuf, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    fmt,
+    path::PathBuf,
+    time::Duration,
+};
 
+use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
-
-use self::file::MAX_WAITING;
-pub use self::{change::QueuedChange, file::Waiting};
 use veil_client::{Client, ClientError};
 use veil_directory::{AnswerRequest, Refusal, check_note};
 use veil_env::{FileError, moment, system_clock};
 use veil_types::RequestId;
 
+use self::file::MAX_WAITING;
 use crate::{
     LoggedIn, UserError,
     device::pending::{Outcome, Turn, is_out_of_time, lock, outcome},
 };
+
+pub use self::{change::QueuedChange, file::Waiting};
 
 /// The changes of a user that wait for the cluster.
 #[derive(Clone)]
@@ -267,6 +272,42 @@ impl Waiting {
     /// Whether it may have been done already.
     pub fn is_open(&self) -> bool {
         self.attempt.is_some()
+    }
+}
+
+/// How many requests are in flight at a time.
+pub(crate) const AT_A_TIME: usize = 16;
+
+impl LoggedIn {
+    /// [Submits](Self::submit) changes that do not depend on each other. If one has to wait for the cluster, the rest
+    /// is queued at once. One that is refused does not keep the others from being made.
+    ///
+    /// # Errors
+    /// The first one, if any change was refused or could not be queued.
+    pub async fn submit_all(
+        &self,
+        changes: Vec<QueuedChange>,
+        mut on_settled: impl FnMut(Settled),
+    ) -> Result<Submitted, UserError> {
+        let queue = self.queue();
+        let waits = Cell::new(match queue.deliver(self.timeout, &mut on_settled).await {
+            Ok(()) => false,
+            Err(UserError::Delivering { .. }) => true,
+            Err(UserError::Client(error)) if error.is_unanswered() => true,
+            Err(error) => return Err(error),
+        });
+        let on_settled = RefCell::new(on_settled);
+        let each = stream::iter(changes).map(async |change| {
+            let submitted = match waits.get() {
+                true => queue.add(change, None)?,
+                false => self.submit(change, |settled| on_settled.borrow_mut()(settled)).await?,
+            };
+            waits.set(waits.get() || submitted == Submitted::Queued);
+            Ok(())
+        });
+        let results: Vec<Result<(), UserError>> = each.buffer_unordered(AT_A_TIME).collect().await;
+        results.into_iter().collect::<Result<(), _>>()?;
+        Ok(if waits.get() { Submitted::Queued } else { Submitted::Done })
     }
 }
 

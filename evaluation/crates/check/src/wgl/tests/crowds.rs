@@ -4,7 +4,7 @@ use super::{
     stalled::{Stall, Stalled},
     *,
 };
-use crate::wgl::{decide::decide, overlap::Overlap, shrink::shrink};
+use crate::wgl::{Overlap, decide::decide, shrink::shrink};
 
 const STALLS: [Stall; 3] = [Stall::Server, Stall::Answers, Stall::Generator];
 const CROWD: Stalled = Stalled { seed: 1, stall: Stall::Server, stalls: 2, crowd: 300, unknown: 0 };

@@ -8,8 +8,7 @@ use std::{
 use veil_env::disk::SegmentFile;
 
 use super::{
-    batch,
-    error::LogError,
+    LogError, batch,
     maintenance::Segment,
     record::{Damage, Span},
 };

@@ -16,8 +16,8 @@ use veil_types::mutant::{Mutant, is_planted};
 
 use self::found::Found;
 use super::{
+    LogError,
     batch::{BatchWriter, RESERVE},
-    error::LogError,
     index::{EntryLocation, Index, IndexChange},
     maintenance::{Maintenance, Segment, make},
     record::{Damage, HEAD, LogRecord, Span},

@@ -4,7 +4,6 @@
 //! them. Older ones are read from disk.
 
 mod batch;
-mod error;
 mod extent;
 pub(super) mod housekeeping;
 mod index;
@@ -23,15 +22,6 @@ use std::{io, sync::Arc};
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
-
-pub(super) use self::extent::Extent;
-#[cfg(test)]
-pub(super) use self::tail::TAIL_LIMIT;
-pub use self::{
-    error::LogError,
-    journal::{Journal, SEGMENT, State},
-    record::{Damage, LogRecord},
-};
 use veil_env::{
     disk::{Segments, ShortSegments},
     executor,
@@ -45,6 +35,14 @@ use self::{
 };
 use super::types::{DiskId, Entry, LogId};
 use crate::stages::Stages;
+
+pub(super) use self::extent::Extent;
+#[cfg(test)]
+pub(super) use self::tail::TAIL_LIMIT;
+pub use self::{
+    journal::{Journal, SEGMENT, State},
+    record::{Damage, LogRecord},
+};
 
 fn other(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
     io::Error::other(error)
@@ -183,4 +181,24 @@ pub(super) fn replay(
         }
         Ok(())
     })
+}
+
+/// Why the log cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum LogError {
+    /// The system reports an error. The log may be intact.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The log differs from what was written.
+    #[error(transparent)]
+    Damaged(#[from] Damage),
+}
+
+impl From<LogError> for io::Error {
+    fn from(error: LogError) -> Self {
+        match error {
+            LogError::Io(error) => error,
+            LogError::Damaged(damage) => Self::other(damage),
+        }
+    }
 }

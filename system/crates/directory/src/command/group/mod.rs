@@ -1,15 +1,9 @@
 //! Commands about groups.
 
-mod create;
 mod grant;
-mod join;
-mod leave;
-mod role;
+mod members;
 
 pub use self::{
-    create::CreateGroup,
     grant::SetGroupGrant,
-    join::{AnswerJoin, AskToJoin},
-    leave::{LeaveGroup, RemoveMember},
-    role::SetRole,
+    members::{AnswerJoin, AskToJoin, CreateGroup, LeaveGroup, RemoveMember, SetRole},
 };

@@ -7,8 +7,8 @@ use veil_types::mutant::{Mutant, is_planted};
 
 use super::{LARGEST, State, change};
 use crate::raft::log::{
+    LogError,
     batch::{BatchReader, Next, last_written},
-    error::LogError,
     index::Index,
     maintenance::Segment,
     record::{Damage, HEAD, LogRecord, check_head},
