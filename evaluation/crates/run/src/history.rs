@@ -1,4 +1,5 @@
-//! Joins the two records that a history has of each operation, and tells whether the history is complete.
+//! Joins the two records that a history has of each operation, and tells whether the history is complete, and which
+//! release wrote it.
 
 use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply};
 use loadgen_scenario::{OperationKind, OutcomeKind};

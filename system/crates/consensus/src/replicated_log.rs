@@ -300,8 +300,8 @@ impl fmt::Display for DiskId {
     }
 }
 
-/// Checks that the cluster version allows a command.
-pub(crate) async fn check(log: &dyn ReplicatedLog, action: &Action) -> Result<(), ProposeError> {
+/// Checks that the cluster version allows a command, so that every member can apply it.
+pub(crate) async fn check_version(log: &dyn ReplicatedLog, action: &Action) -> Result<(), ProposeError> {
     let allowed = || log.directory().check_cluster_version(action);
     if allowed().is_ok() {
         return Ok(());

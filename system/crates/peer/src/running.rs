@@ -285,7 +285,7 @@ async fn keep_session(mut me: LoggedIn) -> Infallible {
     }
 }
 
-/// The library of a running peer. Other peers are kept away until this is dropped.
+/// The library of a running peer. Until this is dropped, no other peer can use it, or run for this user on this device.
 pub struct PeerLock {
     pub library: Library,
     _kept: [Kept; 2],

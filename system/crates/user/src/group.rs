@@ -15,7 +15,7 @@ fn intent<'a>(user: &'a UserName, group: &'a GroupName) -> Intent<'a> {
 }
 
 impl LoggedIn {
-    /// Creates a group. The user is its first member and admin.
+    /// Creates a group. The user is its first member and admin. A repeated request creates it only once.
     ///
     /// # Errors
     /// If the cluster refuses or does not answer, or the request cannot be written to a file first.

@@ -1,10 +1,13 @@
 //! The front of a file: header and permission block, read and replaced without the rest of the file.
 
-use super::picture::{Picture, banded};
+use super::{
+    chunks::{append_tail, embed_front, front_sum, seal_front},
+    picture::{Picture, banded},
+};
 use crate::{
     StegoError,
-    layout::{FRONT_AT, Geometry, HEADER_LEN, Header, LAST_BLOCK, SLOT_LEN, Slot, TAIL_LEN},
-    lsb::{self, Density},
+    layout::{FRONT_AT, Geometry, HEADER_LEN, Header, SLOT_LEN, Slot, TAIL_LEN},
+    lsb::Density,
     png::{adler::Part, chunk},
 };
 
@@ -189,41 +192,4 @@ impl Front {
         append_tail(&mut tail, front.then(rest));
         tail
     }
-}
-
-/// Hides `bytes` in the rows of the front from `row` on.
-pub fn embed_front(file: &mut [u8], geometry: Geometry, bytes: &[u8], row: usize) -> Result<(), StegoError> {
-    for (row, piece) in (row..).zip(bytes.chunks(geometry.row_bytes(Density::One))) {
-        lsb::embed(Density::One, &mut file[geometry.channels_at(row)], piece)?;
-    }
-    Ok(())
-}
-
-/// Puts the checksum of the front's chunk right and gives its part in the checksum of the zlib stream.
-/// `file` may be just the beginning of one.
-pub fn seal_front(file: &mut [u8], geometry: Geometry) -> Part {
-    let chunk = &mut file[FRONT_AT..geometry.front_len()];
-    let crc_at = chunk.len() - 4;
-    let crc = crc32fast::hash(&chunk[4..crc_at]);
-    chunk[crc_at..].copy_from_slice(&crc.to_be_bytes());
-    front_sum(file, geometry)
-}
-
-/// The front's part in the checksum of the zlib stream.
-pub fn front_sum(file: &[u8], geometry: Geometry) -> Part {
-    let mut sum = Part::EMPTY;
-    for row in 0..geometry.front_rows() {
-        let channels = geometry.channels_at(row);
-        sum.extend(&file[channels.start - 1..channels.end]);
-    }
-    sum
-}
-
-/// Ends a file whose rows have this checksum.
-pub fn append_tail(file: &mut Vec<u8>, sum: Part) {
-    let chunk = chunk::begin(file, *b"IDAT");
-    file.extend_from_slice(&LAST_BLOCK);
-    file.extend_from_slice(&sum.sum.to_be_bytes());
-    chunk::end(file, chunk);
-    chunk::append(file, *b"IEND", b"");
 }

@@ -1,8 +1,8 @@
 //! Reading a whole file.
 
 use super::{
-    Payload,
     front::Front,
+    payload::Payload,
     picture::{Picture, nothing_hidden},
 };
 use crate::{

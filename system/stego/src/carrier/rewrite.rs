@@ -1,8 +1,8 @@
 //! Replacing the permission block of a whole file.
 
 use super::{
-    Payload,
     front::Front,
+    payload::Payload,
     picture::banded,
     plan::EmbeddingPlan,
     read::{read, tail},

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{front::embed_front, *};
+use super::{chunks::embed_front, *};
 use crate::{
     Cover, MAX_PIXELS, Raster, StegoError,
     layout::{Geometry, Header, Kind, MARK, START_LEN, Slot, TAIL_LEN, VERSION},

@@ -1,8 +1,8 @@
 //! Writing: the cover's rows with the low bits replaced, straight into a PNG file.
 
 use super::{
-    Payload,
-    front::{append_tail, embed_front, seal_front},
+    chunks::{append_tail, embed_front, seal_front},
+    payload::Payload,
     plan::EmbeddingPlan,
     read,
 };

@@ -200,7 +200,7 @@ fn instead(text: &str, at: usize) -> Option<String> {
     }
 }
 
-/// A size in the largest unit of which it is a multiple.
+/// A size in the largest unit of which it is a multiple, so that it is read back unchanged.
 pub fn size(bytes: u64) -> String {
     const UNITS: [(&str, u64); 6] = [
         ("GiB", 1 << 30),

@@ -27,7 +27,7 @@ impl SqlLog {
         if self.leads_in().is_none() {
             return Err(ProposeError::NotLeader);
         }
-        replicated_log::check(self, &action).await?;
+        replicated_log::check_version(self, &action).await?;
         let at_ms = self.clock.time().now_ms;
         in_time(request, at_ms).map_err(ProposeError::Declined)?;
         let command = Command { request, at_ms, actor, action };
@@ -62,7 +62,7 @@ impl SqlLog {
         if leader.id == self.id {
             return self.append(request, actor, action).await;
         }
-        replicated_log::check(self, &action).await?;
+        replicated_log::check_version(self, &action).await?;
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT).await {
             Ok(ClusterAnswer::Proposed(answer)) => answer,

@@ -40,7 +40,7 @@ impl Consensus {
         actor: Actor,
         action: Action,
     ) -> Result<Applied, ProposeError> {
-        replicated_log::check(self, &action).await?;
+        replicated_log::check_version(self, &action).await?;
         let at_ms = match self.time_for(request) {
             Ok(at_ms) => at_ms,
             Err(_) if !self.leads() => return Err(ProposeError::NotLeader),
@@ -133,7 +133,7 @@ impl Consensus {
         if leader.id == *self.raft.node_id() {
             return self.propose(request, actor, action).await;
         }
-        replicated_log::check(self, &action).await?;
+        replicated_log::check_version(self, &action).await?;
         self.check_leader(false);
         let propose = ClusterRequest::Propose { request, actor, action };
         match self.forwarding.ask(&leader.cluster, &propose, TIMEOUT + 2 * self.round_trip().bound()).await {
