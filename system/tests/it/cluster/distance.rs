@@ -112,6 +112,22 @@ async fn a_new_command_tells_a_distant_cluster_from_one_that_is_away() {
 }
 
 #[test_support::simulated]
+async fn a_near_node_that_is_cut_off_does_not_hide_a_distant_majority() {
+    let (cluster, _, _) = apart(200).await;
+    let (device, _home) = device(&cluster.client());
+    let ben = registered(device, &name("ben")).await;
+    let near = leader(&ben.client).await % 3 + 1;
+    cluster.wires.make_near(0, near);
+    for (from, to) in (1..=3).flat_map(|other| [(near, other), (other, near)]) {
+        cluster.wires.hang(from, to);
+        cluster.wires.close(from, to);
+    }
+    sleep(2 * TIMEOUT).await;
+    let client = Client::new(cluster.wires.of(0), (1..=3).map(|id| member(id).client).collect(), 1).unwrap();
+    assert!(!LoggedIn { client, ..ben }.is_cluster_away().await);
+}
+
+#[test_support::simulated]
 async fn a_write_that_waits_for_slow_disks_does_not_delay_reads() {
     let sync = Duration::from_millis(400);
     let mut cluster = Cluster::start(3, RaftConfig::default()).await;

@@ -27,6 +27,8 @@ struct State {
     hanging: HashSet<Way>,
     open: Vec<(Way, AbortHandle)>,
     round_trip: Duration,
+    /// Ways that have no delay.
+    near: HashSet<Way>,
     /// Nodes that speak protocol 13 at most.
     old: HashSet<u64>,
     /// How often something was sent.
@@ -66,6 +68,16 @@ impl Wires {
     /// Moves all nodes this far apart. A connection then takes three round trips to open, as with TCP and TLS.
     pub fn set_round_trip(&self, round_trip: Duration) {
         self.state.lock().round_trip = round_trip;
+    }
+
+    /// Exempts the connections from one to the other from the round trip.
+    pub fn make_near(&self, from: u64, to: u64) {
+        self.state.lock().near.insert((from, to));
+    }
+
+    fn round_trip(&self, way: Way) -> Duration {
+        let state = self.state.lock();
+        if state.near.contains(&way) { Duration::ZERO } else { state.round_trip }
     }
 
     /// Limits the later connections of a node to protocol 13.
@@ -122,7 +134,7 @@ impl Wires {
             while let Ok(length @ 1..) = from.read(&mut bytes).await {
                 self.pass(way, before, &mut bytes[..length]);
                 before += length;
-                let due = Instant::now() + self.state.lock().round_trip / 2;
+                let due = Instant::now() + self.round_trip(way) / 2;
                 let _ = sender.send((due, bytes[..length].to_vec())).await;
             }
             drop(sender);
@@ -218,7 +230,7 @@ impl Network for Wire {
             if hangs {
                 pending::<()>().await;
             }
-            let round_trip = wires.state.lock().round_trip;
+            let round_trip = wires.round_trip(way);
             if !round_trip.is_zero() {
                 // TCP, then TLS.
                 sleep(round_trip).await;
