@@ -79,8 +79,10 @@ impl SnapshotStore {
         });
         if newer {
             let file = file.commit()?;
-            *self.saved.lock() = Some(StoredSnapshot { meta, file });
+            let replaced = self.saved.lock().replace(StoredSnapshot { meta, file });
             self.damaged.store(false, Ordering::SeqCst);
+            // Not under the lock: closing the replaced file frees its blocks, which waits for the disk.
+            drop(replaced);
         }
         self.asked.store(false, Ordering::SeqCst);
         Ok(())
@@ -131,5 +133,45 @@ impl SnapshotStore {
     /// Waits until either is the case.
     pub(in crate::raft) async fn wanted(&self) {
         self.wanted.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use openraft::vote::leader_id_std::CommittedLeaderId;
+    use veil_env::disk::Memory;
+
+    use super::*;
+
+    /// An empty file that reports whether the store is locked when it is closed.
+    struct Probe(Arc<SnapshotStore>, mpsc::Sender<bool>);
+
+    impl SnapshotFile for Probe {
+        fn length(&self) -> io::Result<u64> {
+            Ok(0)
+        }
+
+        fn read_at(&self, _: &mut [u8], _: u64) -> io::Result<()> {
+            Err(io::ErrorKind::UnexpectedEof.into())
+        }
+    }
+
+    impl Drop for Probe {
+        fn drop(&mut self) {
+            self.1.send(self.0.saved.is_locked()).unwrap();
+        }
+    }
+
+    #[test]
+    fn raft_does_not_wait_while_a_replaced_snapshot_is_closed() {
+        let (store, mut state) = SnapshotStore::open(Arc::new(Memory::default())).unwrap();
+        let (store, (sender, was_locked)) = (Arc::new(store), mpsc::channel());
+        let file = Arc::new(Probe(store.clone(), sender));
+        *store.saved.lock() = Some(StoredSnapshot { meta: state.meta(), file });
+        state.applied = Some(LogId::new(CommittedLeaderId::new(1), 1));
+        store.write(&state).unwrap();
+        assert_eq!(was_locked.try_recv(), Ok(false));
     }
 }
