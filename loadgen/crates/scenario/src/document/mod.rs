@@ -44,7 +44,7 @@ impl<'a> Source<'a> {
             if self.text.lines().nth(line).is_some_and(|line| line.starts_with("```")) {
                 return self.invalid(at, "syntax", "this is a code block of Markdown", "no lines with ```");
             }
-            if let Some(instead) = instead(self.text, at) {
+            if let Some(instead) = respelled(self.text, at) {
                 return self.invalid(at, "syntax", "this value is not TOML", instead);
             }
             match wrong.split_once(", expected ") {
@@ -179,7 +179,7 @@ fn distance(from: &str, to: &str) -> usize {
 }
 
 /// How to write the value around the byte `at`, if it is a quantity in an everyday spelling, such as `1k`, `95%` or `2s`.
-fn instead(text: &str, at: usize) -> Option<String> {
+fn respelled(text: &str, at: usize) -> Option<String> {
     let line_start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
     let start = line_start + text[line_start..at].rfind('=')? + 1;
     let value = text[start..].split(['\n', '#', '}', ']']).next()?.split(", ").next()?;
