@@ -310,8 +310,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
             "a snapshot from the leader was installed"
         );
         let replaced = std::mem::replace(&mut *self.state.write(), state);
-        // Dropping a large directory takes a while, and Raft must not wait for it.
-        drop(executor::spawn_blocking(move || drop(replaced)));
+        // Dropping a large directory, or a file that was not kept, takes a while. Raft must not wait for it.
+        drop(executor::spawn_blocking(move || drop((replaced, file))));
         self.tell_applied();
         self.news.tell_all();
         Ok(())

@@ -18,6 +18,7 @@ use super::{
     Disk, NewSnapshot, SegmentFile, Segments, ShortSegments, SnapshotFile,
     file_system::{FileSystem, Lock, StoredFile, SystemFiles},
 };
+use crate::executor;
 
 /// The file name of the snapshot.
 const SNAPSHOT: &str = "snapshot";
@@ -192,7 +193,7 @@ impl Disk for Folder {
 
     fn open_snapshot(&self) -> io::Result<Option<Arc<dyn SnapshotFile>>> {
         match self.files.open(&self.path.join(SNAPSHOT)) {
-            Ok(file) => Ok(Some(Arc::new(Committed(file)))),
+            Ok(file) => Ok(Some(Arc::new(Committed(Some(file))))),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(e) => Err(e),
         }
@@ -237,7 +238,7 @@ impl NewSnapshot for NewFile {
         }
         // Makes the rename permanent.
         sync_folder(&*self.files, &self.folder, Mutant::UnsyncedSnapshotName)?;
-        Ok(Arc::new(Committed(self.file.clone())))
+        Ok(Arc::new(Committed(Some(self.file.clone()))))
     }
 }
 
@@ -251,16 +252,33 @@ impl Drop for NewFile {
     }
 }
 
-/// A snapshot that is complete.
-struct Committed(Arc<dyn StoredFile>);
+/// A snapshot that is complete. It has its file until it is dropped.
+struct Committed(Option<Arc<dyn SegmentFile>>);
+
+impl Committed {
+    fn file(&self) -> io::Result<&dyn SegmentFile> {
+        self.0.as_deref().ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// Closing a replaced snapshot frees its blocks, which waits for the disk. Its last reader may be Raft's thread.
+impl Drop for Committed {
+    fn drop(&mut self) {
+        if !executor::is_simulated() {
+            let file = self.0.take();
+            // If no thread can be started, this closes it here.
+            let _ = executor::spawn_thread("veil-drop", async move { drop(file) });
+        }
+    }
+}
 
 impl SnapshotFile for Committed {
     fn length(&self) -> io::Result<u64> {
-        self.0.length()
+        self.file()?.length()
     }
 
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.0.read_at(bytes, offset)
+        self.file()?.read_at(bytes, offset)
     }
 }
 
@@ -317,9 +335,43 @@ impl Segments for SegmentFolder {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{fs, sync::mpsc, thread};
 
     use super::*;
+
+    /// A file that reports the thread on which it is closed.
+    struct Probe(mpsc::Sender<thread::ThreadId>);
+
+    impl SegmentFile for Probe {
+        fn length(&self) -> io::Result<u64> {
+            unreachable!()
+        }
+
+        fn read_at(&self, _: &mut [u8], _: u64) -> io::Result<()> {
+            unreachable!()
+        }
+
+        fn write_at(&self, _: &[u8], _: u64) -> io::Result<()> {
+            unreachable!()
+        }
+
+        fn sync(&self) -> io::Result<()> {
+            unreachable!()
+        }
+    }
+
+    impl Drop for Probe {
+        fn drop(&mut self) {
+            self.0.send(thread::current().id()).unwrap();
+        }
+    }
+
+    #[test]
+    fn the_last_reader_of_a_snapshot_does_not_close_it() {
+        let (sender, closed_on) = mpsc::channel();
+        drop(Committed(Some(Arc::new(Probe(sender)))));
+        assert_ne!(closed_on.recv().unwrap(), thread::current().id());
+    }
 
     #[test]
     fn a_folder_becomes_a_nodes_when_its_log_is_opened_and_not_before() {

@@ -53,7 +53,11 @@ impl Consensus {
         };
         let received = match arrived {
             Arrived::Part(part) => {
-                *self.arriving.lock() = Some(part);
+                // Another transfer may have begun meanwhile. Deleting its file waits for the disk.
+                let replaced = self.arriving.lock().replace(part);
+                if replaced.is_some() {
+                    drop(executor::spawn_blocking(move || drop(replaced)));
+                }
                 return ClusterAnswer::MoreSnapshot;
             }
             Arrived::Whole(received) => received,
