@@ -3,7 +3,7 @@
 use std::{path::PathBuf, pin::pin, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use veil_client::{Client, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
@@ -124,7 +124,7 @@ const BRIEF: Duration = Duration::from_millis(450);
 impl LoggedIn {
     /// Whether the cluster does not seem to answer at the moment. Callers that can do without it need not wait longer.
     pub async fn is_cluster_away(&self) -> bool {
-        let began = Instant::now();
+        let (began, limit) = (Instant::now(), self.deadline());
         let deadline = self.short_deadline(BRIEF).await;
         if self.client.leader().deadline(deadline).await.is_err() {
             return true;
@@ -134,12 +134,12 @@ impl LoggedIn {
         for address in self.client.nodes() {
             statuses.push(async move { self.client.node(address).status(self.timeout).await });
         }
-        let mut statuses = pin!(statuses.take_until(async {
+        let mut statuses = pin!(statuses.take_until(timeout_at(limit, async {
             sleep_until(deadline).await;
             // The deadline was for the nearest node. By now, the distance of the others is known.
             let waited = began.elapsed();
             sleep_until(self.short_deadline(BRIEF).await - waited).await;
-        }));
+        })));
         let mut has_alarm = false;
         while let Some(status) = statuses.next().await {
             let Ok(status) = status else { continue };
