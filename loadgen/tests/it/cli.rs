@@ -1,12 +1,17 @@
 //! `loadgen` as people type it: what it prints where, and with which exit code it ends.
 
 use std::{
+    fs,
+    io::Write,
+    os::{fd::OwnedFd, unix::net::UnixStream},
     path::Path,
-    process::{Command, Output},
+    process::{Command, Output, Stdio},
 };
 
 use loadgen::{record::file, scenario::Scenario};
 use serde_json::Value;
+use test_support::processes::wait_until;
+use veil::{env::Entropy, identity::ClusterKeys};
 
 /// Runs `loadgen` in a folder. Gives the exit code, standard output and standard error.
 fn typed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
@@ -96,7 +101,7 @@ fn what_cannot_be_run_exits_with_2_and_leaves_nothing() {
         assert_eq!((code, out.as_str()), (Some(2), ""), "{arguments:?}: {printed}");
         assert!(printed.starts_with(told), "{arguments:?}: {printed}");
     }
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
 #[test]
@@ -104,7 +109,7 @@ fn a_new_scenario_can_be_run_and_replaces_no_file() {
     let folder = tempfile::tempdir().unwrap();
     let (code, _, printed) = typed(folder.path(), &["init", "mine.toml"]);
     assert_eq!(code, Some(0), "{printed}");
-    let written = std::fs::read_to_string(folder.path().join("mine.toml")).unwrap();
+    let written = fs::read_to_string(folder.path().join("mine.toml")).unwrap();
     Scenario::parse(&written, "mine.toml").unwrap();
     assert_eq!(typed(folder.path(), &["init"]).1, written);
     let (code, _, printed) = typed(folder.path(), &["init", "mine.toml"]);
@@ -121,6 +126,29 @@ fn shells_get_completions_and_a_release_gets_man_pages() {
     }
     let (code, _, printed) = typed(folder.path(), &["manual", "."]);
     assert_eq!(code, Some(0), "{printed}");
-    let page = std::fs::read_to_string(folder.path().join("loadgen-run.1")).unwrap();
+    let page = fs::read_to_string(folder.path().join("loadgen-run.1")).unwrap();
     assert!(page.contains("fault"), "{page}");
+}
+
+#[test]
+fn a_node_of_a_run_does_not_wait_for_its_standard_error() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    let config = "id = 1\ndata = 'data'\ncluster_key = 'key'\nplain = true\n\
+                  listen = { client = '127.0.0.1:0', cluster = '127.0.0.1:0' }";
+    fs::write(at("node.toml"), config).unwrap();
+    fs::write(at("key"), Entropy::from_system().draw(ClusterKeys::generate).to_text()).unwrap();
+    let (mut full, _reader) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(&[0; 1024]).is_ok() {}
+    full.set_nonblocking(false).unwrap();
+
+    let mut node = Command::new(env!("CARGO_BIN_EXE_loadgen"));
+    node.args(["child", "--config"]).arg(at("node.toml")).env("RUST_LOG", "info");
+    node.stdin(Stdio::piped()).stdout(fs::File::create(at("out")).unwrap()).stderr(OwnedFd::from(full));
+    let mut node = node.spawn().unwrap();
+    // It logs that it has started before it prints them.
+    wait_until("the node prints its addresses", || fs::read_to_string(at("out")).unwrap().contains("client"));
+    node.kill().unwrap();
+    node.wait().unwrap();
 }

@@ -29,7 +29,11 @@ use anyhow::Context;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use tokio::time::Instant;
 use veil_env::{
-    end_with_parent, files::interrupt::watch, network::address::AddressList, os_error::with_causes,
+    end_with_parent,
+    files::interrupt::watch,
+    network::address::AddressList,
+    os_error::with_causes,
+    stderr::{self, Verbosity},
 };
 use veil_types::ClusterName;
 
@@ -57,7 +61,6 @@ use self::{
     operator::{directory, leader, member, status, tasks},
     peers::{fetch, gallery, library, online, open, peer, send},
     terminal::{
-        log::{self, Verbosity},
         print::{self, Form, Stream, Unprinted, complain, fail, say, say_json},
         unreachable,
     },
@@ -233,7 +236,7 @@ pub fn main(arguments: impl IntoIterator<Item = std::ffi::OsString>) -> ExitCode
 /// Runs a parsed command line. Exit codes are as in [`main`].
 #[doc(hidden)]
 pub fn run(cli: Cli) -> ExitCode {
-    log::init(cli.verbosity);
+    stderr::init(cli.verbosity);
     // These commands write files with secrets, which a signal must not leave incomplete, or files from others, for
     // which there may be no room.
     if let Command::Register(_)

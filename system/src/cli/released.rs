@@ -1,8 +1,9 @@
 //! Names that earlier releases had in `cli`. They are here because they need its private modules.
 
-use veil_env::os_error::with_causes;
-
-use super::terminal::log::{self, Verbosity};
+use veil_env::{
+    os_error::with_causes,
+    stderr::{self, Verbosity},
+};
 
 /// An error and its causes in one line.
 #[deprecated = "use `veil::env::os_error::with_causes`"]
@@ -12,7 +13,7 @@ pub fn describe(error: &anyhow::Error) -> String {
 
 #[deprecated = "`main` does this"]
 pub fn init_tracing() {
-    log::init(Verbosity::default());
+    stderr::init(Verbosity::default());
 }
 
 #[deprecated = "moved to `veil::env`"]

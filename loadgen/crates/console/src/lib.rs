@@ -6,14 +6,15 @@ use std::{
     fmt::Display,
     io::{self, Write as _},
     process::ExitCode,
-    sync::atomic::{AtomicBool, Ordering},
 };
 
-use clap::{ArgAction, Args};
-use parking_lot::Mutex;
+#[doc(hidden)]
+pub use veil_env::stderr::{Held, hold};
+#[doc(inline)]
+pub use veil_env::stderr::{Verbosity, init, is_quiet};
 use veil_env::{
-    os_error::{Plain, plain, with_causes},
-    stdout_was_closed,
+    os_error::{plain, with_causes},
+    stderr, stdout_was_closed,
 };
 
 /// Standard output cannot be written.
@@ -33,7 +34,7 @@ impl From<io::Error> for PrintError {
 /// Writes a line to standard error. Errors while writing are ignored.
 pub fn aside(line: impl Display) {
     // Written at once, so that lines of other threads do not get mixed up with it.
-    let _ = Aside.write_all(format!("{line}\n").as_bytes());
+    stderr::write(format!("{line}\n").as_bytes());
 }
 
 /// Like [`aside`], but writes nothing with `--quiet`.
@@ -46,66 +47,6 @@ pub fn remark(line: impl Display) {
 /// Prints an error to standard error.
 pub fn error(error: impl Display) {
     aside(format_args!("error: {error}"));
-}
-
-/// Messages that are held back while something else uses the terminal.
-static HELD: Mutex<Option<Vec<u8>>> = Mutex::new(None);
-/// The maximum size of the messages that are held back, bytes. Further ones are dropped.
-const MAX_HELD: usize = 64 << 10;
-
-/// Writes to standard error, or to the held-back messages.
-struct Aside;
-
-impl io::Write for Aside {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match HELD.lock().as_mut() {
-            Some(held) if held.len() + bytes.len() <= MAX_HELD => held.extend_from_slice(bytes),
-            Some(_) => {}
-            None => io::stderr().write_all(bytes)?,
-        }
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        io::stderr().flush()
-    }
-}
-
-/// Holds back all messages to standard error until the guard is dropped.
-#[doc(hidden)]
-pub fn hold() -> Held {
-    HELD.lock().get_or_insert_default();
-    Held(())
-}
-
-/// Messages are held back while this value exists, and printed when it is dropped.
-#[must_use]
-#[doc(hidden)]
-pub struct Held(());
-
-impl Drop for Held {
-    fn drop(&mut self) {
-        let held = HELD.lock().take();
-        let _ = io::stderr().write_all(&held.unwrap_or_default());
-    }
-}
-
-/// How much is said beside the result.
-#[derive(Debug, Clone, Copy, Default, Args)]
-pub struct Verbosity {
-    /// Print only results and errors.
-    #[arg(short, long, global = true, conflicts_with = "verbose")]
-    quiet: bool,
-    /// Log what happens; twice for details. The variable RUST_LOG selects more precisely.
-    #[arg(short, long, global = true, action = ArgAction::Count)]
-    verbose: u8,
-}
-
-static QUIET: AtomicBool = AtomicBool::new(false);
-
-/// Whether only results and errors should be printed.
-pub fn is_quiet() -> bool {
-    QUIET.load(Ordering::Relaxed)
 }
 
 /// Prints a complete text on standard output.
@@ -157,29 +98,6 @@ pub fn parse<T: clap::Parser>() -> Result<T, ExitCode> {
 /// An error and its causes, as one readable line.
 pub fn sentence(error: &anyhow::Error) -> String {
     with_causes(error.as_ref())
-}
-
-/// Writes logs to standard error. Errors while writing are ignored.
-pub fn init(verbosity: Verbosity) {
-    use tracing_subscriber::EnvFilter;
-    QUIET.store(verbosity.quiet, Ordering::Relaxed);
-    let level = match (verbosity.quiet, verbosity.verbose) {
-        (true, _) => "error",
-        (false, 0) => "warn,openraft=error",
-        (false, 1) => "info,openraft=error",
-        (false, _) => "debug,openraft=info",
-    };
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
-    // https://no-color.org
-    let coloured = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let ansi = coloured && io::IsTerminal::is_terminal(&io::stderr());
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_ansi(ansi)
-        .with_writer(|| Plain(Aside))
-        // These errors would be logged to standard error, which has just failed.
-        .log_internal_errors(false)
-        .init();
 }
 
 #[cfg(test)]

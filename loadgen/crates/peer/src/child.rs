@@ -52,6 +52,7 @@ pub struct HostConfig {
 pub fn main(config: &Path) -> anyhow::Result<()> {
     let text = fs::read(config).with_context(|| config.display().to_string())?;
     let config: HostConfig = serde_json::from_slice(&text).with_context(|| config.display().to_string())?;
+    let _log = veil_env::stderr::non_blocking().context("cannot start a thread")?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(host(config, |address| Ok(console::print(&format!("{address}\n"))?)))
 }

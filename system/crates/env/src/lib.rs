@@ -22,6 +22,8 @@ pub mod priority;
 #[doc(hidden)]
 pub mod process;
 #[doc(hidden)]
+pub mod stderr;
+#[doc(hidden)]
 pub mod terminal;
 
 pub use self::{

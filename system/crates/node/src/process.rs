@@ -94,6 +94,7 @@ pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
 /// Those of [`run`].
 pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
     veil_env::process::use_small_pages();
+    let _log = veil_env::stderr::non_blocking().map_err(ProcessError::Runtime)?;
     let terminal = Terminal::find();
     let config = NodeConfig::load(config)?;
     keep_no_core();

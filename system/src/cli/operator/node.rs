@@ -2,10 +2,9 @@
 
 use std::path::PathBuf;
 
-use anyhow::Context;
 use clap::Args;
 
-use crate::cli::{say, terminal::log};
+use crate::cli::say;
 
 /// Run a node of a cluster.
 ///
@@ -39,13 +38,10 @@ pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
 }
 
 pub(crate) fn serve(args: &ServeArgs) -> anyhow::Result<()> {
-    log::detach().context("cannot start a thread")?;
-    let served = veil_node::run_held(&args.node.config, args.max_cluster_version, &|addresses| {
+    Ok(veil_node::run_held(&args.node.config, args.max_cluster_version, &|addresses| {
         if let Err(unsaid) = say(addresses) {
             // The node serves even if the addresses could not be printed.
             tracing::warn!("{unsaid}; listening: {addresses}");
         }
-    });
-    log::settle();
-    Ok(served?)
+    })?)
 }

@@ -5,7 +5,7 @@ use std::{ffi::OsString, path::PathBuf, sync::Arc};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
-use veil_env::network::Tcp;
+use veil_env::{network::Tcp, stderr::is_quiet};
 use veil_peer::{
     Downloaded, Downloads, FindError, Library, Named, OnEvent, find,
     transfer::{FetchProgress, unrelated_part},
@@ -18,10 +18,7 @@ use crate::cli::{
     complain,
     images::several::each,
     say_json,
-    terminal::{
-        escape::{in_json, shown},
-        log::is_quiet,
-    },
+    terminal::escape::{in_json, shown},
 };
 
 /// Fetch sealed images from whoever has them and is online.

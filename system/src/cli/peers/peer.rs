@@ -25,7 +25,7 @@ use self::printer::Printer;
 use crate::cli::{
     args::{UserOrGroup, apart, rate, session::UserArgs},
     images::seal::{granted, unique},
-    terminal::{log, print::Form},
+    terminal::print::Form,
 };
 
 /// Keep your sealed images, serve them to those who may have them, and fetch what others grant you.
@@ -197,7 +197,7 @@ pub(crate) async fn keep(
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
     let end = shutdown_signal().context("signals cannot be watched")?;
-    log::detach().context("cannot start a thread")?;
+    let _log = veil_env::stderr::non_blocking().context("cannot start a thread")?;
     let printer = Printer::start(Form::json_if(who.cluster.json)).context("cannot start a thread")?;
     let (news, print_event) = (News::default(), printer.on_event());
     let (authority, told) = (who.cluster.authority().ok(), news.clone());
@@ -222,6 +222,5 @@ pub(crate) async fn keep(
         never = page => match never {},
     };
     printer.settle();
-    log::settle();
     Ok(ended?)
 }

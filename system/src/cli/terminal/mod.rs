@@ -1,7 +1,6 @@
-//! What commands print, log and write.
+//! What commands print and write.
 
 pub(super) mod escape;
-pub(super) mod log;
 pub(super) mod output;
 pub(super) mod print;
 pub(super) mod qr;

@@ -10,9 +10,9 @@ use std::{
 };
 
 use serde_json::Value;
-use veil_env::{os_error::plain, stdout_was_closed};
+use veil_env::{os_error::plain, stderr::is_quiet, stdout_was_closed};
 
-use super::{escape, log::is_quiet};
+use super::escape;
 
 /// The exit code if the reader of the output has stopped reading. Shells report the same code for programs
 /// that end by SIGPIPE.

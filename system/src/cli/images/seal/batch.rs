@@ -15,7 +15,7 @@ use tokio::task::spawn_blocking;
 use veil_client::{ClientError, Sealed};
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
 use veil_directory::Refusal;
-use veil_env::files::Existing;
+use veil_env::{files::Existing, stderr::is_quiet};
 use veil_peer::{Batch, Counts, Library};
 use veil_types::ImageId;
 use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name, split_title};
@@ -26,7 +26,6 @@ use crate::cli::{
     complain, read_file, read_sealed, tell,
     terminal::{
         escape::shown,
-        log::is_quiet,
         print::{Form, Unprinted},
     },
 };
