@@ -8,7 +8,7 @@ use std::{
 };
 
 use loadgen_record::file;
-use rustix::fs::{FlockOperation, flock};
+use veil_env::files::LockFile;
 
 use crate::RunError;
 
@@ -43,8 +43,9 @@ pub(crate) fn begin(run: &Path, scenario: &str) -> Result<RunLock, RunError> {
     let write = || {
         let mut file = File::options().write(true).create_new(true).open(&path)?;
         file.write_all(scenario.as_bytes())?;
+        let file = LockFile::from(file);
         // Without support for locks, a run in progress looks like one that was killed.
-        let _ = flock(&file, FlockOperation::NonBlockingLockExclusive);
+        let _ = file.try_lock();
         Ok(RunLock { _scenario: file })
     };
     write().map_err(error(&path))
@@ -53,7 +54,7 @@ pub(crate) fn begin(run: &Path, scenario: &str) -> Result<RunLock, RunError> {
 /// Held during a run. The kernel releases it when the process ends.
 #[derive(Debug)]
 pub(crate) struct RunLock {
-    _scenario: File,
+    _scenario: LockFile,
 }
 
 /// Removes the folder of a run that could not begin. If it contains more than the scenario, it is kept, because the

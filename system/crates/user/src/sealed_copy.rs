@@ -10,6 +10,7 @@ use std::{
     io::{self, Write as _},
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -19,6 +20,7 @@ use stego::{
     layout::{Kind, START_LEN, TAIL_LEN},
 };
 use veil_crypto::seal::{SealError, SealedFile, SignedBlock, check_replacement};
+use veil_env::files::LockFile;
 
 pub use self::blank::BlankCopy;
 
@@ -62,7 +64,7 @@ impl From<StegoError> for CopyError {
 pub struct Reading {
     /// The path of the file itself, with links resolved.
     path: PathBuf,
-    file: File,
+    file: Arc<LockFile>,
     len: u64,
 }
 
@@ -98,7 +100,7 @@ impl Reading {
     ) -> Result<Self, CopyError> {
         let deadline = Instant::now() + timeout;
         loop {
-            let file = options.open(path)?;
+            let file = Arc::new(LockFile::from(options.open(path)?));
             match try_lock(&file) {
                 Ok(()) => {}
                 // The file system may not support locks.
@@ -256,7 +258,7 @@ impl SealedCopy {
         beside.as_file().sync_all()?;
         let file = beside.persist(path).map_err(|failed| failed.error)?;
         File::open(folder)?.sync_all()?;
-        self.0.file = file;
+        self.0.file = Arc::new(file.into());
         self.0.len = bytes.len() as u64;
         Ok(())
     }

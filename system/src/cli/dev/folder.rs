@@ -14,7 +14,10 @@ use anyhow::Context;
 use rustix::fs::OFlags;
 use tempfile::TempDir;
 use veil_config::NodeConfig;
-use veil_env::{files::secret, network::bind};
+use veil_env::{
+    files::{LockFile, secret},
+    network::bind,
+};
 use veil_types::{Member, NodeId};
 
 use super::photo;
@@ -31,7 +34,7 @@ pub(super) struct DevFolder {
     members: Vec<Member>,
     thrown_away: Option<TempDir>,
     /// The lock prevents that the same nodes are started twice.
-    _lock: File,
+    _lock: LockFile,
     _ports: Vec<Reserved>,
 }
 
@@ -137,12 +140,12 @@ fn config(folder: &Path, id: NodeId) -> PathBuf {
     folder.join(format!("n{id}/node.toml"))
 }
 
-fn lock(folder: &Path) -> anyhow::Result<File> {
+fn lock(folder: &Path) -> anyhow::Result<LockFile> {
     let path = folder.join("dev.lock");
     // Do not overwrite an existing file or follow a link.
     let mut options = File::options();
     options.write(true).create(true).truncate(false).mode(0o600).custom_flags(OFlags::NOFOLLOW.bits() as i32);
-    let file = options.open(&path).with_context(|| shown(&path))?;
+    let file = LockFile::from(options.open(&path).with_context(|| shown(&path))?);
     let present = file.metadata().with_context(|| shown(&path))?;
     anyhow::ensure!(
         present.is_file() && present.len() == 0,
@@ -248,11 +251,11 @@ mod tests {
 
     #[test]
     fn a_port_that_is_taken_is_named() {
-        let taken = bind(loopback(0), false).unwrap();
+        let base: u16 = test_support::ports::reserve().parse().unwrap();
+        let port = base + CLUSTER_PORTS_ABOVE;
+        let taken = bind(loopback(port), false).unwrap();
         // Only a listening socket certainly blocks the port, because others may share a port that is merely bound.
         taken.listen(1).unwrap();
-        let port = taken.local_addr().unwrap().as_socket().unwrap().port();
-        let base = port - CLUSTER_PORTS_ABOVE;
         let error = format!("{:#}", fixed_ports(base).unwrap_err());
         assert!(error.starts_with(&format!("--port {base}: port {port}: ")), "{error}");
     }

@@ -14,6 +14,7 @@ use std::{
 use rustix::{fs::FallocateFlags, io::Errno};
 
 use super::SegmentFile;
+use crate::files::LockFile;
 
 /// If the file system cannot allocate space, zeros are written in pieces of this size, bytes.
 const PIECE: u64 = 256 << 10;
@@ -71,7 +72,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
 
 /// Keeps a file locked.
 #[derive(Debug)]
-pub struct Lock(#[expect(dead_code, reason = "closing it releases the lock")] Option<File>);
+pub struct Lock(#[expect(dead_code, reason = "dropping it releases the lock")] Option<LockFile>);
 
 impl Lock {
     /// The lock of a file system that no other process can use.
@@ -103,7 +104,7 @@ impl FileSystem for SystemFiles {
     }
 
     fn lock(&self, path: &Path) -> io::Result<Lock> {
-        let file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
+        let file = LockFile::from(OpenOptions::new().write(true).create(true).truncate(false).open(path)?);
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => io::ErrorKind::WouldBlock.into(),
             TryLockError::Error(error) => error,

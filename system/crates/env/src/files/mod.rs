@@ -1,6 +1,7 @@
 //! Reads and writes users' files. Written ones are either complete or do not exist, however the program ends.
 
 pub mod interrupt;
+mod lock;
 mod path;
 pub mod secret;
 mod temporary;
@@ -14,6 +15,7 @@ use std::{
 use veil_types::{StoredFormat, shown};
 
 pub use self::{
+    lock::LockFile,
     path::{is_clutter, resolve},
     temporary::{Existing, Readers, TemporaryFile, folder_of},
 };

@@ -11,7 +11,10 @@ use std::{
 use tokio::time::sleep;
 use veil_env::{
     FileError,
-    files::secret::{self, PRIVATE},
+    files::{
+        LockFile,
+        secret::{self, PRIVATE},
+    },
     system_clock,
 };
 use veil_types::UserName;
@@ -39,7 +42,7 @@ impl PageAddress {
         loop {
             let file = match File::open(&path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-                file => file.map_err(FileError::at(&path))?,
+                file => LockFile::from(file.map_err(FileError::at(&path))?),
             };
             match file.try_lock_shared() {
                 Ok(()) => return Ok(None),
@@ -56,11 +59,11 @@ impl PageAddress {
 
     /// Announces the page to other programs of the user, as long as the result exists. Waits while another peer does
     /// the same.
-    pub(crate) async fn announce(&self, home: &Home, user: &UserName) -> Result<File, UserError> {
+    pub(crate) async fn announce(&self, home: &Home, user: &UserName) -> Result<LockFile, UserError> {
         let path = home.page_file(user);
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false).mode(PRIVATE);
-        let mut file = options.open(&path).map_err(FileError::at(&path))?;
+        let file = LockFile::from(options.open(&path).map_err(FileError::at(&path))?);
         loop {
             match file.try_lock() {
                 Ok(()) => break,
@@ -68,7 +71,7 @@ impl PageAddress {
                 Err(TryLockError::Error(error)) => return Err(FileError::at(&path)(error).into()),
             }
         }
-        let written = file.set_len(0).and_then(|()| writeln!(file, "{}", self.to_text()));
+        let written = file.set_len(0).and_then(|()| writeln!(&*file, "{}", self.to_text()));
         written.map_err(FileError::at(&path))?;
         Ok(file)
     }

@@ -34,7 +34,7 @@ pub use self::{
 };
 use veil_env::{
     FileError,
-    files::{Existing, Readers, TemporaryFile, check_folder_version},
+    files::{Existing, LockFile, Readers, TemporaryFile, check_folder_version},
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{Home, UserError};
@@ -63,14 +63,14 @@ pub struct Library {
 /// Held by the peer that keeps a library.
 #[derive(Debug)]
 pub struct Kept {
-    _lock: File,
+    _lock: LockFile,
 }
 
 /// Locks a file until the result is dropped, and creates it if it is missing. `None` if another program has locked it.
 pub(crate) fn lock(path: &Path) -> Result<Option<Kept>, FileError> {
     // The file is never deleted, because a lock on a deleted file would not keep others away.
     let opened = File::options().write(true).create(true).truncate(false).open(path);
-    let file = opened.map_err(FileError::at(path))?;
+    let file = LockFile::from(opened.map_err(FileError::at(path))?);
     match file.try_lock() {
         Ok(()) => Ok(Some(Kept { _lock: file })),
         Err(TryLockError::WouldBlock) => Ok(None),

@@ -12,7 +12,7 @@ use directories::ProjectDirs;
 use veil_crypto::identity::{KeyPair, SessionToken};
 use veil_env::{
     Entropy,
-    files::{FileError, check_folder_version, resolve, secret},
+    files::{FileError, LockFile, check_folder_version, resolve, secret},
 };
 use veil_types::{UserName, text};
 
@@ -36,7 +36,7 @@ pub struct UserKey {
     /// Whether the key was just generated.
     pub new: bool,
     /// Without the lock, two programs could register the same name, and one could delete the other's key.
-    _file: File,
+    _file: LockFile,
 }
 
 /// A session that is stored on this device.
@@ -263,7 +263,8 @@ fn key_in(text: &str, path: &Path) -> Result<KeyPair, UserError> {
     KeyPair::from_text(text).map_err(|reason| UserError::NoKeyIn { path: path.to_owned(), reason })
 }
 
-fn lock(file: File, path: &Path, user: &UserName) -> Result<File, UserError> {
+fn lock(file: File, path: &Path, user: &UserName) -> Result<LockFile, UserError> {
+    let file = LockFile::from(file);
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(UserError::Registering { user: user.clone() }),

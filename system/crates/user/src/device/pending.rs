@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use veil_client::{Client, ClientError};
 use veil_directory::{REQUEST_WINDOW_MS, Refusal};
 use veil_env::{
-    files::{FileError, folder_of},
+    files::{FileError, LockFile, folder_of},
     system_clock,
 };
 use veil_types::{ImageId, RequestId, UserName};
@@ -64,7 +64,7 @@ impl Intent<'_> {
 pub struct Pending {
     path: PathBuf,
     /// Locked while this program works on the request.
-    file: File,
+    file: LockFile,
     kind: &'static str,
     request: RequestId,
     /// Whether an earlier attempt may have taken effect.
@@ -186,18 +186,20 @@ impl Pending {
     }
 
     /// The request id in the file. An incomplete file means that the request was never sent.
-    fn read(&mut self) -> io::Result<Option<RequestId>> {
+    fn read(&self) -> io::Result<Option<RequestId>> {
         let mut bytes = Vec::new();
-        self.file.rewind()?;
-        (&self.file).take(LIMIT).read_to_end(&mut bytes)?;
+        let mut file: &File = &self.file;
+        file.rewind()?;
+        file.take(LIMIT).read_to_end(&mut bytes)?;
         Ok(String::from_utf8(bytes).ok().and_then(|text| text.strip_suffix('\n')?.parse().ok()))
     }
 
-    fn write(&mut self) -> io::Result<()> {
-        self.file.rewind()?;
-        self.file.set_len(0)?;
-        writeln!(self.file, "{}", self.request)?;
-        self.file.sync_all()?;
+    fn write(&self) -> io::Result<()> {
+        let mut file: &File = &self.file;
+        file.rewind()?;
+        file.set_len(0)?;
+        writeln!(file, "{}", self.request)?;
+        file.sync_all()?;
         File::open(folder_of(&self.path))?.sync_all()
     }
 }
@@ -237,7 +239,8 @@ pub fn forget_image(folder: &Path, image: ImageId) {
 }
 
 fn remove_unless_locked(path: &Path) {
-    if File::open(path).is_ok_and(|file| file.try_lock().is_ok()) {
+    let Ok(file) = File::open(path).map(LockFile::from) else { return };
+    if file.try_lock().is_ok() {
         // Another program may have deleted it already.
         let _ = fs::remove_file(path);
     }
@@ -290,11 +293,12 @@ pub(crate) fn is_out_of_time(request: RequestId) -> bool {
 }
 
 /// Opens and locks the file of a request. `None` if another program holds it until the timeout.
-pub(crate) async fn lock(path: &Path, timeout: Duration) -> io::Result<Option<File>> {
+pub(crate) async fn lock(path: &Path, timeout: Duration) -> io::Result<Option<LockFile>> {
     let deadline = Instant::now() + timeout;
     loop {
         let mut options = File::options();
         let file = options.read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
+        let file = LockFile::from(file);
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {

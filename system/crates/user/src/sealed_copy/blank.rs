@@ -1,15 +1,16 @@
 //! A sealed image on disk without its permission block, the only part in which copies differ.
 
 use std::{
-    fs::File,
     io,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use stego::{StegoError, carrier::Front};
 use veil_crypto::seal::{SealError, SignedBlock};
+use veil_env::files::LockFile;
 
 use super::{CopyError, Ends, Reading, SealedCopy};
 
@@ -19,7 +20,7 @@ use super::{CopyError, Ends, Reading, SealedCopy};
 /// The file stays as it is, and other programs may replace its permission block meanwhile.
 #[derive(Debug)]
 pub struct BlankCopy {
-    file: File,
+    file: Arc<LockFile>,
     len: u64,
     /// The beginning and the end without a permission block. The bytes between them are those of the file.
     ends: Ends,
@@ -84,7 +85,7 @@ impl Reading {
 impl SealedCopy {
     /// For a file that was opened and locked already, such as one that is still being received.
     #[doc(hidden)]
-    pub fn of(path: PathBuf, file: File) -> io::Result<Self> {
+    pub fn of(path: PathBuf, file: Arc<LockFile>) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self(Reading { path, file, len }))
     }
@@ -118,7 +119,7 @@ impl SealedCopy {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::fs::{self, File};
 
     use super::*;
     use crate::sealed_copy::{
@@ -171,7 +172,7 @@ mod tests {
         let blank = bytes(&BlankCopy::open(&path, TIMEOUT).unwrap());
         fs::write(&path, &blank).unwrap();
         let file = File::options().read(true).write(true).open(&path).unwrap();
-        let mut copy = SealedCopy::of(path.clone(), file).unwrap();
+        let mut copy = SealedCopy::of(path.clone(), Arc::new(file.into())).unwrap();
         copy.put_first_block(&block(9, 0)).unwrap();
         assert_eq!(fs::read(&path).unwrap(), original);
         copy.clear_block().unwrap();

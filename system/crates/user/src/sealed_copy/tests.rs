@@ -17,6 +17,15 @@ pub(super) fn copy(bytes: &[u8]) -> (tempfile::TempDir, PathBuf) {
 }
 
 #[test]
+fn a_closed_copy_is_free_although_a_child_process_has_the_descriptor() {
+    let (_folder, path) = copy(&sealed());
+    let changing = SealedCopy::open(&path, TIMEOUT).unwrap();
+    let _inherited = changing.0.file.try_clone().unwrap();
+    drop(changing);
+    SealedCopy::open(&path, TIMEOUT).unwrap();
+}
+
+#[test]
 fn a_block_is_replaced_in_the_same_file() {
     let (_folder, path) = copy(&sealed());
     let mut before = File::open(&path).unwrap();

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 use self::missing::Missing;
 pub(super) use self::sidecar::Description;
 use veil_crypto::{identity::PublicKey, seal::SignedBlock};
-use veil_env::files::folder_of;
+use veil_env::files::{LockFile, folder_of};
 use veil_types::ImageId;
 use veil_user::{CopyError, SealedCopy};
 
@@ -91,7 +91,7 @@ pub struct PartialFile {
     path: PathBuf,
     part: PathBuf,
     info: PathBuf,
-    file: File,
+    file: Arc<LockFile>,
     /// Whether pieces may still be written. Late ones must not change a finished file.
     is_open: RwLock<bool>,
     /// Held while the file is compared with a description.
@@ -122,7 +122,7 @@ impl PartialFile {
     ) -> Result<Self, PartialError> {
         let (part, info) = (beside(path, ".part"), beside(path, ".part.info"));
         check_partial_version(path)?;
-        let file = lock(&part)?;
+        let file = Arc::new(lock(&part)?);
         if fs::symlink_metadata(path).is_ok() {
             // The last process may have ended right after it finished the file.
             sidecar::remove(&part)?;
@@ -165,7 +165,7 @@ impl PartialFile {
         let mut missing = Missing::all(description.hashes.count());
         if before > 0 {
             // The permission block may be there already. If the front is not yet complete, this changes nothing.
-            let _ = SealedCopy::of(self.part.clone(), self.file.try_clone()?)?.clear_block();
+            let _ = SealedCopy::of(self.part.clone(), Arc::clone(&self.file))?.clear_block();
         }
         let mut buffer = vec![0; PIECE_LEN];
         for piece in 0..description.hashes.count() as u32 {
@@ -280,7 +280,7 @@ impl PartialFile {
         let mut is_open = self.is_open.write();
         let known = self.known().ok_or_else(|| io::Error::other("nothing is known about the file"))?;
         *is_open = false;
-        let mut copy = SealedCopy::of(self.part.clone(), self.file.try_clone()?)?;
+        let mut copy = SealedCopy::of(self.part.clone(), Arc::clone(&self.file))?;
         if let Err(error) = copy.put_first_block(block) {
             let error = unusual(error);
             if matches!(error, PartialError::NotSealed(_)) {
@@ -347,13 +347,13 @@ fn unusual(error: CopyError) -> PartialError {
 }
 
 /// Opens or creates a partial file that no other process uses.
-fn lock(part: &Path) -> Result<File, PartialError> {
+fn lock(part: &Path) -> Result<LockFile, PartialError> {
     let mut options = File::options();
     options.read(true).write(true).create(true).truncate(false);
     // Do not follow links, which others could use to redirect the data.
     options.custom_flags(OFlags::NOFOLLOW.bits() as i32);
     loop {
-        let file = options.open(part)?;
+        let file = LockFile::from(options.open(part)?);
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::Error(error)) if error.kind() == io::ErrorKind::Unsupported => {}

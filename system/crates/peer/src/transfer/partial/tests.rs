@@ -34,7 +34,8 @@ fn a_full_disk_is_told_and_what_is_there_is_kept() {
     let mut partial = opened(folder.path());
     assert!(partial.describe(description()).unwrap());
     partial.store(0, &[1], PIECE).unwrap();
-    let file = std::mem::replace(&mut partial.file, File::options().write(true).open("/dev/full").unwrap());
+    let full_disk = File::options().write(true).open("/dev/full").unwrap();
+    let file = std::mem::replace(&mut partial.file, Arc::new(full_disk.into()));
     let full = partial.store(0, &[0], PIECE).unwrap_err();
     assert!(matches!(full, StoreError::File(PartialError::Full)), "{full}");
     assert_eq!(partial.progress(), Some((40_000 - 2 * PIECE_LEN as u64, 40_000)));
