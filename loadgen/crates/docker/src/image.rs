@@ -185,19 +185,12 @@ fn libraries(program: &Path) -> Result<Vec<PathBuf>, EngineError> {
 
 /// The program without debug information.
 fn stripped(program: &Path) -> io::Result<Vec<u8>> {
-    let folder = std::env::temp_dir().join(format!("veil-strip-{}", std::process::id()));
-    std::fs::create_dir_all(&folder)?;
-    let to = folder.join("veil");
+    let folder = tempfile::tempdir()?;
+    let to = folder.path().join("veil");
     // The names of functions are a third of a development build, and the engine takes seconds to import them.
     let what = if cfg!(debug_assertions) { "--strip-all" } else { "--strip-debug" };
-    let run = std::process::Command::new("strip").arg(what).arg("-o").arg(&to).arg(program).status();
-    let read = match run {
-        Ok(status) if status.success() => std::fs::read(&to),
-        Ok(status) => Err(io::Error::other(format!("strip: {status}"))),
-        Err(error) => Err(error),
-    };
-    let _ = std::fs::remove_dir_all(&folder);
-    read
+    let status = std::process::Command::new("strip").arg(what).arg("-o").arg(&to).arg(program).status()?;
+    if status.success() { std::fs::read(&to) } else { Err(io::Error::other(format!("strip: {status}"))) }
 }
 
 /// Whether an ELF file names a dynamic linker (`PT_INTERP`; System V ABI, chapter 5). The engine refuses files that are

@@ -1,11 +1,14 @@
 //! Finds the servers of external systems, and free ports for them.
 
 use std::{
+    collections::VecDeque,
     net::{Ipv4Addr, TcpListener},
     path::PathBuf,
-    sync::atomic::{AtomicU32, Ordering},
+    sync::LazyLock,
 };
 
+use parking_lot::Mutex;
+use veil_env::network::bind;
 use veil_types::Member;
 
 use crate::SystemError;
@@ -14,9 +17,13 @@ use crate::SystemError;
 /// down stays free.
 const FIRST: u32 = 10_000;
 const COUNT: u32 = 20_000;
+/// A process claims this many ports at a time, by listening at the first. Otherwise, another run could take the port of a
+/// server that has not started yet, or is down.
+const BLOCK: u32 = 50;
+/// Older claims are released, so that a long experiment leaves ports for others.
+const MAX_CLAIMS: usize = 8;
 
-/// How many ports this process has tried.
-static TRIED: AtomicU32 = AtomicU32::new(0);
+static PORTS: LazyLock<Mutex<Allocator>> = LazyLock::new(|| Mutex::new(Allocator::new(std::process::id())));
 
 /// This number of members, numbered from 1, on free ports of this machine.
 #[doc(hidden)]
@@ -41,7 +48,7 @@ pub(crate) fn addresses(count: usize) -> Result<Vec<String>, SystemError> {
 /// # Errors
 /// If there are not as many.
 pub fn free(count: usize) -> Result<Vec<u16>, SystemError> {
-    let ports: Vec<_> = (0..COUNT).map(|_| next()).filter(|port| is_free(*port)).take(count).collect();
+    let ports = PORTS.lock().take(count);
     if ports.len() < count { Err(SystemError::NoPorts { count }) } else { Ok(ports) }
 }
 
@@ -50,14 +57,38 @@ pub(crate) fn at(host: &str, address: &str) -> String {
     format!("{host}:{}", address.rsplit(':').next().unwrap_or_default())
 }
 
-/// The next port to try. Each process starts at a different one.
-fn next() -> u16 {
-    let place = std::process::id().wrapping_mul(97).wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed));
-    (FIRST + place % COUNT) as u16
+/// Hands out free ports of the blocks that it has claimed.
+struct Allocator {
+    /// The next port to try, counted from `FIRST`.
+    offset: u32,
+    owns_block: bool,
+    claims: VecDeque<TcpListener>,
 }
 
-fn is_free(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+impl Allocator {
+    fn new(seed: u32) -> Self {
+        Self { offset: seed % (COUNT / BLOCK) * BLOCK, owns_block: false, claims: VecDeque::new() }
+    }
+
+    /// Up to this number of ports.
+    fn take(&mut self, count: usize) -> Vec<u16> {
+        (0..COUNT).filter_map(|_| self.try_next()).take(count).collect()
+    }
+
+    fn try_next(&mut self) -> Option<u16> {
+        let (port, starts_block) = ((FIRST + self.offset) as u16, self.offset.is_multiple_of(BLOCK));
+        self.offset = (self.offset + 1) % COUNT;
+        let address = (Ipv4Addr::LOCALHOST, port).into();
+        if !starts_block {
+            // Without listening: a child process that is just starting would keep the port from its server.
+            return (self.owns_block && bind(address, false).is_ok()).then_some(port);
+        }
+        let claim = TcpListener::bind(address).ok();
+        self.owns_block = claim.is_some();
+        self.claims.push_front(claim?);
+        self.claims.truncate(MAX_CLAIMS);
+        None
+    }
 }
 
 /// The folder of servers on Debian, which is not in every user's `PATH`.
@@ -82,6 +113,21 @@ mod tests {
         let members = [members(3).unwrap(), members(5).unwrap()].concat();
         let addresses = members.iter().flat_map(|member| [&member.client, &member.cluster]);
         assert_eq!(addresses.collect::<BTreeSet<_>>().len(), 16);
+    }
+
+    #[test]
+    fn runs_that_start_at_the_same_port_share_none() {
+        let (mut one, mut other) = (Allocator::new(7), Allocator::new(7));
+        let ports = [one.take(6), other.take(60), one.take(60)].concat();
+        assert_eq!(ports.iter().collect::<BTreeSet<_>>().len(), 126);
+    }
+
+    #[test]
+    fn a_long_experiment_does_not_run_out_of_ports() {
+        let mut ports = Allocator::new(u32::MAX);
+        for _ in 0..COUNT / 10 {
+            assert_eq!(ports.take(15).len(), 15);
+        }
     }
 
     #[test]
