@@ -282,7 +282,7 @@ fn with_processor_time<T>(work: impl FnOnce() -> T) -> (T, f64) {
 
 /// What `iperf3` receives over loopback, MB/s. `None` if it is not installed.
 fn iperf3() -> io::Result<Option<f64>> {
-    let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port().to_string();
+    let port = test_support::ports::reserve();
     let server = ["--server", "--one-off", "--forceflush", "--bind", "127.0.0.1", "--port", &port];
     let mut server = match Command::new("iperf3").args(server).stdout(Stdio::piped()).spawn() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

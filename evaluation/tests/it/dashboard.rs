@@ -3,7 +3,6 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
@@ -49,7 +48,7 @@ impl Drop for Running {
 
 /// An address where nobody listens.
 fn free() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    format!("127.0.0.1:{}", test_support::ports::reserve())
 }
 
 /// Whether the answer to a query has a number in it.
@@ -76,14 +75,21 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
     );
     let nodes =
         || -> Option<PathBuf> { Some(fs::read_dir(&reports).ok()?.next()?.ok()?.path().join("nodes")) };
-    let config = || fs::read_to_string(nodes()?.join("n1/node.toml")).ok();
-    wait_until("a node is configured", || config().is_some());
-    let config: toml::Table = config().unwrap().parse().unwrap();
+    let read_members = || {
+        let text = fs::read_to_string(nodes()?.join("n1/node.toml")).ok()?;
+        text.parse::<toml::Table>().ok()?.remove("member")
+    };
+    // The file exists before it has its content.
+    let mut members = None;
+    wait_until("a node is configured", || {
+        members = read_members();
+        members.is_some()
+    });
 
     // The configuration of docker/, with the addresses of this run.
     let docker = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docker");
     let mut asked = fs::read_to_string(docker.join("prometheus.yml")).unwrap().replace("load:7300", &load);
-    for member in config["member"].as_array().unwrap() {
+    for member in members.unwrap().as_array().unwrap() {
         let (host, _) = member["client"].as_str().unwrap().rsplit_once(':').unwrap();
         asked = asked.replace(&format!("n{}:7300", member["id"]), &format!("{host}:{NODE_PORT}"));
     }

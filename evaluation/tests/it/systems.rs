@@ -96,6 +96,7 @@ heal = "5s"
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn etcd_replaces_a_leader_that_is_cut_off() {
     if !is_installed("etcd") {
         return;
@@ -261,13 +262,27 @@ mod galera {
         assert!(summary["operations"]["ok"].as_u64().unwrap() > 100, "{summary:#}");
     }
 
+    /// With jitter, nodes learn of a commit at different times. Without it, they lag so little that all reads may be right.
+    fn run_with_lag(settings: &str) -> (Output, Value) {
+        let jitter = r#"
+[[fault]]
+at = "0s"
+do = "link"
+target = "n3"
+links = "nodes"
+delay = "20ms"
+jitter = "20ms"
+"#;
+        let cluster = format!("system = \"galera\"\n{settings}");
+        run(tempfile::tempdir().unwrap().path(), &cluster, &CROWDED.replace("5s", "15s"), jitter)
+    }
+
     #[test]
     fn reads_from_all_nodes_are_right_if_they_wait() {
         if !is_there() {
             return;
         }
-        let folder = tempfile::tempdir().unwrap();
-        let (_, summary) = run(folder.path(), "system = \"galera\"", CROWDED, "");
+        let (_, summary) = run_with_lag("");
         assert_right(&summary);
     }
 
@@ -276,9 +291,7 @@ mod galera {
         if !is_there() {
             return;
         }
-        let folder = tempfile::tempdir().unwrap();
-        let cluster = "system = \"galera\"\ngalera = { sync_wait = false }";
-        let (output, summary) = run(folder.path(), cluster, CROWDED, "");
+        let (output, summary) = run_with_lag("galera = { sync_wait = false }");
         assert_eq!(
             (output.status.code(), result(&summary, "linearizable")),
             (Some(1), &"fail".into()),

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::Arc,
@@ -41,7 +40,7 @@ struct MariaDb {
 
 impl MariaDb {
     async fn new(program: &Path) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = test_support::ports::reserve().parse().unwrap();
         let folder = tempfile::tempdir().unwrap();
         let mut server = Self { program: program.to_owned(), folder, port, process: None };
         let now = SystemTime::now();

@@ -135,9 +135,19 @@ fn scenarios_and_checkers_name_the_same_workloads_operations_and_isolation_level
 }
 
 #[test]
-fn a_correct_store_passes_every_workload_and_its_exported_history_is_valid() {
+fn a_correct_store_passes_the_bank_workload_and_its_exported_history_is_valid() {
+    assert_passes_and_exports(&["bank"]);
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_correct_store_passes_the_other_workloads_and_its_exported_histories_are_valid() {
+    assert_passes_and_exports(&["cas-register", "key-value", "list-append"]);
+}
+
+fn assert_passes_and_exports(models: &[&str]) {
     let Some(project) = Project::with(STORE) else { return };
-    for model in ["cas-register", "key-value", "bank", "list-append"] {
+    for model in models {
         let workload = format!("workload.name={model}");
         let (code, printed) = project.output(&["try", "--set", &workload]);
         assert!(code == 0 && printed.contains("n1 → {\"id\":") && printed.contains("n1 ← "), "{printed}");
@@ -281,12 +291,15 @@ fn a_run_that_is_killed_leaves_neither_a_paused_node_nor_a_client_and_its_report
             |pid| fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") T "));
         processes(project.path(), |line| line.contains("serve\0")).into_iter().any(is_stopped)
     });
+    let folder = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
+    wait_until("the fault is recorded", || {
+        fs::read_to_string(folder.join("events.csv")).is_ok_and(|events| events.contains("pause"))
+    });
     run.kill().unwrap();
     run.wait().unwrap();
     project.wait_until_nothing_is_left();
 
     fs::write(project.path().join("store.py"), "open(__file__ + '.ran', 'w')").unwrap();
-    let folder = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
     let (code, printed) = project.output(&["report", folder.to_str().unwrap()]);
     assert!(
         code != 0 && printed.contains("report.html") && !project.path().join("store.py.ran").exists(),

@@ -30,17 +30,23 @@ pub struct Driver {
 impl Driver {
     /// Nothing, where it is not installed. In CI it has to be.
     pub fn start() -> Option<Self> {
-        let started = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
+        // Not 0: it would take a port that is free for IPv6, and exit if that port is in use for IPv4.
+        let port = crate::ports::reserve();
+        let started =
+            Command::new("chromedriver").arg(format!("--port={port}")).stdout(Stdio::piped()).spawn();
         let Ok(mut process) = started else {
             crate::skip("there is no chromedriver");
             return None;
         };
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let port = lines.map_while(Result::ok).find_map(|line| {
-            let port = line.split_once("started successfully on port ")?.1;
-            Some(port.trim_end_matches('.').to_owned())
-        });
-        Some(Self { process, address: format!("http://127.0.0.1:{}", port.unwrap()) })
+        let mut last = String::new();
+        for line in lines.map_while(Result::ok) {
+            if line.contains("started successfully") {
+                return Some(Self { process, address: format!("http://127.0.0.1:{port}") });
+            }
+            last = line;
+        }
+        panic!("chromedriver did not start on port {port} ({}): {last}", process.wait().unwrap());
     }
 
     /// A browser with these arguments, besides those that all have. With `--narrow`, pages are as wide as on a phone.

@@ -5,17 +5,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::commands::scene::{Ended, Scene, VEIL, code, until};
+use crate::commands::scene::{Ended, Scene, VEIL, closed_pipe, code, until};
 
 fn full() -> File {
     File::options().write(true).open("/dev/full").unwrap()
-}
-
-/// A pipe without a reader.
-fn closed_pipe() -> Stdio {
-    let (reader, writer) = std::io::pipe().unwrap();
-    drop(reader);
-    writer.into()
 }
 
 /// Commands that print something and change nothing.

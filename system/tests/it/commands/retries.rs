@@ -4,7 +4,7 @@ use std::{fs, process::Stdio, thread};
 
 use rustix::process::Signal;
 
-use crate::commands::scene::{Ended, Scene, signal};
+use crate::commands::scene::{Ended, Scene, closed_pipe, signal};
 
 #[test]
 fn a_view_that_cannot_have_been_taken_is_said_not_to_be_and_is_had_later() {
@@ -28,10 +28,8 @@ fn a_view_that_was_taken_and_not_kept_is_had_by_asking_again() {
     let scene = Scene::new();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     let photo = fs::read(scene.at("photo.png")).unwrap();
-    let (reader, writer) = std::io::pipe().unwrap();
-    drop(reader);
     let mut lost = scene.veil(["view", "photo.sealed.png", "--user", "ben", "-o", "-"]);
-    assert_eq!(lost.stdout(writer).status().unwrap().code(), Some(141));
+    assert_eq!(lost.stdout(closed_pipe()).status().unwrap().code(), Some(141));
     assert_eq!(scene.left(), 0);
     // Nor does a viewer that fails.
     let mut lost = scene.veil(["view", "photo.sealed.png", "--user", "ben", "--show"]);
@@ -54,10 +52,8 @@ fn an_image_or_a_group_that_was_not_answered_is_not_made_twice() {
     });
     // The image is sealed, but the file could not be saved.
     let seal = ["seal", "photo.png", "--user", "anna", "--for", "ben=1", "-o", "s.png"];
-    let (reader, writer) = std::io::pipe().unwrap();
-    drop(reader);
     let mut lost = scene.veil([&seal[..6], &["-o", "-"]].concat());
-    assert_eq!(lost.stdout(writer).status().unwrap().code(), Some(141));
+    assert_eq!(lost.stdout(closed_pipe()).status().unwrap().code(), Some(141));
     assert_eq!(scene.images("anna").len(), 1);
     // Another original, or another grant, makes it another image.
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=2", "-o", "other.png"]);

@@ -2,7 +2,7 @@
 
 use std::{
     ffi::OsStr,
-    fs,
+    fs, io,
     os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Output, Stdio},
@@ -242,4 +242,20 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
+}
+
+/// A pipe without a reader.
+pub fn closed_pipe() -> Stdio {
+    let (reader, mut writer) = io::pipe().unwrap();
+    drop(reader);
+    // A process that another test is starting has a copy of the reader until it calls `exec`.
+    io::copy(&mut io::repeat(0), &mut writer).unwrap_err();
+    writer.into()
+}
+
+/// Writes an executable shell script, from another process: if this one opened the file, a process that another test is
+/// starting could inherit it, and running the script would fail with `ETXTBSY`.
+pub fn write_script(path: &Path, commands: &str) {
+    let write = r#"printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod 700 "$1""#;
+    assert!(Command::new("sh").args(["-c", write, "sh"]).arg(path).arg(commands).status().unwrap().success());
 }

@@ -1,14 +1,13 @@
 //! `veil view --show`.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
+use std::{fs, path::PathBuf};
 
-use crate::commands::scene::{Ended, Scene, TIMEOUT, until};
+use crate::commands::scene::{Ended, Scene, TIMEOUT, until, write_script};
 
 /// A viewer that runs this script with the picture as `$1`.
 fn viewer(scene: &Scene, script: &str) -> PathBuf {
     let path = scene.at("my viewer");
-    fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
+    write_script(&path, script);
     path
 }
 

@@ -52,7 +52,9 @@ fn a_signal_that_is_to_be_ignored_is() {
         let asking = scope.spawn(|| scene.bash(script));
         // Besides the file with the process id, there is now the output that is being written.
         until("it has begun", || scene.names(&scene.work()).len() > before + 1);
-        let pid: i32 = fs::read_to_string(scene.at("pid")).unwrap().trim().parse().unwrap();
+        let pid = || fs::read_to_string(scene.at("pid")).unwrap_or_default();
+        until("its id is written", || pid().ends_with('\n'));
+        let pid: i32 = pid().trim().parse().unwrap();
         signal(&[Pid::from_raw(pid).unwrap()], Signal::HUP);
         signal(&followers, Signal::CONT);
         let ended = asking.join().unwrap();

@@ -124,12 +124,13 @@ mod tests {
         Proxy::start(LOOPBACK, echo().await, there, back, 1).await.unwrap()
     }
 
-    async fn ask(stream: &mut TcpStream) -> Option<u8> {
-        stream.write_all(&[7]).await.ok()?;
-        let mut answer = [0];
-        let asked = tokio::time::timeout(Duration::from_millis(300), stream.read_exact(&mut answer)).await;
-        asked.ok()?.ok()?;
-        Some(answer[0])
+    async fn ask(stream: &mut TcpStream) -> u8 {
+        stream.write_all(&[7]).await.unwrap();
+        stream.read_u8().await.unwrap()
+    }
+
+    async fn is_silent(stream: &mut TcpStream) -> bool {
+        tokio::time::timeout(Duration::from_millis(300), ask(stream)).await.is_err()
     }
 
     #[tokio::test]
@@ -137,15 +138,15 @@ mod tests {
         let links = Links::between(&[1, 2]);
         let proxy = proxy(&links).await;
         let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
-        assert_eq!(ask(&mut stream).await, Some(7));
+        assert_eq!(ask(&mut stream).await, 7);
         for (from, to) in [(1, 2), (2, 1)] {
             links.change(&[(from, to)], &|shape| shape.cuts += 1);
-            assert_eq!(ask(&mut stream).await, None, "cut {from} to {to}");
+            assert!(is_silent(&mut stream).await, "cut {from} to {to}");
             links.change(&BOTH, &|shape| *shape = Shape::default());
             // First the answer that was held up, then a new one.
             let mut late = [0];
             stream.read_exact(&mut late).await.unwrap();
-            assert_eq!(ask(&mut stream).await, Some(7));
+            assert_eq!(ask(&mut stream).await, 7);
         }
     }
 
@@ -155,7 +156,7 @@ mod tests {
         let proxy = proxy(&links).await;
         links.change(&BOTH, &|shape| shape.cuts += 1);
         let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
-        assert_eq!(ask(&mut stream).await, None);
+        assert!(is_silent(&mut stream).await);
         links.change(&BOTH, &|shape| shape.cuts -= 1);
         let mut late = [0];
         stream.read_exact(&mut late).await.unwrap();
@@ -168,11 +169,11 @@ mod tests {
             let links = Links::between(&[1, 2]);
             let proxy = proxy(&links).await;
             let mut open = TcpStream::connect(proxy.address()).await.unwrap();
-            assert_eq!(ask(&mut open).await, Some(7));
+            assert_eq!(ask(&mut open).await, 7);
             // Held up by a silent cut, and then reset.
             links.change(&[link], &|shape| shape.cuts += 1);
             let mut waiting = TcpStream::connect(proxy.address()).await.unwrap();
-            assert_eq!(ask(&mut waiting).await, None);
+            assert!(is_silent(&mut waiting).await);
             links.change(&[link], &|shape| shape.resets += 1);
             let mut late = TcpStream::connect(proxy.address()).await.unwrap();
             for stream in [&mut open, &mut waiting, &mut late] {
@@ -181,7 +182,7 @@ mod tests {
             }
             links.change(&[link], &|shape| *shape = Shape::default());
             let mut again = TcpStream::connect(proxy.address()).await.unwrap();
-            assert_eq!(ask(&mut again).await, Some(7));
+            assert_eq!(ask(&mut again).await, 7);
         }
     }
 
@@ -205,7 +206,10 @@ mod tests {
 
     #[tokio::test]
     async fn whom_nobody_listens_to_is_told() {
-        let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+        // Bound but not listening: it refuses connections, and no other test gets the port.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind((LOOPBACK, 0).into()).unwrap();
+        let nobody = socket.local_addr().unwrap();
         let links = Links::between(&[1, 2]);
         let (there, back) = (links.lane((1, 2)).unwrap(), links.lane((2, 1)).unwrap());
         let proxy = Proxy::start(LOOPBACK, nobody, there, back, 1).await.unwrap();

@@ -7,7 +7,7 @@ mod interrupted;
 mod pictures;
 
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io::Write as _,
     net::TcpStream,
     os::unix::fs::PermissionsExt as _,
@@ -24,7 +24,7 @@ use self::client::{Page, ask, entrance};
 use super::{Peer, seal};
 use crate::commands::{
     photos::located_photo,
-    scene::{Scene, signal, until},
+    scene::{Scene, signal, until, write_script},
 };
 
 #[test]
@@ -156,8 +156,7 @@ fn the_browser_finds_the_page_in_a_file_that_nobody_else_can_read() {
     entrance(&scene, "anna");
     // In place of the programs that open files on a desktop.
     for name in ["xdg-open", "open"] {
-        fs::write(scene.at(name), "#!/bin/sh\ncp -p \"$1\" opened.html\n").unwrap();
-        fs::set_permissions(scene.at(name), Permissions::from_mode(0o755)).unwrap();
+        write_script(&scene.at(name), r#"cp -p "$1" opened.html"#);
     }
     let path = format!("{}:{}", scene.work().display(), std::env::var("PATH").unwrap());
     let opened = scene.veil(["open", "--user", "anna"]).env("PATH", path).status().unwrap();
