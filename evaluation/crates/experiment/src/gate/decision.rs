@@ -250,10 +250,13 @@ fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row]) -> Vec<String
 impl Row {
     /// The interval in percent: `+7 to +12 %`.
     pub fn interval(&self) -> String {
-        let percent = |value: f64| value.exp_m1() * 100.0;
+        let [low, high] = [self.worse.low, self.worse.high].map(|value| value.exp_m1() * 100.0);
+        // Any increase of an exact count is a regression, so it must not be rounded to zero.
+        let is_visible = |digits: &usize| low * 10_f64.powi(*digits as i32) > 0.5;
+        let digits = (1..=6).find(is_visible).unwrap_or(1);
         match (self.worse.low.is_finite(), self.worse.high.is_finite()) {
-            (true, true) => format!("{:+.1} to {:+.1} %", percent(self.worse.low), percent(self.worse.high)),
-            (true, false) => format!("{:+.1} % or more", percent(self.worse.low)),
+            (true, true) => format!("{low:+.digits$} to {high:+.digits$} %"),
+            (true, false) => format!("{low:+.digits$} % or more"),
             _ => "any amount".to_owned(),
         }
     }

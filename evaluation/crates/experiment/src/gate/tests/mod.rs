@@ -175,6 +175,11 @@ fn a_count_that_is_the_same_in_all_runs_may_not_rise_at_all() {
     assert_eq!(decided(&entries(0.0, 0.0)).verdict, Verdict::Pass);
     let decision = decided(&entries(0.01, 0.0));
     assert_eq!((decision.verdict, decision.rows[0].limit), (Verdict::Fail, 0.0), "{:?}", decision.reasons);
+    assert_eq!(decided(&entries(0.0003, 0.0)).reasons, ["entries is worse by +0.02 to +0.02 %"]);
+    let mut row = decided(&entries(0.0, 0.0)).rows.remove(0);
+    assert_eq!(row.interval(), "+0.0 to +0.0 %");
+    (row.worse.low, row.worse.high) = (0.0002, 0.0008);
+    assert_eq!(row.interval(), "+0.02 to +0.08 %");
     let decision = decided(&entries(0.01, 0.001));
     assert_eq!((decision.verdict, decision.rows[0].limit), (Verdict::Pass, 0.05), "{:?}", decision.reasons);
 }
