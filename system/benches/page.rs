@@ -51,7 +51,7 @@ const ROUNDS: usize = 11;
 const CHANGES: u32 = 300;
 /// What the names of functions contain that are only in the executable because of the page. `axum` and `matchit` serve
 /// nothing else.
-const CODE: [&str; 3] = ["veil::page", "axum", "matchit"];
+const CODE: [&str; 3] = ["veil_page", "axum", "matchit"];
 
 /// Hands over when the browser has shown the first text or picture, in milliseconds since it has asked for the page.
 const PAINTED: &str = "
@@ -247,13 +247,13 @@ fn size() -> Vec<Measured> {
         return Vec::new();
     };
     let listed = String::from_utf8_lossy(&listed.stdout);
+    assert!(CODE.iter().all(|name| listed.contains(name)), "the executable lacks symbols of {CODE:?}");
     let functions = listed.lines().filter(|line| CODE.iter().any(|name| line.contains(name)));
     // Address, size, type and name. Functions with the same code have the same address.
     let sizes = functions.filter_map(|line| line.split_once(' '));
     let sizes: BTreeMap<&str, u64> = sizes
         .filter_map(|(at, rest)| Some((at, u64::from_str_radix(rest.split(' ').next()?, 16).ok()?)))
         .collect();
-    assert!(!sizes.is_empty(), "the executable has no symbols");
     let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/page/src/assets")).unwrap();
     let files = files.map(|file| file.unwrap().metadata().unwrap().len());
     let all = sizes.into_values().sum::<u64>() + files.sum::<u64>();

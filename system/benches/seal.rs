@@ -36,14 +36,15 @@ fn random() -> ChaCha20Rng {
     ChaCha20Rng::seed_from_u64(1)
 }
 
-/// A JPEG header followed by random bytes.
+/// A JPEG header, random bytes without a marker, and the end-of-image marker.
 fn original(len: usize) -> Vec<u8> {
     let mut file = Cursor::new(Vec::new());
     DynamicImage::new_rgb8(640, 480).write_to(&mut file, ImageFormat::Jpeg).expect("a JPEG in memory");
     let mut file = file.into_inner();
     file.truncate(700);
-    file.resize(len, 0);
-    random().fill_bytes(&mut file[700.min(len)..]);
+    let mut scan = vec![0; len - file.len() - 2];
+    random().fill_bytes(&mut scan);
+    file.extend(scan.into_iter().map(|byte| byte.min(0xfe)).chain([0xff, 0xd9]));
     file
 }
 
