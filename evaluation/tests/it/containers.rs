@@ -128,6 +128,7 @@ fn assert_limited(folder: &Path) {
 
 /// One test, because one run sweeps what the other has left.
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
     if !engine_answers() {
         return;

@@ -106,6 +106,7 @@ fn counted(run: &Path) -> BTreeMap<(OperationKind, OutcomeKind), u64> {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn one_generator_and_three_offer_the_same_load_and_leave_the_same_files() {
     let runs = [1, 3].map(|generators| {
         let folder = tempfile::tempdir().unwrap();

@@ -112,6 +112,7 @@ heal = "2s"
 /// Three faults that are due at nearly the same time, and are injected one after the other, each when all nodes are
 /// back from the one before.
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn faults_that_wait_for_a_whole_cluster_do_not_overlap() {
     let folder = tempfile::tempdir().unwrap();
     let faults = r#"

@@ -41,6 +41,7 @@ fn the_http_service_loses_an_update_unless_it_locks() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn redis_loses_writes_in_a_failover_and_none_on_one_server() {
     if !has(&["python3", "redis-server"]) {
         return;

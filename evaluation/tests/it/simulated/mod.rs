@@ -200,6 +200,7 @@ fn latest_epoch(run: &Path) -> (u64, u64) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn seals_go_on_without_the_coordinator_however_it_is_elected() {
     let brisk = "heartbeat = \"50ms\", answer_timeout = \"100ms\", failure_timeout = \"300ms\"";
     for strategy in ["raft", "load_bully", "next_in_line"] {

@@ -15,6 +15,7 @@ use super::{evaluation, fault, json, scenario};
 const MORE_SEEDS: u64 = 7;
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn seeds_are_run_until_one_breaks_something() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = scenario(&fault("1s", "kill", "leader", "1s"));
@@ -28,6 +29,7 @@ fn seeds_are_run_until_one_breaks_something() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn the_first_broken_seed_is_kept_with_the_faults_that_it_takes() {
     // The second fault waits for the end of the first one, and gives up. The third one does no harm.
     let faults = [("500ms", "n1", "6s"), ("600ms", "n1", "100ms"), ("1s", "n2", "100ms")];
@@ -109,13 +111,13 @@ fn what_takes_another_process_is_refused() {
 
 #[test]
 fn bugs_that_were_found_stay_fixed() {
-    simulate_found(0, 1);
+    simulate_found(0, 0);
 }
 
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn bugs_that_were_found_stay_fixed_with_further_seeds() {
-    simulate_found(2, MORE_SEEDS);
+    simulate_found(1, MORE_SEEDS);
 }
 
 /// Each scenario is named after a bug that a simulation has found, and has the seed that showed it. Runs the seeds that
@@ -141,7 +143,9 @@ fn simulate_found(first: u64, last: u64) {
 fn options_of_a_single_run_are_obeyed_or_refused() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = scenario("").replace("for = \"6s\"", "for = \"1s\"");
-    assert_eq!(json(&evaluation(folder.path(), &scenario, "simulate", &["--seed", "7"]))["seeds"], 1);
+    let twice = evaluation(folder.path(), &scenario, "simulate", &["--seed", "7", "--twice"]);
+    assert_eq!(twice.status.code(), Some(0), "{:#}", json(&twice));
+    assert_eq!(json(&twice)["seeds"], 1);
     let refused = evaluation(folder.path(), &scenario, "simulate", &["--driver", "docker"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--driver docker"));

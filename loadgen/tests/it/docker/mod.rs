@@ -75,6 +75,7 @@ async fn without_a_majority_nothing_is_acknowledged_and_nothing_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn cut_two_against_one_the_minority_refuses_and_the_majority_serves() {
     let Some(cluster) = Containers::start(StartOptions { links: LinkNeeds::Cuts, ..options() }).await else {
         return;

@@ -48,6 +48,7 @@ async fn write(client: &Client, user: &str) {
 }
 
 #[test_support::simulated]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn after_a_quiet_spell_a_read_and_a_write_take_one_round_trip_and_nobody_was_elected() {
     for round_trip_ms in DISTANCES_MS {
         let (_cluster, anna, round_trip) = apart(round_trip_ms).await;
@@ -63,6 +64,7 @@ async fn after_a_quiet_spell_a_read_and_a_write_take_one_round_trip_and_nobody_w
 }
 
 #[test_support::simulated]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn a_silent_leader_is_replaced_within_a_lease_and_six_round_trips() {
     for round_trip_ms in DISTANCES_MS {
         let (cluster, anna, round_trip) = apart(round_trip_ms).await;

@@ -418,6 +418,7 @@ fn distributions_are_laid_over_one_another_where_two_runs_have_one() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn as_many_runs_as_there_are_colours_stay_legible_whatever_they_are_like() {
     let mut quiet = SyntheticRun::leader_kill();
     (quiet.events, quiet.faults, quiet.outages) = (vec![], vec![], vec![]);

@@ -331,6 +331,7 @@ fn check(script: &[Act]) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn what_a_client_says_is_so_whatever_becomes_of_three_attempts() {
     for first in ACTS {
         for second in ACTS {

@@ -106,6 +106,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run --all runs it"]
     fn no_damaged_invitation_is_accepted(
         damage in proptest::collection::btree_map(0..70_usize, 1..32_usize, 1..=3),
     ) {

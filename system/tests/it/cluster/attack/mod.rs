@@ -253,6 +253,7 @@ async fn a_change_that_fits_no_frame_between_nodes_never_gets_into_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn ten_thousand_half_open_connections_are_in_nobodys_way() {
     const MANY: usize = 10_000;
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);

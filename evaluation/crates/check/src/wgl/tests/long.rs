@@ -85,6 +85,7 @@ fn overlapping_ones_take_a_few() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn a_crowd_that_waits_for_one_moment_is_ordered() {
     // All are sent before any is answered: a node stood still.
     let crowd = (0..2_000).fold(Story::default().sealed((0, 1), 2_000), |story, one| {

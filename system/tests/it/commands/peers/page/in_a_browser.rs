@@ -306,6 +306,7 @@ async fn check(browser: &Client, axe: &str, shown: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn nothing_keeps_people_from_using_a_page_bright_or_dark_wide_or_narrow() {
     let Some(axe) = axe() else { return };
     let Some(driver) = Driver::start() else { return };

@@ -70,6 +70,7 @@ async fn add_album(browser: &Client, album: &str, (first, count, width): (usize,
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/run --all runs it"]
 async fn every_view_fits_its_window() {
     let Some(driver) = Driver::start() else { return };
     let scene = Scene::new();
