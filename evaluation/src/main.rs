@@ -82,8 +82,8 @@ Exit codes:
 enum Command {
     /// Run a scenario and judge it.
     ///
-    /// Starts a cluster on this machine, loads it, injects the scenario's faults, reads the directory of
-    /// every node, and creates the report. Neither Docker nor root is needed. Ctrl-C ends the load early
+    /// Starts a cluster on this machine, loads it, injects the scenario's faults, reads back every
+    /// node's state, and creates the report. Neither Docker nor root is needed. Ctrl-C ends the load early
     /// and judges what was recorded; a second Ctrl-C ends everything at once.
     ///
     /// A scenario with `matrix` or `repeat` is an experiment: all its runs are made in random order, and compared in
@@ -170,7 +170,8 @@ enum Command {
     },
     /// Judge whether a version is worse than another one: build both, and run them alternately.
     ///
-    /// Ends as soon as the result is clear. docs/testing/regression.md states the rule.
+    /// Examines the results after --at-most pairs of runs, and if they are unclear, after as many again.
+    /// docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
     /// Simulate a scenario with many seeds, and stop at the first in which an invariant is broken.

@@ -166,7 +166,7 @@ struct ClusterArgs {
     /// have joined (`veil cluster list`), or else 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103.
     #[arg(long, env = "VEIL_NODES", value_name = "HOST:PORT", help_heading = CONNECTION)]
     nodes: Option<AddressList>,
-    /// Another cluster that you have joined than the current one.
+    /// Use this cluster, which you have joined, instead of the current one.
     #[arg(
         long = "in",
         env = "VEIL_CLUSTER",

@@ -151,7 +151,7 @@ impl Limit {
                 let rounds_up = matches!(self.comparison, Comparison::Less | Comparison::AtLeast);
                 let whole = if rounds_up { value.ceil() } else { value.floor() };
                 refuse(
-                    format!("{name} is a count, and {typed} is no whole number"),
+                    format!("{name} is a count, and {typed} is not a whole number"),
                     format!("{name} {sign} {whole}"),
                 )
             }

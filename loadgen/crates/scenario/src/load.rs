@@ -108,7 +108,7 @@ pub struct SplitError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "snake_case")]
 pub enum Origin {
-    /// This machine, by way of whatever leads to the nodes.
+    /// This machine, outside the nodes' network.
     Outside,
     /// Containers in the nodes' own network.
     Inside,

@@ -78,7 +78,7 @@ impl AttemptError {
 /// The outcome of a view if there is no such grant.
 fn no_grant(viewer: &str, image: ImageId) -> Result<Outcome, AttemptError> {
     let viewer: UserName =
-        viewer.parse().map_err(|_| AttemptError::NotDone(format!("{viewer:?} is no name")))?;
+        viewer.parse().map_err(|_| AttemptError::NotDone(format!("{viewer:?} is not a name")))?;
     Ok(Outcome::Refused(Refusal::NoGrant { image, viewer }))
 }
 

@@ -189,7 +189,7 @@ async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: Backup) -
     let mut nodes = Vec::new();
     for config in configs {
         let member =
-            config.members.iter().find(|member| member.id == config.id).context("a node is no member")?;
+            config.members.iter().find(|member| member.id == config.id).context("a node is not a member")?;
         let environment = Environment {
             cluster: network.clone(),
             clients: network.clone(),

@@ -78,7 +78,7 @@ enum AlbumCommand {
         #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_VIEWS)))]
         views: u32,
     },
-    /// Take your album back.
+    /// Revoke the views of your album.
     Revoke {
         #[command(flatten)]
         of: Named,

@@ -20,8 +20,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Show all nodes: the leader, the state of their logs, their load and versions, and active alarms.
 ///
-/// RTT is the round trip to the most distant member, and TIMEOUT how long the node waits for a silent leader when a user
-/// does. With --json, all round trips and timeouts are shown.
+/// RTT is the round trip to the most distant member, and TIMEOUT how long the node waits for a silent leader while a
+/// user is waiting. With --json, all round trips and timeouts are shown.
 ///
 /// Exits with 1 if no node answers.
 #[derive(Debug, Args)]

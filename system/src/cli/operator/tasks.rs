@@ -5,7 +5,7 @@ use veil_election::balance::{TaskRecord, TaskState};
 
 use crate::cli::{ClusterArgs, say};
 
-/// Show the images that nodes seal now, and the latest that they have sealed.
+/// Show the sealing tasks that are running on nodes, and the latest finished ones.
 ///
 /// Images that owners seal on their own devices are not listed. Requires an operator: with TLS, give --operator.
 #[derive(Debug, Args)]

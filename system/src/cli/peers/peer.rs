@@ -48,7 +48,7 @@ pub(crate) struct PeerArgs {
     #[arg(long, value_name = "RATE", value_parser = rate::parse)]
     limit: Option<u64>,
     /// Find other peers on the local network, and be found there by users of this cluster. Anybody on the network can see
-    /// that a peer is here, but not whose it is.
+    /// that a peer is here. Only those who know your public key and the cluster's can tell that it is yours.
     #[arg(long)]
     lan: bool,
     /// Let peers reach you although a router is in the way, through iroh. Without --iroh-relay, this uses the public

@@ -140,8 +140,8 @@ impl JudgingArgs {
 
 #[derive(Debug, Args)]
 struct RunnerArgs {
-    /// Pairs of runs for each scenario. If the results are not clear after that, as many are run once more. To
-    /// calibrate, all of them are run.
+    /// Pairs of runs per scenario and round. An unclear result gets a second round, so up to 2N pairs are run.
+    /// Calibration runs both rounds.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u16).range(1..=100))]
     at_most: u16,
     /// The seed of the order of the runs.
@@ -150,8 +150,8 @@ struct RunnerArgs {
     /// How nodes are started, instead of what the scenario says. With `simulated`, each pair of runs has another seed.
     #[arg(long, value_name = "DRIVER")]
     driver: Option<Driver>,
-    /// Refuse to begin if others use more of the processor, or queue for it in more of the time, percent. If they use more
-    /// of it during the runs, these are inconclusive.
+    /// Refuse to start if other programs' CPU use, or the CPU pressure, exceeds this percentage. If their use exceeds it
+    /// during the runs, the result is inconclusive.
     #[arg(long, value_name = "PERCENT", default_value_t = 20.0)]
     others: f64,
     /// The folder in which a folder with all runs and results is created.

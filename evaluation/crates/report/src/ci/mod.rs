@@ -107,7 +107,7 @@ fn without_result(why: &str) -> Suite {
 
 fn write(path: &Path, suites: &[Suite]) -> Result<(), JunitError> {
     let written = match is_something_else(path) {
-        true => Err(std::io::Error::other("it is no JUnit file, and --junit would replace it")),
+        true => Err(std::io::Error::other("it is not a JUnit file, and --junit would replace it")),
         false => fs::write(path, junit::render(suites)),
     };
     written.map_err(|source| JunitError { path: path.to_owned(), source })

@@ -34,7 +34,7 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
                 b { "elect" } ": from the fault to the first leader with a higher term. "
                 b { "unavailable" } ": the longest time in which users waited for one kind of operation and none of them got "
                 "an answer, from the fault until service was good and stayed so. It lasted at least from when the first of them had to wait, and at most from "
-                "one answer to the next. It is no outage if nobody asked for anything. "
+                "one answer to the next. It is not an outage if nobody asked for anything. "
                 b { "healing" } ": the same from then on, until the fault was healed and service was good again. "
                 b { "noise" } ": the same in the last period before the fault that was as long and had as much load, and "
                 "the worst of all such periods without a fault. A time that is not much longer is "

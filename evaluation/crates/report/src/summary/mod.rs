@@ -60,7 +60,7 @@ pub struct Summary<F = Fault, K = Kind> {
     pub faults: Vec<F>,
     /// The same, grouped by kind.
     pub fault_kinds: Vec<K>,
-    /// Where writes spent their time; empty, if the nodes have not told.
+    /// Where writes spent their time; empty if the nodes did not report it.
     pub stages: Vec<StageSample>,
     /// The results of all checks.
     pub checks: Vec<Check>,

@@ -22,7 +22,8 @@ pub struct ScenarioArgs {
     /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, and nothing breaks.
     #[arg(value_name = "SCENARIO")]
     pub file: Option<PathBuf>,
-    /// Operations per second, or A..B to increase it evenly. All measured stages become one. The warm-up is not faster.
+    /// Operations per second, or A..B to increase it evenly. All measured stages become one. The warm-up's
+    /// rate is capped at this one.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     rate: Option<String>,
     /// How long to measure, for instance 30s. All measured stages become one.
@@ -34,7 +35,7 @@ pub struct ScenarioArgs {
     /// Number of simulated users.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     clients: Option<String>,
-    /// How often each operation is, for instance view=60,seal=10; or everything.
+    /// Relative weights of the operations, for instance view=60,seal=10; or everything.
     #[arg(long, value_name = "OPERATION=N,...", help_heading = HEADING)]
     mix: Option<String>,
     /// How arrival times are drawn: constant or poisson. Or closed: without a rate, each client sends its next

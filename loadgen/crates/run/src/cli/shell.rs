@@ -12,7 +12,7 @@ use loadgen_console as console;
 pub enum ShellCommand {
     /// Print completions for a shell.
     ///
-    /// For bash, add `source <(loadgen completions bash)` to ~/.bashrc, with the name of this program.
+    /// For bash, add `source <(PROGRAM completions bash)` to ~/.bashrc, where PROGRAM is the name of this program.
     Completions {
         /// The shell that is to read the completions.
         shell: Shell,

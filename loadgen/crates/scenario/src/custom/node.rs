@@ -180,7 +180,7 @@ impl Node {
                 return Err(command.invalid("cannot be combined with port or http", "one probe"));
             }
             (None, Some(path)) if !path.starts_with('/') => {
-                return Err(probe.invalid("http", "is no path", "a path such as \"/health\""));
+                return Err(probe.invalid("http", "is not a path", "a path such as \"/health\""));
             }
             (None, path) => Probe::Port(port(&probe, &ports)?, path),
         };

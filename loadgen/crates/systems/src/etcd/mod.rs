@@ -341,7 +341,7 @@ fn is_unchanged(pair: &Pair) -> Message {
 /// The value of a pair, as a number.
 fn number<T: FromStr>(pair: Option<&Pair>) -> Result<T, AttemptError> {
     let text = pair.and_then(|pair| std::str::from_utf8(&pair.value).ok());
-    text.and_then(|text| text.parse().ok()).ok_or_else(|| strange("a value that is no number"))
+    text.and_then(|text| text.parse().ok()).ok_or_else(|| strange("a value that is not a number"))
 }
 
 fn strange(what: &str) -> AttemptError {

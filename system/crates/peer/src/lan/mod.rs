@@ -47,7 +47,7 @@ impl Lan {
     /// If the system does not allow it.
     pub fn join(cluster: PublicKey, listening: &str, clock: UnixClock) -> Result<Self, PeerError> {
         let failed = |reason: String| PeerError::Lan { reason };
-        let listening = listening.parse().map_err(|_| failed(format!("{listening} is no IP address")))?;
+        let listening = listening.parse().map_err(|_| failed(format!("{listening} is not an IP address")))?;
         let daemon = ServiceDaemon::new().map_err(|error| failed(error.to_string()))?;
         let (device, found) = (Entropy::from_system().bits() as u64, Mutex::default());
         Ok(Self(Arc::new(Inner { daemon, cluster, listening, device, clock, found })))

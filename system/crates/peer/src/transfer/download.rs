@@ -73,7 +73,11 @@ impl Download<'_> {
                     length
                 }
                 (SourceAnswer::Follows, Some(_)) => self.partial.progress().map_or(0, |(_, total)| total),
-                _ => return Err(SourceError::Garbage("this is no answer to the request".to_owned()).into()),
+                _ => {
+                    return Err(
+                        SourceError::Garbage("this is not an answer to the request".to_owned()).into()
+                    );
+                }
             };
             let pieces = request.pieces_of(length).unwrap_or_default();
             self.receive(&mut connection, &pieces, length).await?;

@@ -158,7 +158,7 @@ impl Connection {
         match self.ask(&request).await? {
             SourceAnswer::Thumbnail(thumbnail) => Ok(thumbnail),
             SourceAnswer::Refused(refusal) => Err(refusal.into()),
-            _ => Err(SourceError::Garbage("this is no answer to the request".to_owned())),
+            _ => Err(SourceError::Garbage("this is not an answer to the request".to_owned())),
         }
     }
 

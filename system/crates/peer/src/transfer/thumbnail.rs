@@ -27,7 +27,7 @@ pub enum BadThumbnail {
     Forged,
     /// It is not a small JPEG.
     #[error(
-        "the thumbnail is no JPEG of at most {MAX_THUMBNAIL_SIDE} pixels and {MAX_THUMBNAIL_BYTES} bytes"
+        "the thumbnail is not a JPEG of at most {MAX_THUMBNAIL_SIDE} pixels and {MAX_THUMBNAIL_BYTES} bytes"
     )]
     NotSmall,
 }

@@ -43,7 +43,7 @@ pub fn examine(found: &Found, strip_metadata: bool) -> io::Result<Examined> {
         Kind::File => {}
         Kind::Folder => return other("it is a folder, and only photos beside it are sealed"),
         Kind::Link => return other("it is a link"),
-        Kind::Other => return other("it is no regular file"),
+        Kind::Other => return other("it is not a regular file"),
     }
     let bytes = found.stamp.bytes();
     if bytes > MAX_ORIGINAL_BYTES {

@@ -106,7 +106,7 @@ impl FromStr for PairingCode {
         // As around an invitation, there may be quotes.
         let user = user.trim_start_matches(|c: char| !c.is_alphanumeric());
         let user = UserName::typed(user).map_err(|error| malformed(&error))?;
-        let secret = invitation.token.take().ok_or_else(|| malformed(&"it is no pairing code"))?;
+        let secret = invitation.token.take().ok_or_else(|| malformed(&"it is not a pairing code"))?;
         Ok(Self { user, invitation, secret })
     }
 }

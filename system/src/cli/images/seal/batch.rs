@@ -84,7 +84,7 @@ fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
         }
         // Reading a pipe would block.
         match path.is_file().then(|| Photo::rule_out(&path)).transpose().with_context(|| shown(&path))? {
-            None => return Err(skipped(&path, "it is no regular file")),
+            None => return Err(skipped(&path, "it is not a regular file")),
             Some(Some(PhotoError::Sealed)) => return Ok(None),
             Some(Some(reason)) if reason.is_skipped(&path) => return Err(skipped(&path, reason)),
             Some(Some(reason)) => return Err(reason).context(shown(&path)),

@@ -18,7 +18,7 @@ impl Definition for DiskError {
     }
 
     fn about(&self) -> &'static str {
-        "its disk reports errors; started again when it is well"
+        "its disk reports errors; started again when the fault is healed"
     }
 
     fn participle(&self) -> &'static str {

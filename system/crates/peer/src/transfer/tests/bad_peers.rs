@@ -93,7 +93,7 @@ const LIES: &[(Lie, &str)] = &[
     ),
     (
         |frames, _| frames[0] = Bytes::from_static(&[2]),
-        "it does not follow the protocol: this is no answer to the request",
+        "it does not follow the protocol: this is not an answer to the request",
     ),
     (|frames, _| frames[0] = Bytes::from_static(&[9]), "malformed frame: 9 is not a valid variant"),
 ];
