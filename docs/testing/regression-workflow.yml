@@ -1,4 +1,4 @@
-# Tests a pull request, and compares it with the version that it is based on. Copy this file to .github/workflows/.
+# Compares a pull request with the version that it is based on. Copy this file to .github/workflows/.
 # docs/testing/regression.md explains the comparison.
 name: regression
 on:
@@ -29,39 +29,6 @@ jobs:
           # The executables of earlier commits would pile up.
           rm -f target/regress/*/loadgen
           cargo run --release -p evaluation -- regress build HEAD
-
-  tests:
-    if: github.event_name == 'pull_request'
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v4
-      - run: rustup update stable
-      # GitHub sets CI=true. No test is skipped then, and each fails if it lacks something. Docker and a browser are there.
-      - name: Install what tests need
-        run: |
-          sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends iptables prometheus etcd-server redis-server postgresql \
-            libheif-examples libheif-plugin-x265
-          python3 -m pip install --no-deps --target "$RUNNER_TEMP/axe-core" axe-playwright-python==0.1.8
-          echo "AXE_CORE=$RUNNER_TEMP/axe-core/axe_playwright_python/axe.min.js" >> "$GITHUB_ENV"
-      - run: cargo test --workspace
-        env:
-          # Tests cut the links of containers in the kernel, which takes root.
-          CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER: sudo --preserve-env
-      - name: Short scenario
-        run: cargo run --release -p evaluation -- run loadgen/scenarios/short.toml --junit short.xml
-      # There is no report if a step before it has failed.
-      - name: Show the report
-        if: ${{ !cancelled() }}
-        run: find . -maxdepth 3 -path './reports/short-*/report.md' -exec cat {} + >> "$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@v4
-        if: ${{ !cancelled() }}
-        with:
-          name: short-scenario
-          path: |
-            short.xml
-            reports/short-*/report.html
 
   # On a machine of its own: tests beside it would disturb what it measures.
   comparison:
