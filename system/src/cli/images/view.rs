@@ -51,7 +51,7 @@ pub(crate) struct ViewArgs {
     /// one there of which somebody has given you views. A stranger's has to be named if there are images of others, too.
     sealed: Option<PathBuf>,
     /// Where to write the photo; only you can read the file. - for standard output. The default is
-    /// NAME.opened.EXT, with the extension of the original.
+    /// NAME.opened.EXT, with the usual extension of its format.
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]

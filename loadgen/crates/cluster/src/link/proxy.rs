@@ -126,7 +126,7 @@ mod tests {
 
     async fn ask(stream: &mut TcpStream) -> u8 {
         stream.write_all(&[7]).await.unwrap();
-        stream.read_u8().await.unwrap()
+        tokio::time::timeout(Duration::from_secs(60), stream.read_u8()).await.expect("an answer").unwrap()
     }
 
     async fn is_silent(stream: &mut TcpStream) -> bool {
