@@ -25,8 +25,7 @@ const QUALITY: u8 = 88;
 /// The picture in a file, upright, on white, and at most `max_side` pixels wide and high. Of several, the first.
 ///
 /// # Errors
-/// If the file is damaged, or decoding it takes too much memory. HEIC and AVIF cannot be decoded, and without the feature
-/// `decoders`, only PNG and JPEG can.
+/// If the file is damaged, or decoding it takes too much memory. HEIC and AVIF cannot be decoded.
 pub fn upright(file: &[u8], max_side: u32) -> Result<RgbImage, OriginalError> {
     let Original { media, width, height } = Original::read(file)?;
     let damaged = |error: ImageError| OriginalError::Damaged { media, reason: error.to_string() };
@@ -37,7 +36,6 @@ pub fn upright(file: &[u8], max_side: u32) -> Result<RgbImage, OriginalError> {
     let reduced = match media {
         // Its coefficients take about as much memory as its pixels.
         Media::Jpeg if is_progressive(file) && 3 * pixels > MAX_DECODED_BYTES => return Err(too_large()),
-        #[cfg(feature = "decoders")]
         Media::Jpeg if pixels > LARGE_PIXELS => reduced_jpeg(file, max_side),
         Media::Png if pixels > LARGE_PIXELS => reduced_png(file, max_side),
         _ => None,
@@ -104,7 +102,6 @@ fn on_white(picture: DynamicImage) -> RgbImage {
 }
 
 /// Decodes at down to an eighth of the size. `None` if this decoder cannot.
-#[cfg(feature = "decoders")]
 fn reduced_jpeg(file: &[u8], max_side: u32) -> Option<DynamicImage> {
     use jpeg_decoder::{Decoder, PixelFormat};
 

@@ -7,6 +7,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use self::modules::{Circle, Import, Modules};
@@ -70,6 +71,31 @@ fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
     ] {
         let dependencies = dependencies_of(name);
         assert!(dependencies.contains(used) && !dependencies.contains(unknown), "{name}: {dependencies:?}");
+    }
+}
+
+/// The crates that Cargo builds for these packages, each with its features.
+fn built_for(packages: &[&str]) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--frozen", "--edges=normal,build", "--prefix=none", "--format={p} {f}"])
+        .args(packages.iter().map(|package| format!("--package={package}")))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8(output.stdout).unwrap();
+    tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+#[test]
+fn the_programs_share_one_build() {
+    let programs = ["veil", "loadgen", "evaluation"];
+    let together = built_for(&programs);
+    for program in programs {
+        let rebuilt = &built_for(&[program]) - &together;
+        assert!(
+            rebuilt.is_empty(),
+            "{program} lacks features of these; add them to veil-features: {rebuilt:#?}"
+        );
     }
 }
 
