@@ -24,15 +24,15 @@ const LIMIT: u64 = 64 << 10;
 /// How the nodes of a cluster are verified.
 #[derive(Debug, Clone, Default, Args)]
 pub struct TrustArgs {
-    /// The certificate of the cluster's authority, ca.pem. Without this option and the next two, a node is
-    /// trusted when it is first met, and remembered in known_nodes.
+    /// The cluster's CA certificate, ca.pem. Without --ca, --fingerprint or --operator, a node is trusted on first
+    /// use and recorded in known_nodes.
     #[arg(long, env = "VEIL_CA", value_name = "FILE", conflicts_with_all = ["fingerprint", "plain"], help_heading = CONNECTION)]
     pub ca: Option<PathBuf>,
-    /// The fingerprint of that certificate, as printed by `veil cluster init`.
+    /// The fingerprint of the CA certificate, as printed by `veil cluster init`.
     #[arg(long, env = "VEIL_FINGERPRINT", value_name = "HEX", conflicts_with = "plain", help_heading = CONNECTION)]
     pub fingerprint: Option<Fingerprint>,
-    /// The folder `operator` made by `veil cluster init`, for commands that only an operator may run. The
-    /// ca.pem in it verifies the nodes, unless another option does.
+    /// The folder `operator` made by `veil cluster init`, for commands that only an operator may run. Its ca.pem
+    /// verifies the nodes, unless --ca or --fingerprint is given.
     #[arg(long, env = "VEIL_OPERATOR", value_name = "DIR", conflicts_with = "plain", help_heading = CONNECTION)]
     pub operator: Option<PathBuf>,
     /// Use plain TCP instead of TLS, for nodes with plain = true. Only possible on loopback.

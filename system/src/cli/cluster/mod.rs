@@ -118,11 +118,11 @@ pub enum ClusterCommand {
     SetClock(set_clock::SetClockArgs),
     /// Continue with a single node after a majority of the disks was lost for good.
     ///
-    /// Run this on the node's machine while the node is stopped. It shows what the node has. Everything that
-    /// the cluster has acknowledged and only the lost nodes had will be lost. With --yes, the node becomes
-    /// the only member of the cluster. Start it, and then add further nodes with empty data folders. If
-    /// several nodes are left, choose the one whose last entry has the highest term, and among these the
-    /// highest number. The other nodes are no longer members: never start them with their old data folders.
+    /// Run this on the node's machine while the node is stopped. It shows what the node has. Everything that the
+    /// cluster has acknowledged and only the lost nodes had will be lost. With --yes, the node becomes the only
+    /// member of the cluster. Start it, and then add further nodes with empty data folders. If several nodes are
+    /// left, choose the one whose last entry has the highest term, and among these the highest index. The other
+    /// nodes are no longer members: never start them with their old data folders.
     Recover(recover::RecoverArgs),
 }
 
@@ -137,7 +137,8 @@ pub struct InitArgs {
     #[arg(long, alias = "nodes", value_name = "N")]
     #[arg(default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=99))]
     size: u64,
-    /// The machines of the nodes instead: a name or IP address for each, separated by commas. They use ports 7101 and 7201.
+    /// Place the nodes on these hosts instead of this machine: one name or IP address per node, separated by
+    /// commas. The nodes use ports 7101 and 7201.
     #[arg(long = "host", value_name = "HOST", conflicts_with = "size")]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -178,10 +179,10 @@ pub struct AddNodeArgs {
     /// The folder made by `veil cluster init`.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// The number of the node. It must never have been used before.
+    /// The node ID. It must never have been used before.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     id: NodeId,
-    /// The machine of the node, if it is not on this machine's loopback interface.
+    /// The node's host name or IP address. The default is this machine's loopback interface.
     #[arg(long, value_name = "HOST")]
     host: Option<String>,
     #[command(flatten)]

@@ -14,13 +14,13 @@ pub struct RegistrationArgs {
     /// Who may register: everybody (open), whoever has an invitation of a user (invited), or nobody (closed).
     #[arg(value_enum)]
     mode: Option<RegistrationMode>,
-    /// How long an invitation is valid if its user says nothing else, such as 7d.
+    /// The default lifetime of an invitation, such as 7d.
     #[arg(long, value_name = "TIME", value_parser = duration::parse_long)]
     valid: Option<Duration>,
-    /// How long an invitation may be valid.
+    /// The maximum lifetime of an invitation.
     #[arg(long, value_name = "TIME", value_parser = duration::parse_long)]
     longest: Option<Duration>,
-    /// How many open invitations a user may have.
+    /// The maximum number of unused invitations per user.
     #[arg(long, value_name = "N")]
     per_user: Option<u32>,
     #[command(flatten)]

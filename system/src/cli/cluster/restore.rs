@@ -43,7 +43,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The keys of `node.toml` that describe the restored folder. All others are kept.
 const RESTORED: [&str; 6] = ["id", "data", "cluster_key", "bootstrap", "tls", "member"];
 
-/// Make the folder of a cluster from a backup, with all users and images.
+/// Restore a cluster from a backup, with all users and images.
 ///
 /// Creates DIR as `veil cluster init` does, but with the old authority, keys and addresses, and with the directory in
 /// each node's data folder. Start all nodes from there; users then log in again. Never start the old nodes again.
@@ -54,7 +54,7 @@ pub(crate) struct RestoreArgs {
     /// The folder for all files. It must be new or empty.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Other machines for the nodes, as for `veil cluster init`. Users then join again, with a new invitation.
+    /// Restore onto different hosts, given as for `veil cluster init`. Users then join again, with a new invitation.
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]

@@ -42,9 +42,9 @@ enum AlbumCommand {
     },
     /// Open all photos of an album. Uses one view of each.
     ///
-    /// Does what `veil view` does, for each photo. One that this command has put into the folder before is skipped and
-    /// uses no view, so it can be repeated. Exits with 1 if a photo could not be opened. With --json, prints a line for each
-    /// that is opened.
+    /// Does what `veil view` does, for each photo. Photos that it has already saved in the folder are skipped and
+    /// use no view, so the command is safe to repeat. Exits with 1 if a photo could not be opened. With --json,
+    /// prints one line per opened photo.
     View {
         #[command(flatten)]
         of: Named,
@@ -55,7 +55,7 @@ enum AlbumCommand {
         #[arg(short, long, value_name = "FOLDER", default_value = ".")]
         output: PathBuf,
     },
-    /// Show who may view your album, and who has.
+    /// Show who may view your album, and who has viewed it.
     Show {
         #[command(flatten)]
         of: Named,
@@ -68,13 +68,13 @@ enum AlbumCommand {
         #[arg(required = true, value_name = "IMAGE")]
         images: Vec<OsString>,
     },
-    /// Set the views that somebody has left of each photo of your album.
+    /// Set how many more times a user or group may view each photo of your album.
     Grant {
         #[command(flatten)]
         of: Named,
         /// A user, or a group with an @.
         viewer: UserOrGroup,
-        /// The number of views left from now on.
+        /// The new number of remaining views.
         #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_VIEWS)))]
         views: u32,
     },
@@ -99,13 +99,14 @@ enum AlbumCommand {
         #[arg(long, value_name = "TEXT", default_value = "")]
         note: String,
     },
-    /// Approve a request for your album, for those of its photos that the user was granted and you did not take back.
+    /// Approve a request for more views of your album. Photos that you never granted to the user, or have revoked,
+    /// are skipped.
     Approve {
         #[command(flatten)]
         of: Named,
         /// The user who asked.
         viewer: UserName,
-        /// The number of views that the user has at least from now on. The default is what was asked for.
+        /// Raise the user's remaining views to at least this number. The default is what was asked for.
         #[arg(long, value_parser = value_parser!(u32).range(1..))]
         views: Option<u32>,
     },

@@ -20,7 +20,7 @@ use crate::cli::{
     terminal::escape::one_line,
 };
 
-/// Set the title and description of an image, or show what the directory knows about it.
+/// Show an image's details, or set its title and description.
 ///
 /// Everybody who was granted views of the image can read title and description; they are not in the sealed
 /// file. Without --title and --description, nothing is changed, and the command shows what you may know about

@@ -11,7 +11,7 @@ use veil_user::QueuedChange;
 use super::queue::submit;
 use crate::cli::args::{image::image_of, session::UserArgs};
 
-/// Set the views that somebody has left of your image.
+/// Set how many more times a user or group may view your image.
 ///
 /// With --group, the members of the group share the views. You have to be a member of the group. Users who
 /// also have views of their own use these first.
@@ -21,7 +21,7 @@ pub(crate) struct GrantArgs {
     image: OsString,
     /// The name of the user, or of the group with --group.
     viewer: String,
-    /// The number of views left from now on.
+    /// The new number of remaining views.
     views: u32,
     /// VIEWER is a group.
     #[arg(long)]
@@ -30,7 +30,7 @@ pub(crate) struct GrantArgs {
     who: UserArgs,
 }
 
-/// Revoke the views that somebody has left of your image.
+/// Revoke a user's or group's remaining views of your image.
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
     /// The image: its id or title, or the sealed file.

@@ -9,8 +9,8 @@ use crate::cli::{args::session::UserArgs, say, say_json, terminal::escape::one_l
 
 /// List the images that you own or may view, also through groups.
 ///
-/// Images of strangers come last. A stranger is a user to whom you have granted nothing, of whom you have
-/// opened nothing, and with whom you share no group.
+/// Images of strangers come last. A stranger is anyone who is not a contact. Contacts are users you have granted
+/// views to, whose images you have opened, or who share a group with you.
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// Only images that you own.
@@ -19,7 +19,8 @@ pub(crate) struct ListArgs {
     /// Only images of which this group has views left. Shows the views of the group.
     #[arg(long, value_name = "GROUP")]
     group: Option<GroupName>,
-    /// Accept an answer from any node, even if it is cut off, and show how old the list may be.
+    /// Allow a stale read from any node, even one that is partitioned from the leader, and show how old the list
+    /// may be.
     #[arg(long)]
     stale: bool,
     #[command(flatten)]

@@ -56,7 +56,7 @@ pub(crate) async fn submit(
     }
 }
 
-/// List the changes that wait for the cluster, or cancel one.
+/// List the changes that were queued while the cluster was unreachable, or cancel one.
 ///
 /// Grants, revocations, requests for views and the answers to them are queued if the cluster does not answer. Each is
 /// done once, in the order in which you asked for it, as soon as the cluster answers: by your running peer, or else

@@ -99,14 +99,14 @@ pub(crate) async fn requests(args: RequestsArgs) -> anyhow::Result<()> {
 
 /// Answer a request for views of your image.
 ///
-/// You can grant another number than requested. It is the number of views left from now on.
+/// You can grant another number than requested. It replaces the user's remaining views.
 #[derive(Debug, Args)]
 pub(crate) struct AnswerArgs {
     /// The image: its id or title, or the sealed file.
     image: OsString,
     /// The user who asked.
     viewer: UserName,
-    /// The number of views left from now on, or `refuse`.
+    /// The new number of remaining views, or `refuse`.
     #[arg(value_name = "VIEWS|refuse", value_parser = parse_answer)]
     answer: Answered,
     #[command(flatten)]
@@ -145,7 +145,7 @@ pub(crate) struct ApproveArgs {
     image: OsString,
     /// The user who asked.
     viewer: UserName,
-    /// The number of views left from now on. The default is what was asked for, or what the user has if that is more.
+    /// The new number of remaining views. The default is what was asked for, or what the user has if that is more.
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     views: Option<u32>,
     #[command(flatten)]

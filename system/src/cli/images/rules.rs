@@ -10,9 +10,10 @@ use crate::cli::args::session::UserArgs;
 
 /// Show or set the rules by which your peer answers requests for views.
 ///
-/// Whoever asks for the first time for views of an image of yours gets as many as the rules say, if your `veil peer`
-/// runs. If several rules apply, the highest number counts. All other requests wait for you (`veil requests`): those
-/// without a rule, and those of users who were granted views of the image before, or refused some on this device.
+/// While `veil peer` runs, it approves a user's first request for an image automatically, with the number of views
+/// that the rules allow. If several rules apply, the highest number counts. All other requests wait for you (`veil
+/// requests`): those without a rule, and those of users who were granted views of the image before, or refused some
+/// on this device.
 #[derive(Debug, Args)]
 pub(crate) struct RulesArgs {
     /// How many views this user gets; 0 removes the rule. Can be given several times.
@@ -22,8 +23,8 @@ pub(crate) struct RulesArgs {
     /// several times.
     #[arg(long = "for-group", value_name = "GROUP=VIEWS", value_parser = parse_group)]
     groups: Vec<(GroupName, u32)>,
-    /// How many views your contacts get: users to whom you have granted something, of whom you have opened something,
-    /// or with whom you share a group. 0 removes the rule.
+    /// How many views your contacts get: users you have granted views to, whose images you have opened, or who
+    /// share a group with you. 0 removes the rule.
     #[arg(long = "for-contacts", value_name = "VIEWS")]
     contacts: Option<u32>,
     #[command(flatten)]

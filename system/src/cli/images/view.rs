@@ -47,8 +47,9 @@ use crate::cli::{
 /// If no view is left, writes the cover instead, as NAME.cover.png in the same place, and exits with 1.
 #[derive(Debug, Args)]
 pub(crate) struct ViewArgs {
-    /// The sealed file; - for standard input. Or the id or title of an image in your library. The default is the newest
-    /// one there of which somebody has given you views. A stranger's has to be named if there are images of others, too.
+    /// The sealed file; - for standard input. Or the id or title of an image in your library. The default is the
+    /// newest image there that you were granted views of. If that image is from a stranger and you also have images
+    /// from other users, you must name the one to open.
     sealed: Option<PathBuf>,
     /// Where to write the photo; only you can read the file. - for standard output. The default is
     /// NAME.opened.EXT, with the usual extension of its format.

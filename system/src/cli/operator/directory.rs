@@ -24,7 +24,7 @@ use crate::cli::{
 /// Maximum size of a dump, bytes: 4 GiB.
 pub(crate) const DUMP_LIMIT: u64 = 4 << 30;
 
-/// Back up the directory to a file, or restore it. For operators.
+/// Dump or load the directory: the cluster's database of users, images and grants.
 ///
 /// The file contains all users, groups, images, grants, requests and inboxes as JSON, but no sessions: after
 /// a restore, everybody has to log in again. Content keys in it are encrypted with the cluster's

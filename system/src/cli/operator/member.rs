@@ -34,7 +34,7 @@ struct ListArgs {
 /// 80 % of --timeout; otherwise it is not added. Does nothing if it is a member already.
 #[derive(Debug, Args)]
 struct AddArgs {
-    /// The number of the node, as in its configuration.
+    /// The node ID, as in its configuration.
     id: NodeId,
     /// The address for clients.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
@@ -56,7 +56,7 @@ struct AddArgs {
 /// Does nothing if it is not a member.
 #[derive(Debug, Args)]
 struct RemoveArgs {
-    /// The number of the node.
+    /// The node ID.
     id: NodeId,
     #[command(flatten)]
     cluster: ClusterArgs,

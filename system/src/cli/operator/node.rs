@@ -15,7 +15,7 @@ use crate::cli::say;
 pub(crate) struct ServeArgs {
     #[command(flatten)]
     node: NodeArgs,
-    /// Keep the cluster version from rising above N, so that nodes can go back to an older program; see
+    /// Cap the cluster version at N, so that nodes can be rolled back to an older release; see
     /// docs/operating/upgrading.md.
     #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
     max_cluster_version: Option<u16>,

@@ -18,7 +18,7 @@ use crate::cli::{ClusterArgs, say, say_json};
 /// Time limit for a connection, which takes three round trips, and then for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Show all nodes: the leader, the state of their logs, their load and versions, and active alarms.
+/// Show each node's role, log position, load, version and alarms.
 ///
 /// RTT is the round trip to the most distant member, and TIMEOUT how long the node waits for a silent leader while a
 /// user is waiting. With --json, all round trips and timeouts are shown.

@@ -15,7 +15,7 @@ use crate::cli::{
     terminal::escape::{in_json, one_line, shown},
 };
 
-/// List the sealed images in your library, your own and those that you were granted, and the originals that you keep there.
+/// List the sealed images and originals that are stored on this device.
 ///
 /// Titles and views are those of the cluster. If it does not answer, only files are listed.
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use veil_wire::client::OnlinePeer;
 
 use crate::cli::{args::session::UserArgs, say, say_json, terminal::escape::one_line};
 
-/// Show who is online, where, and which of your images, and of those that you were granted, they offer.
+/// Show who is online, their addresses, and which images you can fetch from them.
 #[derive(Debug, Args)]
 pub(crate) struct OnlineArgs {
     /// Only this user.

@@ -25,13 +25,14 @@ use veil_user::{Home, LoggedIn, UserError};
 use super::peer::keep;
 use crate::cli::{args::session::UserArgs, complain, users::join::Joining};
 
-/// Open your images, and those of others for you, in the browser.
+/// View and share photos in the browser.
 ///
 /// The page is served by your peer, on this machine only. If no `veil peer` of yours runs, this command is your peer until
 /// Ctrl-C.
 #[derive(Debug, Args)]
 pub(crate) struct OpenArgs {
-    /// Print the address instead of opening it. It lets one browser in, within a minute. Whoever has it can act for you.
+    /// Print the login URL instead of opening it. It works once, and expires after a minute. Whoever has it can act
+    /// for you.
     #[arg(long)]
     print: bool,
     /// Show the page on which you join a cluster with an invitation, or pair this device. This is the default if nobody

@@ -28,7 +28,7 @@ use crate::cli::{
     terminal::print::Form,
 };
 
-/// Keep your sealed images, serve them to those who may have them, and fetch what others grant you.
+/// Run your peer, which sends and receives sealed images automatically.
 ///
 /// Runs until Ctrl-C, SIGTERM or the end of the terminal. Images that are granted to you arrive by themselves, and
 /// `veil view` opens them. What you seal goes to the viewers' peers at once, or as soon as they are online.
@@ -40,26 +40,27 @@ pub(crate) struct PeerArgs {
     /// Where to listen for other peers. The default is a free port, where the nodes of the cluster could reach you.
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
-    /// Tell others this address instead of those of this machine and the one from which the cluster sees you, for
-    /// instance if a router forwards another port to you. Up to 8 addresses, separated by commas, best first.
+    /// Advertise this address to other peers instead of the detected ones, for instance if your router forwards a
+    /// port. Up to 8 addresses, separated by commas, best first.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_addresses)]
     address: Option<AddressList>,
-    /// Send no more than this to all others together, for instance 5MB/s. At least 100kB/s.
+    /// Limit the total upload rate, for instance 5MB/s. At least 100kB/s.
     #[arg(long, value_name = "RATE", value_parser = rate::parse)]
     limit: Option<u64>,
     /// Find other peers on the local network, and be found there by users of this cluster. Anybody on the network can see
     /// that a peer is here. Only those who know your public key and the cluster's can tell that it is yours.
     #[arg(long)]
     lan: bool,
-    /// Let peers reach you although a router is in the way, through iroh. Without --iroh-relay, this uses the public
-    /// relays of its makers. They see your address, which addresses connect to you, and how much is sent, but not what.
+    /// Use iroh for NAT traversal, so that peers can reach you behind a router. Without --iroh-relay, this uses
+    /// iroh's public relays. They see your address, which addresses connect to you, and how much is sent, but not
+    /// what.
     #[arg(long, hide = cfg!(not(feature = "iroh")))]
     iroh: bool,
     /// The relay for --iroh: the URL of your own, such as https://relay.example.org, or none. Without a relay, others
     /// have to reach your UDP port.
     #[arg(long, value_name = "URL", requires = "iroh", hide = cfg!(not(feature = "iroh")))]
     iroh_relay: Option<Relay>,
-    /// Whose images to fetch by themselves.
+    /// Whose images to download automatically.
     #[arg(long, value_enum, default_value_t, value_name = "WHOM")]
     accept: Whom,
     /// Only fetch images of these users, and those that --accept-for-group names. Separated by commas.
@@ -68,9 +69,9 @@ pub(crate) struct PeerArgs {
     /// Only fetch images for these groups, and those that --accept-from names. Separated by commas.
     #[arg(long, value_name = "GROUPS", value_delimiter = ',', conflicts_with = "accept")]
     accept_for_group: Vec<GroupName>,
-    /// Also keep the sealed images of these users, so that viewers get them while their owners are offline. They have to
-    /// name you, or a group that you share, with `veil keepers add`. Separated by commas; @family stands for all members of
-    /// the group family.
+    /// Also keep the sealed images of these users, so that viewers get them while their owners are offline. Each of
+    /// them must add you, or a group that you share, with `veil keepers add`. Separated by commas; @family stands
+    /// for all members of the group family.
     #[arg(long, value_name = "USERS", value_delimiter = ',')]
     keep_for: Vec<UserOrGroup>,
     /// Seal each new photo that comes into this folder, once. Photos that are there already are left alone.
@@ -118,11 +119,10 @@ fn parse_grant(text: &str) -> Result<ToWhom, String> {
 
 #[derive(Debug, Clone, Copy, Default, ValueEnum)]
 enum Whom {
-    /// Everybody's. Images of strangers may take up to 1 GiB.
+    /// Images from all users. Those from strangers may take up to 1 GiB.
     #[default]
     Everybody,
-    /// Those of users to whom you have granted something, of whom you have opened something, or with whom you share a
-    /// group.
+    /// Images from users you have granted views to, whose images you have opened, or who share a group with you.
     Contacts,
     /// None. `veil fetch` gets single images.
     Nobody,

@@ -32,7 +32,7 @@ use crate::cli::{
     terminal::{escape::shown, print::Form},
 };
 
-/// Hand images to their viewers, and wait until they have them.
+/// Send images to their viewers, and wait for delivery.
 ///
 /// Photos are sealed first. The command ends when each viewer's peer has the complete files, or one of your keepers
 /// (`veil keepers`) has them for the viewer. Your own peer need not run meanwhile. After Ctrl-C, viewers still get the

@@ -192,7 +192,7 @@ fn span(ms: u64) -> String {
 /// end.
 #[derive(Debug, Args)]
 pub(crate) struct PasswdArgs {
-    /// Identify with your key instead of the old password.
+    /// Authenticate with your key instead of the old password.
     #[arg(long)]
     key: bool,
     /// A file whose first line is the new password. By default, you are asked for it on the terminal.
@@ -232,7 +232,7 @@ pub(crate) async fn passwd(args: PasswdArgs) -> anyhow::Result<()> {
 /// sessions on other devices end. Images that you have sealed still name the old key.
 #[derive(Debug, Args)]
 pub(crate) struct RekeyArgs {
-    /// Identify with your password instead of the old key.
+    /// Authenticate with your password instead of the old key.
     #[arg(long)]
     password: bool,
     #[command(flatten)]

@@ -11,7 +11,7 @@ use crate::cli::{
     complain,
 };
 
-/// Print a code with which another device of yours joins your account.
+/// Print a code that adds another device to your account.
 ///
 /// On the other device, type `veil join CODE`, or paste the code into the page that `veil open` shows. It gets your key,
 /// and its peer fetches your photos while both devices are online. The code works once, for ten minutes. Whoever uses it

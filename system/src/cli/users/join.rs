@@ -36,15 +36,15 @@ pub(crate) struct JoinArgs {
     /// The invitation, as `veil invite` prints it; the code of `veil pair` on another device of yours; or - to read either
     /// from standard input.
     invitation: String,
-    /// The name that you want to have there: up to 64 of a-z 0-9 . _ -. By default, you are asked for it.
+    /// Your user name in the cluster: up to 64 characters from a-z 0-9 . _ -. By default, you are asked for it.
     user: Option<UserName>,
     /// What to call the cluster on this device. The default is the host of its first node.
     #[arg(long = "as", value_name = "NAME")]
     name: Option<ClusterName>,
-    /// You have an account there already: log in, with your password.
+    /// Log in to an existing account with your password, instead of creating one.
     #[arg(long, conflicts_with = "no_password")]
     login: bool,
-    /// A cluster that you have joined was set up again, and has a new authority: trust that one from now on, and log in
+    /// Trust the new CA of a cluster that was rebuilt after you joined it, and log in
     /// with your key, or else your password. Only do this if its operator has told you so. The cluster is the one that
     /// --as names, or else the one with an address of the invitation.
     #[arg(long)]

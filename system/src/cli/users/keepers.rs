@@ -11,7 +11,7 @@ use crate::cli::{
     say, say_json,
 };
 
-/// Name the users whose peers keep your sealed images.
+/// Choose users whose peers serve your images while you are offline.
 ///
 /// Viewers get your images from them while you are offline. Keepers cannot open your images. Their peers have to run with
 /// --keep-for and your name, or a group that you share.
@@ -25,9 +25,9 @@ pub(crate) struct KeepersArgs {
 enum KeepersCommand {
     /// List your keepers.
     List(ListArgs),
-    /// Name a keeper.
+    /// Add a keeper.
     Add(OneKeeper),
-    /// Remove a keeper. What they have already stays with them, but nobody gets it from there any more.
+    /// Remove a keeper. They keep the files that they have, but no longer serve them.
     Remove(OneKeeper),
 }
 
@@ -39,8 +39,7 @@ struct ListArgs {
 
 #[derive(Debug, Args)]
 struct OneKeeper {
-    /// The name of the user, or of a group that you are in, with an @: its other members are your keepers, whoever that is at
-    /// the time.
+    /// A user, or @GROUP for a group that you are in. For a group, the keepers are its current members, except you.
     #[arg(value_name = "USER|@GROUP")]
     keeper: UserOrGroup,
     #[command(flatten)]

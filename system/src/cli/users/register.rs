@@ -18,7 +18,7 @@ use crate::cli::{
 /// the password. With the password, you can log in on devices without the key. An existing key is used.
 #[derive(Debug, Args)]
 pub(crate) struct RegisterArgs {
-    /// The name: up to 64 of a-z 0-9 . _ -
+    /// The user name: up to 64 characters from a-z 0-9 . _ -
     user: UserName,
     /// Set no password: you can only log in with the key.
     #[arg(long, conflicts_with = "password_file")]

@@ -8,10 +8,10 @@ use crate::cli::{args::session::UserArgs, say, say_json};
 
 /// Show how much of your quotas you use.
 ///
-/// The quotas limit your images, your groups, your unanswered requests, and the bytes of everything that you
-/// have caused: these, your sessions, and your notices that others have not read yet. Whatever would exceed a
-/// quota is refused. To make room, withdraw images (their viewers must read the notice first), leave groups,
-/// or log out on other devices. Operators can raise the quotas, which are the same for all users.
+/// The quotas limit your images, your groups, your unanswered requests, and your storage in the cluster. Storage
+/// counts all of these, your sessions, and notices from you that others have not read yet. Whatever would exceed a
+/// quota is refused. To make room, withdraw images (their viewers must read the notice first), leave groups, or log
+/// out on other devices. Operators can raise the quotas, which are the same for all users.
 #[derive(Debug, Args)]
 pub(crate) struct UsageArgs {
     #[command(flatten)]
