@@ -27,8 +27,16 @@ VEIL, ARCHIVE = (Path(argument).resolve() for argument in sys.argv[1:3])
 # The ledger of a watched folder contains this path.
 WORK = Path("/tmp/veil-fixture")
 ENV = {"VEIL_HOME": "home", "VEIL_PASSPHRASE": "open sesame"}
+# One transparent pixel.
+WEBP = b"RIFF\x1a\0\0\0WEBPVP8L\r\0\0\0/\0\0\0\x10\x07\x10\x11\x11\x88\x88\xfe\x07\0"
+
+
+def has_command(name: str) -> bool:
+    return subprocess.run([VEIL, name, "--help"], capture_output=True, check=False).returncode == 0
+
+
 # The first release has no peers, and no invitations.
-FIRST = subprocess.run([VEIL, "peer", "--help"], capture_output=True, check=False).returncode != 0
+FIRST = not has_command("peer")
 COVER = [] if FIRST else ["--cover", "cover.png"]
 Process = subprocess.Popen[bytes]
 running: list[Process] = []
@@ -195,6 +203,52 @@ def use_devices(lake: str) -> None:
     subprocess.run([VEIL, "view", "lake.sealed.png", "--user", "carl2", "-o", "-"], env=ENV, stdout=writer, check=False)
 
 
+def back_up(suffix: str) -> None:
+    veil("", "cluster", "backup", "albums", "-o", f"albums/backup{suffix}.tar")
+    operator("directory", "dump", "-o", f"albums/dump{suffix}.json")
+
+
+def share_album() -> None:
+    """Leaves a cluster with an album, a WebP photo, a paired device, a keeper, and backups."""
+    ENV["VEIL_HOME"] = "home-of-albums"
+    veil("", "cluster", "init", "albums", "--nodes", "3")
+    nodes = start_nodes("albums", 16, 20_000, 20_000)
+    for user in ("anna", "ben", "carl"):
+        veil(user, "register", user, "--no-password")
+    # Sealed photos only go into a library that a peer has made.
+    peers = [start("anna", "peer", "--json")]
+    assert peers[0].stdout is not None
+    next(line for line in peers[0].stdout if b'"online"' in line)
+
+    def add(photo: str) -> None:
+        veil("anna", "seal", photo, "-o", f"albums/{photo}.sealed.png", *COVER, "--album", "Été", "--for=ben=3")
+        view("ben", f"albums/{photo}.sealed.png")
+
+    add("lake.png")
+    add("party.png")
+    # It was opened, so only anna's device knows that it is not just used up.
+    veil("anna", "revoke", "albums/party.png.sealed.png", "ben")
+    back_up("-before-webp")
+    Path("dot.webp").write_bytes(WEBP)
+    add("dot.webp")
+    veil("ben", "album", "request", "anna", "Été", "--views", "5")
+
+    veil("anna", "keepers", "add", "carl")
+    code = veil("anna", "pair")["code"]
+    peers.append(start("carl", "peer", "--keep-for", "anna"))
+    cluster = {name: ENV.pop(name) for name in ("VEIL_CA", "VEIL_NODES")}
+    veil("", "join", code, "--as", "friends", "--home", "paired")
+    peers.append(start("", "peer", "--home", "paired"))
+    ENV.update(cluster)
+    libraries = [Path("home-of-albums/library/carl"), Path("paired/clusters/friends/library/anna")]
+    until(lambda: all(len(list(library.glob("*.png"))) == 3 for library in libraries))
+    for peer in peers:
+        peer.terminate()
+        peer.wait()
+    back_up("")
+    kill(*nodes)
+
+
 def make() -> None:
     png("cover.png", 256, 128, 0)
     png("lake.png", 32, 24, 1)
@@ -250,6 +304,8 @@ def make() -> None:
     # The first release has this change in the log of node 1 alone. Later ones have it in the queue.
     kill(*(nodes[1:] if FIRST else nodes))
     veil("anna", "grant", lake, "ben", "9", "--timeout", "1s", fails=True)
+    if has_command("album"):
+        share_album()
     Path("time_ms").write_text(str(int(time.time() * 1000)))
 
 
