@@ -186,8 +186,13 @@ pub async fn accept<F, E>(
 {
     // Dropping this ends all connections.
     let mut served = JoinSet::new();
+    let most = connections.limits.connections.saturating_add(connections.limits.half_open);
     loop {
         reap(&mut served);
+        // An evicted connection keeps its file descriptor until its task has run. New ones wait in the backlog.
+        while served.len() > most {
+            served.join_next().await;
+        }
         let (opening, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {

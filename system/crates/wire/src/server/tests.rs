@@ -324,3 +324,29 @@ async fn an_unknown_request_of_any_size_is_unsupported_and_the_connection_goes_o
     connection.require(speaks.newest).unwrap();
     assert!(matches!(connection.require(speaks.newest + 1), Err(CallError::Unsupported { .. })));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_is_accepted_no_faster_than_evicted_connections_close() {
+    let network = Pipes::default();
+    let listener = network.listen("node").await.unwrap();
+    let limits = Limits { connections: 2, half_open: 2, ..Limits::default() };
+    let (counts, mut counted) = mpsc::unbounded_channel();
+    let sockets = Arc::new(());
+    tokio::spawn(accept(listener, Connections::within(limits), move |opening, _, mut entering| {
+        let socket = sockets.clone();
+        counts.send(Arc::strong_count(&socket) - 1).unwrap();
+        async move {
+            entering.given_up().await;
+            // A busy runtime gets to this task late.
+            sleep(Duration::from_millis(1)).await;
+            drop((opening, socket));
+            Ok::<_, WireError>(())
+        }
+    }));
+    let mut clients = Vec::new();
+    for _ in 0..30 {
+        clients.push(network.dial("node").await.unwrap());
+        let open = counted.recv().await.unwrap();
+        assert!(open <= 5, "{open} sockets are open");
+    }
+}
