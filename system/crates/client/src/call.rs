@@ -9,9 +9,15 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use veil_directory::{Query, UserRequest};
+use veil_directory::{
+    Query, UserRequest,
+    extension::{Extended, ExtensionCommand, ExtensionQuestion},
+};
 use veil_types::RequestId;
-use veil_wire::client::{Change, Consistency, Reply, Request, Stale, Unexpected};
+use veil_wire::client::{
+    Change, Consistency, Reply, Request, Stale, Unexpected,
+    extension::{AnyAsked, ExtensionRequest, unpack},
+};
 
 use crate::{Client, ClientError};
 
@@ -156,6 +162,28 @@ impl Client {
         })
     }
 
+    /// Gives a command of `extension`. If the cluster is too old for it, the error [says so](ClientError::needs_upgrade).
+    #[doc(hidden)]
+    pub fn execute<C>(&self, command: C) -> Call<'_, C::Reply>
+    where
+        C: UserRequest<Reply: TryFrom<Reply, Error = Unexpected> + 'static> + Into<ExtensionCommand>,
+    {
+        let command = command.into();
+        Call::new(self, move |Terms { request, deadline }| async move {
+            let request = Extended::Extension(ExtensionRequest::Execute(request, command));
+            Ok(C::Reply::try_from(self.send(request, deadline).await?)?)
+        })
+    }
+
+    /// The same for a question. The answer is never stale.
+    #[doc(hidden)]
+    pub fn query<Q: ExtensionQuestion + 'static>(&self, question: Q) -> Call<'_, Q::Reply> {
+        let request = Extended::Extension(ExtensionRequest::Read(question.into()));
+        Call::new(self, move |Terms { deadline, .. }| async move {
+            Ok(unpack::<Q>(&self.send(request, deadline).await?)?)
+        })
+    }
+
     /// Sends a request to the leader.
     pub(crate) fn ask<T: FromReply>(&self, request: Request) -> Call<'_, T> {
         Call::new(self, move |Terms { deadline, .. }| async move {
@@ -164,7 +192,16 @@ impl Client {
     }
 
     pub(crate) async fn ask_leader(&self, request: Request, deadline: Instant) -> Result<Reply, ClientError> {
-        let answer = self.inner.ask_leader(&self.asked(request), self.open, deadline).await;
+        self.send(Extended::Base(request), deadline).await
+    }
+
+    async fn send(
+        &self,
+        request: Extended<Request, ExtensionRequest>,
+        deadline: Instant,
+    ) -> Result<Reply, ClientError> {
+        let asked = AnyAsked { session: self.session.clone(), request };
+        let answer = self.inner.ask_leader(&asked, self.open, deadline).await;
         answer.map_err(|error| self.inner.explain(error))
     }
 }

@@ -114,6 +114,15 @@ impl ClientError {
     pub fn is_unanswered(&self) -> bool {
         matches!(self, Self::TimedOut { .. } | Self::Unreachable { .. } | Self::OutcomeUnknown { .. })
     }
+
+    /// Whether a node's program or the cluster version is too old for the request. Nothing was changed.
+    #[doc(hidden)]
+    pub fn needs_upgrade(&self) -> bool {
+        match self {
+            Self::Refused(refusal) => refusal.needs_upgrade(),
+            other => matches!(other, Self::Unsupported(_)),
+        }
+    }
 }
 
 /// The time in whole seconds, rounded up.

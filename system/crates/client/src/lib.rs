@@ -70,7 +70,7 @@ pub use veil_wire::{
     tls::{AuthorityCertificate, Trust},
 };
 use veil_wire::{
-    client::{Answer, Asked, Leadership, Request},
+    client::{Answer, Leadership, Request, extension::AnyAsked},
     frame::Link,
     links::Links,
 };
@@ -92,7 +92,7 @@ struct Inner {
     nodes: Vec<String>,
     /// The addresses that it has learned since then, each with the task that follows the node.
     met: Mutex<HashMap<String, AbortHandle>>,
-    links: Links<Asked, Answer>,
+    links: Links<AnyAsked, Answer>,
     leadership: watch::Sender<Leadership>,
     /// The last known leader, if nothing listens at its address any more. Locked before `leadership`.
     gone: Mutex<Option<Leadership>>,
@@ -199,8 +199,8 @@ impl Client {
         RequestId::new((self.inner.clock)(), self.inner.entropy.bits())
     }
 
-    fn asked(&self, request: Request) -> Asked {
-        Asked { session: self.session.clone(), request }
+    fn asked(&self, request: Request) -> AnyAsked {
+        AnyAsked::new(self.session.clone(), request)
     }
 
     /// The addresses that this client was given.

@@ -32,7 +32,7 @@ pub(crate) use self::{
     task::{Ended, WAITS},
 };
 use veil_types::{Member, NodeId, RequestId};
-use veil_wire::client::{Asked, Reply, Request, Unexpected};
+use veil_wire::client::{Reply, Request, Unexpected, extension::AnyAsked};
 
 use crate::{ClientError, Inner};
 
@@ -40,11 +40,11 @@ impl Inner {
     /// Asks the leader until the outcome is certain. `open` earlier attempts of the same request may still take effect.
     pub(crate) async fn ask_leader(
         self: &Arc<Self>,
-        request: &Asked,
+        request: &AnyAsked,
         open: u32,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
-        let mut attempts = Attempts::new(&request.request, open, deadline);
+        let mut attempts = Attempts::new(request, open, deadline);
         while !attempts.time_left().is_zero() {
             let (address, term) = (self.target(), self.leadership.borrow().term);
             let sent = Instant::now();
@@ -58,7 +58,7 @@ impl Inner {
             };
             match attempted {
                 Attempted::Settled(settled) => {
-                    self.note_latency(&request.request, sent);
+                    self.note_latency(request, sent);
                     return settled;
                 }
                 Attempted::Declined(error) => return Err(attempts.declined(error)),
@@ -74,10 +74,10 @@ impl Inner {
     /// Asks one node after the other until one answers.
     pub(crate) async fn ask_anybody(
         self: &Arc<Self>,
-        request: &Asked,
+        request: &AnyAsked,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
-        let mut attempts = Attempts::new(&request.request, 0, deadline);
+        let mut attempts = Attempts::new(request, 0, deadline);
         // All requests share the turn, so it may come back to a silent node before this one has asked the others.
         let mut asked: Vec<String> = Vec::new();
         while !attempts.time_left().is_zero() {
@@ -101,16 +101,16 @@ impl Inner {
     pub(crate) async fn ask_worker(
         self: &Arc<Self>,
         task: RequestId,
-        seal: impl Fn(u64) -> Asked,
+        seal: impl Fn(u64) -> AnyAsked,
         open: u32,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
-        let Asked { session, request } = seal(0);
+        let request = seal(0);
         let mut attempts = Attempts::new(&request, open, deadline);
         let mut avoid: Vec<NodeId> = Vec::new();
         while !attempts.time_left().is_zero() {
             let assign = Request::AssignTask { task, avoid: avoid.clone() };
-            let assign = Asked { session: session.clone(), request: assign };
+            let assign = AnyAsked::new(request.session.clone(), assign);
             let worker: Member = match self.ask_leader(&assign, 0, deadline).await {
                 Ok(Reply::Worker(worker)) => worker,
                 Ok(other) => return Err(attempts.declined(Unexpected::from(&other).into())),

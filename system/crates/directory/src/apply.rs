@@ -6,7 +6,10 @@ use veil_types::{
     mutant::{Mutant, is_planted},
 };
 
-use crate::{Action, Actor, Applied, Directory, Payer, Refusal, Work};
+use crate::{
+    Action, Actor, Applied, Directory, Payer, Refusal, Work,
+    extension::{AnyAction, LogEntry},
+};
 
 /// An entry of the replicated log.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -30,6 +33,13 @@ impl Directory {
     /// with a wrong clock therefore changes nothing.
     pub fn apply(&mut self, command: Command) -> Applied {
         let Command { request, at_ms, actor, action } = command;
+        self.apply_entry(LogEntry { request, at_ms, actor, action: AnyAction::Base(action) })
+    }
+
+    /// The same for any entry of the log.
+    #[doc(hidden)]
+    pub fn apply_entry(&mut self, entry: LogEntry) -> Applied {
+        let LogEntry { request, at_ms, actor, action } = entry;
         self.work = Work::default();
         self.told.clear();
         let at_ms = match is_planted(Mutant::NondeterministicApply) {
@@ -42,23 +52,23 @@ impl Directory {
         answer
     }
 
-    fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: Action) -> Applied {
+    fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: AnyAction) -> Applied {
         // It can be repeated, so it needs neither the clock nor room for its answer.
-        if matches!(action, Action::RaiseClusterVersion(_)) && actor == Actor::Node {
+        if matches!(action.base(), Some(Action::RaiseClusterVersion(_))) && actor == Actor::Node {
             return action.execute(self, request);
         }
-        let now_ms = match &action {
-            Action::SetClock(set) => set.clock_ms,
+        let now_ms = match action.base() {
+            Some(Action::SetClock(set)) => set.clock_ms,
             _ => self.clock_ms.max(at_ms),
         };
         self.answers.check_time(request, now_ms)?;
         if self.answers.contains(request) {
-            let identity = self.identify(actor, now_ms).ok().or_else(|| action.left_by(actor));
+            let identity = self.identify(actor, now_ms).ok().or_else(|| action.base()?.left_by(actor));
             let identity = identity.ok_or(Refusal::AnsweredBefore { request })?;
             return self.answers.recall(request, action.fingerprint(&identity));
         }
         // While the clock is being corrected, its wrong time must not end any more sessions.
-        if !matches!(action, Action::SetClock(_)) {
+        if !matches!(action.base(), Some(Action::SetClock(_))) {
             self.clock_ms = now_ms;
             let forgotten = self.answers.forget_out_of_time(self.clock_ms);
             self.work.touch(forgotten);
@@ -67,7 +77,7 @@ impl Directory {
         }
         let identity = self.identify(actor, now_ms)?;
         let fingerprint = action.fingerprint(&identity);
-        let payer = Payer::of(&identity, action.proven_user());
+        let payer = Payer::of(&identity, action.base().and_then(Action::proven_user));
         self.answers.room_for(payer, self.quotas().answer_bytes)?;
         let answer = match self.authorise(&identity, &action.permission()) {
             Ok(()) => action.execute(self, request),

@@ -17,6 +17,8 @@ mod deprecated;
 mod dump;
 mod effect;
 #[doc(hidden)]
+pub mod extension;
+#[doc(hidden)]
 pub mod legacy;
 mod lookup;
 mod model;

@@ -1,6 +1,12 @@
 //! Raises the cluster version when all members support a higher one, and keeps out nodes that do not support it.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU16, Ordering},
+    },
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use tokio::{
@@ -19,6 +25,8 @@ use veil_wire::{
 
 /// How long a node may take to tell its versions.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a request waits for an attempt to raise the version, in addition to the round trips.
+const ON_DEMAND: Duration = Duration::from_millis(500);
 /// The pause between attempts to raise the version. It doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -32,6 +40,8 @@ pub(crate) struct ClusterVersion {
     nodes: Arc<Links<Asked, Answer>>,
     /// Read while a member is added, and written while the version is raised, so that neither overlooks the other.
     members: RwLock<()>,
+    /// The version that all members allowed when they were last asked.
+    rising_to: AtomicU16,
 }
 
 impl ClusterVersion {
@@ -41,7 +51,7 @@ impl ClusterVersion {
         consensus: Arc<dyn ReplicatedLog>,
         nodes: Arc<Links<Asked, Answer>>,
     ) -> Self {
-        Self { id, held_at, consensus, nodes, members: RwLock::default() }
+        Self { id, held_at, consensus, nodes, members: RwLock::default(), rising_to: AtomicU16::new(0) }
     }
 
     /// The versions of this node.
@@ -100,11 +110,25 @@ impl ClusterVersion {
         }
     }
 
+    /// Refuses a request that needs a higher version. A new cluster begins with the first, so the leader tries to raise it
+    /// before it refuses.
+    pub(crate) async fn require(&self, version: u16, entropy: &Entropy) -> Result<(), ServiceError> {
+        if self.own().cluster < version && version <= self.own().allowed() {
+            // Clients would repeat a request that waits for a silent member.
+            let _ = timeout(ON_DEMAND + 3 * self.consensus.round_trip(), self.raise(entropy)).await;
+            if self.own().cluster < version && self.rising_to.load(Ordering::Relaxed) >= version {
+                return Err(ServiceError::Unconfirmed("the cluster version is being raised".to_owned()));
+            }
+        }
+        self.consensus.directory().require_version(version).map_err(ServiceError::Declined)
+    }
+
     /// Makes one attempt. A member that does not answer may run an older program, so it prevents the change.
     async fn raise(&self, entropy: &Entropy) -> Option<()> {
         let members = self.consensus.members();
         let answers = join_all(members.iter().map(|member| self.of(member))).await;
-        let to = answers.into_iter().map(|versions| Some(versions?.allowed())).min()??;
+        let to = answers.into_iter().map(|versions| Some(versions?.allowed())).min()?.unwrap_or(0);
+        self.rising_to.store(to, Ordering::Relaxed);
         if to <= self.own().cluster {
             return None;
         }

@@ -5,6 +5,7 @@ mod assembly;
 mod change;
 mod cluster;
 mod earlier_clients;
+mod extension;
 pub(super) mod in_flight;
 mod keys;
 pub(super) mod loading;
@@ -24,12 +25,12 @@ use tokio::time::Instant;
 
 pub(crate) use self::assembly::Parts;
 use veil_consensus::{DiskId, ReplicatedLog, Stages};
-use veil_directory::{Actor, Permission};
+use veil_directory::{Actor, Permission, extension::Extended};
 use veil_election::balance::TaskRequest;
 use veil_types::NodeId;
 use veil_wire::{
     alarm::Alarms,
-    client::{Answer, Asked, Consistency, Reply, Request, ServiceError},
+    client::{Answer, Consistency, Reply, Request, ServiceError, extension::AnyAsked},
     server::{Caller, Service},
 };
 
@@ -72,36 +73,41 @@ pub(crate) struct ClientService {
 }
 
 impl Service for ClientService {
-    type Request = Asked;
+    type Request = AnyAsked;
     type Answer = Answer;
 
-    async fn answer(self: Arc<Self>, caller: Caller, Asked { session, request }: Asked) -> Answer {
+    async fn answer(self: Arc<Self>, caller: Caller, AnyAsked { session, request }: AnyAsked) -> Answer {
         if !caller.is_known() && session.as_ref().is_some_and(|token| self.lives(token)) {
             caller.vouch();
         }
         let measured = self.metrics.begin(&request);
-        let in_flight = match request {
+        let in_flight = match request.base() {
             // A stopping node does not wait for these requests. They are answered when it has stopped.
-            Request::WatchLeadership { .. } | Request::AwaitNews { .. } | Request::AwaitTask { .. } => {
+            Some(Request::WatchLeadership { .. } | Request::AwaitNews { .. } | Request::AwaitTask { .. }) => {
                 Some(None)
             }
             _ => self.in_flight.begin().map(Some),
         };
         let principal = Principal::new(&caller, session.as_ref());
-        match request {
+        match request.base() {
             // A stranger must not shorten the time that the leader has.
-            Request::Overdue => {
+            Some(Request::Overdue) => {
                 self.consensus.check_leader(caller.is_known() || principal.actor == Actor::Operator);
             }
             // Clients of all versions repeat a slow request at a follower.
-            Request::Read { consistency: Consistency::Linearizable, .. } | Request::Keys if !self.leads() => {
+            Some(Request::Read { consistency: Consistency::Linearizable, .. } | Request::Keys)
+                if !self.leads() =>
+            {
                 self.consensus.check_leader(false);
             }
             _ => {}
         }
         let mut answer = match in_flight {
             // Boxed, because the future is large, and would be copied again by each one around it.
-            Some(_in_flight) => Box::pin(self.dispatch(principal, request)).await,
+            Some(_in_flight) => match request {
+                Extended::Base(request) => Box::pin(self.dispatch(principal, request)).await,
+                Extended::Extension(request) => Box::pin(self.dispatch_extension(&principal, request)).await,
+            },
             None => Err(self.not_leader().await),
         };
         match &mut answer {
@@ -134,8 +140,8 @@ impl Service for ClientService {
         Ok(kind.memory(length))
     }
 
-    fn weigh(&self, Asked { request, .. }: &Asked) -> usize {
-        memory_of_answer(request)
+    fn weigh(&self, AnyAsked { request, .. }: &AnyAsked) -> usize {
+        request.base().map_or(size::PAGE, memory_of_answer)
     }
 
     fn crowded(&self, used: usize, limit: usize) -> Option<Answer> {

@@ -2,6 +2,8 @@
 
 mod convert;
 mod error;
+#[doc(hidden)]
+pub mod extension;
 mod reply;
 mod seen;
 mod status;

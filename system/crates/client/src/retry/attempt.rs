@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use veil_directory::Refusal;
 use veil_wire::{
-    client::{Asked, MemberError, Reply, Request, ServiceError, TransferError},
+    client::{MemberError, Reply, Request, ServiceError, TransferError, extension::AnyAsked},
     connection::CallError,
 };
 
@@ -49,14 +49,14 @@ impl Inner {
         self: &Arc<Self>,
         attempts: &Attempts,
         address: &str,
-        request: &Asked,
+        request: &AnyAsked,
         timeout: Duration,
     ) -> Attempted {
         let connection = match self.connect(address, timeout).await {
             Ok(connection) => connection,
             Err(error) => return Attempted::again(error, Next::News),
         };
-        if let Err(CallError::Unsupported { source, .. }) = connection.require(request.request.protocol()) {
+        if let Err(CallError::Unsupported { source, .. }) = connection.require(request.protocol()) {
             return Attempted::Declined(source.into());
         }
         self.latency.lock().distance = connection.round_trip();
@@ -65,7 +65,7 @@ impl Inner {
         let called = tokio::select! {
             biased;
             called = connection.call(request) => called,
-            _ = tokio::time::timeout(timeout, timeouts::runs_out(&connection, &request.request)) => {
+            _ = tokio::time::timeout(timeout, timeouts::runs_out(&connection, request)) => {
                 self.forget_leader(address);
                 let silent = format!("{address} did not answer within {:.1?}", asked.elapsed());
                 return Attempted::again(silent, Next::Now);
@@ -90,12 +90,12 @@ impl Inner {
         self.answers(address);
         let error = match answer {
             Ok(reply) => {
-                self.served(address, &request.request);
+                self.served(address, request);
                 return Attempted::Settled(Ok(reply));
             }
             Err(error) => error,
         };
-        if let Some(settled) = settles(&error, &request.request) {
+        if let Some(settled) = settles(&error, request) {
             return Attempted::Settled(Err(settled));
         }
         if !may_have_effect(&error) {
@@ -150,12 +150,12 @@ impl Inner {
 }
 
 /// The final result, if the error would be the same for every attempt of the request.
-fn settles(error: &ServiceError, request: &Request) -> Option<ClientError> {
+fn settles(error: &ServiceError, request: &AnyAsked) -> Option<ClientError> {
     match error {
         ServiceError::Refused(refusal) => Some(refusal.clone().into()),
         // The member is already gone, whoever removed it.
         ServiceError::Membership(error @ MemberError::Unknown { .. })
-            if matches!(request, Request::RemoveMember { .. }) =>
+            if matches!(request.request.base(), Some(Request::RemoveMember { .. })) =>
         {
             Some(error.clone().into())
         }

@@ -27,7 +27,7 @@ use veil_env::{
 };
 use veil_types::{ImageId, Media, RequestId, UserName};
 use veil_wire::{
-    client::{Answer, Change, Leadership, ServiceError, WATCH_TIMEOUT_MS},
+    client::{Answer, Asked, Change, Leadership, ServiceError, WATCH_TIMEOUT_MS},
     connections::Connections,
     frame::Link,
     server::{Caller, Service, serve},

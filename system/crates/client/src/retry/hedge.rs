@@ -13,7 +13,7 @@ use std::{
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use veil_types::mutant::{Mutant, is_planted};
-use veil_wire::client::{Asked, Change, Request};
+use veil_wire::client::{Change, Request, extension::AnyAsked};
 
 use super::{
     attempt::{Attempted, Next},
@@ -33,16 +33,16 @@ impl Inner {
         self: &Arc<Self>,
         attempts: &Attempts,
         address: &str,
-        request: &Asked,
+        request: &AnyAsked,
     ) -> Attempted {
-        if self.multicast.load(Ordering::Relaxed) && is_hedged(&request.request) {
+        if self.multicast.load(Ordering::Relaxed) && is_hedged(request) {
             // Boxed, because it is rarely used and would make the future of every request larger.
             return Box::pin(self.attempt_everywhere(attempts, request)).await;
         }
         let (timeout, doubled) = (attempts.time_left(), AtomicBool::new(false));
         let mut first = pin!(self.attempt(attempts, address, request, timeout));
         let hedge = async {
-            if !is_hedged(&request.request) {
+            if !is_hedged(request) {
                 return pending().await;
             }
             tokio::time::sleep(self.hedge_after()).await;
@@ -86,10 +86,12 @@ impl Inner {
 
 /// Whether a request may be sent to two nodes at the same time. Files and changes of the cluster may not: they are
 /// large or take long.
-pub(super) fn is_hedged(request: &Request) -> bool {
-    match request {
-        Request::Execute { change, .. } => !matches!(change, Change::Restore(_)),
-        request => request.payload() == 0 && request.timeout_ms() == 0,
+pub(super) fn is_hedged(request: &AnyAsked) -> bool {
+    match request.request.base() {
+        Some(Request::Execute { change, .. }) => !matches!(change, Change::Restore(_)),
+        Some(request) => request.payload() == 0 && request.timeout_ms() == 0,
+        // They may concern many records, and the other node may be too old for them.
+        None => false,
     }
 }
 
@@ -117,7 +119,7 @@ impl Inner {
     pub(super) async fn attempt_everywhere(
         self: &Arc<Self>,
         attempts: &Attempts,
-        request: &Asked,
+        request: &AnyAsked,
     ) -> Attempted {
         let addresses: BTreeSet<String> = self.nodes.iter().chain(self.met.lock().keys()).cloned().collect();
         let timeout = attempts.time_left();

@@ -17,7 +17,7 @@ use tokio::{
 use veil_crypto::identity::PublicKey;
 use veil_env::network::{Network, Pipes};
 use veil_wire::{
-    client::{Answer, Change, Leadership, ServiceError, WATCH_TIMEOUT_MS},
+    client::{Answer, Asked, Change, Leadership, ServiceError, WATCH_TIMEOUT_MS},
     connections::Connections,
     frame::Link,
     server::{Caller, Service, serve},
@@ -287,7 +287,7 @@ async fn a_request_is_at_two_nodes_at_most_and_a_file_at_one() {
     let restore = Change::Restore(veil_directory::Restore { records: Vec::new() });
     let request = Request::Execute { request: RequestId(1), change: restore };
     let deadline = Instant::now() + ATTEMPT.mul_f64(0.9);
-    let asked = cluster.client.inner.ask_leader(&Asked::unauthenticated(request), 0, deadline).await;
+    let asked = cluster.client.inner.ask_leader(&AnyAsked::new(None, request), 0, deadline).await;
     assert!(asked.is_err());
     assert_eq!(cluster.asked(), [1, 0, 0]);
 }
@@ -324,7 +324,7 @@ async fn a_request_for_any_node_waits_for_a_silent_one_once_whatever_other_reque
     begin(&network, "n2", Voter { id: 2, leadership, asked: Arc::default(), stuck: false }).await;
     let client = Client::new(Arc::new(network), vec!["n1".to_owned(), "n2".to_owned()], 1).unwrap();
 
-    let (began, request) = (Instant::now(), Asked::unauthenticated(Request::Status));
+    let (began, request) = (Instant::now(), AnyAsked::new(None, Request::Status));
     let asking = (0..30).map(|_| client.inner.ask_anybody(&request, began + 20 * ATTEMPT));
     try_join_all(asking).await.unwrap();
     assert!((ATTEMPT..2 * ATTEMPT).contains(&began.elapsed()), "{:?}", began.elapsed());

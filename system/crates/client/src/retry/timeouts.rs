@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use veil_election::balance::HealthSample;
 use veil_wire::{
-    client::{Answer, Asked, Reply, Request},
+    client::{Answer, Reply, Request, extension::AnyAsked},
     connection::Connection,
 };
 
@@ -24,15 +24,16 @@ const PROBE: Duration = Duration::from_millis(500);
 
 /// Completes when an attempt that begins now is to be given up. A request that needs a sealing thread gets another
 /// [`ATTEMPT`] whenever the node shows on the same connection that these threads make progress.
-pub(super) async fn runs_out(connection: &Connection<Asked, Answer>, request: &Request) {
-    let transfer = Duration::from_secs_f64(request.payload() as f64 / SLOWEST);
+pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked) {
+    let request = request.request.base();
+    let transfer = Duration::from_secs_f64(request.map_or(0, Request::payload) as f64 / SLOWEST);
     let mut end = Instant::now()
         + ATTEMPT
         + ROUND_TRIPS * connection.round_trip()
         + transfer
-        + Duration::from_millis(request.timeout_ms());
+        + Duration::from_millis(request.map_or(0, Request::timeout_ms));
     let mut progress = Progress::default();
-    while request.takes_thread() {
+    while request.is_some_and(Request::takes_thread) {
         sleep_until(end - PROBE).await;
         // Boxed, because it is rarely needed and would make the future of every request larger.
         let load = Box::pin(ask_load(connection, end)).await;
@@ -45,8 +46,8 @@ pub(super) async fn runs_out(connection: &Connection<Asked, Answer>, request: &R
 }
 
 /// The load of the node, if it tells before `end`.
-async fn ask_load(connection: &Connection<Asked, Answer>, end: Instant) -> Option<HealthSample> {
-    match timeout_at(end, connection.call(&Asked::unauthenticated(Request::Status))).await {
+async fn ask_load(connection: &Connection<AnyAsked, Answer>, end: Instant) -> Option<HealthSample> {
+    match timeout_at(end, connection.call(&AnyAsked::new(None, Request::Status))).await {
         Ok(Ok(Ok(Reply::Status(status)))) => Some(status.health),
         _ => None,
     }

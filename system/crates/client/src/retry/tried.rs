@@ -6,7 +6,7 @@ use std::{
 };
 
 use tokio::time::Instant;
-use veil_wire::client::Request;
+use veil_wire::client::extension::AnyAsked;
 
 use crate::ClientError;
 
@@ -34,7 +34,7 @@ pub(super) struct Attempts {
 
 impl Attempts {
     /// `open` earlier attempts may still take effect.
-    pub(super) fn new(request: &Request, open: u32, deadline: Instant) -> Self {
+    pub(super) fn new(request: &AnyAsked, open: u32, deadline: Instant) -> Self {
         Self {
             began: Instant::now(),
             deadline,

@@ -36,6 +36,16 @@ impl Action {
         }
     }
 
+    /// The version that the cluster must have before this is appended to the log.
+    #[doc(hidden)]
+    pub fn required_version(&self) -> u16 {
+        match self {
+            // The leader has asked every member instead.
+            Self::RaiseClusterVersion(_) => 1,
+            _ => self.cluster_version(),
+        }
+    }
+
     /// Checks that this program can go on after this command of the log.
     ///
     /// # Errors
@@ -59,12 +69,23 @@ impl Directory {
     /// # Errors
     /// If the cluster version is too low.
     pub fn check_cluster_version(&self, action: &Action) -> Result<(), Refusal> {
-        match action {
-            // The leader has asked every member instead.
-            Action::RaiseClusterVersion(_) => Ok(()),
-            _ => {
-                at_least("the cluster version", self.cluster_version.into(), action.cluster_version().into())
-            }
-        }
+        self.require_version(action.required_version())
+    }
+
+    /// Refuses a request that needs a higher cluster version.
+    #[doc(hidden)]
+    pub fn require_version(&self, version: u16) -> Result<(), Refusal> {
+        at_least(VERSION_FIELD, self.cluster_version.into(), version.into())
+    }
+}
+
+/// What such a refusal is about. Release 0.1.2 sends the same text.
+const VERSION_FIELD: &str = "the cluster version";
+
+impl Refusal {
+    /// Whether the request needs a higher cluster version.
+    #[doc(hidden)]
+    pub fn needs_upgrade(&self) -> bool {
+        matches!(self, Self::TooLittle { field, .. } if field == VERSION_FIELD)
     }
 }

@@ -68,15 +68,20 @@ impl Action {
             Self::SetClock(SetClock { clock_ms: _ }) => codec::encode(&"clock"),
             other => codec::encode(other),
         };
-        let name = match identity {
-            Identity::User(name, _) => name.as_str(),
-            Identity::Unauthenticated | Identity::Operator | Identity::Node => "",
-        };
-        // An action that cannot be encoded cannot have come from the log.
-        let mut content = encoded.unwrap_or_default();
-        content.extend_from_slice(name.as_bytes());
-        let mut short = [0; 8];
-        short.copy_from_slice(&blake3::hash(&content).as_bytes()[..8]);
-        short
+        fingerprint(encoded, identity)
     }
+}
+
+/// The hash of an encoded request and its principal.
+pub(crate) fn fingerprint(encoded: Result<Vec<u8>, codec::CodecError>, identity: &Identity) -> Fingerprint {
+    let name = match identity {
+        Identity::User(name, _) => name.as_str(),
+        Identity::Unauthenticated | Identity::Operator | Identity::Node => "",
+    };
+    // An action that cannot be encoded cannot have come from the log.
+    let mut content = encoded.unwrap_or_default();
+    content.extend_from_slice(name.as_bytes());
+    let mut short = [0; 8];
+    short.copy_from_slice(&blake3::hash(&content).as_bytes()[..8]);
+    short
 }

@@ -39,6 +39,7 @@ pub use self::{
     session::{EndSession, EndSessions, LogIn, Login, Renew},
     set_grant::SetGrant,
 };
+pub(crate) use self::{fingerprint::fingerprint, record_image::New};
 use veil_types::RequestId;
 
 use crate::{Applied, Directory, Permission, Proof, UserRequest};
@@ -155,7 +156,7 @@ impl Change {
     }
 }
 
-// The order defines the format of the log and of clients' requests, so a new command comes last. Ordinary commands are
+// The order defines the format of the log and of clients' requests. New commands go to `extension`. Ordinary commands are
 // stored as users request them. Those without a second column are given by nodes, or were written by earlier versions.
 commands! {
     Register             drafted as Registration,

@@ -6,7 +6,8 @@ use veil_types::VersionRange;
 ///
 /// 1. All commands and sections before the next.
 /// 2. [`RaiseClusterVersion`](crate::RaiseClusterVersion), and the section that holds the version.
-pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 2 };
+/// 3. The first commands and questions of `extension`, and their sections.
+pub const CLUSTER_VERSIONS: VersionRange = VersionRange { oldest: 1, newest: 3 };
 
 /// The cluster has a version that this program does not support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

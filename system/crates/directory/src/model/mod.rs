@@ -6,6 +6,7 @@ mod group;
 mod image;
 mod notice;
 mod registration;
+pub(crate) mod restored;
 mod user;
 
 pub(crate) use self::notice::Topic;

@@ -105,7 +105,7 @@ macro_rules! questions {
     };
 }
 
-// The order defines the format of clients' requests, so a new question comes last.
+// The order defines the format of clients' requests. New questions go to `extension`.
 questions! {
     List,
     Users,

@@ -39,6 +39,7 @@ use veil_types::{GroupName, ImageId, RequestId, UserName};
 
 use crate::{
     Ask, Group, Image, Mailbox, OpenInvitation, Posted, Refusal, RegistrationPolicy, Session, User, View,
+    model::restored::Restored,
 };
 
 /// The state of the directory. Clones are cheap because they share structure, so snapshots and hashes are made from a
@@ -74,6 +75,8 @@ pub struct Directory {
     pub(crate) keepers: OrdSet<(UserName, UserName)>,
     /// Groups with the members whose images the others keep.
     pub(crate) keeper_groups: OrdSet<(GroupName, UserName)>,
+    /// When the directory was restored from backups, so that devices can repeat what was lost.
+    pub(crate) restores: OrdSet<Restored>,
     pub(crate) index: Index,
     /// The work of the last command.
     pub(crate) work: Work,
@@ -106,6 +109,7 @@ impl Default for Directory {
             invitations: OrdMap::new(),
             keepers: OrdSet::new(),
             keeper_groups: OrdSet::new(),
+            restores: OrdSet::new(),
             index: Index::default(),
             work: Work::default(),
             told: Notified::default(),

@@ -17,7 +17,7 @@ use veil_types::{
 use super::{Directory, answers::Remembered, forgotten::Forgotten, quotas::Quotas};
 use crate::{
     About, Ask, Grants, Group, Image, Mailbox, NewerCluster, OpenInvitation, Posted, RegistrationPolicy,
-    Session, User, View,
+    Session, User, View, model::restored::Restored,
 };
 
 /// Receives the exported records.
@@ -148,6 +148,7 @@ sections! {
         |into, pair| into.keeper_groups.insert(pair);
     19 "cluster version": u16, |from| Some(from.cluster_version).into_iter().filter(|version| *version > 1),
         |into, version| into.cluster_version = version;
+    20 "restores": Restored, |from| &from.restores, |into, restored| into.restores.insert(restored);
 }
 
 /// Whether a planted bug leaves this section out.

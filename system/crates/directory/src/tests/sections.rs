@@ -8,6 +8,7 @@ use super::{
     fixture::{Fixture, group},
     *,
 };
+use crate::extension::dump::{ExtensionRecord, RestoreExtensions, Restored};
 
 /// Collects the records of each section.
 #[derive(Default)]
@@ -53,6 +54,7 @@ pub(super) fn copy(directory: &Directory) -> Directory {
 const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20],
 ];
 
 fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
@@ -60,7 +62,7 @@ fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
     directory.apply(Command { request, at_ms: NOW, actor, action })
 }
 
-fn everything() -> Directory {
+pub(super) fn everything() -> Directory {
     everything_at(CLUSTER_VERSIONS.newest)
 }
 
@@ -82,6 +84,10 @@ fn everything_at(version: u16) -> Directory {
     fixture.does(Invite { user: name("anna"), invitation, valid_s: None }.into()).unwrap();
     fixture.does(SetKeepers { user: name("anna"), keepers: vec![name("ben")] }.into()).unwrap();
     fixture.does(SetKeeperGroups { user: name("anna"), groups: vec![group("choir")] }.into()).unwrap();
+    if version >= 3 {
+        let records = vec![ExtensionRecord::Restored(Restored { at_ms: NOW, taken_ms: NOW - 1 })];
+        fixture.extends(Actor::Operator, RestoreExtensions { records }).unwrap();
+    }
     let mut forgotten = Forgotten::default();
     forgotten.add(NOW - 2 * REQUEST_WINDOW_MS);
     fixture.directory.answers.set_forgotten(forgotten);

@@ -1,7 +1,10 @@
 //! The labels under which requests are counted.
 
-use veil_directory::{Change, Query};
-use veil_wire::client::{Answer, Request, ServiceError};
+use veil_directory::{
+    Change, Query,
+    extension::{Extended, ExtensionCommand, ExtensionQuery},
+};
+use veil_wire::client::{Answer, Request, ServiceError, extension::ExtensionRequest};
 
 /// An enumeration of labels, with the name of each.
 macro_rules! labels {
@@ -79,11 +82,16 @@ labels! {
 /// The labels of all kinds of requests.
 pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
     let services = Service::ALL.iter().map(|service| service.name());
-    services.chain(Change::NAMES.iter().copied()).chain(Query::NAMES.iter().copied())
+    services.chain([Change::NAMES, Query::NAMES, ExtensionCommand::NAMES, ExtensionQuery::NAMES].concat())
 }
 
 /// The label of a request.
-pub(crate) fn kind_of(request: &Request) -> &'static str {
+pub(crate) fn kind_of(request: &Extended<Request, ExtensionRequest>) -> &'static str {
+    let request = match request {
+        Extended::Base(request) => request,
+        Extended::Extension(ExtensionRequest::Execute(_, command)) => return command.name(),
+        Extended::Extension(ExtensionRequest::Read(query)) => return query.name(),
+    };
     let service = match request {
         Request::Execute { change, .. } => return change.name(),
         Request::Read { query, .. } => return query.name(),

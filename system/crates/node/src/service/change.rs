@@ -8,7 +8,9 @@ use veil_crypto::{
     ContentKey,
     identity::{InvitationId, WrappedKey},
 };
-use veil_directory::{Action, Actor, Change, Effect, InvitedRegistration, OpenView, Permission, Refusal};
+use veil_directory::{
+    Action, Actor, Change, Effect, InvitedRegistration, OpenView, Permission, Refusal, extension::AnyAction,
+};
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::{Answer, Reply, ServiceError};
 
@@ -48,7 +50,15 @@ impl ClientService {
         if self.leads() {
             self.stages.record(WriteStage::Frame, arrived.elapsed());
         }
-        let proposal = self.consensus.propose(request, actor, action);
+        self.commit(request, actor, AnyAction::Base(action)).await
+    }
+
+    /// Appends a command to the log, and waits for its answer.
+    pub(super) async fn commit(&self, request: RequestId, actor: Actor, action: AnyAction) -> Answer {
+        if action.required_version() > 1 {
+            Box::pin(self.require_version(action.required_version())).await?;
+        }
+        let proposal = self.consensus.propose_any(request, actor, action);
         let Ok(proposed) = tokio::time::timeout(COMMIT_TIMEOUT, proposal).await else {
             let reason = format!("not committed within {COMMIT_TIMEOUT:?}");
             return Err(ServiceError::OutcomeUnknown(reason));
@@ -80,8 +90,17 @@ impl ClientService {
         }
     }
 
+    /// Refuses a request that needs a higher cluster version. Only the leader does, because it may be about to raise it.
+    pub(super) async fn require_version(&self, version: u16) -> Result<(), ServiceError> {
+        if self.version.own().cluster >= version {
+            return Ok(());
+        }
+        self.confirm().await?;
+        self.version.require(version, &self.admission.entropy).await
+    }
+
     /// Refuses a change that `actor` may not make.
-    async fn allow(
+    pub(super) async fn allow(
         &self,
         request: RequestId,
         actor: Actor,

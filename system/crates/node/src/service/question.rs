@@ -76,10 +76,14 @@ impl ClientService {
 }
 
 fn answer(query: Query, directory: &Directory, context: &Context) -> Answer {
-    query.answer(directory, context).map_err(|error| match error {
+    query.answer(directory, context).map_err(unanswered)
+}
+
+pub(super) fn unanswered(error: QuestionError) -> ServiceError {
+    match error {
         QuestionError::Refused(refusal) => ServiceError::Declined(refusal),
         error => ServiceError::Internal(error.to_string()),
-    })
+    }
 }
 
 /// The answer to a question, or what is needed to answer it later.

@@ -22,7 +22,7 @@ const SEALED: usize = 4;
 /// Minimum size of a sealed image, bytes: the pixels of the standard cover.
 const COVER: usize = 3 << 19;
 /// Approximate size of a page of a list, bytes.
-const PAGE: usize = 512 << 10;
+pub(super) const PAGE: usize = 512 << 10;
 /// Approximate size of a page of a dump, bytes.
 const DUMP: usize = 2 << 20;
 

@@ -230,10 +230,10 @@ fn apply(machine: &mut MachineState, entry: Entry) -> io::Result<()> {
                 FirstDirectory::apply_late(&machine.directory, commands).map_err(io::Error::other)?;
         }
         EntryPayload::Normal(proposal) => {
-            let command = proposal.command().map_err(io::Error::other)?;
+            let command = proposal.entry().map_err(io::Error::other)?;
             command.action.check_supported().map_err(io::Error::other)?;
             // Nobody waits for the answer.
-            let _ = machine.directory.apply(command);
+            let _ = machine.directory.apply_entry(command);
         }
         EntryPayload::Membership(members) => {
             machine.membership = StoredMembership::new(Some(entry.log_id), members);

@@ -1,0 +1,181 @@
+//! The records of a dump that [`Record`](crate::Record) has no variant for. They are loaded after all others.
+
+use std::ops::Bound::{self, Excluded, Unbounded};
+
+use serde::{Deserialize, Serialize};
+use veil_crypto::identity::InvitationId;
+use veil_types::{GroupName, RequestId, UserName, codec::untrusted};
+
+pub use crate::model::restored::Restored;
+use crate::{
+    Applied, Directory, Effect, MAX_RECORDS, OpenInvitation, Permission, Quota, Refusal, Usage, UserRequest,
+    command::Execute,
+    question::{Context, Question, QuestionError},
+};
+
+/// A record of a dump. Each is small, so that a page of them is too. The order defines the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum ExtensionRecord {
+    /// The directory was restored from a backup.
+    Restored(Restored),
+    /// An owner and one of their keepers.
+    Keeper(UserName, UserName),
+    /// A group, and a member whose images the others keep.
+    KeeperGroup(GroupName, UserName),
+    /// An open invitation.
+    Invitation(InvitationId, OpenInvitation),
+}
+
+/// A page of records that is being filled, one kind after the other.
+struct Page {
+    /// The last record of the previous page, until its kind is reached.
+    after: Option<ExtensionRecord>,
+    records: Vec<ExtensionRecord>,
+}
+
+impl Page {
+    /// Adds the next kind. `key` gives the key of a record of this kind, and `records` lists those in a range of keys.
+    fn add<K, I: Iterator<Item = ExtensionRecord>>(
+        &mut self,
+        key: impl FnOnce(ExtensionRecord) -> Option<K>,
+        records: impl FnOnce((Bound<K>, Bound<K>)) -> I,
+    ) {
+        let start = match self.after.clone().map(key) {
+            None => Unbounded,
+            Some(Some(key)) => Excluded(key),
+            Some(None) => return,
+        };
+        self.after = None;
+        let room = MAX_RECORDS - self.records.len();
+        self.records.extend(records((start, Unbounded)).take(room));
+    }
+}
+
+impl Directory {
+    /// The page of records after this one.
+    pub(crate) fn dump_extensions(&self, after: Option<ExtensionRecord>) -> Vec<ExtensionRecord> {
+        use ExtensionRecord as R;
+        let mut page = Page { after, records: Vec::new() };
+        page.add(
+            |last| if let R::Restored(restored) = last { Some(restored) } else { None },
+            |range| self.restores.range(range).copied().map(R::Restored),
+        );
+        page.add(
+            |last| if let R::Keeper(owner, keeper) = last { Some((owner, keeper)) } else { None },
+            |range| self.keepers.range(range).cloned().map(|(owner, keeper)| R::Keeper(owner, keeper)),
+        );
+        page.add(
+            |last| if let R::KeeperGroup(group, owner) = last { Some((group, owner)) } else { None },
+            |range| {
+                self.keeper_groups.range(range).cloned().map(|(group, owner)| R::KeeperGroup(group, owner))
+            },
+        );
+        page.add(
+            |last| if let R::Invitation(id, _) = last { Some(id) } else { None },
+            |range| self.invitations.range(range).map(|(id, open)| R::Invitation(*id, open.clone())),
+        );
+        page.records
+    }
+
+    /// Adds a record, and returns whether it is new. The quotas of single users do not apply.
+    fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
+        Ok(match record {
+            ExtensionRecord::Restored(restored) => self.restores.insert(restored).is_none(),
+            ExtensionRecord::Keeper(owner, keeper) => {
+                let is_new =
+                    self.keepers.insert((self.known_name(&owner)?, self.known_name(&keeper)?)).is_none();
+                self.index.accounts.charge(&owner, Usage::of_keepers(is_new.into()));
+                is_new
+            }
+            ExtensionRecord::KeeperGroup(group, owner) => {
+                if !self.known_group(&group)?.members.contains_key(&owner) {
+                    return Err(Refusal::NotMember { group, user: owner });
+                }
+                let is_new = self.keeper_groups.insert((group, self.known_name(&owner)?)).is_none();
+                self.index.accounts.charge(&owner, Usage::of_keepers(is_new.into()));
+                is_new
+            }
+            ExtensionRecord::Invitation(id, _) if self.invitations.contains_key(&id) => false,
+            ExtensionRecord::Invitation(id, open) => {
+                self.known_user(&open.inviter)?;
+                self.insert_invitation(id, open);
+                true
+            }
+        })
+    }
+}
+
+/// Asks for a page of records. Only operators may do this.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DumpExtensions {
+    /// The last record of the previous page.
+    pub after: Option<ExtensionRecord>,
+}
+
+impl UserRequest for DumpExtensions {
+    const NAME: &'static str = "dump_extensions";
+    /// The last log index that was applied, and the page, which is empty at the end.
+    type Reply = (u64, Vec<ExtensionRecord>);
+}
+
+impl Question for DumpExtensions {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Operator
+    }
+
+    fn answer(self, directory: &Directory, context: &Context) -> Result<Self::Reply, QuestionError> {
+        Ok((context.applied, directory.dump_extensions(self.after)))
+    }
+}
+
+/// Loads records, all or none. It is idempotent, and only operators may do it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreExtensions {
+    /// In the order of the dump.
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_RECORDS>")]
+    pub records: Vec<ExtensionRecord>,
+}
+
+impl UserRequest for RestoreExtensions {
+    const NAME: &'static str = "restore_extensions";
+    /// The number of records that did not exist yet.
+    type Reply = u64;
+}
+
+impl Execute for RestoreExtensions {
+    fn permission(&self) -> Permission<'_> {
+        Permission::Operator
+    }
+
+    fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+        let mut after = directory.clone();
+        let mut count = 0;
+        for record in self.records {
+            count += u64::from(after.put_extension(record)?);
+        }
+        Quota::Bytes.check(None, after.index.accounts.bytes(), after.quotas().bytes)?;
+        *directory = after;
+        Ok(Effect::Restored { count })
+    }
+}
+
+/// Asks when the directory was restored from backups. Any user may do this.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restores;
+
+impl UserRequest for Restores {
+    const NAME: &'static str = "restores";
+    /// The latest first.
+    type Reply = Vec<Restored>;
+}
+
+impl Question for Restores {
+    fn permission(&self) -> Permission<'_> {
+        Permission::AnyUser
+    }
+
+    fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
+        Ok(directory.restores.iter().rev().take(MAX_RECORDS).copied().collect())
+    }
+}

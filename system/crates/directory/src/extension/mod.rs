@@ -1,0 +1,172 @@
+//! The tables of the commands and questions that were added after release 0.1.2.
+//!
+//! [`Action`], [`Change`](crate::Change) and [`Query`](crate::Query) are exhaustive and released, so they cannot grow. The
+//! types here are internal, and can.
+
+pub mod dump;
+mod encoding;
+pub mod receipt;
+
+use serde::{Deserialize, Serialize};
+use veil_types::{RequestId, codec};
+
+pub use self::encoding::Extended;
+use crate::{
+    Action, Actor, Applied, Directory, Fingerprint, Identity, NewerCluster, Permission, UserRequest,
+    command::{Execute as _, fingerprint},
+    question::{Context, Question as _, QuestionError},
+};
+
+/// Any command of the directory.
+pub type AnyAction = Extended<Action, ExtensionCommand>;
+
+/// An entry of the replicated log: a [`Command`](crate::Command) whose action may be an extension.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct LogEntry {
+    /// The id of the request.
+    pub request: RequestId,
+    /// The leader's clock, in milliseconds since the Unix epoch.
+    pub at_ms: u64,
+    /// Who requested it.
+    pub actor: Actor,
+    /// What to do.
+    pub action: AnyAction,
+}
+
+impl AnyAction {
+    /// The permission that it needs.
+    pub fn permission(&self) -> Permission<'_> {
+        match self {
+            Self::Base(action) => action.permission(),
+            Self::Extension(command) => command.permission(),
+        }
+    }
+
+    /// The version that the cluster must have before this is appended to the log.
+    pub fn required_version(&self) -> u16 {
+        match self {
+            Self::Base(action) => action.required_version(),
+            Self::Extension(command) => command.cluster_version(),
+        }
+    }
+
+    /// See [`Action::check_supported`].
+    pub fn check_supported(&self) -> Result<(), NewerCluster> {
+        self.base().map_or(Ok(()), Action::check_supported)
+    }
+
+    /// Like [`Action::fingerprint`], it leaves out what a node draws anew for a retry.
+    pub(crate) fn fingerprint(&self, identity: &Identity) -> Fingerprint {
+        let encoded = match self {
+            Self::Base(action) => return action.fingerprint(identity),
+            Self::Extension(ExtensionCommand::Reregister(it)) => {
+                codec::encode(&("reregister", it.receipt.image))
+            }
+            Self::Extension(_) => codec::encode(self),
+        };
+        fingerprint(encoded, identity)
+    }
+
+    pub(crate) fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+        match self {
+            Self::Base(action) => action.execute(directory, request),
+            Self::Extension(command) => command.execute(directory, request),
+        }
+    }
+}
+
+/// A question of [`ExtensionQuery`].
+pub trait ExtensionQuestion: UserRequest + Into<ExtensionQuery> {
+    /// The content of a reply, if that belongs to this question.
+    fn reply(reply: ExtensionReply) -> Option<Self::Reply>;
+}
+
+/// What the tables of commands and questions have in common.
+macro_rules! table {
+    ($table:ident: $($module:ident::$row:ident since $version:literal,)*) => {
+        /// One of the requests in the table.
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        pub enum $table {
+            $(#[doc = concat!("See [`", stringify!($module), "::", stringify!($row), "`].")]
+            $row(Box<$module::$row>),)*
+        }
+
+        impl $table {
+            /// The names of all of them.
+            pub const NAMES: &[&str] = &[$($module::$row::NAME,)*];
+
+            /// The [name](UserRequest::NAME) under which it is counted.
+            pub fn name(&self) -> &'static str {
+                match self { $(Self::$row(_) => $module::$row::NAME,)* }
+            }
+
+            /// The cluster version that has introduced it.
+            pub fn cluster_version(&self) -> u16 {
+                match self { $(Self::$row(_) => $version,)* }
+            }
+
+            /// The permission that it needs.
+            pub fn permission(&self) -> Permission<'_> {
+                match self { $(Self::$row(row) => row.permission(),)* }
+            }
+        }
+
+        $(impl From<$module::$row> for $table {
+            fn from(row: $module::$row) -> Self {
+                Self::$row(Box::new(row))
+            }
+        })*
+    };
+}
+
+macro_rules! commands {
+    ($($module:ident::$row:ident since $version:literal,)*) => {
+        table!(ExtensionCommand: $($module::$row since $version,)*);
+
+        impl ExtensionCommand {
+            fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
+                match self { $(Self::$row(command) => command.execute(directory, request),)* }
+            }
+        }
+    };
+}
+
+macro_rules! questions {
+    ($($module:ident::$row:ident since $version:literal,)*) => {
+        table!(ExtensionQuery: $($module::$row since $version,)*);
+
+        /// The reply to an [`ExtensionQuery`].
+        #[derive(Debug, Serialize, Deserialize)]
+        pub enum ExtensionReply {
+            $(#[doc = concat!("Reply to [`", stringify!($module), "::", stringify!($row), "`].")]
+            $row(Box<<$module::$row as UserRequest>::Reply>),)*
+        }
+
+        impl ExtensionQuery {
+            /// Answers the question. Check the permission [first](Directory::authorise).
+            pub fn answer(self, directory: &Directory, context: &Context) -> Result<ExtensionReply, QuestionError> {
+                Ok(match self {
+                    $(Self::$row(question) => ExtensionReply::$row(Box::new(question.answer(directory, context)?)),)*
+                })
+            }
+        }
+
+        $(impl ExtensionQuestion for $module::$row {
+            fn reply(reply: ExtensionReply) -> Option<Self::Reply> {
+                if let ExtensionReply::$row(reply) = reply { Some(*reply) } else { None }
+            }
+        })*
+    };
+}
+
+// In both tables, the order defines the format, so a new row comes last. Each row has its cluster version.
+commands! {
+    dump::RestoreExtensions since 3,
+    receipt::Reregister since 3,
+}
+
+questions! {
+    dump::DumpExtensions since 3,
+    dump::Restores since 3,
+    receipt::Receipts since 3,
+}

@@ -1,0 +1,77 @@
+//! The commands and questions of [`veil_directory::extension`].
+
+use rand::RngExt as _;
+use veil_directory::{
+    Actor, Refusal,
+    extension::{AnyAction, ExtensionCommand, ExtensionQuery, receipt::Receipt},
+    question::Context,
+};
+use veil_types::RequestId;
+use veil_wire::client::{
+    Answer, ServiceError,
+    extension::{ExtensionRequest, pack},
+};
+
+use super::{ClientService, admission::Principal, question::unanswered};
+
+impl ClientService {
+    pub(super) async fn dispatch_extension(
+        &self,
+        principal: &Principal,
+        request: ExtensionRequest,
+    ) -> Answer {
+        match request {
+            ExtensionRequest::Execute(request, command) => {
+                self.execute_extension(principal, request, command).await
+            }
+            ExtensionRequest::Read(query) => self.read_extension(principal.actor, query).await,
+        }
+    }
+
+    async fn execute_extension(
+        &self,
+        principal: &Principal,
+        request: RequestId,
+        mut command: ExtensionCommand,
+    ) -> Answer {
+        self.primary.tenure().await?;
+        if self.leads() {
+            self.allow(request, principal.actor, &command.permission()).await?;
+        }
+        if let ExtensionCommand::Reregister(reregister) = &mut command {
+            self.rewrap_receipt(&mut reregister.receipt)?;
+        }
+        self.commit(request, principal.actor, AnyAction::Extension(command)).await
+    }
+
+    /// Checks that this cluster has issued a receipt, and wraps its key with the key-encryption key in use.
+    fn rewrap_receipt(&self, receipt: &mut Receipt) -> Result<(), ServiceError> {
+        let keys = self.keys.get();
+        let key = keys.ring().unwrap(receipt.image, &receipt.key).map_err(|error| {
+            ServiceError::Declined(Refusal::BadRecord {
+                record: "receipt".to_owned(),
+                reason: error.to_string(),
+            })
+        })?;
+        let under = self.consensus.directory().wrapping_key();
+        let nonce = self.admission.entropy.draw(|random| random.random());
+        let wrapped = keys.ring().wrap(under, receipt.image, &key, nonce);
+        receipt.key = wrapped.map_err(|error| ServiceError::Unconfirmed(error.to_string()))?;
+        Ok(())
+    }
+
+    async fn read_extension(&self, actor: Actor, query: ExtensionQuery) -> Answer {
+        self.consensus.wake();
+        self.within_timeout(self.consensus.read_barrier()).await?;
+        self.authorise_here(actor, &query.permission(), true)?;
+        self.require_version(query.cluster_version()).await?;
+        // A copy, so that Raft does not wait for a long answer.
+        let (directory, applied) = {
+            let locked = self.consensus.directory();
+            (locked.clone(), locked.applied())
+        };
+        let context = Context { applied, now_ms: self.consensus.time().now_ms, keys: self.keys.get() };
+        let reply = query.answer(&directory, &context).map_err(unanswered)?;
+        pack(&reply).map_err(|error| ServiceError::Internal(error.to_string()))
+    }
+}

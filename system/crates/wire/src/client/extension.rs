@@ -1,0 +1,62 @@
+//! The requests that were added after release 0.1.2, because [`Request`] and [`Reply`] are exhaustive and cannot grow.
+
+use serde::{Deserialize, Serialize};
+use veil_crypto::identity::SessionToken;
+use veil_directory::extension::{
+    Extended, ExtensionCommand, ExtensionQuery, ExtensionQuestion, ExtensionReply,
+};
+use veil_types::{
+    RequestId,
+    codec::{self, CodecError, untrusted},
+};
+
+use super::{Reply, Request, Unexpected};
+
+/// A further variant of [`Request`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum ExtensionRequest {
+    /// Like [`Request::Execute`].
+    Execute(RequestId, ExtensionCommand),
+    /// Like a linearizable [`Request::Read`].
+    Read(ExtensionQuery),
+}
+
+/// An [`Asked`](super::Asked) whose request may be an extension.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AnyAsked {
+    /// The session token, if the user is logged in.
+    pub session: Option<SessionToken>,
+    /// What the client asks for.
+    pub request: Extended<Request, ExtensionRequest>,
+}
+
+impl AnyAsked {
+    /// A released request.
+    pub fn new(session: Option<SessionToken>, request: Request) -> Self {
+        Self { session, request: Extended::Base(request) }
+    }
+
+    /// See [`Request::protocol`].
+    pub fn protocol(&self) -> u16 {
+        self.request.base().map_or(15, Request::protocol)
+    }
+
+    /// Whether the request can change anything.
+    pub fn has_effect(&self) -> bool {
+        match &self.request {
+            Extended::Base(request) => request.has_effect(),
+            Extended::Extension(request) => matches!(request, ExtensionRequest::Execute(..)),
+        }
+    }
+}
+
+/// Puts the reply to a question into [`Reply::Block`], whose bytes the protocol does not interpret.
+pub fn pack(reply: &ExtensionReply) -> Result<Reply, CodecError> {
+    Ok(Reply::Block { block: codec::encode(reply)?.into() })
+}
+
+/// Reads the reply to a question that was [packed](pack).
+pub fn unpack<Q: ExtensionQuestion>(reply: &Reply) -> Result<Q::Reply, Unexpected> {
+    let Reply::Block { block } = reply else { return Err(reply.into()) };
+    untrusted::decode(block).ok().and_then(Q::reply).ok_or_else(|| reply.into())
+}
