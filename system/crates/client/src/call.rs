@@ -144,6 +144,14 @@ impl Client {
         })
     }
 
+    /// Makes any change, and drops its result.
+    #[doc(hidden)]
+    pub fn repeat(&self, change: Change) -> Call<'_, ()> {
+        Call::new(self, move |Terms { request, deadline }| async move {
+            self.ask_leader(Request::Execute { request, change }, deadline).await.map(drop)
+        })
+    }
+
     /// Reads from the directory.
     pub(crate) fn read<Q>(&self, question: Q) -> Call<'_, Q::Reply>
     where
@@ -202,6 +210,9 @@ impl Client {
     ) -> Result<Reply, ClientError> {
         let asked = AnyAsked { session: self.session.clone(), request };
         let answer = self.inner.ask_leader(&asked, self.open, deadline).await;
+        if let Some(call) = self.on_change.as_ref().filter(|_| answer.is_ok() && asked.has_effect()) {
+            call(&asked);
+        }
         answer.map_err(|error| self.inner.explain(error))
     }
 }

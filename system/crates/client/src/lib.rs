@@ -85,7 +85,10 @@ pub struct Client {
     stale: Option<Staleness>,
     /// How many earlier attempts of the next request may still take effect.
     open: u32,
+    on_change: Option<OnChange>,
 }
+
+type OnChange = Arc<dyn Fn(&AnyAsked) + Send + Sync>;
 
 struct Inner {
     /// The addresses that the client was given.
@@ -164,7 +167,7 @@ impl Client {
         for address in &inner.nodes {
             executor::spawn(follow::follow_leadership(Arc::downgrade(&inner), address.clone()));
         }
-        Ok(Self { inner, session: None, stale: None, open: 0 })
+        Ok(Self { inner, session: None, stale: None, open: 0, on_change: None })
     }
 
     /// Returns a client for repeating a request whose outcome is unknown, for instance one that another process has
@@ -197,6 +200,13 @@ impl Client {
     /// ```
     pub fn request_id(&self) -> RequestId {
         RequestId::new((self.inner.clock)(), self.inner.entropy.bits())
+    }
+
+    /// A client that calls this function with each change that the cluster has made for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn on_change(&self, call: impl Fn(&AnyAsked) + Send + Sync + 'static) -> Self {
+        Self { on_change: Some(Arc::new(call)), ..self.clone() }
     }
 
     fn asked(&self, request: Request) -> AnyAsked {

@@ -47,6 +47,8 @@ const RETRY: Duration = Duration::from_secs(2);
 const FIND_ADDRESS: Duration = Duration::from_secs(10);
 /// How often the session is checked. It lasts for days.
 const RENEW: Duration = Duration::from_secs(3_600);
+/// How often the journal is compared with the cluster.
+const CHECK_JOURNAL: Duration = Duration::from_secs(900);
 /// How long a peer that ends tries to tell the cluster.
 const FAREWELL: Duration = Duration::from_secs(2);
 
@@ -177,6 +179,7 @@ pub async fn run(
             ClientError::Refused(Refusal::NoSession) => Err(PeerError::LoggedOut { user }),
             error => Err(error.into()),
         },
+        never = keep_journal(me.clone()) => match never {},
         never = keep_session(me) => match never {},
     };
     if let Some(lan) = lan {
@@ -271,6 +274,22 @@ async fn stay_online(
             online.announce(now.0.clone(), now.1.clone());
             told = now;
         }
+    }
+}
+
+/// Repeats what the cluster has lost in a restore, and keeps the receipts for the next one.
+async fn keep_journal(me: LoggedIn) -> Infallible {
+    loop {
+        let checked = async {
+            for line in me.catch_up().await? {
+                veil_env::warn!("{line}");
+            }
+            me.refresh_receipts().await
+        };
+        if let Err(error) = checked.await {
+            veil_env::debug!("the journal is not compared with the cluster: {}", with_causes(&error));
+        }
+        sleep(if me.journal().is_check_due() { RETRY } else { CHECK_JOURNAL }).await;
     }
 }
 

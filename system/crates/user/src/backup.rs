@@ -7,7 +7,10 @@ use std::{
 
 use serde::Serialize;
 use veil_client::{Client, ClientError};
-use veil_directory::{Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, Restore};
+use veil_directory::{
+    Backup, DUMP_VERSION, DumpCursor, ImageLine, Record, Refusal, Restore,
+    extension::dump::{DumpExtensions, ExtensionRecord, FullDump, RestoreExtensions, Restored},
+};
 use veil_env::system_clock;
 
 /// What was backed up.
@@ -74,6 +77,32 @@ pub async fn dump_directory(
         }
         write!(out, "]")?;
     }
+    let mut after = None;
+    loop {
+        let (applied, page) =
+            match client.query(DumpExtensions { after: after.clone() }).timeout(timeout).await {
+                Err(error) if error.needs_upgrade() => {
+                    veil_env::warn!(
+                        "keepers and open invitations are not backed up until the cluster is upgraded"
+                    );
+                    break;
+                }
+                page => page?,
+            };
+        dumped.consistent &= applied == first;
+        if page.is_empty() {
+            break;
+        }
+        for record in page {
+            let field = if after.is_none() { "\"extensions\":[\n" } else { "" };
+            write!(out, ",\n{field}{}", json(&record)?)?;
+            after = Some(record);
+            dumped.records += 1;
+        }
+    }
+    if after.is_some() {
+        write!(out, "]")?;
+    }
     writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;
     Ok(dumped)
 }
@@ -125,16 +154,28 @@ pub enum LoadError {
 }
 
 /// Restores a backup into an empty directory, or continues a restore that was interrupted (`resume`). The cluster may take
-/// `timeout` for each step.
+/// `timeout` for each step. A [`Backup`] lacks the `extensions` of its file, which `veil directory load` also restores.
 ///
 /// # Errors
 /// [`LoadError`] says whether anything was changed.
 pub async fn load_directory(
     client: &Client,
-    mut backup: Backup,
+    backup: Backup,
     resume: bool,
     timeout: Duration,
 ) -> Result<Loaded, LoadError> {
+    load_dump(client, FullDump { base: backup, extensions: Vec::new() }, resume, timeout).await
+}
+
+/// The same for all that a dump contains.
+pub async fn load_dump(
+    client: &Client,
+    mut dump: FullDump,
+    resume: bool,
+    timeout: Duration,
+) -> Result<Loaded, LoadError> {
+    let backup = &mut dump.base;
+    let taken_ms = backup.taken_ms;
     let (notices, requests) = backup.fit_limits();
     if notices + requests > 0 {
         veil_env::warn!(
@@ -144,9 +185,12 @@ pub async fn load_directory(
     let in_use = backup.settings.wrapping_key;
     let keys: Vec<_> =
         backup.images.iter().filter_map(|line| Some((line.image.image, line.image.key()?))).collect();
-    let portions = backup.into_portions();
     // Check everything first, because a load cannot be undone.
-    Backup::rehearse(&portions).map_err(LoadError::Inconsistent)?;
+    let (portions, extensions) = dump.into_portions().map_err(LoadError::Inconsistent)?;
+    if !extensions.is_empty() {
+        // Fails if the cluster version is too low for them.
+        client.query(DumpExtensions { after: None }).timeout(timeout).await?;
+    }
     client.operator().check_keys(in_use, &keys).timeout(timeout).await.map_err(LoadError::Keys)?;
     if !resume {
         for (what, place) in [
@@ -165,6 +209,19 @@ pub async fn load_directory(
         loaded.records += portion.len();
         let restore = Restore { records: portion };
         loaded.restored += client.operator().restore(restore).timeout(timeout).await?;
+    }
+    for portion in extensions {
+        loaded.records += portion.records.len();
+        loaded.restored += client.execute(portion).timeout(timeout).await?;
+    }
+    // Last, because devices then compare the directory with what they know.
+    let records = vec![ExtensionRecord::Restored(Restored { at_ms: system_clock()(), taken_ms })];
+    match client.execute(RestoreExtensions { records }).timeout(timeout).await {
+        Ok(_) => {}
+        Err(error) if error.needs_upgrade() => veil_env::warn!(
+            "devices will not repeat what the dump lacks: finish the upgrade, and load it again with --resume"
+        ),
+        Err(error) => return Err(error.into()),
     }
     Ok(loaded)
 }

@@ -3,7 +3,7 @@
 use veil_types::StoredFormat;
 
 /// The files of a home that have no version of their own: keys, sessions, known nodes, pending requests, content keys,
-/// refusals, and the paths of libraries and pages. The version is in the file `format-version`, and is 1 without it.
+/// journals, refusals, and the paths of libraries and pages. The version is in the file `format-version`, and is 1 without it.
 pub const HOME_FORMAT: StoredFormat = StoredFormat { name: "home", oldest: 1, written: 1 };
 /// The changes that wait for the cluster. The version is the first byte.
 pub const QUEUE_FORMAT: StoredFormat = StoredFormat { name: "queue", oldest: 1, written: 1 };

@@ -9,6 +9,7 @@
 mod account;
 mod album;
 mod backup;
+mod catch_up;
 mod deprecated;
 mod device;
 mod error;
@@ -17,6 +18,8 @@ mod formats;
 mod group;
 mod inbox;
 mod invitation;
+#[doc(hidden)]
+pub mod journal;
 mod lists;
 mod logged_in;
 mod preview;
@@ -30,6 +33,8 @@ mod view;
 
 #[doc(hidden)]
 pub use self::account::close::removed;
+#[doc(hidden)]
+pub use self::backup::load_dump;
 pub use self::{
     account::{
         join::Joined,

@@ -13,6 +13,7 @@ use veil_wire::alarm::Alarm;
 use crate::{
     Home, OnProgress, StoredSession, UserError,
     device::pending::{Intent, Pending},
+    journal::Journal,
 };
 
 /// How long an unused session is valid.
@@ -64,7 +65,8 @@ impl Device {
         };
         let session = home.session(&user)?;
         let session = session.ok_or_else(|| UserError::NotLoggedIn { user: user.clone() })?;
-        let client = client.in_session(session.token.clone());
+        let journal = Journal::of(&home, &user, &session);
+        let client = client.in_session(session.token.clone()).on_change(move |change| journal.note(change));
         let mut me = LoggedIn { user, home, client, session, timeout, on_progress };
         me.renew().await?;
         Ok(me)
@@ -103,6 +105,12 @@ impl LoggedIn {
             }
         }
         Ok(())
+    }
+
+    /// What this device has done for the user, in case the cluster loses it.
+    #[doc(hidden)]
+    pub fn journal(&self) -> Journal {
+        Journal::of(&self.home, &self.user, &self.session)
     }
 
     /// Writes a request to a file before it is sent.

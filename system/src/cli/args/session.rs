@@ -8,11 +8,17 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use tokio::time::Instant;
+use veil_client::ClientError;
+use veil_directory::Refusal;
 use veil_env::os_error::with_causes;
 use veil_types::UserName;
 use veil_user::{Home, LoggedIn, UserError};
 
-use crate::cli::{ClusterArgs, complain, help::CONNECTION, terminal::escape::shown};
+use crate::cli::{
+    ClusterArgs, complain,
+    help::CONNECTION,
+    terminal::escape::{one_line, shown},
+};
 
 /// How long a command tries to send what was queued before it does its own work.
 const DELIVERY: Duration = Duration::from_secs(2);
@@ -28,9 +34,12 @@ pub(crate) struct UserArgs {
 }
 
 impl UserArgs {
-    /// The user's session on this device. Sends what was queued while the cluster was away.
+    /// The user's session on this device. Repeats what a restore has lost, and sends what was queued while the cluster was away.
     pub(crate) async fn logged_in(&self) -> anyhow::Result<LoggedIn> {
         let me = self.session().await?;
+        if me.journal().is_check_due() && !me.is_cluster_away().await {
+            catch_up(&me).await;
+        }
         if me.queue().waiting().is_ok_and(|waiting| waiting.is_empty()) {
             return Ok(me);
         }
@@ -45,6 +54,18 @@ impl UserArgs {
     /// The user's session on this device, without sending anything.
     pub(crate) async fn session(&self) -> anyhow::Result<LoggedIn> {
         Ok(self.cluster.device()?.logged_in(self.user.clone()).await?)
+    }
+}
+
+/// Repeats what the cluster has lost in a restore, and tells the user. If that fails, the next command tries again.
+pub(crate) async fn catch_up(me: &LoggedIn) {
+    match me.catch_up().await {
+        Ok(lines) => lines.iter().for_each(|line| complain(one_line(line))),
+        // The command's own request will say so.
+        Err(UserError::Client(ClientError::Refused(Refusal::NoSession))) => {}
+        Err(error) => {
+            complain(format_args!("cannot check for changes lost in a restore: {}", with_causes(&error)))
+        }
     }
 }
 

@@ -8,14 +8,15 @@ use std::{
 use anyhow::Context;
 use serde_json::{Value, json};
 use veil_crypto::identity::{AuthorityPem, ClusterKeys};
-use veil_directory::Backup;
+use veil_directory::extension::dump::FullDump;
 use veil_env::files::text::take;
 use veil_types::{Member, NodeId, StoredFormat};
 
 use super::handout::{AUTHORITY, AUTHORITY_KEY, CLUSTER_KEY, CONFIG};
 use crate::cli::operator::directory::DUMP_LIMIT;
 
-const FORMAT: StoredFormat = StoredFormat { name: "backup", oldest: 1, written: 1 };
+/// In version 2, the dump may have `extensions`.
+const FORMAT: StoredFormat = StoredFormat { name: "backup", oldest: 1, written: 2 };
 /// The entry with the version and the members.
 const INDEX: &str = "backup.json";
 /// The entry with the dump.
@@ -40,8 +41,9 @@ pub(super) struct Archive {
 
 impl Archive {
     /// The directory. Fails unless it can be loaded, and the keys open all of its images.
-    pub(super) fn directory(&self) -> anyhow::Result<Backup> {
-        let backup = Backup::parse(&self.dump).context(DUMP)?;
+    pub(super) fn directory(&self) -> anyhow::Result<FullDump> {
+        let dump = FullDump::parse(&self.dump).context(DUMP)?;
+        let backup = &dump.base;
         let ring = self.keys.ring();
         let opens = backup
             .images
@@ -51,7 +53,7 @@ impl Archive {
             opens && ring.numbers().any(|number| number == backup.settings.wrapping_key),
             "{CLUSTER_KEY} lacks a key that the cluster uses: copy the file from a running node"
         );
-        Ok(backup)
+        Ok(dump)
     }
 
     pub(super) fn write(&self, to: impl Write) -> std::io::Result<()> {
@@ -132,13 +134,13 @@ mod tests {
         let index: Value = serde_json::from_str(text[512..1024].trim_end_matches('\0')).unwrap();
         assert_eq!(
             index,
-            json!({ "version": 1, "members": [{ "id": 2, "client": "a:1", "cluster": "a:2" }] })
+            json!({ "version": 2, "members": [{ "id": 2, "client": "a:1", "cluster": "a:2" }] })
         );
 
         let read = Archive::read(text.as_bytes()).unwrap();
         assert_eq!((read.members, read.configs, read.dump), (archive.members, archive.configs, archive.dump));
         let message = |text: &str| Archive::read(text.as_bytes()).err().unwrap().to_string();
         assert!(message(&text[..=text.find("{ }").unwrap()]).starts_with("not a whole backup"));
-        assert!(message(&text.replace("\"version\":1", "\"version\":2")).contains("is 2"));
+        assert!(message(&text.replace("\"version\":2", "\"version\":3")).contains("is 3"));
     }
 }

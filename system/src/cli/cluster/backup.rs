@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io::Write as _,
     path::PathBuf,
     sync::Arc,
     time::Duration,
@@ -11,7 +12,6 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use veil_client::Client;
-use veil_directory::Backup;
 use veil_env::{
     files::{Readers, text::read_toml},
     network::{Tcp, address::AddressList},
@@ -22,6 +22,7 @@ use super::{
     archive::Archive,
     handout::{AUTHORITY, CONFIG, Handout, OPERATOR},
     read_authority,
+    restore::verify,
 };
 use crate::cli::{
     Form, TrustArgs,
@@ -93,7 +94,11 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     let mut archive = Archive { authority, keys, members, configs, dump: Vec::new() };
     let (users, images, consistent) = dump(&client, &mut archive, timeout).await?;
 
-    archive.write(&mut output).with_context(|| format!("{} cannot be written", output.name()))?;
+    let mut bytes = Vec::new();
+    archive.write(&mut bytes)?;
+    drop(archive);
+    verify(&bytes, &folder).await.context("no backup was written, because a trial restore failed")?;
+    output.write_all(&bytes).with_context(|| format!("{} cannot be written", output.name()))?;
     let text = format!("{users} users, {images} images, the keys and the authority are in {}", output.name());
     let report =
         json!({ "file": in_json(output.path()), "users": users, "images": images, "consistent": consistent });
@@ -118,10 +123,11 @@ async fn dump(
     loop {
         archive.dump.clear();
         let dumped = dump_directory(client, &mut archive.dump, timeout).await?;
-        let directory = archive.directory()?;
-        let found = (directory.users.len(), directory.images.len(), dumped.consistent);
-        match Backup::rehearse(&directory.into_portions()) {
-            Ok(()) => return Ok(found),
+        let mut directory = archive.directory()?;
+        directory.base.fit_limits();
+        let found = (directory.base.users.len(), directory.base.images.len(), dumped.consistent);
+        match directory.into_portions() {
+            Ok(_) => return Ok(found),
             Err(_) if !dumped.consistent && attempt < ATTEMPTS => attempt += 1,
             Err(refusal) => {
                 return Err(refusal).context("the records do not fit together: try again with less traffic");

@@ -6,7 +6,7 @@ use std::{
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use anyhow::Context;
@@ -18,7 +18,7 @@ use toml::Table;
 use veil_client::Client;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
-use veil_directory::Backup;
+use veil_directory::{CLUSTER_VERSIONS, extension::dump::FullDump};
 use veil_env::{
     Entropy,
     disk::Folder,
@@ -28,7 +28,7 @@ use veil_env::{
 };
 use veil_node::{Environment, Node, SharedKeys};
 use veil_types::Member;
-use veil_user::load_directory;
+use veil_user::load_dump;
 
 use super::{
     MadeArgs, NodeAddresses, all_in_json,
@@ -68,7 +68,8 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
     };
     let archive = archive.with_context(|| shown(&file))?;
     let directory = archive.directory().with_context(|| shown(&file))?;
-    let (users, images) = (directory.users.len(), directory.images.len());
+    let users = directory.base.users.len();
+    let images = directory.base.images.len();
     let nodes = match hosts.is_empty() {
         true => archive.members.iter().map(at_its_address).collect(),
         false => NodeAddresses::on_each(&hosts)?,
@@ -84,12 +85,8 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
     let create = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
     let (listed, ()) = Unfinished::make(&unfinished, create).with_context(|| shown(&folder))?;
     let restoring = async {
-        let configs = write_files(&unfinished, &archive, &nodes, hosts.is_empty(), made.validity())?;
-        let has_store = configs.is_none();
-        match configs {
-            None => secret::replace(&unfinished.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?,
-            Some(configs) => load(configs, &archive.keys, directory).await?,
-        }
+        let has_store =
+            fill(&unfinished, &archive, directory, &nodes, hosts.is_empty(), made.validity()).await?;
         listed.finish(|| move_into(&unfinished, &target)).with_context(|| shown(&folder))?;
         File::open(parent)?.sync_all()?;
         anyhow::Ok(has_store)
@@ -110,6 +107,41 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
     let report =
         json!({ "users": users, "images": images, "nodes": all_in_json(&folders), "loaded": !has_store });
     say_made(&made, text, &report)
+}
+
+/// Restores the bytes of an archive into a temporary folder in `parent`, to show that this works.
+pub(super) async fn verify(bytes: &[u8], parent: &Path) -> anyhow::Result<()> {
+    let archive = Archive::read(bytes)?;
+    let nodes: Vec<_> = archive.members.iter().map(at_its_address).collect();
+    let create = |parent: &Path| {
+        let folder =
+            std::path::absolute(parent)?.join(format!(".veil-verify-{:x}", Entropy::from_system().bits()));
+        let (listed, ()) = Unfinished::make(&folder, |path| DirBuilder::new().mode(0o700).create(path))?;
+        io::Result::Ok((listed, folder))
+    };
+    // `parent` has the same secrets already, but may be read-only.
+    let created = create(parent).or_else(|_| create(&std::env::temp_dir()));
+    let (listed, folder) = created.context("cannot create a folder for the trial: set TMPDIR")?;
+    let validity = Validity { from: SystemTime::now(), length: TIMEOUT };
+    let filled = async { fill(&folder, &archive, archive.directory()?, &nodes, true, validity).await }.await;
+    listed.finish(|| fs::remove_dir_all(&folder))?;
+    filled.map(drop)
+}
+
+/// Fills the folder of a cluster. Returns whether the nodes use a database, into which the dump has yet to be loaded.
+async fn fill(
+    folder: &Path,
+    archive: &Archive,
+    directory: FullDump,
+    nodes: &[NodeAddresses],
+    has_same_addresses: bool,
+    validity: Validity,
+) -> anyhow::Result<bool> {
+    let Some(configs) = write_files(folder, archive, nodes, has_same_addresses, validity)? else {
+        secret::replace(&folder.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?;
+        return Ok(true);
+    };
+    load(configs, &archive.keys, directory).await.map(|()| false)
 }
 
 /// Renames a folder, or moves its content if the target exists.
@@ -184,7 +216,7 @@ fn keep_http(earlier: &Table, config: &mut Table) {
 }
 
 /// Runs the nodes in this process, connected by pipes instead of the network, until the directory is in their folders.
-async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: Backup) -> anyhow::Result<()> {
+async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: FullDump) -> anyhow::Result<()> {
     let network = Arc::new(Pipes::default());
     let mut nodes = Vec::new();
     for config in configs {
@@ -206,12 +238,23 @@ async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: Backup) -
     }
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
     let loaded = async {
-        load_directory(&client, directory, false, TIMEOUT).await?;
+        timeout(TIMEOUT, until_upgraded(&client)).await.context("the nodes have not formed a cluster")??;
+        load_dump(&client, directory, false, TIMEOUT).await?;
         timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
     };
     let loaded = loaded.await;
     join_all(nodes.into_iter().map(Node::stop)).await;
     loaded
+}
+
+/// A new cluster begins with the first cluster version, which refuses later kinds of records.
+async fn until_upgraded(client: &Client) -> anyhow::Result<()> {
+    for address in client.nodes() {
+        while client.node(address).versions(TIMEOUT).await?.cluster < CLUSTER_VERSIONS.newest {
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+    Ok(())
 }
 
 /// Waits until every node has what any of them has applied, and not only a majority.

@@ -8,9 +8,9 @@ use std::{
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde_json::json;
-use veil_directory::Backup;
+use veil_directory::extension::dump::FullDump;
 use veil_env::files::Readers;
-use veil_user::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_directory};
+use veil_user::{DumpError, Dumped, LoadError, Loaded, dump_directory, load_dump};
 
 use crate::cli::{
     ClusterArgs, complain, read_file,
@@ -122,9 +122,9 @@ async fn load(LoadArgs { file, resume, cluster }: LoadArgs) -> anyhow::Result<()
     if !json.starts_with(b"{\"") {
         json = veil_types::text::decode(&json).with_context(name)?.into_bytes();
     }
-    let backup = Backup::parse(&json).with_context(name)?;
+    let backup = FullDump::parse(&json).with_context(name)?;
     drop(json);
-    let loaded = load_directory(&cluster.client()?, backup, resume, cluster.timeout).await;
+    let loaded = load_dump(&cluster.client()?, backup, resume, cluster.timeout).await;
     let Loaded { records, restored } = match loaded {
         Err(LoadError::NotEmpty { what }) => anyhow::bail!(
             "the directory already has {what}: load a dump into an empty one, or continue with --resume"

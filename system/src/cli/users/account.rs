@@ -15,7 +15,7 @@ use crate::cli::{
     ClusterArgs,
     args::{
         password::{PasswordArgs, new_password},
-        session::{UserArgs, kept_in},
+        session::{UserArgs, catch_up, kept_in},
     },
     say, say_json,
     terminal::escape::{in_json, one_line, shown},
@@ -51,6 +51,7 @@ pub(crate) async fn login(args: LoginArgs) -> anyhow::Result<()> {
         format_args!("{user} is logged in; {}", kept_in(&file)),
         json!({ "user": user.as_str(), "session_file": in_json(&file) }),
     )?;
+    catch_up(&device.logged_in(Some(user)).await?).await;
     Ok(())
 }
 

@@ -71,6 +71,36 @@ fn after_a_restore_users_log_in_with_their_keys_and_open_their_images() {
 }
 
 #[test]
+fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
+    let ended = with_a_cluster(
+        r#"for name in gone newer newest; do { cat photo.png; echo $name; } > $name.png; done
+        cy seal gone.png --for dora=2
+        veil cluster backup cluster -o backup.tar
+        cy revoke photo.sealed.png dora; cy delete gone.sealed.png; cy seal newer.png --for dora=1
+        stop; veil cluster add-key cluster; start cluster
+        as_operator cluster cluster rewrap --operator cluster/operator
+        cy seal newest.png
+        stop; veil cluster restore backup.tar new; start new
+        cy login cy; as_operator new login dora
+        for name in photo gone newer; do as_operator new view $name.sealed.png -o seen.png && exit 1; done
+        cy grant newer.sealed.png dora 1
+        as_operator new view newer.sealed.png -o seen.png; cmp seen.png newer.png
+        cy view newest.sealed.png -o own.png; cmp own.png newest.png
+        stop; for n in 1 2 3; do cp cluster/n1/cluster.key new/n$n/; done; start new
+        cy login cy"#,
+    );
+    for line in [
+        "taken back from dora again: photo.png",
+        "deleted again: gone.png",
+        "private until you share again: newer.png",
+        "so keep your files and tell the operator: newest.png",
+        "private until you share again: newest.png",
+    ] {
+        assert_eq!(ended.err.matches(line).count(), 1, "{line}: {ended:?}");
+    }
+}
+
+#[test]
 fn users_follow_a_cluster_to_a_new_authority_only_if_they_say_so() {
     let ended = with_a_cluster(
         r#"as_operator cluster directory dump -o dump.json --operator cluster/operator

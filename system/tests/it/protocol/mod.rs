@@ -16,6 +16,8 @@ use veil::{
         frame::Link,
     },
 };
+use veil_directory::extension::{ExtensionCommand, ExtensionReply};
+use veil_wire::client::extension::ExtensionRequest;
 
 use self::tracer::samples;
 
@@ -48,6 +50,9 @@ fn everything_is_encoded_as_listed() {
         lines::<ClusterRequest>("to a node"),
         lines::<ClusterAnswer>("from a node"),
         lines::<Command>("Command"),
+        lines::<ExtensionRequest>("Request 250"),
+        lines::<ExtensionCommand>("Action 250"),
+        lines::<ExtensionReply>("in Reply::Block"),
     ];
     let today: BTreeSet<&str> = today.iter().flatten().map(String::as_str).collect();
     let listed: BTreeSet<&str> = listed().into_keys().collect();
@@ -80,6 +85,9 @@ fn requests_and_commands_know_the_versions_that_they_need() {
     for (Asked { request, .. }, lines) in samples("Asked") {
         assert_eq!(request.protocol(), of(&lines, |versions| versions.0), "Request::protocol of {request:?}");
         assert!(request.protocol() <= Link::Client.protocols().newest, "Link::protocols lacks it");
+    }
+    for (command, lines) in samples::<ExtensionCommand>("Action 250") {
+        assert_eq!(command.cluster_version(), of(&lines, |versions| versions.1), "the row of {command:?}");
     }
     for (Command { action, .. }, lines) in samples("Command") {
         assert_eq!(

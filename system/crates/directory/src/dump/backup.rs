@@ -1,6 +1,6 @@
 //! The file format of dumps.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use veil_types::UnreadableVersion;
 
 use super::{
@@ -11,7 +11,7 @@ use crate::{Directory, Refusal, RegistrationPolicy, legacy::dump_as_version_2};
 
 /// A dumped directory. In JSON, the fields are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "File")]
 pub struct Backup {
     /// The version of the format.
     pub version: u32,
@@ -20,7 +20,7 @@ pub struct Backup {
     /// The settings of the cluster.
     pub settings: SettingsRecord,
     /// The registration policy, if it was ever set.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub registration: Option<RegistrationPolicy>,
     /// Sorted by name.
     pub users: Vec<UserRecord>,
@@ -32,6 +32,41 @@ pub struct Backup {
     pub inboxes: Vec<InboxRecord>,
     /// Whether the directory stayed unchanged while it was read, so that all records are consistent.
     pub consistent: bool,
+}
+
+/// The fields of the file. [`Backup`] is released, and has no room for the last.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    version: u32,
+    taken_ms: u64,
+    settings: SettingsRecord,
+    registration: Option<RegistrationPolicy>,
+    users: Vec<UserRecord>,
+    groups: Vec<GroupRecord>,
+    images: Vec<ImageLine>,
+    inboxes: Vec<InboxRecord>,
+    consistent: bool,
+    #[serde(default, rename = "extensions")]
+    _extensions: IgnoredAny,
+}
+
+impl From<File> for Backup {
+    fn from(file: File) -> Self {
+        let File {
+            version,
+            taken_ms,
+            settings,
+            registration,
+            users,
+            groups,
+            images,
+            inboxes,
+            consistent,
+            ..
+        } = file;
+        Self { version, taken_ms, settings, registration, users, groups, images, inboxes, consistent }
+    }
 }
 
 /// An image as stored in the file.
@@ -94,10 +129,7 @@ impl Backup {
     /// # Errors
     /// The [`Refusal`] with which loading would fail.
     pub fn rehearse(portions: &[Vec<Record>]) -> Result<(), Refusal> {
-        portions.iter().try_fold(Directory::default(), |directory, portion| {
-            directory.with(portion.clone()).map(|(after, _)| after)
-        })?;
-        Ok(())
+        Directory::of_portions(portions).map(drop)
     }
 
     /// Splits the records into portions that can be [restored](crate::Restore) in this order.

@@ -42,6 +42,11 @@ fn counters(record: &Record) -> Vec<u64> {
 }
 
 impl Directory {
+    /// An empty directory into which these portions were loaded.
+    pub(crate) fn of_portions(portions: &[Vec<Record>]) -> Result<Self, Refusal> {
+        portions.iter().try_fold(Self::default(), |directory, portion| Ok(directory.with(portion.clone())?.0))
+    }
+
     /// Returns this directory with the records added, and how many did not exist yet. Quotas are not checked.
     pub(crate) fn with(&self, records: Vec<Record>) -> Result<(Self, u64), Refusal> {
         at_most("number of records", records.len() as u64, MAX_RECORDS as u64)?;

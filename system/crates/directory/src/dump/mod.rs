@@ -1,5 +1,5 @@
-//! The directory as human-readable records, for backups. Sessions, invitations, keepers and remembered answers are left
-//! out.
+//! The directory as human-readable records, for backups. Sessions and the deduplication cache are left out, and
+//! `extension::dump` has further kinds of records.
 //!
 //! In JSON, this is version [`DUMP_VERSION`] of the format. Content keys are wrapped with the cluster's key-encryption
 //! key, as in the log, and passwords are hashed. So a dump contains no plain secrets.

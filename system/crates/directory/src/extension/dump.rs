@@ -1,4 +1,4 @@
-//! The records of a dump that [`Record`](crate::Record) has no variant for. They are loaded after all others.
+//! The records of a dump that [`Record`] has no variant for. They are loaded after all others.
 
 use std::ops::Bound::{self, Excluded, Unbounded};
 
@@ -8,7 +8,8 @@ use veil_types::{GroupName, RequestId, UserName, codec::untrusted};
 
 pub use crate::model::restored::Restored;
 use crate::{
-    Applied, Directory, Effect, MAX_RECORDS, OpenInvitation, Permission, Quota, Refusal, Usage, UserRequest,
+    Applied, Backup, BackupError, Directory, Effect, MAX_RECORDS, OpenInvitation, Permission, Quota, Record,
+    Refusal, Usage, UserRequest,
     command::Execute,
     question::{Context, Question, QuestionError},
 };
@@ -177,5 +178,39 @@ impl Question for Restores {
 
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
         Ok(directory.restores.iter().rev().take(MAX_RECORDS).copied().collect())
+    }
+}
+
+/// All that a dump contains.
+#[derive(Debug, Clone)]
+pub struct FullDump {
+    /// The records that release 0.1.2 knows.
+    pub base: Backup,
+    /// The others.
+    pub extensions: Vec<ExtensionRecord>,
+}
+
+impl FullDump {
+    /// See [`Backup::parse`].
+    pub fn parse(json: &[u8]) -> Result<Self, BackupError> {
+        #[derive(Deserialize)]
+        struct Rest {
+            #[serde(default)]
+            extensions: Vec<ExtensionRecord>,
+        }
+        let base = Backup::parse(json)?;
+        let Rest { extensions } = serde_json::from_slice(json)?;
+        Ok(Self { base, extensions })
+    }
+
+    /// Splits the records into commands, and checks that an empty directory accepts them in this order.
+    pub fn into_portions(self) -> Result<(Vec<Vec<Record>>, Vec<RestoreExtensions>), Refusal> {
+        let base = self.base.into_portions();
+        let mut directory = Directory::of_portions(&base)?;
+        for record in &self.extensions {
+            directory.put_extension(record.clone())?;
+        }
+        let portions = self.extensions.chunks(MAX_RECORDS);
+        Ok((base, portions.map(|records| RestoreExtensions { records: records.to_vec() }).collect()))
     }
 }

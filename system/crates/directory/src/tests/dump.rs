@@ -4,7 +4,7 @@ use super::{
 };
 
 /// All records, page by page.
-fn dumped(directory: &Directory) -> Vec<Record> {
+pub(super) fn dumped(directory: &Directory) -> Vec<Record> {
     let starts = [
         DumpCursor::Settings,
         DumpCursor::Users(None),

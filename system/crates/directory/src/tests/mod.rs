@@ -11,6 +11,7 @@ use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec};
 use super::*;
 
 mod answers;
+mod backup;
 mod clock;
 mod crowding;
 mod dump;

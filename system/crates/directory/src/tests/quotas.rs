@@ -192,6 +192,55 @@ fn what_is_brought_back_counts_and_only_the_quotas_of_the_cluster_refuse_it() {
 const USERS: [&str; 4] = ["anna", "ben", "carl", "dora"];
 const GROUPS: [&str; 2] = ["choir", "band"];
 
+/// What to do, two users, and a small number.
+type Step = (u8, usize, usize, u32);
+
+pub(super) fn steps() -> impl Strategy<Value = Vec<Step>> {
+    prop::collection::vec((0u8..22, 0usize..4, 0usize..4, 0u32..4), 1..100)
+}
+
+pub(super) fn take_step(
+    fixture: &mut Fixture,
+    images: &mut Vec<ImageId>,
+    (what, one, other, number): Step,
+) -> Applied {
+    let a = USERS[one];
+    let b = USERS[other];
+    let group = GROUPS[number as usize % 2];
+    let image = images[(one + 4 * number as usize) % images.len()];
+    match what {
+        0 => fixture.create(a, group),
+        1 => fixture.asks(a, group),
+        2 | 3 => fixture.answers(a, group, b, what == 2),
+        4 => fixture.leaves(a, group),
+        5 => fixture.removes(a, group, b),
+        6 => fixture.sets_role(a, group, b, if number > 0 { Role::Admin } else { Role::Member }),
+        7 => fixture.grants_group(a, image, group, number),
+        8 => fixture.asks_for(a, image, number + 1),
+        9 => fixture.settles(a, image, b, Some(number).filter(|number| *number > 0)),
+        10 => fixture.withdraws(a, image),
+        11 => fixture.does(open(a, image)),
+        12 | 13 => fixture.does(grant(a, image, b, number)),
+        14 => fixture.blocks(a, b),
+        15 => fixture.unblocks(a, b),
+        16 => {
+            fixture.acknowledges(a, u64::from(number) * 2);
+            Ok(Effect::Done)
+        }
+        17 => {
+            let (title, description) = ("t".repeat(number as usize * 9), String::new());
+            fixture.does(Action::Describe(Describe { owner: name(a), image, title, description }))
+        }
+        18 => fixture.does(SetKeepers { user: name(a), keepers: vec![name(b)] }.into()),
+        19 => fixture.does(SetKeeperGroups { user: name(a), groups: vec![group.parse().unwrap()] }.into()),
+        _ => {
+            let answer = fixture.does(record(a, &[(b, number)], 1));
+            images.extend(answer.is_ok().then(|| ImageId(fixture.last().0)));
+            answer
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
@@ -199,7 +248,7 @@ proptest! {
     /// quota.
     #[test]
     fn usage_is_what_is_counted_anew(
-        steps in prop::collection::vec((0u8..20, 0usize..4, 0usize..4, 0u32..4), 1..100)
+        steps in steps()
     ) {
         let mut fixture = Fixture::of(&USERS);
         fixture.sets(Quota::ImagesPerUser, 6);
@@ -208,39 +257,10 @@ proptest! {
         fixture.sets(Quota::ImagesToStranger, 2);
         fixture.sets(Quota::BytesPerUser, 4_000);
         let mut images = vec![fixture.image("anna", &[("ben", 1)]), fixture.image("ben", &[])];
-        for (what, one, other, number) in steps {
-            let (a, b, group) = (USERS[one], USERS[other], GROUPS[number as usize % 2]);
-            let image = images[(one + 4 * number as usize) % images.len()];
+        for step in steps {
+            let a = USERS[step.1];
             let before = fixture.directory.usage(&name(a));
-            let answer = match what {
-                0 => fixture.create(a, group),
-                1 => fixture.asks(a, group),
-                2 | 3 => fixture.answers(a, group, b, what == 2),
-                4 => fixture.leaves(a, group),
-                5 => fixture.removes(a, group, b),
-                6 => fixture.sets_role(a, group, b, if number > 0 { Role::Admin } else { Role::Member }),
-                7 => fixture.grants_group(a, image, group, number),
-                8 => fixture.asks_for(a, image, number + 1),
-                9 => fixture.settles(a, image, b, Some(number).filter(|number| *number > 0)),
-                10 => fixture.withdraws(a, image),
-                11 => fixture.does(open(a, image)),
-                12 | 13 => fixture.does(grant(a, image, b, number)),
-                14 => fixture.blocks(a, b),
-                15 => fixture.unblocks(a, b),
-                16 => {
-                    fixture.acknowledges(a, u64::from(number) * 2);
-                    Ok(Effect::Done)
-                }
-                17 => {
-                    let (title, description) = ("t".repeat(number as usize * 9), String::new());
-                    fixture.does(Action::Describe(Describe { owner: name(a), image, title, description }))
-                }
-                _ => {
-                    let answer = fixture.does(record(a, &[(b, number)], 1));
-                    images.extend(answer.is_ok().then(|| ImageId(fixture.last().0)));
-                    answer
-                }
-            };
+            let answer = take_step(&mut fixture, &mut images, step);
             let (after, quotas) = (fixture.directory.usage(&name(a)), fixture.directory.quotas());
             prop_assert!(after.images <= before.images || u64::from(after.images) <= quotas.images_per_user);
             prop_assert!(after.requests <= before.requests || u64::from(after.requests) <= 2, "{answer:?}");

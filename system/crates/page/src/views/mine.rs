@@ -8,9 +8,10 @@ use std::{
 
 use axum::{extract::State, http::HeaderMap, response::Response};
 use maud::{Markup, html};
-use veil_directory::Listing;
+use veil_directory::{Listing, extension::dump::Restores};
+use veil_env::system_clock;
 use veil_peer::{Library, about_file};
-use veil_types::ImageId;
+use veil_types::{ImageId, RequestId};
 use veil_user::{LoggedIn, Sharing, overview};
 
 use super::{
@@ -28,6 +29,8 @@ use crate::{
 
 /// How many viewers the heading of a section names.
 const NAMED: usize = 3;
+/// How long the page says what was repeated after a restore, milliseconds.
+const REPORT_MS: u64 = 7 * 24 * 3_600_000;
 
 pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
     let (remembered, shared) = (app.remembered(&head), app.clone());
@@ -48,6 +51,9 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         }
         Err(error) => return Err(error.into()),
     };
+    let (lost, withdrawn) = split_lost(&me, withdrawn).await;
+    let report = me.journal().state().ok().and_then(|state| state.report);
+    let report = report.filter(|(at_ms, _)| system_clock()().abs_diff(*at_ms) < REPORT_MS);
     let sections = Section::all(lines, *app.access.utc_offset_ms.lock());
     // Older sections show their viewers only on their own pages.
     let mut newest = Vec::new();
@@ -58,6 +64,12 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
     }
     let known = remembered.images(&me, &newest).await.unwrap_or_default();
     Ok(html! {
+        @if let Some((_, lines)) = report {
+            div.note { div { strong { (text("mine.restored")) } @for line in lines { br; (line) } } }
+        }
+        @if !lost.is_empty() {
+            p.note { (filled("mine.lost", &[("photos", &photos(lost.len())), ("folder", &library.folder().display())])) }
+        }
         @if !withdrawn.is_empty() {
             form.note data-to="delete" data-sure=(text("mine.withdrawn_sure")) {
                 input type="hidden" name="images" value=(serde_json::json!(withdrawn)) data-json;
@@ -100,6 +112,17 @@ fn withdrawn(app: &App, files: &BTreeMap<ImageId, PathBuf>, own: &[Listing]) -> 
         .filter(|(image, path)| *known.entry(**image).or_insert_with(|| is_own(path)))
         .map(|(image, _)| *image)
         .collect()
+}
+
+/// Splits images that the cluster does not know into those that a restore may have lost, and those that were withdrawn.
+async fn split_lost(me: &LoggedIn, unknown: Vec<ImageId>) -> (Vec<ImageId>, Vec<ImageId>) {
+    if unknown.is_empty() {
+        return Default::default();
+    }
+    let Ok(restores) = me.client.query(Restores).timeout(me.timeout).await else {
+        return (unknown, Vec::new());
+    };
+    unknown.iter().partition(|image| restores.iter().any(|it| it.may_have_lost(RequestId(image.0).unix_ms())))
 }
 
 /// A section. `sharing` is that of its photos, if it is known.

@@ -58,7 +58,7 @@ impl LoggedIn {
         self.withdraw_all(&images).await?;
         self.remove_records().await?;
         delete_library()?;
-        for folder in ["content-keys", "sealed", "queue"] {
+        for folder in ["content-keys", "sealed", "queue", "journal"] {
             removed(&self.home.folder().join(folder).join(user.as_str()), |path| fs::remove_dir_all(path))?;
         }
         let users = self.home.folder().join("users");

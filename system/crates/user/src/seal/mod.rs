@@ -124,6 +124,8 @@ impl SealRequest<'_> {
             let seal = client.seal_image(image.clone(), original.clone());
             seal.request(turn.request).timeout(me.timeout).await
         });
-        sealed.await
+        let sealed = sealed.await?;
+        me.keep_receipt(sealed.answer.image).await;
+        Ok(sealed)
     }
 }

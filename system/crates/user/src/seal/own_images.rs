@@ -47,8 +47,9 @@ impl LoggedIn {
         Ok(bytes.map(|bytes| ContentKey::from_bytes(*bytes.as_bytes())))
     }
 
-    /// Deletes the content key of an image that is withdrawn.
+    /// Deletes the content key and the receipt of an image that is withdrawn.
     pub(crate) fn forget_content_key(&self, image: ImageId) -> Result<(), UserError> {
+        self.journal().forget_receipt(image)?;
         let path = self.content_keys().join(image.to_string());
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(FileError::at(&path)(error).into()),

@@ -1,0 +1,182 @@
+//! What a device has done for a user, so that it can repeat what a restored backup lacks.
+//!
+//! | file in `journal/NAME` | content |
+//! | --- | --- |
+//! | `changes`, `changes.old` | a line of JSON for each change of access |
+//! | `receipts/ID` | the [`Receipt`] of an own image |
+//! | `state` | the restores that were dealt with |
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, DirBuilder, File},
+    io::{self, ErrorKind, Write as _},
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use veil_directory::{
+    Change,
+    extension::{Extended, dump::Restored, receipt::Receipt},
+};
+use veil_env::{
+    FileError,
+    files::secret::{self, PRIVATE},
+    os_error::with_causes,
+    system_clock,
+};
+use veil_types::{ImageId, UserName};
+use veil_wire::client::{Request, extension::AnyAsked};
+
+use crate::{Home, StoredSession};
+
+/// The size at which `changes` replaces `changes.old`, bytes: about 100,000 changes.
+const MAX_BYTES: u64 = 16 << 20;
+
+/// A change that the cluster has confirmed.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    /// When, milliseconds since the Unix epoch.
+    pub(crate) at_ms: u64,
+    pub(crate) change: Change,
+}
+
+/// How far a device has dealt with restores.
+#[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
+pub struct State {
+    /// The session in which the cluster was last asked. A restore ends all sessions.
+    pub(crate) session: String,
+    pub(crate) restores: BTreeSet<Restored>,
+    /// Images that the cluster has refused to register again.
+    pub(crate) refused: BTreeSet<ImageId>,
+    /// When the device last repeated something, and what it told the user.
+    pub report: Option<(u64, Vec<String>)>,
+}
+
+/// The journal of one user.
+#[derive(Debug)]
+pub struct Journal {
+    folder: PathBuf,
+    pub(crate) session: String,
+}
+
+impl Journal {
+    pub(crate) fn of(home: &Home, user: &UserName, session: &StoredSession) -> Self {
+        let folder = home.folder().join("journal").join(user.as_str());
+        Self { folder, session: session.token.id().to_string() }
+    }
+
+    /// Whether the cluster may have been restored since it was last asked, and there is something to repeat.
+    pub fn is_check_due(&self) -> bool {
+        self.folder.exists() && !self.state().is_ok_and(|state| state.session == self.session)
+    }
+
+    /// Appends a change, if it concerns access. The cluster has made it, so a failure is only reported.
+    pub(crate) fn note(&self, asked: &AnyAsked) {
+        let change = match &asked.request {
+            Extended::Base(Request::Execute {
+                change:
+                    change @ (Change::SetGrant(_)
+                    | Change::SetGroupGrant(_)
+                    | Change::AnswerRequest(_)
+                    | Change::Withdraw(_)
+                    | Change::AskToJoin(_)
+                    | Change::AnswerJoin(_)
+                    | Change::LeaveGroup(_)
+                    | Change::RemoveMember(_)
+                    | Change::SetRole(_)
+                    | Change::Block(_)
+                    | Change::Unblock(_)
+                    | Change::SetKeepers(_)
+                    | Change::SetKeeperGroups(_)
+                    | Change::RevokeInvitation(_)),
+                ..
+            }) => change.clone(),
+            _ => return,
+        };
+        if let Err(error) = self.append(&Entry { at_ms: system_clock()(), change }) {
+            veil_env::warn!("this change would not be repeated after a restore: {}", with_causes(&error));
+        }
+    }
+
+    fn append(&self, entry: &Entry) -> Result<(), FileError> {
+        self.create()?;
+        let path = self.folder.join("changes");
+        let append = || -> io::Result<()> {
+            if fs::metadata(&path).is_ok_and(|file| file.len() > MAX_BYTES) {
+                fs::rename(&path, path.with_extension("old"))?;
+            }
+            // One write, for other programs append too. The line break comes first, so that a torn line spoils no other.
+            let line = format!("\n{}", serde_json::to_string(entry)?);
+            File::options().create(true).append(true).open(&path)?.write_all(line.as_bytes())
+        };
+        append().map_err(FileError::at(&path))
+    }
+
+    /// All changes, the oldest first.
+    pub(crate) fn changes(&self) -> Result<Vec<Entry>, FileError> {
+        let bytes = [read(&self.folder.join("changes.old"))?, read(&self.folder.join("changes"))?].concat();
+        Ok(bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
+    }
+
+    /// A missing or damaged state only makes the device check again.
+    pub fn state(&self) -> Result<State, FileError> {
+        Ok(serde_json::from_slice(&read(&self.folder.join("state"))?).unwrap_or_default())
+    }
+
+    pub(crate) fn store_state(&self, state: &State) -> Result<(), FileError> {
+        write(&self.folder.join("state"), state)
+    }
+
+    /// A new journal has nothing to repeat in this session.
+    fn create(&self) -> Result<(), FileError> {
+        match self.folder.exists() {
+            true => Ok(()),
+            false => self.store_state(&State { session: self.session.clone(), ..State::default() }),
+        }
+    }
+
+    fn receipt(&self, image: ImageId) -> PathBuf {
+        self.folder.join("receipts").join(image.to_string())
+    }
+
+    pub(crate) fn store_receipt(&self, receipt: &Receipt) -> Result<(), FileError> {
+        self.create()?;
+        write(&self.receipt(receipt.image), receipt)
+    }
+
+    pub(crate) fn forget_receipt(&self, image: ImageId) -> Result<(), FileError> {
+        let path = self.receipt(image);
+        unless_missing(fs::remove_file(&path), &path)
+    }
+
+    pub(crate) fn receipts(&self) -> Result<BTreeMap<ImageId, Receipt>, FileError> {
+        let folder = self.folder.join("receipts");
+        let files = fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        let mut receipts = BTreeMap::new();
+        for file in unless_missing(files, &folder)? {
+            let receipt = serde_json::from_slice::<Receipt>(&read(&file.path())?).ok();
+            // Not a temporary file, which nobody would delete with its image.
+            let receipt = receipt.filter(|receipt| self.receipt(receipt.image) == file.path());
+            receipts.extend(receipt.map(|receipt| (receipt.image, receipt)));
+        }
+        Ok(receipts)
+    }
+}
+
+fn unless_missing<T: Default>(result: io::Result<T>, path: &Path) -> Result<T, FileError> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(T::default()),
+        result => result.map_err(FileError::at(path)),
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, FileError> {
+    unless_missing(fs::read(path), path)
+}
+
+fn write(path: &Path, value: &impl Serialize) -> Result<(), FileError> {
+    let folder = DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""));
+    let text = folder.and_then(|()| Ok(serde_json::to_string(value)?)).map_err(FileError::at(path))?;
+    secret::replace(path, &text, PRIVATE)
+}
