@@ -29,6 +29,8 @@ use veil_wire::{
     server::serve,
 };
 
+use veil_wire::client::Asked;
+
 use super::*;
 use crate::{
     cluster_version::ClusterVersion,
