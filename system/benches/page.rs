@@ -266,7 +266,7 @@ fn size() -> Vec<Measured> {
 }
 
 fn main() -> ExitCode {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let mut peer = scene.veil(["peer", "--user", "anna"]).stdout(Stdio::null()).spawn().unwrap();
     // Then she has a library.
     until("anna is online", || {

@@ -23,8 +23,8 @@ use veil_types::{Member, NodeId};
 use super::photo;
 use crate::cli::{cluster, terminal::escape::shown};
 
-/// Number of nodes.
-const NODES: NodeId = 3;
+/// The default and maximum number of nodes.
+pub(super) const NODES: NodeId = 3;
 /// Distance between the client port and the cluster port of a node.
 const CLUSTER_PORTS_ABOVE: u16 = 100;
 
@@ -57,7 +57,7 @@ impl Reserved {
 
 impl DevFolder {
     /// Creates the cluster in a temporary folder or in `keep`, or uses an existing one in `keep`.
-    pub(super) fn prepare(keep: Option<PathBuf>, port: Option<u16>) -> anyhow::Result<Self> {
+    pub(super) fn prepare(keep: Option<PathBuf>, port: Option<u16>, size: NodeId) -> anyhow::Result<Self> {
         let (folder, thrown_away) = match keep {
             Some(folder) => {
                 let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
@@ -74,8 +74,8 @@ impl DevFolder {
         let folder = fs::canonicalize(&folder).with_context(|| shown(&folder))?;
         let lock = lock(&folder)?;
         let (members, ports) = match folder.join("ca.key").exists() {
-            true => (find(&folder, port)?, Vec::new()),
-            false => make(&folder, port)?,
+            true => (find(&folder, port, size)?, Vec::new()),
+            false => make(&folder, port, size)?,
         };
         Ok(Self { folder, members, thrown_away, _lock: lock, _ports: ports })
     }
@@ -161,7 +161,7 @@ fn lock(folder: &Path) -> anyhow::Result<LockFile> {
     }
 }
 
-fn make(folder: &Path, port: Option<u16>) -> anyhow::Result<(Vec<Member>, Vec<Reserved>)> {
+fn make(folder: &Path, port: Option<u16>, size: NodeId) -> anyhow::Result<(Vec<Member>, Vec<Reserved>)> {
     let ports = match port {
         Some(base) => fixed_ports(base)?,
         None => (0..2 * NODES).map(|_| Reserved::at(0)).collect::<Result<_, _>>().context("no free port")?,
@@ -172,20 +172,20 @@ fn make(folder: &Path, port: Option<u16>) -> anyhow::Result<(Vec<Member>, Vec<Re
         client: at(client),
         cluster: at(cluster),
     };
-    let members: Vec<_> = (1..).zip(ports.as_chunks().0).map(member).collect();
+    let members: Vec<_> = (1..=size).zip(ports.as_chunks().0).map(member).collect();
     photo::draw(&folder.join("photo.png"))?;
     cluster::make_on_this_machine(folder, &members)?;
     Ok((members, ports))
 }
 
 /// Reads an existing cluster. Its addresses are in the logs of the nodes and cannot be changed.
-fn find(folder: &Path, port: Option<u16>) -> anyhow::Result<Vec<Member>> {
+fn find(folder: &Path, port: Option<u16>, size: NodeId) -> anyhow::Result<Vec<Member>> {
     let first = NodeConfig::load(&config(folder, 1));
     let members = first.with_context(|| format!("{}: the cluster is incomplete", shown(folder)))?.members;
     let numbers = members.iter().map(|member| member.id);
     anyhow::ensure!(
-        numbers.eq(1..=NODES),
-        "{}: expected a cluster of {NODES} nodes, as `veil dev` makes it",
+        numbers.eq(1..=size),
+        "{}: expected a cluster of {size} nodes, as `veil dev` makes it",
         shown(folder)
     );
     let used = members[0].client.rsplit(':').next().unwrap_or_default();
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn a_folder_is_thrown_away_unless_it_is_to_be_kept() {
-        let folder = DevFolder::prepare(None, None).unwrap();
+        let folder = DevFolder::prepare(None, None, NODES).unwrap();
         let path = folder.path().to_owned();
         assert!(path.join("n3/node.toml").exists() && folder.photo().exists());
         folder.leave().unwrap();
@@ -222,7 +222,7 @@ mod tests {
 
         let parent = tempfile::tempdir().unwrap();
         let keep = parent.path().join("new/cluster");
-        let prepare = |port| DevFolder::prepare(Some(keep.clone()), port);
+        let prepare = |port| DevFolder::prepare(Some(keep.clone()), port, NODES);
         let first = prepare(None).unwrap();
         let members = first.members().to_vec();
         let twice = prepare(None).err().unwrap().to_string();
@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn the_ports_stay_reserved_for_the_nodes() {
-        let folder = DevFolder::prepare(None, None).unwrap();
+        let folder = DevFolder::prepare(None, None, NODES).unwrap();
         for address in folder.members().iter().flat_map(|member| [&member.client, &member.cluster]) {
             let address = address.parse().unwrap();
             assert!(tokio::net::TcpSocket::new_v4().unwrap().bind(address).is_err(), "{address} is free");

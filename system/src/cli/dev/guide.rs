@@ -58,7 +58,8 @@ impl fmt::Display for Guide<'_> {
             true => (shown(self.folder.path()), "is kept"),
             false => (shown(self.folder.path()), "is removed"),
         };
-        writeln!(f, "three nodes are running, with TLS; Ctrl-C ends them, and then {folder} {fate}\n")?;
+        let nodes = ["one node is", "two nodes are", "three nodes are"][self.folder.members().len() - 1];
+        writeln!(f, "{nodes} running, with TLS; Ctrl-C ends them, and then {folder} {fate}\n")?;
         for (Member { id, client, .. }, pid) in self.folder.members().iter().zip(&self.pids) {
             writeln!(f, "  n{id}  {client}  process {pid}")?;
         }

@@ -11,8 +11,13 @@ use clap::Args;
 use tokio::time::{Instant, sleep};
 use veil_client::Client;
 use veil_env::{files::interrupt::shutdown_signal, network::Tcp};
+use veil_types::NodeId;
 
-use self::{folder::DevFolder, guide::Guide, nodes::Nodes};
+use self::{
+    folder::{DevFolder, NODES},
+    guide::Guide,
+    nodes::Nodes,
+};
 use super::{
     args::{session::HomeArgs, trust::TrustArgs},
     complain, say,
@@ -40,12 +45,15 @@ pub(super) struct DevArgs {
     /// is any free ports.
     #[arg(long, value_name = "BASE", value_parser = clap::value_parser!(u16).range(1..=65433))]
     port: Option<u16>,
+    /// The number of nodes. Tests that are not about the cluster start only one.
+    #[arg(long, hide = true, default_value_t = NODES, value_parser = clap::value_parser!(NodeId).range(1..=NODES))]
+    size: NodeId,
 }
 
 pub(super) async fn run(args: DevArgs) -> anyhow::Result<()> {
     // Do this before any file is created that would be left behind.
     let stop = shutdown_signal()?;
-    let folder = DevFolder::prepare(args.keep, args.port)?;
+    let folder = DevFolder::prepare(args.keep, args.port, args.size)?;
     let mut nodes = Nodes::start(&folder)?;
     let guide = Guide::new(&folder, nodes.pids())?;
     let serving = async {

@@ -19,7 +19,7 @@ fn queued(scene: &Scene, arguments: &[&str]) -> Ended {
 
 #[test]
 fn what_was_asked_for_while_the_cluster_was_away_is_done_once() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     // The leader still takes requests, and may carry them out later.
     let followers = scene.stop_followers();

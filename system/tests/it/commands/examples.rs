@@ -19,7 +19,7 @@ fn example(scene: &Scene, name: &str, arguments: &[&str]) -> Command {
 
 #[test]
 fn the_examples_do_what_they_say() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let ended = Ended::of(
         example(&scene, "seal_and_view", &[scene.at("photo.png").to_str().unwrap()]).output().unwrap(),
     );

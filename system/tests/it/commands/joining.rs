@@ -64,7 +64,7 @@ impl Scene {
 
 #[test]
 fn who_was_invited_gets_in_once_and_needs_nothing_else() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let printed = scene.operator_does(&["cluster", "registration", "invited"]);
     assert!(printed.starts_with("invited: only users with an invitation can register\n"), "{printed}");
     scene.refused(["register", "cy", "--no-password"], "only users with an invitation can register");

@@ -8,7 +8,7 @@ use crate::commands::scene::{Ended, Scene, closed_pipe, signal};
 
 #[test]
 fn a_view_that_cannot_have_been_taken_is_said_not_to_be_and_is_had_later() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     let photo = fs::read(scene.at("photo.png")).unwrap();
     let followers = scene.stop_followers();
@@ -70,7 +70,7 @@ fn an_image_or_a_group_that_was_not_answered_is_not_made_twice() {
 
 #[test]
 fn of_many_at_once_for_one_view_one_gets_it() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     let views: Vec<_> = (0..8)
         .map(|i| {
@@ -108,7 +108,7 @@ fn two_at_once_with_two_views_left_are_two_views() {
 
 #[test]
 fn of_two_equal_ones_at_once_the_second_takes_no_view() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=2"]);
     let before = scene.names(&scene.work()).len();
     let followers = scene.stop_followers();

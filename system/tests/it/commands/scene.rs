@@ -19,38 +19,46 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 /// `veil dev`, with anna and ben registered.
 pub struct Scene {
     dev: Child,
+    /// The number of nodes.
+    size: usize,
     /// Deleted on drop.
     folder: tempfile::TempDir,
     environment: Vec<(String, String)>,
 }
 
 impl Scene {
+    /// A scene with one node, which is enough unless a test is about the cluster.
     pub fn new() -> Self {
-        Self::start(None)
+        Self::start(1, None)
+    }
+
+    /// A scene with a leader and two followers.
+    pub fn with_three_nodes() -> Self {
+        Self::start(3, None)
     }
 
     /// A scene whose leader takes changes for some seconds after its followers were paused. Usually it resigns within
     /// 200 ms, which a command may need to start.
     pub fn with_patient_leader() -> Self {
-        Self::start(Some("5s"))
+        Self::start(3, Some("5s"))
     }
 
-    fn start(lease: Option<&str>) -> Self {
+    fn start(size: usize, lease: Option<&str>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (cluster, guide) = (folder.path().join("cluster"), folder.path().join("dev.txt"));
         let port = test_support::ports::reserve();
         let spawn = || {
             let printed = fs::File::create(&guide).unwrap();
             let mut dev = Command::new(VEIL);
-            dev.args(["dev", "--port", &port, "--keep"]).arg(&cluster);
+            dev.args(["dev", "--size", &size.to_string(), "--port", &port, "--keep"]).arg(&cluster);
             dev.stdin(Stdio::null()).stdout(printed).spawn().unwrap()
         };
-        let mut scene = Self { dev: spawn(), folder, environment: Vec::new() };
+        let mut scene = Self { dev: spawn(), size, folder, environment: Vec::new() };
         until("the cluster serves", || cluster.join("env").exists());
         if let Some(lease) = lease {
             signal(&[Pid::from_child(&scene.dev)], Signal::TERM);
             assert!(scene.dev.wait().unwrap().success());
-            for id in 1..=3 {
+            for id in 1..=size {
                 let config = cluster.join(format!("n{id}/node.toml"));
                 let text = fs::read_to_string(&config).unwrap();
                 fs::write(config, format!("{text}\n[raft]\nlease = \"{lease}\"\n")).unwrap();
@@ -163,12 +171,13 @@ impl Scene {
             Some((id, Pid::from_raw(pid.parse().ok()?)?))
         });
         let nodes: Vec<_> = nodes.collect();
-        assert_eq!(nodes.len(), 3, "{guide}");
+        assert_eq!(nodes.len(), self.size, "{guide}");
         nodes
     }
 
     /// The processes of the leader and of the followers.
     fn by_leadership(&self) -> (Vec<Pid>, Vec<Pid>) {
+        assert!(self.size > 1, "this test needs `Scene::with_three_nodes`");
         let printed = self.done(["leader", "--json"]);
         let leader: Value = serde_json::from_str(&printed).unwrap();
         let leader = leader["leader"]["id"].as_u64().unwrap();

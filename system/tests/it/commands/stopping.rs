@@ -13,7 +13,7 @@ use crate::commands::scene::{Scene, signal, until};
 
 #[test]
 fn a_command_that_is_told_to_end_leaves_no_file_behind() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     let before = scene.names(&scene.work());
     let view = &["view", "photo.sealed.png", "--user", "ben"][..];
@@ -42,7 +42,7 @@ fn a_command_that_is_told_to_end_leaves_no_file_behind() {
 
 #[test]
 fn a_signal_that_is_to_be_ignored_is() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     scene.done(["seal", "photo.png", "--user", "anna", "--for", "ben=1"]);
     let before = scene.names(&scene.work()).len();
     let followers = scene.stop_followers();

@@ -37,7 +37,7 @@ fn measure(scene: &Scene, ben: &Peer) -> Vec<Duration> {
 #[test]
 #[ignore = "prints figures"]
 fn from_seal_to_the_viewers_library() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     // The sealed file has about 1.4 MB.
     noise(&scene, 500, 400);
     for number in 0..OTHERS {

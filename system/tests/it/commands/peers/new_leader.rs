@@ -12,7 +12,7 @@ use crate::commands::scene::{Scene, signal};
 
 #[test]
 fn a_fetch_waits_until_a_new_leader_knows_who_is_online() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let (anna, _) = Peer::start(&scene, "anna", &[]);
     let image = seal(&scene, &["ben=1"], "s.png");
     // She is online, and the new leader does not hear of it yet.
@@ -32,7 +32,7 @@ fn a_fetch_waits_until_a_new_leader_knows_who_is_online() {
 
 #[test]
 fn images_arrive_while_the_leader_is_paused_and_after_nobody_has_answered() {
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
     let leader = scene.stop_leader();
     let image = seal(&scene, &["ben=1"], "a.png");

@@ -14,9 +14,8 @@ use crate::commands::scene::{Ended, Scene, signal, until};
 
 const DORA_IS_OFFLINE: &str = "dora is offline, and gets it as soon as both of you are online";
 
-/// A scene with dora, who is offline.
-fn scene() -> Scene {
-    let scene = Scene::new();
+/// Adds dora, who is offline.
+fn with_dora(scene: Scene) -> Scene {
     scene.done(["register", "dora", "--no-password"]);
     scene
 }
@@ -43,7 +42,7 @@ fn interrupt(sending: Child) -> String {
 
 #[test]
 fn sending_ends_when_the_viewers_have_it_and_says_who_has_not() {
-    let scene = scene();
+    let scene = with_dora(Scene::new());
     let (ben, _) = Peer::start(&scene, "ben", &[]);
     let printed = scene.done(["send", "photo.png", "--to", "ben=1", "--user", "anna"]);
     assert!(printed.ends_with("ben has it\n"), "{printed}");
@@ -59,7 +58,7 @@ fn sending_ends_when_the_viewers_have_it_and_says_who_has_not() {
 
 #[test]
 fn whoever_interrupts_it_early_is_told_that_nothing_was_handed_over() {
-    let scene = scene();
+    let scene = with_dora(Scene::with_three_nodes());
     scene.done(["seal", "photo.png", "--user", "anna", "-o", "s.png"]);
     let (before, library) = (scene.names(&scene.work()), scene.home().join("library/anna"));
     let followers = scene.stop_followers();
@@ -83,7 +82,7 @@ fn whoever_interrupts_it_early_is_told_that_nothing_was_handed_over() {
 
 #[test]
 fn sending_ends_when_the_session_does() {
-    let scene = scene();
+    let scene = with_dora(Scene::new());
     // This peer serves the library, so that the command only waits.
     let (_anna, _) = Peer::start(&scene, "anna", &[]);
     let mut sending = send(&scene, &["photo.png", "--to", "dora=1"]);
@@ -96,7 +95,7 @@ fn sending_ends_when_the_session_does() {
 
 #[test]
 fn sending_goes_on_when_the_peer_ends_and_says_what_became_of_queued_changes() {
-    let scene = scene();
+    let scene = with_dora(Scene::new());
     let (anna, online) = Peer::start(&scene, "anna", &[]);
     let image = seal(&scene, &["dora=1"], "s.png");
     let mut sending = send(&scene, &["s.png"]);

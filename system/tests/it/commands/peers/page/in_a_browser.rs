@@ -165,7 +165,7 @@ async fn a_photo_is_sealed_and_viewed_until_no_view_is_left() {
 #[tokio::test]
 async fn whoever_has_a_page_open_need_not_know_that_the_leader_is_gone() {
     let Some(driver) = Driver::start() else { return };
-    let scene = Scene::new();
+    let scene = Scene::with_three_nodes();
     let ((_anna, _), (ben, _)) = (Peer::start(&scene, "anna", &[]), Peer::start(&scene, "ben", &[]));
     let (annas, bens) = (driver.browser(&[]).await, driver.browser(&[SMALL]).await);
     open(&annas, &scene, "anna").await;
