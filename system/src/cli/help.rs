@@ -23,7 +23,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         ],
     ),
     ("Other users", &["group", "block", "unblock", "blocked", "online"]),
-    ("Peers", &["open", "peer", "send", "fetch", "library", "gallery", "keepers"]),
+    ("Peers", &["open", "peer", "send", "undelivered", "fetch", "library", "gallery", "keepers"]),
     ("Your account", &["pair", "sessions", "passwd", "rekey", "usage", "delete-account"]),
     ("Data in pictures, without a cluster", &["hide", "reveal", "capacity"]),
     ("Operators", &["node", "health", "status", "leader", "tasks", "member", "cluster", "directory"]),

@@ -203,7 +203,7 @@ impl Client {
         self.send(Extended::Base(request), deadline).await
     }
 
-    async fn send(
+    pub(crate) async fn send(
         &self,
         request: Extended<Request, ExtensionRequest>,
         deadline: Instant,

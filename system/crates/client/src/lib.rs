@@ -34,6 +34,7 @@ mod one_node;
 mod operator;
 mod presence;
 mod reach;
+mod rendezvous;
 mod retry;
 
 use std::{

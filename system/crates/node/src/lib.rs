@@ -13,6 +13,7 @@ mod keys;
 mod limits;
 mod liveness;
 mod log;
+mod mailboxes;
 #[cfg(test)]
 mod memory_log;
 mod metrics;

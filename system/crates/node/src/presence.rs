@@ -301,7 +301,7 @@ impl Presence {
 }
 
 /// Checks the addresses, which are separated by commas, and the number of offers.
-fn check(addresses: &str, offers: usize) -> Result<(), PresenceError> {
+pub(crate) fn check(addresses: &str, offers: usize) -> Result<(), PresenceError> {
     let is_address = |address: &str| {
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty());
         let port = port.and_then(|(_, port)| port.parse::<u16>().ok());

@@ -13,6 +13,7 @@ pub(super) mod newcomer;
 mod permission;
 mod presence;
 mod question;
+mod rendezvous;
 pub(super) mod size;
 #[cfg(test)]
 mod tests;
@@ -44,6 +45,7 @@ use crate::{
     cluster_version::ClusterVersion,
     coordinator::{Coordinator, health::Health, primary::Primary},
     keys::SharedKeys,
+    mailboxes::Mailboxes,
     metrics::Metrics,
     presence::Presence,
     rewrap::Rewrapper,
@@ -62,6 +64,7 @@ pub(crate) struct ClientService {
     pub(crate) keys: SharedKeys,
     pub(crate) admission: Admission,
     pub(crate) presence: Mutex<Presence>,
+    pub(crate) mailboxes: Mutex<Mailboxes>,
     pub(crate) rewrapper: Rewrapper,
     pub(crate) newcomers: Newcomers,
     pub(crate) began: Instant,
@@ -86,6 +89,7 @@ impl Service for ClientService {
             Some(Request::WatchLeadership { .. } | Request::AwaitNews { .. } | Request::AwaitTask { .. }) => {
                 Some(None)
             }
+            None if matches!(&request, Extended::Extension(request) if request.is_long_poll()) => Some(None),
             _ => self.in_flight.begin().map(Some),
         };
         let principal = Principal::new(&caller, session.as_ref());
@@ -141,7 +145,11 @@ impl Service for ClientService {
     }
 
     fn weigh(&self, AnyAsked { request, .. }: &AnyAsked) -> usize {
-        request.base().map_or(size::PAGE, memory_of_answer)
+        match request {
+            Extended::Base(request) => memory_of_answer(request),
+            Extended::Extension(request) if request.is_long_poll() => 0,
+            Extended::Extension(_) => size::PAGE,
+        }
     }
 
     fn crowded(&self, used: usize, limit: usize) -> Option<Answer> {

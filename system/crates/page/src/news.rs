@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
-use veil_peer::Event;
+use veil_peer::{Event, undelivered::Undelivered};
 use veil_types::ImageId;
 
 use crate::happened::sentence;
@@ -34,6 +34,8 @@ struct Latest {
     /// The last events, newest first: when, in milliseconds since the Unix epoch, and a sentence.
     events: VecDeque<(u64, String)>,
     is_away: bool,
+    /// What is not delivered unless somebody acts.
+    stuck: Vec<Undelivered>,
     /// The images that the peer does not fetch by itself.
     left_out: BTreeSet<ImageId>,
     /// Answers of the cluster from before this time may be outdated.
@@ -97,6 +99,19 @@ impl News {
             }
         };
         self.tell(told);
+    }
+
+    /// Records what is undelivered now.
+    #[doc(hidden)]
+    pub fn note_undelivered(&self, mut all: Vec<Undelivered>) {
+        all.retain(|one| one.reason.needs_action());
+        if std::mem::replace(&mut self.0.latest.lock().stuck, all.clone()) != all {
+            self.tell(PageEvent::Change);
+        }
+    }
+
+    pub(crate) fn stuck(&self) -> Vec<Undelivered> {
+        self.0.latest.lock().stuck.clone()
     }
 
     /// Sends a message to all open pages, if there are any.

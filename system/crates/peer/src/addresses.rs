@@ -1,8 +1,26 @@
-//! Determines the addresses at which others reach this peer.
+//! Determines the addresses at which others reach this peer, and listens there.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+};
 
 use tokio::net::{UdpSocket, lookup_host};
+use veil_env::network::{Listener, Network};
+use veil_wire::limits::Limits;
+
+use crate::PeerError;
+
+/// How many callers may fetch something at the same time, in total and from one address.
+pub const LIMITS: Limits = Limits {
+    connections: 256,
+    connections_per_address: 64,
+    half_open: 64,
+    half_open_per_address: 16,
+    // Files are sent piece by piece.
+    memory: 0,
+    memory_per_address: 0,
+};
 
 /// Reserved addresses on the internet (RFC 5737 and RFC 3849). Packets to them take the same route as those to other
 /// hosts on the internet.
@@ -44,6 +62,18 @@ pub fn listen_at(own: &[IpAddr]) -> Vec<SocketAddr> {
         _ => vec![Ipv6Addr::UNSPECIFIED.into(), Ipv4Addr::UNSPECIFIED.into()],
     };
     addresses.into_iter().map(|ip| SocketAddr::new(ip, 0)).collect()
+}
+
+/// Listens at the first of these addresses that can be used.
+pub async fn listen(network: &dyn Network, addresses: Vec<String>) -> Result<Box<dyn Listener>, PeerError> {
+    let mut failed = PeerError::Listen { address: String::new(), reason: io::ErrorKind::InvalidInput.into() };
+    for address in addresses {
+        match network.listen(&address).await {
+            Ok(listener) => return Ok(listener),
+            Err(reason) => failed = PeerError::Listen { address, reason },
+        }
+    }
+    Err(failed)
 }
 
 /// What to announce to others, if the peer listens at `listening`: one or several addresses, separated by commas.

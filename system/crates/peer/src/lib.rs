@@ -9,6 +9,7 @@
 pub(crate) mod addresses;
 pub(crate) mod bans;
 mod batch;
+mod callback;
 mod deleting;
 mod error;
 mod event;
@@ -25,6 +26,7 @@ mod receiving;
 mod running;
 pub(crate) mod sending;
 mod sharing;
+mod signals;
 pub mod transfer;
 mod watched;
 
@@ -51,4 +53,9 @@ pub use self::{
     sending::{Deliveries, SendError, SendProgress, deliver, grant_views, offer},
     sharing::delivery::{Delivery, deliveries},
     watched::WatchRule,
+};
+#[doc(hidden)]
+pub use self::{
+    running::{Options, run_with},
+    sharing::undelivered,
 };

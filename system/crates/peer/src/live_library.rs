@@ -6,7 +6,7 @@ mod serve;
 use std::{cmp::Reverse, collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use veil_crypto::{
     identity::PublicKey,
     seal::{SealError, SignedBlock},
@@ -46,6 +46,7 @@ struct Inner {
     hashes: HashCache,
     /// Counts the changes of the library.
     changes: watch::Sender<u64>,
+    deliveries: Notify,
 }
 
 impl LiveLibrary {
@@ -71,6 +72,7 @@ impl LiveLibrary {
                 index: Mutex::new(index),
                 hashes: HashCache::default(),
                 changes: watch::Sender::new(0),
+                deliveries: Notify::new(),
             }))
         });
         let live_library = live_library.await?;
@@ -95,6 +97,9 @@ impl LiveLibrary {
             let changes = inner.library.update(&mut scan)?;
             let new: Vec<Item> = changes.new.iter().filter_map(|path| scan.get_mut(path).cloned()).collect();
             *inner.scan.lock() = scan;
+            if new.iter().any(|item| item.owner == inner.user) || !changes.gone.is_empty() {
+                inner.deliveries.notify_one();
+            }
             if !changes.is_empty() {
                 inner.changes.send_modify(|count| *count += 1);
                 inner.index.lock().write(&new, &changes.gone);
@@ -118,6 +123,22 @@ impl LiveLibrary {
         let ranked: BTreeSet<_> =
             offered.map(|item| (is_stranger(&item.owner), Reverse(item.image))).collect();
         ranked.into_iter().map(|(_, Reverse(image))| image).collect()
+    }
+
+    /// Notified when deliveries may have changed: an own image has come, gone, or was requested.
+    pub fn deliveries(&self) -> &Notify {
+        &self.0.deliveries
+    }
+
+    /// The size of the files of an owner whose images count, bytes.
+    pub fn bytes_of(&self, owner: &UserName, counts: impl Fn(ImageId) -> bool) -> u64 {
+        self.0
+            .scan
+            .lock()
+            .items()
+            .filter(|item| item.owner == *owner && counts(item.image))
+            .map(Item::bytes)
+            .sum()
     }
 
     /// All images that are there.

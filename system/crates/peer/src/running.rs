@@ -11,7 +11,10 @@ use std::{
 };
 
 use futures_util::future::OptionFuture;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::{
+    sync::{mpsc, watch},
+    time::{MissedTickBehavior, interval, sleep},
+};
 use veil_client::{Client, ClientError, Online};
 use veil_crypto::identity::PublicKey;
 use veil_directory::Refusal;
@@ -31,13 +34,27 @@ use veil_wire::client::with_seen;
 
 use crate::{
     Accept, Downloads, Event, KeepError, Kept, Library, OnEvent, PeerError,
-    addresses::{self, listen_at, own_addresses},
+    addresses::{self, listen, listen_at, own_addresses},
     lan::Lan,
     library::lock,
     live_library::LiveLibrary,
     own_key::OwnKey,
-    receiving::{arrivals::Arrivals, inbox::Watch, keeping::Keeping, own::follow_other_devices},
-    sharing::{announced::Announced, answers::Answers, outbox::keep_delivering, serving::serve_all},
+    receiving::{
+        arrivals::Arrivals,
+        inbox::Watch,
+        keeping::Keeping,
+        own::follow_other_devices,
+        quota::{DEFAULT_QUOTA, Quota},
+        reversal::Reversal,
+    },
+    sharing::{
+        announced::Announced,
+        answers::Answers,
+        outbox::keep_delivering,
+        serving::serve_all,
+        undelivered::{self, Report},
+    },
+    signals::{CalledBack, Signals},
     watched::{WatchRule, WatchedFolder},
 };
 
@@ -78,6 +95,15 @@ pub struct Settings {
     pub watch: Option<WatchRule>,
 }
 
+/// What [`Settings`] and [`Event`], which are exhaustive, have no room for.
+#[doc(hidden)]
+pub struct Options {
+    /// The space for the images of each other user, bytes, unless it is the default.
+    pub quota: Option<u64>,
+    /// Is told what is undelivered.
+    pub on_report: Box<dyn Fn(Report) + Send + Sync>,
+}
+
 /// Runs a user's peer until `end` completes.
 ///
 /// # Errors
@@ -85,6 +111,18 @@ pub struct Settings {
 pub async fn run(
     me: LoggedIn,
     settings: Settings,
+    on_event: OnEvent,
+    end: impl Future<Output = ()>,
+) -> Result<(), PeerError> {
+    run_with(me, settings, Options { quota: None, on_report: Box::new(drop) }, on_event, end).await
+}
+
+/// Like [`run`], with further options.
+#[doc(hidden)]
+pub async fn run_with(
+    me: LoggedIn,
+    settings: Settings,
+    options: Options,
     on_event: OnEvent,
     end: impl Future<Output = ()>,
 ) -> Result<(), PeerError> {
@@ -116,7 +154,12 @@ pub async fn run(
     let listener = listen(&*network, listen_at).await?;
     let listening = listener.local_address();
     let lan = settings.lan.then(|| Lan::join(cluster, &listening, system_clock())).transpose()?;
-    let downloads = Downloads::new(&me, cluster, network).telling(on_event.clone()).with_lan(lan.clone());
+    let (announcing, own_address) = watch::channel(String::new());
+    let mut downloads =
+        Downloads::new(&me, cluster, network.clone()).telling(on_event.clone()).with_lan(lan.clone());
+    downloads.reversal = Some(Arc::new(Reversal::new(&me, network.clone(), Some(own_address.clone()))));
+    downloads.quota =
+        Some(Arc::new(Quota::new(options.quota.unwrap_or(DEFAULT_QUOTA), live_library.clone())));
     let iroh = match &settings.iroh {
         Some(relay) => Some(open_iroh(&listening, relay).await.map_err(PeerError::Iroh)?),
         None => None,
@@ -127,9 +170,11 @@ pub async fn run(
         if let Some(more) = through_iroh.as_ref().and_then(|iroh| iroh.address(own)) {
             all = format!("{all},{more}");
         }
+        announcing.send_if_modified(|known| std::mem::replace(known, all.clone()) != all);
         Some(all)
     };
-    let mut listeners = vec![listener];
+    let (connected, called_back) = mpsc::channel(1);
+    let mut listeners = vec![listener, Box::new(CalledBack(called_back))];
     listeners.extend(iroh.clone().map(|iroh| Box::new(iroh) as Box<dyn Listener>));
     let (user, folder, images) = (me.user.clone(), library.folder().to_owned(), live_library.len());
     let say = on_event.clone();
@@ -142,7 +187,12 @@ pub async fn run(
     let keep_for = settings.keep_for.clone();
     let arrivals = Arc::new(Arrivals::new(live_library.clone(), downloads, on_event.clone(), keep_for));
     let (announced, knowing) = (Announced::new(on_event.clone()), arrivals.clone());
-    let offers = || announced.first_of(live_library.offers(|owner| knowing.is_stranger(owner)));
+    let offers = || {
+        let offers = live_library.offers(|owner| knowing.is_stranger(owner));
+        // A command may have fetched them.
+        offers.iter().for_each(|image| knowing.obstacles.clear(*image));
+        announced.first_of(offers)
+    };
     let keeping = Keeping {
         client: client.clone(),
         user: user.clone(),
@@ -163,12 +213,23 @@ pub async fn run(
         answers.clone(),
         on_event,
     );
+    let deliveries = live_library.deliveries();
+    let signals = Signals {
+        client: &client,
+        network,
+        address: own_address,
+        obstacles: &knowing.obstacles,
+        connected,
+        deliveries,
+    };
     let mut online = None;
     let ended = tokio::select! {
         () = end => Ok(()),
         () = serve_all(listeners, live_library.clone(), key.clone(), settings.limit) => Ok(()),
         Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key))) => Ok(()),
         error = watch.run() => Err(error),
+        never = signals.run() => match never {},
+        never = undelivered::follow(&me, None, deliveries, options.on_report) => match never {},
         never = keeping.run() => match never {},
         never = other_devices => match never {},
         never = answers.run() => match never {},
@@ -180,7 +241,7 @@ pub async fn run(
             error => Err(error.into()),
         },
         never = keep_journal(me.clone()) => match never {},
-        never = keep_session(me) => match never {},
+        never = keep_session(me.clone()) => match never {},
     };
     if let Some(lan) = lan {
         lan.leave().await;
@@ -193,18 +254,6 @@ pub async fn run(
         iroh.close().await;
     }
     ended
-}
-
-/// Listens at the first of these addresses that can be used.
-async fn listen(network: &dyn Network, addresses: Vec<String>) -> Result<Box<dyn Listener>, PeerError> {
-    let mut failed = PeerError::Listen { address: String::new(), reason: io::ErrorKind::InvalidInput.into() };
-    for address in addresses {
-        match network.listen(&address).await {
-            Ok(listener) => return Ok(listener),
-            Err(reason) => failed = PeerError::Listen { address, reason },
-        }
-    }
-    Err(failed)
 }
 
 /// Opens an endpoint at the UDP port with the number of the TCP port.

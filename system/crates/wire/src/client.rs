@@ -4,6 +4,8 @@ mod convert;
 mod error;
 #[doc(hidden)]
 pub mod extension;
+#[doc(hidden)]
+pub mod rendezvous;
 mod reply;
 mod seen;
 mod status;

@@ -7,3 +7,4 @@ pub(super) mod online;
 pub(super) mod open;
 pub(super) mod peer;
 pub(super) mod send;
+pub(super) mod undelivered;

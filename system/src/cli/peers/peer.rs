@@ -16,8 +16,8 @@ use veil_env::{
     os_error::with_causes,
 };
 use veil_page::{News, PageAddress};
-use veil_peer::{Accept, OnEvent, Settings, WatchRule};
-use veil_types::{GroupName, UserName};
+use veil_peer::{Accept, OnEvent, Options, Settings, WatchRule, undelivered::Report};
+use veil_types::{GroupName, UserName, text::quantity};
 use veil_user::LoggedIn;
 use veil_wire::client::MAX_ADDRESSES;
 
@@ -74,6 +74,10 @@ pub(crate) struct PeerArgs {
     /// for all members of the group family.
     #[arg(long, value_name = "USERS", value_delimiter = ',')]
     keep_for: Vec<UserOrGroup>,
+    /// The disk space for the images of each other user, including those that you keep. Beyond it, none are fetched
+    /// automatically. The default is 50GiB.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    quota: Option<u64>,
     /// Seal each new photo that comes into this folder, once. Photos that are there already are left alone.
     #[arg(long, value_name = "DIR")]
     watch: Option<PathBuf>,
@@ -100,6 +104,10 @@ fn parse_addresses(text: &str) -> Result<AddressList, String> {
         count if count > MAX_ADDRESSES => Err(format!("{count} addresses, the limit is {MAX_ADDRESSES}")),
         _ => Ok(addresses),
     }
+}
+
+fn parse_size(text: &str) -> Result<u64, &'static str> {
+    quantity::bytes(text).ok_or("expected a size such as 500MB or 20GiB")
 }
 
 /// A grant to a user or a group.
@@ -186,13 +194,14 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
         Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
-    keep(me, settings, &who, |_| {}).await
+    keep(me, settings, args.quota, &who, |_| {}).await
 }
 
 /// Runs a peer with its page until the user ends it. `on_page` is called when the page can be opened.
 pub(crate) async fn keep(
     me: LoggedIn,
     settings: Settings,
+    quota: Option<u64>,
     who: &UserArgs,
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
@@ -205,6 +214,12 @@ pub(crate) async fn keep(
         told.note(&event);
         print_event.call(event);
     });
+    let print_undelivered = printer.on_undelivered();
+    let told = news.clone();
+    let on_report = Box::new(move |report: Report| {
+        told.note_undelivered(report.all);
+        report.new.iter().for_each(&print_undelivered);
+    });
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;
@@ -213,7 +228,7 @@ pub(crate) async fn keep(
         pending::<Infallible>().await
     };
     let peer = async {
-        let ended = veil_peer::run(me, settings, on_event, end).await;
+        let ended = veil_peer::run_with(me, settings, Options { quota, on_report }, on_event, end).await;
         news.wait_for_last_work().await;
         ended
     };

@@ -12,10 +12,13 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use tokio::{sync::Notify, time::timeout};
 use veil_crypto::seal::SealedFile;
 use veil_env::{files::interrupt::watch_and_tell, os_error::with_causes};
 use veil_peer::{
-    Delivery, Event, Library, Locations, Named, OnEvent, SendError, SendProgress, deliver, grant_views, offer,
+    Delivery, Event, Library, Locations, Named, OnEvent, SendError, SendProgress, deliver, grant_views,
+    offer,
+    undelivered::{self, Reason, Report},
 };
 use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, Photo, PhotoError};
@@ -31,6 +34,9 @@ use crate::cli::{
     read_sealed,
     terminal::{escape::shown, print::Form},
 };
+
+/// How long the command tries to record what it has delivered.
+const RECORD: Duration = Duration::from_secs(2);
 
 /// Send images to their viewers, and wait for delivery.
 ///
@@ -90,9 +96,11 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
             complain(event);
         }
     });
+    let hint = Notify::new();
     let delivered = deliver(&me, &viewers, on_event, |progress| {
         match progress {
             SendProgress::Now(now) => {
+                hint.notify_one();
                 let mut missing = Vec::new();
                 for (image, viewers) in now {
                     let waiting = viewers.iter().filter(|(_, delivery)| !delivery.is_done());
@@ -111,10 +119,24 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
         }
         anyhow::Ok(())
     });
-    if let Err(error) = delivered.await {
+    let sent: Vec<ImageId> = viewers.keys().copied().collect();
+    let explain = |report: Report| {
+        report
+            .new
+            .iter()
+            .filter(|one| one.reason.needs_action() || one.reason == Reason::NotKeeping)
+            .for_each(complain);
+    };
+    let delivered = tokio::select! {
+        delivered = delivered => delivered,
+        never = undelivered::follow(&me, Some(&sent), &hint, explain) => match never {},
+    };
+    if let Err(error) = delivered {
         reached.tell_missing();
         return Err(error);
     }
+    // Otherwise, the images would count as undelivered once their viewers are offline.
+    drop(timeout(RECORD, undelivered::check(&me, Some(&sent))).await);
     failed.settle()
 }
 

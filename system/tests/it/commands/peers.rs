@@ -10,6 +10,7 @@ mod keepers;
 mod kills;
 mod liar;
 mod local_network;
+mod nat;
 mod new_leader;
 mod page;
 mod permissions;
@@ -22,6 +23,7 @@ mod several;
 mod slow_link;
 #[cfg(feature = "iroh")]
 mod through_iroh;
+mod undelivered;
 mod watched_folder;
 
 use std::{
@@ -77,6 +79,18 @@ impl Peer {
         (peer, online)
     }
 
+    /// Starts a peer to which nobody can connect, not even to call back.
+    fn unreachable(scene: &Scene, user: &str, more: &[&str]) -> (Self, Value) {
+        Self::start(scene, user, &[&["--address", &closed_address()], more].concat())
+    }
+
+    /// Waits until it says that something is undelivered for this reason.
+    fn wait_for_undelivered(&self, reason: &str) -> Value {
+        std::iter::repeat_with(|| self.wait_for("undelivered"))
+            .find(|event| event["reason"] == reason)
+            .unwrap()
+    }
+
     /// Waits until it tells of such an event.
     fn wait_for(&self, kind: &str) -> Value {
         loop {
@@ -100,6 +114,15 @@ impl Drop for Peer {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// An address that refuses connections for as long as the tests run.
+fn closed_address() -> String {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    std::mem::forget(socket);
+    address
 }
 
 /// Seals the photo, and returns the id of the image.

@@ -25,13 +25,10 @@ const PROBE: Duration = Duration::from_millis(500);
 /// Completes when an attempt that begins now is to be given up. A request that needs a sealing thread gets another
 /// [`ATTEMPT`] whenever the node shows on the same connection that these threads make progress.
 pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked) {
+    let held_back = Duration::from_millis(request.timeout_ms());
     let request = request.request.base();
     let transfer = Duration::from_secs_f64(request.map_or(0, Request::payload) as f64 / SLOWEST);
-    let mut end = Instant::now()
-        + ATTEMPT
-        + ROUND_TRIPS * connection.round_trip()
-        + transfer
-        + Duration::from_millis(request.map_or(0, Request::timeout_ms));
+    let mut end = Instant::now() + ATTEMPT + ROUND_TRIPS * connection.round_trip() + transfer + held_back;
     let mut progress = Progress::default();
     while request.is_some_and(Request::takes_thread) {
         sleep_until(end - PROBE).await;

@@ -1,5 +1,6 @@
 //! Reads the directory, one page at a time. Users, their sessions and groups are in this file.
 
+mod delivery;
 mod image;
 mod list;
 

@@ -47,7 +47,8 @@ impl Directory {
     }
 
     /// Whether `user` has blocked `other`.
-    pub(crate) fn has_blocked(&self, user: &UserName, other: &UserName) -> bool {
+    #[doc(hidden)]
+    pub fn has_blocked(&self, user: &UserName, other: &UserName) -> bool {
         self.blocked.contains(&(user.clone(), other.clone()))
     }
 

@@ -4,7 +4,9 @@ use veil_directory::{
     Change, Query,
     extension::{Extended, ExtensionCommand, ExtensionQuery},
 };
-use veil_wire::client::{Answer, Request, ServiceError, extension::ExtensionRequest};
+use veil_wire::client::{
+    Answer, Request, ServiceError, extension::ExtensionRequest, rendezvous::RendezvousRequest,
+};
 
 /// An enumeration of labels, with the name of each.
 macro_rules! labels {
@@ -58,6 +60,9 @@ labels! {
         Versions = "versions",
         Timing = "timing",
         Overdue = "overdue",
+        AwaitSignals = "await_signals",
+        CallBack = "call_back",
+        Recipients = "recipients",
     }
 }
 
@@ -91,6 +96,13 @@ pub(crate) fn kind_of(request: &Extended<Request, ExtensionRequest>) -> &'static
         Extended::Base(request) => request,
         Extended::Extension(ExtensionRequest::Execute(_, command)) => return command.name(),
         Extended::Extension(ExtensionRequest::Read(query)) => return query.name(),
+        Extended::Extension(ExtensionRequest::Rendezvous(request)) => {
+            return match **request {
+                RendezvousRequest::AwaitSignals(_) => Service::AwaitSignals.name(),
+                RendezvousRequest::CallBack(_) => Service::CallBack.name(),
+                RendezvousRequest::Recipients(_) => Service::Recipients.name(),
+            };
+        }
     };
     let service = match request {
         Request::Execute { change, .. } => return change.name(),

@@ -86,6 +86,7 @@ impl ClientService {
                 sealing.on_devices,
             ),
             presence: Mutex::default(),
+            mailboxes: Mutex::default(),
             rewrapper: Rewrapper {
                 consensus: consensus.clone(),
                 keys: keys.clone(),

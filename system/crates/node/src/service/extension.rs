@@ -24,6 +24,7 @@ impl ClientService {
             ExtensionRequest::Execute(request, command) => {
                 self.execute_extension(principal, request, command).await
             }
+            ExtensionRequest::Rendezvous(request) => self.rendezvous(principal, *request).await,
             ExtensionRequest::Read(query) => self.read_extension(principal.actor, query).await,
         }
     }

@@ -77,6 +77,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
                 button { (text("gallery.delete")) }
             }
         }
+        (super::undelivered::notes(&app.news.stuck()))
         @if sections.is_empty() {
             (nothing_yet(Icon::PHOTO, text("mine.none"), text("mine.advice"), &html! {
                 button.primary type="button" data-choose="photos" { (text("mine.choose_photos")) }

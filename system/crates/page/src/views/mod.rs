@@ -17,4 +17,5 @@ pub(crate) mod parts;
 pub(super) mod people;
 mod present;
 pub(super) mod seal;
+mod undelivered;
 pub(super) mod viewing;

@@ -9,7 +9,7 @@ use axum::{
 };
 use maud::{Markup, html};
 use veil_directory::{MAX_VIEWS, View};
-use veil_peer::{Delivery, Library, deliveries};
+use veil_peer::{Delivery, Library, deliveries, undelivered};
 use veil_types::{ImageId, one_line};
 use veil_user::{LoggedIn, Sharing, UserOrGroup, overview, split_title};
 
@@ -100,6 +100,10 @@ async fn view(
             button.danger { (Icon::DELETE) span { (text("gallery.delete")) } }
         }
     };
+    let mut lacking = Vec::new();
+    if is_shared && let Ok((found, true)) = undelivered::check(&me, Some(&section.images())).await {
+        lacking = found;
+    }
     let notes = html! {
         (requests.rows(Some(&section)))
         div.panels data-parts="panels" {
@@ -107,6 +111,7 @@ async fn view(
                 @if let [photo] = &sharing[..] && !photo.details.description.is_empty() { p { (one_line(&photo.details.description)) } }
                 h3 { (text("image.viewers")) }
                 (viewers)
+                (super::undelivered::notes(&lacking))
             }
             @if is_answered { div.panel { h3 { (text("image.views")) } (last_views(&sharing)) } }
         }

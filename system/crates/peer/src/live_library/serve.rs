@@ -40,6 +40,7 @@ impl Inner {
         if *owner != self.user {
             return self.open_signed(image, None);
         }
+        self.deliveries.notify_one();
         let key = self.key.read().map_err(|error| {
             veil_env::warn!("image {image} cannot be served: {error}");
             TransferRefusal::Unreadable

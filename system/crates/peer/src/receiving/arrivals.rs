@@ -12,9 +12,11 @@ use veil_directory::Refusal;
 use veil_env::os_error::with_causes;
 use veil_types::{ImageId, UserName};
 use veil_user::UserError;
+use veil_wire::client::rendezvous::Obstacle;
 
 use super::{
     awaited::{Awaited, LONGEST_PAUSE},
+    obstacles::{Obstacles, obstacle_in},
     progress::LastProgress,
 };
 use crate::{
@@ -53,6 +55,7 @@ pub struct Arrivals {
     /// was withdrawn, the cluster says nothing any more, but its file is still here.
     known: Mutex<BTreeSet<UserName>>,
     awaited: Awaited,
+    pub obstacles: Obstacles,
     /// Images that are not fetched automatically, and about which the user was informed. They appear in every list.
     left_out: Mutex<BTreeSet<ImageId>>,
     /// Since when some images of strangers have been left out for lack of space.
@@ -77,6 +80,7 @@ impl Arrivals {
             keep_for,
             known,
             awaited: Awaited::default(),
+            obstacles: Obstacles::default(),
             left_out: Mutex::default(),
             crowded: Mutex::default(),
             places: Semaphore::new(AT_ONCE),
@@ -126,11 +130,16 @@ impl Arrivals {
     /// Forgets an image that is no longer granted. If it is granted again, that is news.
     pub fn forget(&self, image: ImageId) {
         self.left_out.lock().remove(&image);
+        self.obstacles.clear(image);
     }
 
     /// The same for all images that the cluster does not list.
     pub fn forget_all_but(&self, listed: &BTreeSet<ImageId>) {
         self.left_out.lock().retain(|image| listed.contains(image));
+        // Images that are kept for others are not listed.
+        self.obstacles.retain(|image, obstacle| {
+            listed.contains(&image) || self.is_awaited(image) || obstacle == Obstacle::Quota
+        });
     }
 
     /// Fetches an image, unless this is already in progress. Reports the result.
@@ -140,6 +149,9 @@ impl Arrivals {
             return;
         }
         let event = self.until_it_ends(subject).await;
+        if let Some(quota) = &self.downloads.quota {
+            quota.release(image);
+        }
         self.awaited.remove(image);
         if let Some(event) = event {
             self.on_event.call(event);
@@ -191,15 +203,23 @@ impl Arrivals {
             if self.live_library.find(image).is_some() {
                 return None;
             }
+            // The user was told when it was first refused.
+            if self.exceeded_quota(&subject).is_some() {
+                return None;
+            }
             // The size of the others is only known now.
             if is_strangers && self.bytes_of_strangers_without(image).await >= STRANGERS_LIMIT {
                 self.note_crowd();
+                self.obstacles.set(&subject, Obstacle::Quota);
                 let is_news = self.leave_out(image);
                 return is_news.then_some(Event::TooMuch { subject, limit: STRANGERS_LIMIT });
             }
             let (mut gained, mut told) = (Gained::default(), LastProgress::default());
             let mut on_progress = |progress: FetchProgress| {
                 gained.note(progress);
+                if gained.bytes() > 0 {
+                    self.obstacles.clear(image);
+                }
                 if told.is_outdated_by(progress) {
                     let FetchProgress { verified, total } = progress;
                     self.on_event.call(Event::Progress { subject: subject.clone(), verified, total });
@@ -209,9 +229,25 @@ impl Arrivals {
             let fetching = self.downloads.download(image, path.clone(), library, &mut on_progress);
             let fetched = timeout(TURN, fetching).await;
             drop(place);
+            let mut obstacle = None;
+            if let Ok(Err(error)) = &fetched {
+                if let Some(limit) = self.exceeded_quota(&subject) {
+                    self.discard(image).await;
+                    let reason = format!(
+                        "the images of {} would exceed the quota of {limit} bytes: delete some, or raise --quota",
+                        subject.owner
+                    );
+                    return Some(Event::Abandoned { subject, reason });
+                }
+                obstacle = obstacle_in(error);
+            }
+            if let Some(obstacle) = obstacle {
+                self.obstacles.set(&subject, obstacle);
+            }
             // Without the cluster, it is not known who is online.
             if !matches!(fetched, Ok(Err(DownloadError::User(_)))) {
-                self.awaited.note(image, matches!(fetched, Ok(Err(DownloadError::NobodyOnline { .. }))));
+                let is_offline = matches!(fetched, Ok(Err(DownloadError::NobodyOnline { .. })));
+                self.awaited.note(image, is_offline || obstacle == Some(Obstacle::Unreachable));
             }
             match fetched {
                 Ok(Ok(Downloaded { path, bytes, from })) => {
@@ -223,6 +259,7 @@ impl Arrivals {
                 Ok(Err(error)) if error.is_final() => {
                     let is_here = self.look_for(image).await;
                     if error.is_refusal() {
+                        self.obstacles.clear(image);
                         self.discard(image).await;
                     }
                     // It is tried again after each comparison with the directory.
@@ -256,6 +293,14 @@ impl Arrivals {
             self.awaited.pause(image, pause).await;
             pause = LONGEST_PAUSE.min(2 * pause);
         }
+    }
+
+    /// The quota in bytes, if an image is known to exceed it. Its owner is told.
+    fn exceeded_quota(&self, subject: &Subject) -> Option<u64> {
+        let quota =
+            self.downloads.quota.as_ref().filter(|quota| quota.excludes(subject.image, &subject.owner))?;
+        self.obstacles.set(subject, Obstacle::Quota);
+        Some(quota.limit)
     }
 
     /// Deletes incomplete files of images that the user may not have any more. Nobody would ever complete them.

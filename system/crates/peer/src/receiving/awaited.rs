@@ -28,7 +28,7 @@ pub struct Awaited(Mutex<BTreeMap<ImageId, AwaitedImage>>);
 
 struct AwaitedImage {
     owner: UserName,
-    /// Whether nobody who has it was online at the last attempt.
+    /// Whether nobody who has it could be reached at the last attempt.
     is_missed: bool,
     /// Ends the pause.
     hurry: Arc<Notify>,

@@ -1,10 +1,19 @@
 //! Fetches sealed images from other users' peers.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::PathBuf,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use futures_util::{
     FutureExt as _,
-    future::{BoxFuture, OptionFuture},
+    future::{BoxFuture, Either, OptionFuture, select},
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -21,7 +30,11 @@ use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, UserError};
 use veil_wire::{client::Holder, round_trip::RoundTrip};
 
-use super::spare::{Ends, Spare};
+use super::{
+    quota::Quota,
+    reversal::Reversal,
+    spare::{Ends, Spare},
+};
 use crate::{
     DownloadError, Event, Library, OnEvent,
     addresses::of_one,
@@ -30,14 +43,14 @@ use crate::{
     live_library::off_thread,
     own_key::OwnKey,
     transfer::{
-        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, Source, SourceError, Wanted,
-        connect_by_name, fetch,
+        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, LinkError, Source,
+        SourceError, Wanted, connect_by_name, fetch,
     },
 };
 
 /// How long a peer may take to accept a connection, and then, without the measured round trips, to be ready to send.
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long a peer may take to answer directly before it is looked for through iroh as well, which needs a relay.
+/// How long a peer may take to answer directly before it is looked for through iroh as well, or asked to call back.
 const HEAD_START: Duration = Duration::from_secs(1);
 
 /// What is needed to fetch images for a user.
@@ -54,6 +67,10 @@ pub struct Downloads {
     pub(crate) timeout: Duration,
     /// `None` for simulated users, whose fetches are each measured with a handshake.
     spare: Option<Arc<Spare>>,
+    /// `None` for simulated users, who can all be reached.
+    pub(crate) reversal: Option<Arc<Reversal>>,
+    /// `None` unless images are fetched automatically.
+    pub(crate) quota: Option<Arc<Quota>>,
     bans: Arc<Bans>,
     on_event: OnEvent,
 }
@@ -85,6 +102,7 @@ impl Downloads {
         let key = OwnKey::new(home.clone(), user.clone());
         let (client, user, timeout) = (client.clone(), user.clone(), *timeout);
         let (bans, on_event) = (Arc::default(), OnEvent::new(|_| {}));
+        let reversal = Some(Arc::new(Reversal::new(me, network.clone(), None)));
         Self {
             client,
             user,
@@ -94,6 +112,8 @@ impl Downloads {
             lan: None,
             timeout,
             spare: Some(Arc::default()),
+            reversal,
+            quota: None,
             bans,
             on_event,
         }
@@ -130,6 +150,8 @@ impl Downloads {
             lan: None,
             timeout,
             spare: None,
+            reversal: None,
+            quota: None,
             bans,
             on_event,
         }
@@ -198,6 +220,9 @@ impl Downloads {
             true => return Err(DownloadError::NobodyOnline { image }),
             false => {}
         }
+        if let Some(reversal) = &self.reversal {
+            holders.sort_by_cached_key(|holder| reversal.is_unreached(holder));
+        }
         let Ticket { owner_key, sealing_key, .. } = permit;
         block.verify(&self.cluster)?;
         let path = match library.cloned() {
@@ -207,7 +232,7 @@ impl Downloads {
         };
         library.map_or(Ok(()), Library::check_present).map_err(UserError::from)?;
         let has_new_key = sealing_key != owner_key;
-        let dial = |holder: &Holder| self.dialled(holder, &own, has_new_key);
+        let dial = |holder: &Holder| self.dialled(holder, &own, &permit);
         let mut dialled: Vec<_> = holders.iter().map(dial).collect();
         let mut wanted = Wanted { image, owner: owner_key, permit: ticket.into(), block };
         let manifest = library.map(|library| library.manifest_file(image));
@@ -240,26 +265,66 @@ impl Downloads {
         holders.retain(|holder| !self.bans.include(holder, now));
     }
 
-    fn dialled(&self, holder: &Holder, own: &KeyPair, owner_has_new_key: bool) -> Arc<Dialled> {
+    fn dialled(&self, holder: &Holder, own: &KeyPair, ticket: &Ticket) -> Arc<Dialled> {
         Arc::new(Dialled {
             name: format!("{} at {}", holder.user, holder.address),
             reached: Mutex::default(),
             holder: holder.clone(),
-            network: self.network.clone(),
             own: own.clone(),
-            spare: self.spare.clone(),
-            owner_has_new_key,
-            bans: self.bans.clone(),
-            on_event: self.on_event.clone(),
+            ticket: ticket.clone(),
+            downloads: self.clone(),
+        })
+    }
+
+    /// Connects to a holder of an image, in whichever direction works. Also returns the holder's address.
+    pub(crate) async fn connect(
+        &self,
+        own: &KeyPair,
+        holder: &Holder,
+        image: ImageId,
+    ) -> Result<(Connection, String), SourceError> {
+        let is_underway = AtomicBool::new(false);
+        let mut direct = reach(&*self.network, own, holder, &is_underway).boxed();
+        let Some(reversal) = &self.reversal else { return direct.await };
+        let early = match timeout(HEAD_START, &mut direct).await {
+            Err(_) if is_underway.load(Ordering::Relaxed) => Some((&mut direct).await),
+            early => early.ok(),
+        };
+        let reversed = pin!(reversal.connect(own, holder, image));
+        let connected = match early {
+            Some(Ok(connected)) => Ok(connected),
+            // Of several addresses, a private one may be somebody else's in this network.
+            Some(Err(error)) if error.is_misbehaviour() && !holder.address.contains(',') => {
+                return Err(error);
+            }
+            Some(Err(error)) => reversed.await.map_err(|why| (error, why)),
+            None => match select(direct, reversed).await {
+                Either::Left((Ok(connected), _)) | Either::Right((Ok(connected), _)) => Ok(connected),
+                Either::Left((Err(error), reversed)) => reversed.await.map_err(|why| (error, why)),
+                Either::Right((Err(why), direct)) => direct.await.map_err(|error| (error, why)),
+            },
+        };
+        reversal.note(holder, connected.is_ok());
+        connected.map_err(|(error, why)| {
+            let kind = match &error {
+                SourceError::Link(LinkError::Io(error)) => error.kind(),
+                SourceError::Silent(_) => io::ErrorKind::TimedOut,
+                _ => return error,
+            };
+            let cause = with_causes(&error);
+            io::Error::new(kind, format!("{}'s peer cannot be reached ({cause}), and {why}", holder.user))
+                .into()
         })
     }
 }
 
-/// Connects to another user's peer, at whichever of its addresses answers first. Also returns that address.
-pub(crate) async fn reach(
+/// Connects to another user's peer, at whichever of its addresses answers first. Also returns that address. Sets
+/// `is_underway` once a router is no longer the likely cause of a delay.
+async fn reach(
     network: &dyn Network,
     own: &KeyPair,
     holder: &Holder,
+    is_underway: &AtomicBool,
 ) -> Result<(Connection, String), SourceError> {
     let connect = move |address: String| async move {
         let (name, dialling) = match of_one(&address) {
@@ -268,6 +333,7 @@ pub(crate) async fn reach(
         };
         let began = Instant::now();
         let stream = timeout(CONNECT, dialling).await.map_err(|_| SourceError::Silent(CONNECT))??;
+        is_underway.store(true, Ordering::Relaxed);
         // One round trip for TLS, and one for the hello.
         let limit = CONNECT + 2 * RoundTrip::after(None, began.elapsed()).bound();
         let greeting =
@@ -281,6 +347,7 @@ pub(crate) async fn reach(
     let mut ways = vec![direct];
     // If one of the two ways has no addresses, skip it, because its error would hide that of the other one.
     if cfg!(feature = "iroh") && !through_iroh.is_empty() {
+        is_underway.store(true, Ordering::Relaxed);
         ways.push(through_iroh);
     }
     // In another network, the same address may belong to somebody else. So the first peer with the right key counts.
@@ -293,13 +360,9 @@ struct Dialled {
     holder: Holder,
     /// The address at which it has answered.
     reached: Mutex<Option<String>>,
-    network: Arc<dyn Network>,
     own: KeyPair,
-    spare: Option<Arc<Spare>>,
-    /// Whether the owner of the image has another key than when it was sealed.
-    owner_has_new_key: bool,
-    bans: Arc<Bans>,
-    on_event: OnEvent,
+    ticket: Ticket,
+    downloads: Downloads,
 }
 
 impl Dialled {
@@ -319,30 +382,44 @@ impl Source for Dialled {
 
     fn connect(&self) -> BoxFuture<'_, Result<Connection, SourceError>> {
         async move {
-            let (connection, address) = match self.spare.as_ref().and_then(|spare| spare.take(&self.ends())) {
-                Some(spare) => spare,
-                None => reach(&*self.network, &self.own, &self.holder).await?,
-            };
+            let (connection, address) =
+                match self.downloads.spare.as_ref().and_then(|spare| spare.take(&self.ends())) {
+                    Some(spare) => spare,
+                    None => self.downloads.connect(&self.own, &self.holder, self.ticket.image).await?,
+                };
             *self.reached.lock() = Some(address);
             Ok(connection)
         }
         .boxed()
     }
 
+    fn admits(&self, length: u64) -> bool {
+        let Ticket { image, owner, fetcher, .. } = &self.ticket;
+        owner == fetcher
+            || self.downloads.quota.as_ref().is_none_or(|quota| quota.admit(*image, owner, length))
+    }
+
     fn keep(&self, connection: Connection) {
-        if let Some(spare) = &self.spare {
+        if let Some(spare) = &self.downloads.spare {
             spare.keep(self.ends(), connection, self.reached());
         }
     }
 
     fn failed(&self, error: &SourceError) {
         // An honest peer may have a manifest that was signed with one of the owner's earlier keys.
-        if self.owner_has_new_key && matches!(error, SourceError::Manifest(BadManifest::Forged)) {
+        if self.ticket.sealing_key != self.ticket.owner_key
+            && matches!(error, SourceError::Manifest(BadManifest::Forged))
+        {
             return;
         }
-        if self.bans.judge(&self.holder, error, Instant::now()) {
+        if self.downloads.bans.judge(&self.holder, error, Instant::now()) {
             let (user, address) = (self.holder.user.clone(), self.reached());
-            self.on_event.call(Event::Banned { user, address, reason: with_causes(error), lasts: BAN });
+            self.downloads.on_event.call(Event::Banned {
+                user,
+                address,
+                reason: with_causes(error),
+                lasts: BAN,
+            });
         }
     }
 }
@@ -374,8 +451,6 @@ pub async fn who_has(
 
 #[cfg(test)]
 mod tests {
-    use std::io;
-
     use veil_env::network::{BoxedStream, Listener, Pipes};
     use veil_wire::frame::{Link, handshake};
 
@@ -422,7 +497,7 @@ mod tests {
             let network = Distant(pipes, Duration::from_millis(round_trip_ms));
             let holder =
                 Holder { user: "anna".parse().unwrap(), key, address: "anna:1".to_owned(), offers: true };
-            let (mut connection, _) = reach(&network, &ben, &holder).await.unwrap();
+            let (mut connection, _) = reach(&network, &ben, &holder, &false.into()).await.unwrap();
             let Err(SourceError::Silent(waited)) = connection.thumbnail(ImageId(1), Default::default()).await
             else {
                 panic!("anna answers no request");
@@ -437,7 +512,7 @@ mod tests {
         for more in ["iroh:", "iroh:7@127.0.0.1:9", "nobody:1"] {
             let address = format!("{more},anna:1");
             let holder = Holder { user: "anna".parse().unwrap(), key, address, offers: true };
-            let (_, reached) = reach(&network, &ben, &holder).await.unwrap();
+            let (_, reached) = reach(&network, &ben, &holder, &false.into()).await.unwrap();
             assert_eq!(reached, "anna:1");
         }
     }

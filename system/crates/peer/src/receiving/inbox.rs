@@ -16,6 +16,7 @@ use veil_client::{Client, ClientError};
 use veil_directory::{InboxPage, Listing, Notice, Refusal};
 use veil_env::{os_error::with_causes, system_clock};
 use veil_types::{GroupName, ImageId, RequestId, UserName};
+use veil_wire::client::rendezvous::Obstacle;
 
 use super::{accept::Granted, arrivals::Arrivals, suspicion::Suspicion};
 use crate::{
@@ -289,6 +290,9 @@ impl Watch {
                 watch.arrivals.fetch(subject).await;
             });
         } else if self.arrivals.leave_out(subject.image) {
+            self.arrivals
+                .obstacles
+                .set(&subject, if is_accepted { Obstacle::Quota } else { Obstacle::NotAccepted });
             self.on_event.call(Event::NotAccepted { subject });
         }
     }

@@ -16,7 +16,7 @@ use veil_types::{ImageId, UserName};
 use veil_user::{LoggedIn, UserError};
 use veil_wire::client::Holder;
 
-use super::download::{reach, who_has};
+use super::download::who_has;
 use crate::{
     Downloads, Library,
     transfer::{BadThumbnail, Connection, SourceError, TransferRefusal},
@@ -154,7 +154,7 @@ impl<'a> Thumbnails<'a> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
                 let own = self.downloads.key.read()?;
-                new.insert(Some(reach(&*self.downloads.network, &own, holder).await?.0))
+                new.insert(Some(self.downloads.connect(&own, holder, ticket.image).await?.0))
             }
         };
         let thumbnail = connection.as_mut().ok_or(offline)?.thumbnail(ticket.image, permit.clone()).await?;

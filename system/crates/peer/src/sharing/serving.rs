@@ -6,18 +6,19 @@ use futures_util::{
     FutureExt as _,
     future::{BoxFuture, join_all},
 };
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 use veil_crypto::identity::PublicKey;
 use veil_env::network::{Listener, Opening};
 use veil_types::ImageId;
 use veil_wire::{
     connections::{Connections, Entering},
-    limits::Limits,
     server,
 };
 
 use crate::{
+    addresses::LIMITS,
     bans::{BAN, Bans},
+    callback,
     live_library::LiveLibrary,
     own_key::OwnKey,
     transfer::{Holding, Holdings, RateLimit, Serving, SignedThumbnail, TransferRefusal, accept, serve},
@@ -25,17 +26,6 @@ use crate::{
 
 /// How long another peer may take to identify.
 const HELLO: Duration = Duration::from_secs(5);
-
-/// How many callers may fetch something at the same time, in total and from one address.
-const LIMITS: Limits = Limits {
-    connections: 256,
-    connections_per_address: 64,
-    half_open: 64,
-    half_open_per_address: 16,
-    // Files are sent piece by piece.
-    memory: 0,
-    memory_per_address: 0,
-};
 
 /// Accepts connections from all listeners, and sends at most `limit` bytes a second. Never returns.
 pub async fn serve_all(
@@ -47,9 +37,10 @@ pub async fn serve_all(
     let rate = limit.map(|limit| Arc::new(RateLimit::new(limit)));
     let options = Serving { rate, ..Serving::default() };
     let service = Arc::new(Service { live_library, key, options, bans: Bans::default() });
-    let serve_one = |opening, _: &str, entering| {
+    let serve_one = |opening, from: &str, entering| {
+        let from = from.to_owned();
         let service = service.clone();
-        async move { service.serve_one(opening, entering).await }
+        async move { service.serve_one(opening, &from, entering).await }
     };
     let connections = Connections::within(LIMITS.within_open_files(50));
     let accept = |listener| server::accept(listener, connections.clone(), &serve_one);
@@ -74,15 +65,26 @@ struct Service {
 }
 
 impl Service {
-    async fn serve_one(&self, opening: Opening, mut entering: Entering) -> Result<(), Ended> {
+    async fn serve_one(&self, opening: Opening, from: &str, mut entering: Entering) -> Result<(), Ended> {
         let ended = |error: &dyn fmt::Display| Ended(error.to_string());
-        let greeted = async {
+        let deadline = Instant::now() + HELLO;
+        let opened = async {
             let (stream, _) = opening.await.map_err(|error| ended(&error))?;
+            callback::detect(stream).await.map_err(|error| ended(&error))
+        };
+        let (stream, is_callback) = tokio::select! {
+            opened = timeout_at(deadline, opened) => opened.map_err(|late| ended(&late))??,
+            () = entering.given_up() => return Err(ended(&"too many are connecting")),
+        };
+        if is_callback {
+            return callback::forward(stream, from, entering).await.map_err(|error| ended(&error));
+        }
+        let greeted = async {
             let key = self.key.read().map_err(|error| ended(&error))?;
             accept(stream, &key).await.map_err(|error| ended(&error))
         };
         let (stream, caller) = tokio::select! {
-            greeted = timeout(HELLO, greeted) => greeted.map_err(|late| ended(&late))??,
+            greeted = timeout_at(deadline, greeted) => greeted.map_err(|late| ended(&late))??,
             () = entering.given_up() => return Err(ended(&"too many are connecting")),
         };
         if self.bans.include_caller(caller, Instant::now()) {

@@ -64,7 +64,7 @@ impl Download<'_> {
             let length = match (connection.ask(&request).await?, order.root) {
                 (SourceAnswer::Refused(refusal), _) => return Err(refusal.into()),
                 (SourceAnswer::Described { manifest, hashes }, None) => {
-                    let length = manifest.verify(image, &self.wanted.owner)?.length;
+                    let length = self.admit(manifest.verify(image, &self.wanted.owner)?.length)?;
                     let described = Description::new(manifest, &hashes).ok_or(SourceError::Hashes)?;
                     let partial = self.partial.clone();
                     if !blocking(move || partial.describe(described)).await?.map_err(Ended::File)? {
@@ -72,7 +72,9 @@ impl Download<'_> {
                     }
                     length
                 }
-                (SourceAnswer::Follows, Some(_)) => self.partial.progress().map_or(0, |(_, total)| total),
+                (SourceAnswer::Follows, Some(_)) => {
+                    self.admit(self.partial.progress().map_or(0, |(_, total)| total))?
+                }
                 _ => {
                     return Err(
                         SourceError::Garbage("this is not an answer to the request".to_owned()).into()
@@ -84,6 +86,10 @@ impl Download<'_> {
         }
         self.source.keep(connection);
         Ok(())
+    }
+
+    fn admit(&self, length: u64) -> Result<u64, Ended> {
+        if self.source.admits(length) { Ok(length) } else { Err(Ended::File(PartialError::Full)) }
     }
 
     /// Receives these pieces.

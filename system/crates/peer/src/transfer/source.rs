@@ -32,6 +32,12 @@ pub trait Source: Send + Sync {
     /// Is told why the source did not deliver everything, as soon as that is known. By default, this does nothing.
     fn failed(&self, _error: &SourceError) {}
 
+    /// Whether a file of this length may be stored. It is asked before any piece is.
+    #[doc(hidden)]
+    fn admits(&self, _length: u64) -> bool {
+        true
+    }
+
     /// Takes a connection back that is ready for another request. By default, it is closed.
     fn keep(&self, _connection: Connection) {}
 }

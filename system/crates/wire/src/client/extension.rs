@@ -1,6 +1,6 @@
 //! The requests that were added after release 0.1.2, because [`Request`] and [`Reply`] are exhaustive and cannot grow.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use veil_crypto::identity::SessionToken;
 use veil_directory::extension::{
     Extended, ExtensionCommand, ExtensionQuery, ExtensionQuestion, ExtensionReply,
@@ -10,7 +10,7 @@ use veil_types::{
     codec::{self, CodecError, untrusted},
 };
 
-use super::{Reply, Request, Unexpected};
+use super::{NEWS_TIMEOUT_MS, Reply, Request, Unexpected, rendezvous::RendezvousRequest};
 
 /// A further variant of [`Request`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -19,6 +19,15 @@ pub enum ExtensionRequest {
     Execute(RequestId, ExtensionCommand),
     /// Like a linearizable [`Request::Read`].
     Read(ExtensionQuery),
+    /// Between peers. The reply is [packed](pack).
+    Rendezvous(Box<RendezvousRequest>),
+}
+
+impl ExtensionRequest {
+    /// Whether the node holds back the answer, which is small, until there is news.
+    pub fn is_long_poll(&self) -> bool {
+        matches!(self, Self::Rendezvous(request) if matches!(**request, RendezvousRequest::AwaitSignals(_)))
+    }
 }
 
 /// An [`Asked`](super::Asked) whose request may be an extension.
@@ -41,6 +50,15 @@ impl AnyAsked {
         self.request.base().map_or(15, Request::protocol)
     }
 
+    /// See [`Request::timeout_ms`].
+    pub fn timeout_ms(&self) -> u64 {
+        match &self.request {
+            Extended::Base(request) => request.timeout_ms(),
+            Extended::Extension(request) if request.is_long_poll() => NEWS_TIMEOUT_MS,
+            Extended::Extension(_) => 0,
+        }
+    }
+
     /// Whether the request can change anything.
     pub fn has_effect(&self) -> bool {
         match &self.request {
@@ -51,12 +69,17 @@ impl AnyAsked {
 }
 
 /// Puts the reply to a question into [`Reply::Block`], whose bytes the protocol does not interpret.
-pub fn pack(reply: &ExtensionReply) -> Result<Reply, CodecError> {
+pub fn pack(reply: &impl Serialize) -> Result<Reply, CodecError> {
     Ok(Reply::Block { block: codec::encode(reply)?.into() })
 }
 
 /// Reads the reply to a question that was [packed](pack).
 pub fn unpack<Q: ExtensionQuestion>(reply: &Reply) -> Result<Q::Reply, Unexpected> {
+    Q::reply(unpack_value::<ExtensionReply>(reply)?).ok_or_else(|| reply.into())
+}
+
+/// Reads any value that was [packed](pack).
+pub fn unpack_value<T: DeserializeOwned>(reply: &Reply) -> Result<T, Unexpected> {
     let Reply::Block { block } = reply else { return Err(reply.into()) };
-    untrusted::decode(block).ok().and_then(Q::reply).ok_or_else(|| reply.into())
+    untrusted::decode(block).map_err(|_| reply.into())
 }

@@ -4,11 +4,12 @@ use std::{io, thread, time::Duration};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use serde_json::{Value, json};
-use veil_peer::{Event, OnEvent, Subject};
+use veil_peer::{Event, OnEvent, Subject, undelivered::Undelivered};
 use veil_user::{Settled, SettledAs};
 
 use crate::cli::{
     complain,
+    peers::undelivered,
     terminal::{
         escape::in_json,
         print::{Form, Stream},
@@ -22,20 +23,20 @@ const LAST_EVENTS: Duration = Duration::from_millis(200);
 
 /// Prints events on a thread of its own. The peer does its work even if nobody reads what it says.
 pub(super) struct Printer {
-    /// `None` is the end.
-    events: Sender<Option<Event>>,
+    /// Each as text and as JSON. `None` is the end.
+    events: Sender<Option<(String, Value)>>,
     /// Disconnected when all is printed.
     printed: Receiver<()>,
 }
 
 impl Printer {
     pub(super) fn start(form: Form) -> io::Result<Self> {
-        let (events, waiting) = bounded::<Option<Event>>(EVENTS);
+        let (events, waiting) = bounded::<Option<(String, Value)>>(EVENTS);
         let (printing, printed) = bounded(0);
         thread::Builder::new().name("veil-events".to_owned()).spawn(move || {
             let _printing: Sender<()> = printing;
-            for event in waiting.iter().map_while(|event| event) {
-                if let Err(unsaid) = form.say_done(Stream::Output, &event, &as_json(&event)) {
+            for (text, json) in waiting.iter().map_while(|event| event) {
+                if let Err(unsaid) = form.say_done(Stream::Output, text, &json) {
                     complain(unsaid);
                 }
             }
@@ -45,7 +46,16 @@ impl Printer {
 
     pub(super) fn on_event(&self) -> OnEvent {
         let events = self.events.clone();
-        OnEvent::new(move |event| drop(events.try_send(Some(event))))
+        OnEvent::new(move |event| drop(events.try_send(Some((event.to_string(), as_json(&event))))))
+    }
+
+    pub(super) fn on_undelivered(&self) -> impl Fn(&Undelivered) + use<> {
+        let events = self.events.clone();
+        move |lacking| {
+            let mut json = undelivered::as_json(lacking);
+            json["event"] = "undelivered".into();
+            drop(events.try_send(Some((lacking.to_string(), json))));
+        }
     }
 
     /// Waits a short time until all events are printed.

@@ -29,7 +29,7 @@ fn a_file_arrives_complete_whoever_is_killed_whenever() {
         link.forward_to(online["listening"].as_str().unwrap());
         anna
     };
-    let (mut anna, (mut ben, online)) = (start_anna(), Peer::start(&scene, "ben", &[]));
+    let (mut anna, (mut ben, online)) = (start_anna(), Peer::unreachable(&scene, "ben", &[]));
     let image = seal(&scene, &["ben=1"], "s.png");
     let sealed = fs::metadata(scene.at("s.png")).unwrap().len();
     // It cannot arrive before the last kill.
@@ -45,7 +45,7 @@ fn a_file_arrives_complete_whoever_is_killed_whenever() {
             anna = start_anna();
         } else {
             ben.kill();
-            ben = Peer::start(&scene, "ben", &[]).0;
+            ben = Peer::unreachable(&scene, "ben", &[]).0;
         }
     }
     link.let_through(u64::MAX);
@@ -67,13 +67,13 @@ fn what_was_begun_is_completed_although_the_image_has_another_title() {
     let link = SlowLink::new();
     let (_anna, online) = Peer::start(&scene, "anna", &["--address", &link.address()]);
     link.forward_to(online["listening"].as_str().unwrap());
-    let (ben, online) = Peer::start(&scene, "ben", &[]);
+    let (ben, online) = Peer::unreachable(&scene, "ben", &[]);
     link.let_through(64 << 10);
     let image = seal(&scene, &["ben=1"], "s.png");
     until("the transfer has begun", || link.passed() > 32 << 10);
     ben.kill();
     scene.done(["describe", &image, "--title", "sea", "--user", "anna"]);
-    let (ben, _) = Peer::start(&scene, "ben", &[]);
+    let (ben, _) = Peer::unreachable(&scene, "ben", &[]);
     link.let_through(u64::MAX);
     assert_eq!(ben.wait_for("arrived")["title"], "sea");
     let library = std::path::Path::new(online["library"].as_str().unwrap());

@@ -1,6 +1,6 @@
 //! The page of a peer, asked by a plain HTTP client: what it shows, and whom it refuses.
 
-mod client;
+pub(super) mod client;
 mod gallery;
 mod in_a_browser;
 mod interrupted;

@@ -34,7 +34,7 @@ fn what_changes_during_a_transfer_is_in_the_copy_afterwards() {
     let link = SlowLink::new();
     let (_anna, online) = Peer::start(&scene, "anna", &["--address", &link.address()]);
     link.forward_to(online["listening"].as_str().unwrap());
-    let (ben, _) = Peer::start(&scene, "ben", &["--accept-from", "anna"]);
+    let (ben, _) = Peer::unreachable(&scene, "ben", &["--accept-from", "anna"]);
     link.let_through(64 << 10);
     let image = seal(&scene, &["ben=1"], "s.png");
     // The present permissions come before the file.
@@ -55,7 +55,7 @@ fn interrupted(scene: &Scene) -> (Peer, Peer, SlowLink, String) {
     let link = SlowLink::new();
     let (anna, online) = Peer::start(scene, "anna", &["--address", &link.address()]);
     link.forward_to(online["listening"].as_str().unwrap());
-    let (ben, _) = Peer::start(scene, "ben", &[]);
+    let (ben, _) = Peer::unreachable(scene, "ben", &[]);
     link.let_through(64 << 10);
     let image = seal(scene, &["ben=1"], "s.png");
     until("the transfer has begun", || link.passed() > 48 << 10);
