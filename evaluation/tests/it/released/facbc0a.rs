@@ -1,4 +1,4 @@
-// Generated from rustdoc's JSON by .ci/public_paths.py. Never edit it: what was released stays.
+// Generated from rustdoc's JSON. Never edit it: what was released stays.
 names!(evaluation: assessment check ci experiment failover figure foreign_text gate heat_map history inference limit overlay
     quantile_line quantity regress report run series simulate statistics verdict);
 names!(evaluation::assessment: Assessment Tally assess);

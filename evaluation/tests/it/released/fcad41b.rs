@@ -1,4 +1,4 @@
-// Generated from rustdoc's JSON by .ci/public_paths.py. Never edit it: what was released stays.
+// Generated from rustdoc's JSON. Never edit it: what was released stays.
 names!(evaluation: assessment check failover figure limit overlay report run series statistics verdict);
 names!(evaluation::assessment: Assessment Tally assess);
 members!(evaluation::assessment::Assessment:; judgement total by_operation failovers kinds checks limits series);

@@ -1,4 +1,4 @@
-//! A program that was written against a release still compiles.
+//! A program that was written against a release still compiles. `.ci/api.py` guards the releases after these two.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
 mod runs;
