@@ -6,6 +6,8 @@
 //!
 //! This crate is the `evaluation` program, and a facade over the crates in `crates/`.
 
+#![allow(deprecated, reason = "the names of earlier releases are defined and exported here")]
+
 #[doc(hidden)]
 mod deprecated;
 
@@ -23,57 +25,75 @@ pub use loadgen_record::{quantity, statistics};
 #[doc(hidden)]
 pub use self::deprecated::foreign_text;
 
-// The modules below also have names of earlier releases. `doc(hidden)` would not hide the re-exports behind a glob.
+// The modules below also have names of earlier releases. These, and internal names that a release exported, are hidden.
 
 /// Checks the history of a run against the invariants.
 pub mod check {
-    pub use evaluation_check::*;
+    pub use evaluation_check::{CheckReport, CheckResult, drawings, invariants, promise, run_all};
 
-    #[cfg(not(doc))]
-    pub use crate::deprecated::check::*;
+    #[doc(hidden)]
+    pub use crate::deprecated::check::ALL;
 }
 
 /// The figures of every fault.
 pub mod failover {
-    pub use evaluation_analysis::failover::*;
+    pub use evaluation_analysis::failover::{
+        Again, Baseline, Elect, Failover, Gap, KindFigures, Noise, Recover, Stretch, Unavailable, analyse,
+        disturbed, kinds, node_list, words,
+    };
 
-    #[cfg(not(doc))]
-    pub use crate::deprecated::failover::*;
+    #[doc(hidden)]
+    pub use crate::deprecated::failover::leaders;
 }
 
 /// The plots of a report.
 pub mod figure {
-    pub use evaluation_report::figure::*;
+    pub use evaluation_report::figure::{
+        Drawing, Figure, LEAST_FOR_ECDF, Line, LoadPoint, MAX_TRACES, NodeTasks, PaintError, Trace, all,
+        experiment, overlay, trace_colour,
+    };
 
-    #[cfg(not(doc))]
-    pub use crate::deprecated::figure::*;
+    #[doc(hidden)]
+    pub use crate::deprecated::figure::thousands;
 }
 
 /// Writes everything that is derived from a run directory.
 pub mod report {
-    pub use evaluation_report::*;
+    pub use evaluation_report::{
+        FILES, Made, ReportError, ci, figure, file, files, make, summary_json, terminal, write,
+    };
+    #[doc(hidden)]
+    pub use evaluation_report::{Folder, check_writable, environment, markdown, page, words, write_figures};
 
     /// The content of `summary.json`.
     pub mod summary {
-        pub use evaluation_report::summary::*;
+        pub use evaluation_report::summary::{
+            Check, Counts, Environment, ErrorCount, Fault, Kind, MachineStalls, Node, Noise, Outage,
+            OverFaults, Quantiles, Rate, Summary, Versions, Wait, WithEach,
+        };
 
-        #[cfg(not(doc))]
-        pub use crate::deprecated::report::summary::*;
+        #[doc(hidden)]
+        pub use crate::deprecated::report::summary::Limit;
     }
 }
 
 /// The run directory, as types that are indexed once.
 pub mod run {
-    pub use evaluation_run::*;
+    #[doc(hidden)]
+    pub use evaluation_run::{Call, Exchange, Exchanges, Observed, Release, Reply, hash, parallel, standard};
+    pub use evaluation_run::{
+        ErrorCount, History, HistoryError, Line, Listing, Listings, LogLine, LogTail, NodeLog, Operation,
+        Phases, RunDirectory, RunDirectoryError, Sample, escape, is_around,
+    };
 
-    #[cfg(not(doc))]
-    pub use crate::deprecated::run::*;
+    #[doc(hidden)]
+    pub use crate::deprecated::run::RunError;
 }
 
 /// Simulates a scenario once for each seed, and looks for broken invariants.
 pub mod simulate {
-    pub use evaluation_experiment::simulate::*;
+    pub use evaluation_experiment::simulate::{Finding, SeedArgs, SeedResult, SimulateArgs, main, run_seed};
 
-    #[cfg(not(doc))]
-    pub use crate::deprecated::simulate::*;
+    #[doc(hidden)]
+    pub use crate::deprecated::simulate::{Played, play};
 }
