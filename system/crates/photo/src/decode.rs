@@ -3,21 +3,25 @@
 use std::io::Cursor;
 
 use image::{
-    DynamicImage, ImageDecoder, ImageError, ImageFormat, ImageReader, Rgb, RgbImage, RgbaImage,
-    codecs::jpeg::JpegEncoder, metadata::Orientation,
+    DynamicImage, ImageDecoder, ImageEncoder as _, ImageError, ImageFormat, ImageReader, Rgb, RgbImage,
+    RgbaImage, codecs::jpeg::JpegEncoder, metadata::Orientation,
 };
 use stego::FormatError;
 use veil_types::Media;
 
 use crate::{
     Original, OriginalError,
-    container::{heif, jpeg},
+    container::{heif, jpeg, tiff},
+    original::media_of,
 };
 
 /// A PNG or JPEG with more pixels is reduced while it is decoded.
 const LARGE_PIXELS: u64 = 1 << 24;
 /// Maximum size of a picture that can only be decoded as a whole, bytes.
 const MAX_DECODED_BYTES: u64 = 400 << 20;
+
+/// Maximum size of a colour profile that is kept, bytes.
+const MAX_PROFILE_BYTES: usize = 1 << 20;
 
 /// The quality of the JPEG files that are written, of 100.
 const QUALITY: u8 = 88;
@@ -52,14 +56,40 @@ pub fn upright(file: &[u8], max_side: u32) -> Result<RgbImage, OriginalError> {
     Ok(on_white(picture))
 }
 
-/// The [upright] picture as a JPEG without metadata.
+/// The [upright] picture as a JPEG with its colour profile, and no other metadata.
 ///
 /// # Errors
 /// Those of [`upright`].
 pub fn upright_jpeg(file: &[u8], max_side: u32) -> Result<Vec<u8>, OriginalError> {
+    encode_jpeg(&upright(file, max_side)?, QUALITY, colour_profile(file))
+}
+
+/// The ICC profile that describes the pixels of [`upright`], if the file has one.
+#[doc(hidden)]
+pub fn colour_profile(file: &[u8]) -> Option<Vec<u8>> {
+    let profile = match media_of(file).ok()? {
+        // This needs no decoder, which some kinds of TIFF lack.
+        Media::Tiff => tiff::colour_profile(file)?.to_vec(),
+        media => decoder(file, media).ok()?.icc_profile().ok()??,
+    };
+    // One for grey or CMYK does not fit pixels that were converted to RGB.
+    (profile.get(16..20) == Some(b"RGB ") && profile.len() <= MAX_PROFILE_BYTES).then_some(profile)
+}
+
+/// A JPEG of this quality, of 100.
+#[doc(hidden)]
+pub fn encode_jpeg(
+    picture: &RgbImage,
+    quality: u8,
+    profile: Option<Vec<u8>>,
+) -> Result<Vec<u8>, OriginalError> {
+    let failed = |error: ImageError| OriginalError::Damaged { media: Media::Jpeg, reason: error.to_string() };
     let mut jpeg = Vec::new();
-    let encoded = JpegEncoder::new_with_quality(&mut jpeg, QUALITY).encode_image(&upright(file, max_side)?);
-    encoded.map_err(|error| OriginalError::Damaged { media: Media::Jpeg, reason: error.to_string() })?;
+    let mut encoder = JpegEncoder::new_with_quality(&mut jpeg, quality);
+    if let Some(profile) = profile {
+        encoder.set_icc_profile(profile).map_err(ImageError::Unsupported).map_err(failed)?;
+    }
+    encoder.encode_image(picture).map_err(failed)?;
     Ok(jpeg)
 }
 

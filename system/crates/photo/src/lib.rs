@@ -11,7 +11,7 @@ mod original;
 mod taken;
 
 pub use self::{
-    decode::{is_stored_upright, upright, upright_jpeg},
+    decode::{colour_profile, encode_jpeg, is_stored_upright, upright, upright_jpeg},
     location::has_location,
     metadata::{jpeg_of_heif, without_metadata},
     original::{MAX_ORIGINAL_BYTES, MAX_ORIGINAL_PIXELS, Original, OriginalError, pixels_in_header},

@@ -1,9 +1,8 @@
 //! Makes thumbnails: small pictures of originals, marked as previews.
 
-use image::{ImageError, Rgb, RgbImage, codecs::jpeg::JpegEncoder};
-use veil_types::Media;
+use image::{Rgb, RgbImage};
 
-use super::{OriginalError, SealError};
+use super::SealError;
 
 /// Maximum width and height of a thumbnail, pixels.
 pub const MAX_THUMBNAIL_SIDE: u32 = 256;
@@ -30,18 +29,18 @@ const LETTER_STEP: u32 = 6;
 const MARGIN: u32 = 2;
 
 /// Makes the thumbnail of a photo: an upright JPEG of at most [`MAX_THUMBNAIL_SIDE`] pixels on the long side and
-/// [`MAX_THUMBNAIL_BYTES`], with the word PREVIEW in a dark band, and without metadata.
+/// [`MAX_THUMBNAIL_BYTES`], with the word PREVIEW in a dark band, and with no metadata but the colour profile.
 ///
 /// # Errors
 /// If the file cannot be decoded. HEIC and AVIF need another program: see `veil::user::preview`.
 pub fn thumbnail(original: &[u8]) -> Result<Vec<u8>, SealError> {
-    let damaged =
-        |error: ImageError| OriginalError::Damaged { media: Media::Jpeg, reason: error.to_string() };
+    // The picture needs room, too.
+    let profile =
+        veil_photo::colour_profile(original).filter(|profile| profile.len() <= MAX_THUMBNAIL_BYTES / 2);
     let mut picture = veil_photo::upright(original, MAX_THUMBNAIL_SIDE)?;
     mark(&mut picture);
     for quality in QUALITIES {
-        let mut file = Vec::new();
-        JpegEncoder::new_with_quality(&mut file, quality).encode_image(&picture).map_err(damaged)?;
+        let file = veil_photo::encode_jpeg(&picture, quality, profile.clone())?;
         if file.len() <= MAX_THUMBNAIL_BYTES {
             return Ok(file);
         }

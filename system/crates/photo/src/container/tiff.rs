@@ -154,6 +154,12 @@ pub fn dimensions(file: &[u8]) -> Result<(u32, u32), Flaw> {
     Ok((side(256)? as u32, side(257)? as u32))
 }
 
+/// The ICC profile of the first page.
+pub fn colour_profile(file: &[u8]) -> Option<&[u8]> {
+    let tiff = Tiff::at(file)?;
+    tiff.bytes(tiff.first().ok()?.get(34_675)?).ok()
+}
+
 /// Keeps the pixels of each page, and the tags that describe them. All other bytes become zero.
 pub fn without_metadata(file: &[u8]) -> Result<Vec<u8>, Flaw> {
     let tiff = open(file)?;
