@@ -94,7 +94,7 @@ pub enum ClientError {
         wait: Duration,
     },
     /// The node is too old for the request. Nothing was changed.
-    #[error(transparent)]
+    #[error("{0}: ask the operator to upgrade the cluster")]
     Unsupported(#[from] Unsupported),
 }
 

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 use veil_types::RequestId;
 
 use super::{Action, Execute};
-use crate::{Applied, Directory, Effect, NewerCluster, Permission, Refusal, at_least};
+use crate::{
+    Applied, Directory, Effect, NewerCluster, Permission, Refusal, at_least, refusal::VERSION_FIELD,
+};
 
 /// Raises the cluster version, for good. The leader gives this command when all members support the version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,9 +80,6 @@ impl Directory {
         at_least(VERSION_FIELD, self.cluster_version.into(), version.into())
     }
 }
-
-/// What such a refusal is about. Release 0.1.2 sends the same text.
-const VERSION_FIELD: &str = "the cluster version";
 
 impl Refusal {
     /// Whether the request needs a higher cluster version.
