@@ -12,6 +12,9 @@ COPY --chown=65532:65532 data /cluster
 COPY --chown=65532:65532 data /cluster/n1
 COPY --chown=65532:65532 data /cluster/n2
 COPY --chown=65532:65532 data /cluster/n3
+COPY --chown=65532:65532 data /cluster/n1/data
+COPY --chown=65532:65532 data /cluster/n2/data
+COPY --chown=65532:65532 data /cluster/n3/data
 COPY --chown=65532:65532 data /cluster/operator
 USER 65532:65532
 VOLUME /data

@@ -25,6 +25,8 @@ x-observer: &observer
 
 x-node: &node
   <<: *veil
+  environment: &published
+    VEIL_PUBLISHED_HOST: ${VEIL_PUBLISHED_HOST:-}
   restart: on-failure
   stop_grace_period: 15s
   healthcheck:
@@ -50,25 +52,64 @@ services:
       - key-n3:/cluster/n3
       - operator:/cluster/operator
 
+  # docker-compose -f docker/compose.yaml run --rm -T backup > backup.tar
+  backup:
+    <<: *veil
+    profiles: [backup]
+    command: [cluster, backup, /cluster, --output=-]
+    healthcheck: { disable: true }
+    # Docker would keep a copy of the output, with all keys.
+    logging: { driver: none }
+    # It reaches the nodes as a user of this machine does.
+    network_mode: host
+    volumes:
+      # The trial restore writes here.
+      - authority:/cluster
+      - key-n1:/cluster/n1:ro
+      - key-n2:/cluster/n2:ro
+      - key-n3:/cluster/n3:ro
+      - operator:/cluster/operator:ro
+      - ./nodes/n1.toml:/cluster/n1/node.toml:ro
+      - ./nodes/n2.toml:/cluster/n2/node.toml:ro
+      - ./nodes/n3.toml:/cluster/n3/node.toml:ro
+
+  # In place of init, on empty volumes: docker-compose -f docker/compose.yaml run --rm -T restore < backup.tar
+  restore:
+    <<: *veil
+    profiles: [restore]
+    command: [cluster, restore, "-", /cluster, --json]
+    environment: *published
+    healthcheck: { disable: true }
+    network_mode: none
+    volumes:
+      - authority:/cluster
+      - key-n1:/cluster/n1
+      - key-n2:/cluster/n2
+      - key-n3:/cluster/n3
+      - operator:/cluster/operator
+      - n1:/cluster/n1/data
+      - n2:/cluster/n2/data
+      - n3:/cluster/n3/data
+
   n1:
     <<: *node
     container_name: veil-n1
     networks: { veil: { ipv4_address: 172.30.71.11 } }
-    ports: ["127.0.0.1:7101:7100", "127.0.0.1:7301:7300"]
+    ports: ["${VEIL_BIND:-127.0.0.1}:7101:7100", "127.0.0.1:7301:7300"]
     volumes: ["./nodes/n1.toml:/etc/veil/node.toml:ro", "key-n1:/etc/veil/key:ro", "n1:/data"]
 
   n2:
     <<: *node
     container_name: veil-n2
     networks: { veil: { ipv4_address: 172.30.71.12 } }
-    ports: ["127.0.0.1:7102:7100", "127.0.0.1:7302:7300"]
+    ports: ["${VEIL_BIND:-127.0.0.1}:7102:7100", "127.0.0.1:7302:7300"]
     volumes: ["./nodes/n2.toml:/etc/veil/node.toml:ro", "key-n2:/etc/veil/key:ro", "n2:/data"]
 
   n3:
     <<: *node
     container_name: veil-n3
     networks: { veil: { ipv4_address: 172.30.71.13 } }
-    ports: ["127.0.0.1:7103:7100", "127.0.0.1:7303:7300"]
+    ports: ["${VEIL_BIND:-127.0.0.1}:7103:7100", "127.0.0.1:7303:7300"]
     volumes: ["./nodes/n3.toml:/etc/veil/node.toml:ro", "key-n3:/etc/veil/key:ro", "n3:/data"]
 
   # Simulated users: docker-compose -f docker/compose.yaml up load

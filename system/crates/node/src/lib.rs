@@ -35,7 +35,7 @@ use self::{coordinator::health, limits::quotas};
 pub use self::{
     environment::Environment,
     keys::{KeysRefused, SharedKeys},
-    process::{ProcessError, run, run_held},
+    process::{ProcessError, run, run_held, run_published},
     version_text::version_text,
 };
 pub use veil_config::{

@@ -22,7 +22,7 @@ use veil_env::{
     system_clock,
     terminal::Terminal,
 };
-use veil_types::{Member, shown};
+use veil_types::{Member, NodeId, shown};
 use veil_wire::tls::{Tls, TlsError};
 
 use crate::{Environment, Node, NodeError, SharedKeys};
@@ -93,10 +93,29 @@ pub fn run(config: &Path, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
 /// # Errors
 /// Those of [`run`].
 pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) -> Result<(), ProcessError> {
+    run_published(config, held_at, &|_| None, announce)
+}
+
+/// Like [`run_held`]. Clients reach a member at the address that `published` gives, if any, such as a forwarded port. Nodes
+/// still use the configured one.
+#[doc(hidden)]
+pub fn run_published(
+    config: &Path,
+    held_at: Option<u16>,
+    published: &dyn Fn(NodeId) -> Option<String>,
+    announce: &dyn Fn(&str),
+) -> Result<(), ProcessError> {
     veil_env::process::use_small_pages();
     let _log = veil_env::stderr::non_blocking().map_err(ProcessError::Runtime)?;
     let terminal = Terminal::find();
-    let config = NodeConfig::load(config)?;
+    let mut config = NodeConfig::load(config)?;
+    for member in &mut config.members {
+        if let Some(to) = published(member.id) {
+            let via = std::mem::replace(&mut member.client, to.clone());
+            config.routes.push(veil_config::Route { to, via });
+        }
+    }
+    config.check_addresses().and_then(|()| config.check_links())?;
     keep_no_core();
     let keys = config.cluster_keys()?;
     // Raft has its own thread, so that requests of clients never delay its heartbeats.
@@ -137,6 +156,14 @@ pub fn run_held(config: &Path, held_at: Option<u16>, announce: &dyn Fn(&str)) ->
         let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
         veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
+        if let Some(wanted) = published(config.id)
+            && let Some(own) = node.consensus.members().iter().find(|own| own.id == config.id && own.client != wanted)
+        {
+            veil_env::warn!(
+                "clients are still sent to {}, not to {wanted}: to change that, back the cluster up and restore it",
+                own.client
+            );
+        }
         let failed = tokio::select! {
             () = stop => None,
             reason = node.failed() => Some(reason),

@@ -5,6 +5,7 @@ pub(super) mod file;
 pub(super) mod image;
 pub(super) mod passphrase;
 pub(super) mod password;
+pub(super) mod published;
 pub(super) mod rate;
 pub(super) mod session;
 pub(super) mod target;

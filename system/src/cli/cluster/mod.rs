@@ -10,6 +10,7 @@ mod registration;
 mod restore;
 mod rotate;
 mod set_clock;
+mod volumes;
 
 use std::{
     net::{IpAddr, Ipv6Addr},

@@ -35,8 +35,12 @@ use super::{
     archive::{Archive, DUMP},
     handout::{CONFIG, Handout},
     issue, say_made,
+    volumes::{is_free, move_into},
 };
-use crate::cli::terminal::{escape::shown, output::STANDARD};
+use crate::cli::{
+    args::published::PublishedArgs,
+    terminal::{escape::shown, output::STANDARD},
+};
 
 /// Time limit for each step of loading the directory.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -51,17 +55,21 @@ const RESTORED: [&str; 6] = ["id", "data", "cluster_key", "bootstrap", "tls", "m
 pub(crate) struct RestoreArgs {
     /// The backup; - for standard input.
     file: PathBuf,
-    /// The folder for all files. It must be new or empty.
+    /// The folder for all files. It must be new, or contain only empty folders, such as mounted volumes.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// Restore onto different hosts, given as for `veil cluster init`. Users then join again, with a new invitation.
-    #[arg(long = "host", value_name = "HOST")]
+    #[arg(long = "host", value_name = "HOST", conflicts_with = "published_host")]
     hosts: Vec<String>,
+    #[command(flatten)]
+    published: PublishedArgs,
     #[command(flatten)]
     made: MadeArgs,
 }
 
-pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) -> anyhow::Result<()> {
+pub(super) async fn run(
+    RestoreArgs { file, folder, hosts, published, made }: RestoreArgs,
+) -> anyhow::Result<()> {
     let archive = match file.as_os_str() == STANDARD {
         true => Archive::read(io::stdin().lock()),
         false => File::open(&file).map_err(Into::into).and_then(|file| Archive::read(BufReader::new(file))),
@@ -70,12 +78,20 @@ pub(super) async fn run(RestoreArgs { file, folder, hosts, made }: RestoreArgs) 
     let directory = archive.directory().with_context(|| shown(&file))?;
     let users = directory.base.users.len();
     let images = directory.base.images.len();
-    let nodes = match hosts.is_empty() {
+    let mut nodes: Vec<_> = match hosts.is_empty() {
         true => archive.members.iter().map(at_its_address).collect(),
         false => NodeAddresses::on_each(&hosts)?,
     };
-    let is_free = fs::read_dir(&folder).map_or(!folder.exists(), |mut entries| entries.next().is_none());
-    anyhow::ensure!(is_free, "{} already exists, and is not empty: name a new folder", shown(&folder));
+    for NodeAddresses { member, .. } in &mut nodes {
+        if let Some(address) = published.address(member.id) {
+            member.client = address;
+        }
+    }
+    anyhow::ensure!(
+        is_free(&folder),
+        "{} already exists, and is not empty: name a new folder",
+        shown(&folder)
+    );
 
     // Nodes that were started from half a folder would be an empty cluster, in which anybody could take any name.
     let target = fs::canonicalize(&folder).or_else(|_| std::path::absolute(&folder))?;
@@ -142,17 +158,6 @@ async fn fill(
         return Ok(true);
     };
     load(configs, &archive.keys, directory).await.map(|()| false)
-}
-
-/// Renames a folder, or moves its content if the target exists.
-fn move_into(folder: &Path, target: &Path) -> io::Result<()> {
-    if !target.exists() {
-        return fs::rename(folder, target);
-    }
-    for entry in fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()? {
-        fs::rename(entry.path(), target.join(entry.file_name()))?;
-    }
-    fs::remove_dir(folder)
 }
 
 fn at_its_address(member: &Member) -> NodeAddresses {

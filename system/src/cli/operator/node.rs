@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::cli::say;
+use crate::cli::{args::published::PublishedArgs, say};
 
 /// Run a node of a cluster.
 ///
@@ -19,6 +19,8 @@ pub(crate) struct ServeArgs {
     /// docs/operating/upgrading.md.
     #[arg(long, value_name = "N", env = "VEIL_MAX_CLUSTER_VERSION", value_parser = clap::value_parser!(u16).range(1..))]
     max_cluster_version: Option<u16>,
+    #[command(flatten)]
+    published: PublishedArgs,
 }
 
 /// The node to run.
@@ -34,11 +36,16 @@ pub struct NodeArgs {
 /// # Errors
 /// If it cannot start, or cannot go on.
 pub fn run(args: &NodeArgs) -> anyhow::Result<()> {
-    serve(&ServeArgs { node: NodeArgs { config: args.config.clone() }, max_cluster_version: None })
+    serve(&ServeArgs {
+        node: NodeArgs { config: args.config.clone() },
+        max_cluster_version: None,
+        published: PublishedArgs::default(),
+    })
 }
 
 pub(crate) fn serve(args: &ServeArgs) -> anyhow::Result<()> {
-    Ok(veil_node::run_held(&args.node.config, args.max_cluster_version, &|addresses| {
+    let published = |id| args.published.address(id);
+    Ok(veil_node::run_published(&args.node.config, args.max_cluster_version, &published, &|addresses| {
         if let Err(unsaid) = say(addresses) {
             // The node serves even if the addresses could not be printed.
             tracing::warn!("{unsaid}; listening: {addresses}");

@@ -55,7 +55,9 @@ async fn invite(me: &LoggedIn, valid: Option<Duration>, who: &UserArgs) -> anyho
     let id = invitation.token.as_ref().map(|token| token.id().to_string());
     let printed = match who.cluster.json {
         true => say_json(&json!({ "invitation": text, "id": id, "expires_ms": expires_ms })),
-        false => show(&text, expires_ms),
+        false => show(&text, expires_ms).inspect(|()| {
+            complain(format_args!("whoever joins must be able to reach {}", invitation.nodes.join(", ")));
+        }),
     };
     Ok(printed.map_err(|unprinted| match id {
         Some(id) => unprinted.after(format!("invitation {id} is open (`veil invite --revoke`)")),

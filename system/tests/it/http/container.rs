@@ -30,7 +30,7 @@ cluster = "127.0.0.1:7200"
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs `docker`, and returns its output. The error is what it complains about.
-fn docker(arguments: &[&str]) -> Result<String, String> {
+pub fn docker(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new("docker").args(arguments).output().map_err(|error| error.to_string())?;
     match output.status.success() {
         true => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),

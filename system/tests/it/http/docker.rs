@@ -104,7 +104,9 @@ fn nodes_are_where_their_members_say() {
         Member { id: config.id, client: at(&config.listen.client), cluster: at(&config.listen.cluster) }
     });
     let expected: Vec<Member> = expected.collect();
-    assert_eq!(founders[0].0.members, expected);
+    for (config, _) in nodes.values() {
+        assert_eq!(config.members, expected);
+    }
 
     let clients: Vec<_> = expected.iter().map(|member| member.client.as_str()).collect();
     let compose = yaml("compose.yaml");
@@ -117,7 +119,9 @@ fn ports_are_published_on_loopback_alone_and_under_the_numbers_that_are_promised
     for (config, service) in nodes().into_values() {
         let published = |number: u32, listen| format!("127.0.0.1:{number}{}:{}", config.id, port(listen));
         let http = config.listen.http.as_deref().unwrap();
-        assert_eq!(texts(&service["ports"]), [published(710, &config.listen.client), published(730, http)]);
+        // Only the operator can open the port for clients to others.
+        let client = published(710, &config.listen.client).replace("127.0.0.1", "${VEIL_BIND:-127.0.0.1}");
+        assert_eq!(texts(&service["ports"]), [client, published(730, http)]);
     }
 }
 

@@ -1,6 +1,7 @@
 //! The HTTP endpoints of nodes, over in-memory pipes.
 
 #[cfg(target_os = "linux")]
+mod compose;
 mod container;
 mod docker;
 
