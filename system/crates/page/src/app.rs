@@ -1,7 +1,7 @@
 //! The state that all views of a page share.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -53,8 +53,8 @@ pub struct App {
     pub pictures: Pictures,
     /// The fingerprint of the cluster's authority, for invitations.
     pub authority: Option<Fingerprint>,
-    /// The images of others whose thumbnails were already requested, or that have none.
-    pub asked_for: Mutex<BTreeSet<ImageId>>,
+    /// When to ask again for the thumbnails of others that were already requested, milliseconds since the Unix epoch.
+    pub asked_for: Mutex<BTreeMap<ImageId, u64>>,
     /// The requests for views that were made on this page, by the images that they are for. The cluster does not list them.
     pub requests: Mutex<BTreeMap<ImageId, Requested>>,
     /// Whether files of the library that the cluster does not list are the user's own.

@@ -12,8 +12,8 @@ use crate::{
     app::App,
     events,
     views::{
-        account, cards, changes, cluster, contacts, entrance::behind_entrance, for_me, inbox, mine, overview,
-        people, seal, viewing,
+        account, cards, changes, choice, cluster, contacts, entrance::behind_entrance, for_me, inbox, mine,
+        overview, people, seal, viewing,
     },
 };
 
@@ -24,6 +24,7 @@ pub fn routes(app: Arc<App>) -> Router {
     let router = Router::new()
         .route(&at("events"), get(events::events))
         .route(&at("mine"), get(mine::show))
+        .route(&at("choose"), post(choice::choose).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("photo"), post(seal::photo).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("seal"), post(seal::seal).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("image/{image}"), get(overview::image))
@@ -39,6 +40,7 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("for-me"), get(for_me::show))
         .route(&at("for-me/{image}"), get(overview::received))
         .route(&at("view"), post(viewing::open))
+        .route(&at("sample.avif"), get(viewing::sample))
         .route(&at("sitting"), post(viewing::sitting))
         .route(&at("picture/{address}"), get(viewing::picture))
         .route(&at("fetch"), post(viewing::fetch))

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use stego::Cover;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use veil_client::{ClientError, Sealed};
+use veil_crypto::seal::SealError;
 use veil_directory::{ImageDetails, Refusal, SetGrant, SetGroupGrant};
 use veil_env::os_error::with_causes;
 use veil_types::{GroupName, ImageId, UserName};
@@ -194,6 +195,11 @@ impl Batch {
         let mut no_thumbnail = None;
         for problem in problems.await? {
             match problem {
+                NotStored::Thumbnail(UserError::Seal(SealError::Original(reason))) => {
+                    no_thumbnail = Some(format!(
+                        "the image has no thumbnail, and its viewers may see nothing: {reason}; save the photo as a JPEG, and share that"
+                    ));
+                }
                 NotStored::Thumbnail(_) => no_thumbnail = Some(with_causes(&problem)),
                 NotStored::File(_) | NotStored::Original(_) => return Err(problem.into()),
             }

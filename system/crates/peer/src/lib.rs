@@ -10,6 +10,8 @@ pub(crate) mod addresses;
 pub(crate) mod bans;
 mod batch;
 mod callback;
+#[doc(hidden)]
+pub mod choice;
 mod deleting;
 mod error;
 mod event;

@@ -1,19 +1,15 @@
 //! Makes upright pictures of originals, for previews and browsers. HEIC and AVIF are decoded by libheif's program.
 
-use std::{
-    fs::{self, File, Permissions},
-    io::{self, ErrorKind},
-    os::unix::fs::PermissionsExt as _,
-    path::PathBuf,
-    process::{Child, Command, ExitStatus, Stdio},
-    time::Duration,
-};
+mod program;
+
+use std::io;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
-use tempfile::TempDir;
 use veil_photo::{Original, OriginalError, is_stored_upright, jpeg_of_heif, upright_jpeg};
-use veil_types::{Media, one_line};
+use veil_types::Media;
+
+use self::program::{IMAGEMAGICK, LIBHEIF, Program};
 
 /// Maximum width and height of a [`preview`], pixels.
 const PREVIEW_SIDE: u32 = 400;
@@ -21,11 +17,13 @@ const PREVIEW_SIDE: u32 = 400;
 const BROWSER_SIDE: u32 = 4_096;
 /// A picture with more pixels is reduced for a browser, and decoded while no other such picture is.
 const HUGE_PIXELS: u64 = 1 << 26;
-/// libheif's program, by its names since and before version 1.18.
-const PROGRAMS: [&str; 2] = ["heif-dec", "heif-convert"];
-/// How long it may take, and how often it is checked.
-const TIMEOUT: Duration = Duration::from_secs(120);
-const PAUSE: Duration = Duration::from_millis(10);
+
+/// Tiny pictures with which decoders are tried. An installed program may lack the plug-in for a format.
+#[doc(hidden)]
+pub const SAMPLE_AVIF: &[u8] = include_bytes!("preview/sample.avif");
+const SAMPLE_HEIC: &[u8] = include_bytes!("preview/sample.heic");
+/// It has a palette, which takes ImageMagick.
+const SAMPLE_TIFF: &[u8] = include_bytes!("preview/sample.tif");
 
 /// Why a photo cannot be shown. It can still be shared and saved.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +51,7 @@ impl From<io::Error> for PreviewError {
     }
 }
 
-/// A small, upright JPEG of a photo, without metadata. [`thumbnail`](veil_crypto::seal::thumbnail) makes the one for viewers
+/// A small, upright JPEG of a photo, with no metadata but the colour profile. [`thumbnail`](veil_crypto::seal::thumbnail) makes the one for viewers
 /// from it. This blocks.
 ///
 /// # Errors
@@ -61,11 +59,17 @@ impl From<io::Error> for PreviewError {
 pub fn preview(original: &[u8]) -> Result<Vec<u8>, PreviewError> {
     let about = Original::check(original)?;
     let _turn = wait_if_huge(about);
-    Ok(match about.media {
-        Media::Heic | Media::Avif => {
-            upright_jpeg(&decode_heif(&PROGRAMS, original, about.media)?, PREVIEW_SIDE)?
-        }
-        _ => upright_jpeg(original, PREVIEW_SIDE)?,
+    reduced(original, about.media, PREVIEW_SIDE)
+}
+
+/// An upright JPEG that is at most `side` pixels wide and high.
+fn reduced(original: &[u8], media: Media, side: u32) -> Result<Vec<u8>, PreviewError> {
+    Ok(match media {
+        Media::Heic | Media::Avif => upright_jpeg(&decode_heif(&LIBHEIF, original)?, side)?,
+        Media::Tiff => upright_jpeg(original, side).or_else(|error| {
+            upright_jpeg(&IMAGEMAGICK.convert(original).ok().flatten().ok_or(error)?, side)
+        })?,
+        _ => upright_jpeg(original, side)?,
     })
 }
 
@@ -74,25 +78,58 @@ pub fn preview(original: &[u8]) -> Result<Vec<u8>, PreviewError> {
 /// # Errors
 /// If the photo has to be converted, and cannot be decoded.
 pub fn for_browser(original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
-    let about = Original::check(original)?;
-    let turn = wait_if_huge(about);
-    let reduced = |file: &[u8]| upright_jpeg(file, BROWSER_SIDE).map(|jpeg| (Media::Jpeg, Bytes::from(jpeg)));
-    let converted = || -> Result<(Media, Bytes), PreviewError> {
-        if !matches!(about.media, Media::Heic | Media::Avif) {
-            return Ok(reduced(original)?);
+    Screen { shows_avif: true }.picture(original)
+}
+
+/// A browser or viewer. All of them show JPEG, PNG, GIF and WebP.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct Screen {
+    pub shows_avif: bool,
+}
+
+/// Which intact photos of a format can be shown.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Showable {
+    All,
+    /// The kind of a photo is only known once it is opened.
+    CommonKinds,
+}
+
+impl Screen {
+    /// Tries the decoder that a format needs, before a view is used. This blocks.
+    pub fn check(self, media: Media) -> Result<Showable, PreviewError> {
+        let tried = |sample| self.picture(&Bytes::from_static(sample)).map(|_| Showable::All);
+        match media {
+            Media::Heic => tried(SAMPLE_HEIC),
+            Media::Avif => tried(SAMPLE_AVIF),
+            Media::Tiff => Ok(tried(SAMPLE_TIFF).unwrap_or(Showable::CommonKinds)),
+            _ => Ok(Showable::All),
         }
-        let jpeg = decode_heif(&PROGRAMS, original, about.media)?;
-        Ok(if turn.is_some() { reduced(&jpeg)? } else { (Media::Jpeg, jpeg) })
-    };
-    let as_it_is = (about.media, original.clone());
-    match about.media {
-        Media::Heic | Media::Tiff => converted(),
-        // Only in a JPEG do all browsers follow the EXIF orientation.
-        media if turn.is_none() && (media == Media::Jpeg || is_stored_upright(original, media)) => {
-            Ok(as_it_is)
+    }
+
+    /// Like [`for_browser`].
+    pub fn picture(self, original: &Bytes) -> Result<(Media, Bytes), PreviewError> {
+        let about = Original::check(original)?;
+        let turn = wait_if_huge(about);
+        let converted = || match about.media {
+            Media::Heic | Media::Avif if turn.is_none() => {
+                Ok((Media::Jpeg, decode_heif(&LIBHEIF, original)?))
+            }
+            media => Ok((Media::Jpeg, reduced(original, media, BROWSER_SIDE)?.into())),
+        };
+        let as_it_is = (about.media, original.clone());
+        match about.media {
+            Media::Heic | Media::Tiff => converted(),
+            Media::Avif if !self.shows_avif => converted(),
+            // Only in a JPEG do all browsers follow the EXIF orientation.
+            media if turn.is_none() && (media == Media::Jpeg || is_stored_upright(original, media)) => {
+                Ok(as_it_is)
+            }
+            // The browser may still manage it.
+            _ => Ok(converted().unwrap_or(as_it_is)),
         }
-        // The browser may still manage it.
-        _ => Ok(converted().unwrap_or(as_it_is)),
     }
 }
 
@@ -102,66 +139,17 @@ fn wait_if_huge(Original { width, height, .. }: Original) -> Option<MutexGuard<'
     (u64::from(width) * u64::from(height) > HUGE_PIXELS).then(|| TURN.lock())
 }
 
-/// Converts the first picture of a file to a JPEG, with the first of these programs that is installed.
-fn decode_heif(programs: &[&str], original: &[u8], media: Media) -> Result<Bytes, PreviewError> {
-    let folder = private_folder(original.len())?;
-    let input = folder.path().join("in").with_extension(media.extension());
-    let messages = folder.path().join("messages");
-    fs::write(&input, original)?;
-    let start = |program: &&str| {
-        let mut command = Command::new(program);
-        command.args(["-q", "90"]).arg(&input).arg(folder.path().join("out.jpg"));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&messages)?).spawn()
-    };
-    let is_missing = |error: &io::Error| error.kind() == ErrorKind::NotFound;
-    let child = programs.iter().map(start).find(|child| !child.as_ref().is_err_and(is_missing));
-    let status = wait(child.ok_or(PreviewError::NoDecoder)??)?;
-    // Several pictures get numbers.
-    let output = ["out.jpg", "out-1.jpg"].iter().find_map(|name| fs::read(folder.path().join(name)).ok());
-    let jpeg = output.filter(|_| status.success()).and_then(|jpeg| jpeg_of_heif(jpeg.into(), original));
-    jpeg.ok_or_else(|| {
-        let message = fs::read_to_string(&messages).unwrap_or_default();
-        let reason = message.lines().next().map_or(status.to_string(), |line| one_line(line).to_string());
-        PreviewError::Decoder { reason }
-    })
-}
-
-/// A folder that only this user can read. It is in memory if possible, because a viewer's photo should not reach a disk.
-fn private_folder(original_len: usize) -> io::Result<TempDir> {
-    let mut builder = tempfile::Builder::new();
-    builder.prefix("veil-photo-").permissions(Permissions::from_mode(0o700));
-    // Containers have little room there. The JPEG is a few times as large as the original.
-    let needed = (16 << 20) + 8 * original_len as u64;
-    let has_room = |folder: &PathBuf| {
-        rustix::fs::statvfs(folder).is_ok_and(|disk| disk.f_bavail * disk.f_frsize > needed)
-    };
-    let in_memory =
-        ["/dev/shm".into()].into_iter().chain(std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from));
-    in_memory
-        .filter(has_room)
-        .find_map(|folder| builder.tempdir_in(folder).ok())
-        .map_or_else(|| builder.tempdir(), Ok)
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "it waits for another process, which a simulated run does not have"
-)]
-fn wait(mut child: Child) -> io::Result<ExitStatus> {
-    let deadline = std::time::Instant::now() + TIMEOUT;
-    while std::time::Instant::now() < deadline {
-        match child.try_wait()? {
-            Some(status) => return Ok(status),
-            None => std::thread::sleep(PAUSE),
-        }
-    }
-    child.kill().and_then(|()| child.wait())?;
-    Err(io::Error::new(ErrorKind::TimedOut, format!("it takes longer than {TIMEOUT:?}")))
+/// Converts the first picture of a HEIC or AVIF file to a JPEG.
+fn decode_heif(program: &Program, original: &[u8]) -> Result<Bytes, PreviewError> {
+    let jpeg = program.convert(original)?.ok_or(PreviewError::NoDecoder)?;
+    Ok(jpeg_of_heif(jpeg.into(), original).ok_or_else(|| io::Error::other("its output is damaged"))?)
 }
 
 #[cfg(test)]
 mod tests {
-    use image::{ImageFormat, Rgb, RgbImage};
+    use std::{fs, process::Command};
+
+    use image::{ImageDecoder as _, ImageEncoder, ImageFormat, Rgb, RgbImage, codecs};
 
     use super::*;
 
@@ -207,9 +195,46 @@ mod tests {
     }
 
     #[test]
+    fn previews_and_thumbnails_keep_the_colour_profile() {
+        fn write(mut encoder: impl ImageEncoder, profile: &[u8]) {
+            encoder.set_icc_profile(profile.to_vec()).unwrap();
+            encoder.write_image(&[99; 64 * 64 * 3], 64, 64, image::ExtendedColorType::Rgb8).unwrap();
+        }
+        let profile_of = |jpeg: &[u8]| {
+            codecs::jpeg::JpegDecoder::new(io::Cursor::new(jpeg)).unwrap().icc_profile().unwrap()
+        };
+        for (space, is_kept) in [(b"RGB ", true), (b"CMYK", false)] {
+            let profile = [&[0; 16][..], space, &[7; 500]].concat();
+            let mut files: [Vec<u8>; 4] = Default::default();
+            write(codecs::jpeg::JpegEncoder::new(&mut files[0]), &profile);
+            write(codecs::png::PngEncoder::new(&mut files[1]), &profile);
+            write(codecs::webp::WebPEncoder::new_lossless(&mut files[2]), &profile);
+            write(codecs::tiff::TiffEncoder::new(io::Cursor::new(&mut files[3])), &profile);
+            let expected = is_kept.then_some(profile);
+            for file in files {
+                let preview = preview(&file).unwrap();
+                assert_eq!(profile_of(&preview), expected);
+                assert_eq!(profile_of(&veil_crypto::seal::thumbnail(&preview).unwrap()), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn with_both_programs_every_format_can_be_shown() {
+        if [LIBHEIF, IMAGEMAGICK].iter().any(|program| matches!(program.convert(b""), Ok(None))) {
+            return test_support::skip("libheif or ImageMagick is not installed");
+        }
+        assert!(upright_jpeg(SAMPLE_TIFF, 8).is_err(), "the sample does not try ImageMagick");
+        for media in [Media::Heic, Media::Avif, Media::Tiff] {
+            assert_eq!(Screen { shows_avif: false }.check(media).unwrap(), Showable::All, "{media}");
+        }
+    }
+
+    #[test]
     fn a_missing_or_failing_program_is_named() {
-        assert!(matches!(decode_heif(&["/no/such/program"], b"", Media::Heic), Err(PreviewError::NoDecoder)));
-        let failed = decode_heif(&["/no/such/program", "false"], b"", Media::Heic).unwrap_err();
+        let with = |name| decode_heif(&Program { names: ["/no/such/program", name], ..LIBHEIF }, b"");
+        assert!(matches!(with("/nor/this"), Err(PreviewError::NoDecoder)));
+        let failed = with("false").unwrap_err();
         assert_eq!(failed.to_string(), "libheif cannot decode the photo: exit status: 1");
     }
 }

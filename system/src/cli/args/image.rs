@@ -1,12 +1,16 @@
 //! Finds the image that a command is about.
 
-use std::{ffi::OsStr, fs, path::Path};
+use std::{
+    ffi::OsStr,
+    fs,
+    path::{Component, Path},
+};
 
 use anyhow::Context;
 use veil_crypto::seal::SealedFile;
 use veil_peer::{FindError, Named, find};
 use veil_types::{ImageId, UserName, one_line, text::best_matches};
-use veil_user::{LoggedIn, split_title};
+use veil_user::{LoggedIn, Photo, PhotoError, split_title};
 
 use super::file::LOCK_TIMEOUT;
 use crate::cli::{
@@ -46,6 +50,9 @@ async fn identify(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Res
     }
     let path = Path::new(named);
     if is_file(path) {
+        if let Some(found) = behind_path(me, path, Some(owner)).await? {
+            return Ok(found);
+        }
         let bytes = read_sealed(path, LOCK_TIMEOUT)?;
         let sealed = match named == STANDARD {
             true => SealedFile::read(&bytes).map(Some),
@@ -59,24 +66,61 @@ async fn identify(me: &LoggedIn, named: &OsStr, owner: &UserName) -> anyhow::Res
     find_named(me, named, Some(owner)).await
 }
 
+/// The image whose title looks like this path, unless a sealed file is there.
+pub(crate) async fn behind_path(
+    me: &LoggedIn,
+    path: &Path,
+    owner: Option<&UserName>,
+) -> anyhow::Result<Option<Named>> {
+    if !may_be_title(path) {
+        return Ok(None);
+    }
+    // Albums are often named after their folders.
+    if path.is_dir() && is_album(me, &path.to_string_lossy()).await {
+        return find_named(me, path.as_os_str(), owner).await.map(Some);
+    }
+    with_title(me, path, owner).await
+}
+
+/// Whether a path may be a title as well, because no sealed file is there. It may be another photo of the same name, a
+/// folder, or nothing, as for `AC/DC`.
+pub(crate) fn may_be_title(path: &Path) -> bool {
+    if path.as_os_str() == STANDARD || !matches!(path.components().next(), Some(Component::Normal(_))) {
+        return false;
+    }
+    // A pipe can be read only once.
+    if !path.is_file() {
+        return path.is_dir() || !path.exists();
+    }
+    // The mark saves reading most sealed files twice.
+    !matches!(Photo::rule_out(path), Ok(Some(PhotoError::Sealed)))
+        && read_sealed(path, LOCK_TIMEOUT)
+            .is_ok_and(|bytes| matches!(SealedFile::read_unless_plain(&bytes), Ok(None)))
+}
+
+/// The image with this id or title, if there is one.
+async fn with_title(me: &LoggedIn, named: &Path, owner: Option<&UserName>) -> anyhow::Result<Option<Named>> {
+    match find(me, &named.to_string_lossy(), owner).await {
+        Err(FindError::Unknown { .. }) => Ok(None),
+        Err(error @ FindError::Several { .. }) => anyhow::bail!("{error}; `veil list` shows which is which"),
+        found => Ok(Some(found?)),
+    }
+}
+
 /// The image with this id or title. No sealed file has this name.
 pub(crate) async fn find_named(
     me: &LoggedIn,
     named: &OsStr,
     owner: Option<&UserName>,
 ) -> anyhow::Result<Named> {
-    let text = named.to_string_lossy();
-    match find(me, &text, owner).await {
-        Err(FindError::Unknown { .. }) => {
-            let why = match is_album(me, &text).await {
-                true => "this is an album, not an image: see `veil album --help`",
-                false => "there is no such sealed file, and you have no image of this title",
-            };
-            anyhow::bail!("{}: {why}", shown(named.as_ref()))
-        }
-        Err(error @ FindError::Several { .. }) => anyhow::bail!("{error}; `veil list` shows which is which"),
-        found => Ok(found?),
+    if let Some(found) = with_title(me, named.as_ref(), owner).await? {
+        return Ok(found);
     }
+    let why = match is_album(me, &named.to_string_lossy()).await {
+        true => "this is an album, not an image: see `veil album --help`",
+        false => "there is no such sealed file, and you have no image of this title",
+    };
+    anyhow::bail!("{}: {why}", shown(named.as_ref()))
 }
 
 /// Whether the user knows an album of this name. For messages: `false` if the cluster does not answer.

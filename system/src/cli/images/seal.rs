@@ -14,10 +14,10 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::{Value, json};
 
-pub(crate) use self::{batch::files_in, options::SealOptions};
+pub(crate) use self::options::SealOptions;
 use veil_client::Sealed;
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
-use veil_directory::{MAX_VIEWS, check_title, title_of};
+use veil_directory::{MAX_VIEWS, check_title};
 use veil_env::{files::Readers, os_error::with_causes};
 use veil_peer::{Batch, BatchError, Library, Locations};
 use veil_types::{GroupName, ImageId, UserName};
@@ -186,7 +186,7 @@ impl Sealing {
     fn title(&self, path: &Path, photo: &Photo) -> anyhow::Result<String> {
         let name = path.file_name().filter(|_| path.as_os_str() != STANDARD).unwrap_or_default();
         let name = name.to_string_lossy();
-        let default = || if self.options.keep_names { title_of(&name) } else { photo.title(&name) };
+        let default = || photo.title_keeping(&name, self.options.kept_names());
         let title = self.options.title.clone().unwrap_or_else(default);
         check_title(&title)?;
         Ok(self.options.album.as_ref().map_or_else(|| title.clone(), |album| album.fitting_title(&title)))
@@ -281,7 +281,9 @@ impl Done {
         sealing.form.say_done(on, text, &json)?;
         let no_thumbnail =
             stored.map_err(|error| anyhow::anyhow!("{}: {}", shown(&path), with_causes(&error)))?;
-        no_thumbnail.iter().for_each(complain);
+        if let Some(reason) = no_thumbnail {
+            complain(format_args!("{}: {reason}", shown(&path)));
+        }
         Ok(image)
     }
 }

@@ -14,6 +14,8 @@ use std::{
 
 use anyhow::Context;
 use veil_env::files::interrupt::{Unfinished, watch};
+use veil_types::Media;
+use veil_user::Screen;
 
 use crate::cli::terminal::{escape::shown, output::reserve, print::complain};
 
@@ -26,11 +28,15 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// How long the picture is kept in that case, if there is no terminal on which the user can confirm.
 const STAYS: Duration = Duration::from_secs(10);
 const MAX_LIFETIME: Duration = Duration::from_secs(600);
+/// What a desktop shows without a viewer for the format, if only in its browser.
+const DESKTOP: Screen = Screen { shows_avif: false };
 
 /// A viewer, and a file for the picture. The file is deleted when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Show {
     viewer: Viewer,
+    /// Whether the viewer gets a JPEG in place of the original.
+    converts: bool,
     folder: PathBuf,
     picture: PathBuf,
     file: File,
@@ -44,15 +50,23 @@ struct Viewer {
 }
 
 impl Show {
-    /// Finds a viewer, and a folder with space for `room` bytes.
-    pub(crate) fn prepare(extension: &str, room: u64) -> anyhow::Result<Self> {
+    /// Finds a viewer for a format, and a folder with space for `room` bytes.
+    pub(crate) fn prepare(media: Media, room: u64) -> anyhow::Result<Self> {
         watch();
         let viewer = Viewer::find()?;
+        let converts = lacks_viewer(media);
+        if converts && let Err(reason) = DESKTOP.check(media) {
+            anyhow::bail!(
+                "this desktop has no viewer for {media}, and {reason}. No view was used: install that, name a viewer in \
+                 {VIEWER}, or write the photo with --output"
+            );
+        }
+        let extension = if converts { Media::Jpeg } else { media }.extension();
         let mut refused = None;
         for place in places() {
             match Self::make(&place, extension, room) {
                 Ok((folder, picture, file, _unfinished)) => {
-                    return Ok(Self { viewer, folder, picture, file, _unfinished });
+                    return Ok(Self { viewer, converts, folder, picture, file, _unfinished });
                 }
                 Err(error) => {
                     refused.get_or_insert((place, error));
@@ -94,6 +108,9 @@ impl Show {
     /// Opens the picture in the viewer. Fails if the viewer fails at once.
     pub(crate) fn start(mut self, picture: &[u8]) -> anyhow::Result<OpenPicture> {
         let name = "the picture cannot be shown";
+        let converted = self.converts.then(|| DESKTOP.picture(&picture.to_vec().into())).transpose();
+        let converted = converted.map_err(|reason| anyhow::anyhow!("{name}: {reason}"))?;
+        let picture = converted.as_ref().map_or(picture, |(_, jpeg)| &jpeg[..]);
         self.file.write_all(picture).and_then(|()| self.file.set_len(picture.len() as u64)).context(name)?;
         let Viewer { program, arguments } = &self.viewer;
         let mut command = Command::new(program);
@@ -140,6 +157,22 @@ impl Drop for Show {
             complain(format_args!("{} cannot be removed: {error}", shown(&self.folder)));
         }
     }
+}
+
+/// Whether the desktop is to show a format for which it has no program. `xdg-open` may not even fail then.
+fn lacks_viewer(media: Media) -> bool {
+    let types: &[&str] = match media {
+        Media::Heic => &["image/heif", "image/heic"],
+        Media::Avif | Media::Tiff => &[media.mime()],
+        _ => return false,
+    };
+    let has_program = |mime: &&str| {
+        let answer = Command::new("xdg-mime").args(["query", "default", mime]).output();
+        answer.is_ok_and(|answer| !answer.stdout.trim_ascii().is_empty())
+    };
+    !cfg!(target_os = "macos")
+        && env::var_os(VIEWER).is_none_or(|named| named.is_empty())
+        && !types.iter().any(has_program)
 }
 
 /// Waits until the user confirms, because nothing is known about the program that shows the picture.
@@ -245,7 +278,7 @@ mod tests {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&folder), mode(&picture)), (0o700, 0o600));
         let viewer = Viewer { program: "true".into(), arguments: Vec::new() };
-        drop(Show { viewer, folder, picture, file, _unfinished });
+        drop(Show { viewer, converts: false, folder, picture, file, _unfinished });
         assert_eq!(fs::read_dir(place.path()).unwrap().count(), 0);
         assert!(Show::make(place.path(), "png", 1 << 60).is_err());
         assert_eq!(fs::read_dir(place.path()).unwrap().count(), 0);

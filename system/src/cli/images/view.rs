@@ -24,7 +24,7 @@ use veil_user::{Album, LoggedIn, Sight, UserError, split_title};
 use super::show::Show;
 use crate::cli::{
     args::{
-        image::{find_named, is_file},
+        image::{behind_path, find_named, is_file, may_be_title},
         session::UserArgs,
     },
     complain, ensure_apart, read_sealed,
@@ -74,11 +74,12 @@ enum Target {
 impl Target {
     /// Prepares the destination, before a view is used.
     fn prepare(args: &ViewArgs, place: &SealedPath, file: &SealedFile) -> anyhow::Result<Self> {
-        let extension = file.block.unverified().media.extension();
+        let media = file.block.unverified().media;
+        let extension = media.extension();
         // The original cannot be longer than the hidden data, whatever the file claims.
         let room = u64::from(file.header.body_len);
         if args.show {
-            return Show::prepare(extension, room).map(Self::Viewer);
+            return Show::prepare(media, room).map(Self::Viewer);
         }
         let output = match &args.output {
             Some(output) => output.clone(),
@@ -119,6 +120,12 @@ impl SealedPath {
             return Self::in_library(&me, newest);
         };
         if is_file(named) {
+            if may_be_title(named)
+                && let Ok(me) = args.who.session().await
+                && let Some(found) = behind_path(&me, named, None).await?
+            {
+                return Self::in_library(&me, found);
+            }
             return Ok(Self { sealed: named.clone(), near: named.clone() });
         }
         let no_file = || format!("{}: there is no such file", shown(named));
@@ -233,7 +240,12 @@ async fn open(args: &ViewArgs, place: &SealedPath, me: Option<&LoggedIn>) -> any
             (format!("opened in {name}"), path, on, None)
         }
         Target::Viewer(show) => {
-            let looked_at = show.start(&viewed.original)?;
+            let looked_at = show.start(&viewed.original).map_err(|error| {
+                anyhow::anyhow!(
+                    "{}. To get the same view, repeat the command within five minutes, with another VEIL_VIEWER or without --show",
+                    with_causes(error.as_ref())
+                )
+            })?;
             ("shown".to_owned(), Value::Null, Stream::Output, Some(looked_at))
         }
     };

@@ -16,8 +16,9 @@ use tokio::{sync::Notify, time::timeout};
 use veil_crypto::seal::SealedFile;
 use veil_env::{files::interrupt::watch_and_tell, os_error::with_causes};
 use veil_peer::{
-    Delivery, Event, Library, Locations, Named, OnEvent, SendError, SendProgress, deliver, grant_views,
-    offer,
+    Delivery, Event, Library, Locations, Named, OnEvent, SendError, SendProgress,
+    choice::{NotChosen, Tree},
+    deliver, grant_views, offer,
     undelivered::{self, Reason, Report},
 };
 use veil_types::{ImageId, UserName};
@@ -143,19 +144,18 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
 /// Replaces folders by their photos, and leaves out files that are neither photos nor sealed images.
 fn without_others(named: &[OsString]) -> anyhow::Result<Vec<OsString>> {
     let mut images = Vec::new();
-    for named in named.iter().map(Path::new) {
-        for path in seal::files_in(named) {
-            let path = path?;
-            match path.is_file().then(|| Photo::rule_out(&path)) {
-                // The photo beside it leads to the same image.
-                Some(Ok(Some(PhotoError::Sealed))) if path != named => {}
-                Some(Ok(Some(reason)))
-                    if !matches!(reason, PhotoError::Sealed) && reason.is_skipped(&path) =>
-                {
-                    complain(format_args!("{} is skipped: {reason}", shown(&path)));
-                }
-                _ => images.push(path.into()),
+    for (path, chosen) in Tree::Disk.choose(named) {
+        match chosen.map(|()| path.is_file().then(|| Photo::rule_out(&path))) {
+            Err(NotChosen::Unreadable(error)) => return Err(error).context(shown(&path)),
+            Err(reason) => complain(format_args!("{} is skipped: {reason}", shown(&path))),
+            // The photo beside it leads to the same image.
+            Ok(Some(Ok(Some(PhotoError::Sealed)))) if !named.iter().any(|named| *named == path) => {}
+            Ok(Some(Ok(Some(reason))))
+                if !matches!(reason, PhotoError::Sealed) && reason.is_skipped(&path) =>
+            {
+                complain(format_args!("{} is skipped: {reason}", shown(&path)));
             }
+            Ok(_) => images.push(path.into()),
         }
     }
     anyhow::ensure!(!images.is_empty(), "there is no photo to send");

@@ -155,9 +155,7 @@ fn what_is_sealed_is_at_the_viewers_peer_and_opens_by_its_title() {
         (&*image, "photo.png")
     );
     assert_eq!(arrived["from"], serde_json::json!(["anna"]));
-    // A file of that name would be opened instead.
-    fs::rename(scene.at("photo.png"), scene.at("original.png")).unwrap();
-    let original = fs::read(scene.at("original.png")).unwrap();
+    let original = fs::read(scene.at("photo.png")).unwrap();
     for (named, left) in [("photo.png", 2), (&image, 1)] {
         let printed = scene.done(["view", named, "--user", "ben", "--json", "--force"]);
         let printed: Value = serde_json::from_str(&printed).unwrap();

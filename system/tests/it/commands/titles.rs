@@ -50,3 +50,17 @@ fn a_request_goes_to_whom_it_names_or_nowhere() {
     // Without a number, it is no request.
     assert_eq!(scene.run(["request", "anna", "photo.png", "--user", "ben"]).code, Some(2));
 }
+
+#[test]
+fn only_a_sealed_file_hides_a_title() {
+    let scene = Scene::new();
+    image::RgbImage::new(9, 9).save(scene.at("IMG_1.JPG")).unwrap();
+    std::fs::create_dir(scene.at("Lake")).unwrap();
+    for (number, title) in ["IMG_1.JPG", "Lake", "AC/DC"].into_iter().enumerate() {
+        scene.done(["seal", "photo.png", "--user", "anna", "--title", title, "-o", &format!("{number}.png")]);
+        scene.done(["grant", title, "ben", "1", "--user", "anna"]);
+        scene.done(["view", title, "--user", "ben"]);
+    }
+    assert_eq!(scene.images("ben"), [Some(0); 3]);
+    scene.refused(["view", "./IMG_1.JPG", "--user", "ben"], "this is a JPEG file");
+}

@@ -10,30 +10,50 @@ const BAD_FILE = 415;
 
 /** The files that the form is for. */
 let chosen = [];
+/** Ends when the peer has said which files these are. */
+let choosing;
 /** How many batches are being sealed or wait for it, and the end of the last one. */
 let [batches, sealing] = [0, Promise.resolve()];
 
 const isSealing = () => batches > 0;
 const isFilm = (file) => file.type.startsWith("video/");
 
-/** The files in what was dropped, including those in folders. */
+/** A file that the browser has handed over: its `path`, and how to `get` it. */
+const listed = (file) => ({ path: file.webkitRelativePath || file.name, get: () => file });
+
+/** The same for all files in what was dropped. A folder that cannot be read only matters if the peer chooses it. */
 async function filesIn(entry) {
-  if (entry.name.startsWith(".")) return [];
-  if (entry.isFile) return [await new Promise((done, failed) => entry.file(done, failed))];
-  const [reader, files] = [entry.createReader(), []];
-  for (;;) {
-    // It gives a part of the folder each time.
-    const entries = await new Promise((done, failed) => reader.readEntries(done, failed));
-    if (!entries.length) return files;
-    for (const one of entries) files.push(...(await filesIn(one)));
+  const path = entry.fullPath.slice(1);
+  if (entry.isFile) return [{ path, get: () => new Promise((done, failed) => entry.file(done, failed)) }];
+  // Hidden folders can be huge. Their first level is enough for the peer to recognise a library.
+  if (/\/\.[^/]*\//.test(path)) return [];
+  const reader = entry.createReader();
+  const parts = [];
+  try {
+    for (;;) {
+      // It gives a part of the folder each time.
+      const entries = await new Promise((done, failed) => reader.readEntries(done, failed));
+      if (!entries.length) return parts.flat();
+      for (const one of entries) parts.push(await filesIn(one));
+    }
+  } catch (error) {
+    return [{ path, get: () => Promise.reject(error) }];
   }
 }
 
-/** A name for a new album: that of the folder or the date, unless an album of other photos has it. */
-function albumFor(files, folder) {
+/** A name for a new album: that of the folder or today's date, unless an album of other photos has it. */
+function albumFor(files, folder, answer) {
   if (!folder && files.length < 2) return "";
-  const wanted = [...(folder ?? DAY.format(new Date())).replaceAll("›", "")].slice(0, 35).join("").trim();
+  const fitting = (name) => [...name.replaceAll("›", "")].slice(0, 35).join("").trim();
+  let wanted = fitting(folder ?? "");
+  // Viewers see the name, so it must not tell the time either.
+  if (folder && answer.is_folder_dated && !ownAlbums().some(({ dataset }) => dataset.album === wanted)) {
+    wanted = fitting(folder.replace(/\P{L}*\p{N}\P{L}*/gu, " "));
+  }
   const names = new Set(files.map((file) => file.name));
+  // Photos whose names tell the time have no title to be recognised by.
+  if (wanted && answer.has_dated_file && !answer.is_folder_dated) names.add(word("script.numbered", { number: 1 }));
+  wanted ||= fitting(DAY.format(new Date()));
   const others = ownAlbums().filter((album) => !all(".gallery > li", album).some((tile) => names.has(nameOf(tile))));
   for (let number = 1; ; number++) {
     const name = number > 1 ? `${wanted} (${number})` : wanted;
@@ -41,17 +61,35 @@ function albumFor(files, folder) {
   }
 }
 
-/** Opens the form for new files. The user still says for whom they are. */
-function choose(files, folder) {
-  const isHidden = (file) => (file.webkitRelativePath || file.name).split("/").some((part) => part.startsWith("."));
-  const wanted = files.filter((file) => !isHidden(file));
-  if (wanted.every(isFilm)) return say(word("script.no_photos"), true);
-  if (!find("#add").open) find("#seal").reset();
-  find("#album").value = albumFor(wanted, folder);
-  offer(wanted.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
+/** Opens the form for new files. While the user says for whom they are, the peer picks those that `veil seal` would. */
+function choose(found, folder) {
+  const dialog = find("#add");
+  if (!dialog.open) find("#seal").reset();
+  find("#album").value = "";
+  offer([]);
+  const pick = async () => {
+    const answer = await change("choose", { paths: found.map(({ path }) => path) });
+    const paths = new Set(answer.paths);
+    const files = await Promise.all(found.filter(({ path }) => paths.has(path)).map(({ get }) => get())).catch(
+      ({ message }) => { throw new Error(word("script.unreadable", { reason: message })); },
+    );
+    if (choosing !== own || !dialog.open) return;
+    if (files.every(isFilm)) throw new Error(word("script.no_photos"));
+    find("#album").value ||= albumFor(files, folder, answer);
+    find("h2", dialog).textContent = showChosen(files.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
+  };
+  const own = pick().catch(({ message }) => {
+    if (choosing !== own) return;
+    dialog.close();
+    say(message, true);
+  });
+  choosing = own;
 }
 
-function offer(files, error) {
+const offer = (files, error) => openForm(find("#add"), showChosen(files), error);
+
+/** Puts files into the form, and returns its heading. */
+function showChosen(files) {
   chosen = files;
   const pictures = files.filter((file) => !isFilm(file));
   const shown = pictures.slice(0, SHOWN).map((file) => {
@@ -61,7 +99,7 @@ function offer(files, error) {
   });
   find("#seal .chosen").replaceChildren(...shown);
   nameButton();
-  openForm(find("#add"), word("script.add", { photos: photos(pictures.length) }), error);
+  return word("script.add", { photos: files.length ? photos(pictures.length) : "…" });
 }
 
 const namesIn = (whom) => [...new Set(whom.toLowerCase().split(/[, ]/).filter(Boolean))];
@@ -72,9 +110,12 @@ function nameButton() {
 }
 
 /** Has the chosen files sealed, after those that were chosen before. None is taken twice. */
-function sealChosen() {
-  const [form, files] = [find("#seal"), chosen];
-  if (!files.length) return;
+async function sealChosen() {
+  const form = find("#seal");
+  form.classList.add("busy");
+  await choosing;
+  const files = chosen;
+  if (!files.length) return form.classList.toggle("busy", isSealing());
   chosen = [];
   const [settings, cover] = [read(form), find("#cover").files[0]];
   find("#add").close();
@@ -105,7 +146,7 @@ async function sealOne(file, settings, cover) {
 
 /** Seals files until all are done, or one fails for a reason that is not in the file. */
 async function sealAll(files, settings, cover) {
-  const result = { sealed: 0, before: 0, elsewhere: 0, located: 0, leftOut: [], waiting: [...files], error: undefined };
+  const result = { sealed: 0, before: 0, elsewhere: 0, located: 0, dated: 0, leftOut: [], noPreview: [], waiting: [...files], error: undefined };
   const [progress, count] = [find("#toast progress"), files.filter((file) => !isFilm(file)).length];
   const tell = () => {
     const done = result.sealed + result.before;
@@ -120,7 +161,9 @@ async function sealAll(files, settings, cover) {
         const done = await sealOne(file, settings, cover);
         result[done.is_new ? "sealed" : "before"] += 1;
         result.elsewhere += Number(done.is_elsewhere);
+        if (done.no_preview) result.noPreview.push(`${file.name}: ${done.no_preview}`);
         result.located += Number(done.has_location);
+        result.dated += Number(done.is_dated);
       } catch ({ message, status }) {
         if (status === BAD_FILE) result.leftOut.push(`${file.name}: ${message}`);
         else [result.error, result.waiting] = [message, [file, ...result.waiting]];
@@ -132,18 +175,21 @@ async function sealAll(files, settings, cover) {
 }
 
 /** Says in one line what has become of a batch. What has not been tried returns to the form. */
-function report({ sealed, before, elsewhere, located, leftOut, waiting, error }, settings) {
+function report({ sealed, before, elsewhere, located, dated, leftOut, noPreview, waiting, error }, settings) {
+  const notes = [...leftOut, ...noPreview];
   const whom = namesIn(settings.whom).join(", ");
   const parts = [
     sealed && word(whom ? "script.shared" : "script.kept", { photos: photos(sealed), whom }),
     before && word(whom ? "script.before_shared" : "script.before", { count: photos(before) }),
     elsewhere && word("script.elsewhere", { count: photos(elsewhere) }),
     leftOut.length && word("script.left_out", { count: leftOut.length }),
+    dated && word("script.dated", { count: photos(dated) }),
+    noPreview.length && word("script.no_preview", { count: photos(noPreview.length) }),
     located && whom && word("script.located", { count: photos(located) }),
   ];
-  say(parts.filter(Boolean).join(" "), Boolean(leftOut.length || (located && whom)));
-  find("#files").replaceChildren(...leftOut.map((textContent) => make("li", { textContent })));
-  find("#toast details").hidden = !leftOut.length;
+  say(parts.filter(Boolean).join(" "), Boolean(notes.length || dated || (located && whom)));
+  find("#files").replaceChildren(...notes.map((textContent) => make("li", { textContent })));
+  find("#toast details").hidden = !notes.length;
   if (error) offer([...waiting, ...chosen], error);
 }
 
@@ -152,7 +198,7 @@ function startSealing() {
   for (const input of all("#photos, #folder")) {
     input.addEventListener("change", () => {
       const files = [...input.files];
-      if (files.length) choose(files, files[0].webkitRelativePath.split("/")[0] || undefined);
+      if (files.length) choose(files.map(listed), files[0].webkitRelativePath.split("/")[0] || undefined);
       input.value = "";
     });
   }
@@ -176,11 +222,7 @@ function startSealing() {
     if (!files.length) return;
     event.preventDefault();
     const entries = [...items].map((item) => item.webkitGetAsEntry()).filter(Boolean);
-    if (!entries.some((entry) => entry.isDirectory)) return choose([...files]);
-    try {
-      choose((await Promise.all(entries.map(filesIn))).flat(), entries.length === 1 ? entries[0].name : undefined);
-    } catch ({ message }) {
-      say(word("script.unreadable", { reason: message }), true);
-    }
+    if (!entries.some((entry) => entry.isDirectory)) return choose([...files].map(listed));
+    choose((await Promise.all(entries.map(filesIn))).flat(), entries.length === 1 ? entries[0].name : undefined);
   });
 }

@@ -73,6 +73,18 @@ function showSteps() {
   find("#position").textContent = tiles.includes(tile) ? word("script.position", position) : "";
 }
 
+let lacksAvif;
+
+/** Has the peer open an image. If it may be impossible to show, the user decides whether to use a view. */
+async function openImage(request) {
+  lacksAvif ??= await make("img", { src: "sample.avif" }).decode().then(() => false, () => true);
+  const send = (ask) => change("view", { ...request, lacks_avif: lacksAvif, ask });
+  const done = await send(true);
+  if (!done.question) return done;
+  const isWanted = sitting?.id === request.sitting && (await sure(done.question, word("script.open")));
+  return isWanted ? send(false) : { said: word("script.not_opened") };
+}
+
 /** Shows an image. This uses a view if it is somebody else's, and neither opened in this sitting nor `free`. */
 async function show(image, free = sitting.opened.includes(image)) {
   const [tile, own] = [tileOf(image), sitting];
@@ -85,10 +97,11 @@ async function show(image, free = sitting.opened.includes(image)) {
   Object.assign(find("#details"), { hidden: !isOwn(tile), href: `image/${image}` });
   isOpening = true;
   try {
-    const done = await change("view", isOwn(tile) ? { image } : { image, sitting: own.id, free });
+    const done = await openImage(isOwn(tile) ? { image } : { image, sitting: own.id, free });
     // The viewer was closed. As the picture is not fetched, the next view returns this one.
     if (sitting !== own) return;
     own.opened = own.opened.filter((other) => other !== image);
+    find("#save").hidden = !isOwn(tile);
     if (!done.picture || done.refused) throw new Error(done.said);
     if (!isOwn(tile)) own.opened.push(image);
     store();
@@ -97,8 +110,7 @@ async function show(image, free = sitting.opened.includes(image)) {
     picture.src = done.picture;
     const isShown = await picture.decode().then(() => true, () => false);
     if (sitting !== own) return;
-    find("#save").hidden = isShown && !isOwn(tile);
-    if (!isShown) throw new Error(word("script.cannot_show"));
+    if (!isShown) throw new Error(word(isOwn(tile) ? "script.cannot_show" : "script.damaged", section.dataset));
   } catch (error) {
     if (sitting !== own) return;
     picture.removeAttribute("src");
@@ -114,11 +126,12 @@ function step(by) {
   if (tile && !isOpening) show(imageOf(tile));
 }
 
-/** Downloads the original of an own photo, or of one that the browser cannot show. This uses no view. */
+/** Downloads the original of an own photo. */
 async function save() {
-  const [{ image, id }, tile] = [sitting, tileOf(sitting.image)];
+  const { image } = sitting;
+  const tile = tileOf(image);
   try {
-    const done = await change("view", isOwn(tile) ? { image, original: true } : { image, sitting: id, free: true });
+    const done = await change("view", { image, original: true });
     if (!done.picture) throw new Error(done.said);
     const name = nameOf(tile);
     make("a", { href: done.picture, download: /\.\w{3,4}$/.test(name) ? name : `${name}.${done.extension}` }).click();

@@ -20,6 +20,11 @@ use crate::{app::App, problem::Problem};
 /// What stands for a photo without a thumbnail.
 const BLANK: &str = include_str!("../assets/blank.svg");
 
+/// The address of an own photo's preview. It changes when the preview is made, so that an open page loads it then.
+pub fn preview_address(library: &Library, image: ImageId) -> String {
+    format!("thumbnail/{image}{}", if library.preview(image).is_some() { "" } else { "?pending" })
+}
+
 /// The picture of a thumbnail. The browser may keep the user's own for a while: they never change.
 pub async fn thumbnail_file(State(app): State<Arc<App>>, Path(image): Path<String>) -> Response {
     match app.work(move |me| read_thumbnail(me, image)).await {

@@ -16,7 +16,7 @@ use veil_user::{LoggedIn, removed};
 
 use super::{
     frame::{self, Tab},
-    gallery::{Section, selector},
+    gallery::{Section, sealed_ms, selector},
     parts::{Icon, avatar, nothing_yet},
     present::Present,
     viewing::{offline, will_arrive},
@@ -27,6 +27,9 @@ use crate::{
     problem::Problem,
     words::{filled, spoken, text, views},
 };
+
+/// Minimum time between two requests for a thumbnail, milliseconds.
+const MIN_PAUSE_MS: u64 = 2_000;
 
 pub async fn show(State(app): State<Arc<App>>) -> Response {
     let shared = app.clone();
@@ -41,12 +44,17 @@ async fn add_thumbnails(app: Arc<App>, lines: Vec<Listing>) {
     }
 }
 
-/// Returns whether there are new thumbnails. Most images have none, and are asked for once.
+/// Returns whether there are new thumbnails. Most images have none, but that of a new one may not be made yet. So the pause
+/// between two requests grows with the age of the image.
 async fn fetch_missing(app: Arc<App>, me: LoggedIn, lines: Vec<Listing>) -> Result<bool, Problem> {
     let library = Library::of(&me.home, &me.user)?;
+    let now_ms = veil_env::system_clock()();
     let mut missing = BTreeMap::<&UserName, Vec<ImageId>>::new();
     for line in library.fetched_thumbnails().missing(&lines) {
-        if app.asked_for.lock().insert(line.image) {
+        let mut asked_for = app.asked_for.lock();
+        let next_ms = asked_for.entry(line.image).or_default();
+        if *next_ms <= now_ms {
+            *next_ms = now_ms + (now_ms.abs_diff(sealed_ms(line.image)) / 2).max(MIN_PAUSE_MS);
             missing.entry(&line.owner).or_default().push(line.image);
         }
     }

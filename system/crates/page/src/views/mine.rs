@@ -15,6 +15,7 @@ use veil_types::{ImageId, RequestId};
 use veil_user::{LoggedIn, Sharing, overview};
 
 use super::{
+    cards::preview_address,
     frame::{self, Tab},
     gallery::{Section, selector},
     inbox::Requests,
@@ -86,7 +87,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         }
         @for section in &sections {
             @let sharing: Option<Vec<&Sharing>> = section.photos.iter().map(|line| known.get(&line.image).map(Arc::as_ref)).collect();
-            (draw(section, sharing.as_deref(), &requests, &files))
+            (draw(section, sharing.as_deref(), &requests, &library, &files))
         }
     })
 }
@@ -131,6 +132,7 @@ fn draw(
     section: &Section,
     sharing: Option<&[&Sharing]>,
     requests: &Requests,
+    library: &Library,
     files: &BTreeMap<ImageId, PathBuf>,
 ) -> Markup {
     let viewers = sharing.map(|photos| overview(photos.iter().copied()));
@@ -153,7 +155,7 @@ fn draw(
         &about,
         &actions,
         &requests.rows(Some(section)),
-        &grid(section, files, |image| requests.badge(image)),
+        &grid(section, library, files, |image| requests.badge(image)),
     )
 }
 
@@ -172,6 +174,7 @@ pub fn share_and_revoke(section: &Section, may_be_shared: bool) -> Markup {
 /// The grid of the user's own photos, some of which have a `badge`.
 pub fn grid(
     section: &Section,
+    library: &Library,
     files: &BTreeMap<ImageId, PathBuf>,
     badge: impl Fn(ImageId) -> Option<String>,
 ) -> Markup {
@@ -180,7 +183,7 @@ pub fn grid(
             li {
                 a href={ "image/" (image) } {
                     @if files.contains_key(image) {
-                        img src={ "thumbnail/" (image) } alt=(name) loading="lazy";
+                        img src=(preview_address(library, *image)) alt=(name) loading="lazy";
                     } @else {
                         b { (name) } small { (text("mine.not_here")) }
                     }

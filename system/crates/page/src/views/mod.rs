@@ -3,6 +3,7 @@
 pub(super) mod account;
 pub(super) mod cards;
 pub(super) mod changes;
+pub(super) mod choice;
 pub(super) mod cluster;
 pub(super) mod contacts;
 mod dialogs;

@@ -116,7 +116,8 @@ async fn view(
             @if is_answered { div.panel { h3 { (text("image.views")) } (last_views(&sharing)) } }
         }
     };
-    let tiles = grid(&section, &library.files()?, |image| requests.badge(image).or_else(|| seen_by(image)));
+    let tiles =
+        grid(&section, &library, &library.files()?, |image| requests.badge(image).or_else(|| seen_by(image)));
     Ok(
         html! { div.overview.single[remembered.is_none()] data-parts="overview" { (section.draw(&html! {}, &actions, &notes, &tiles)) } },
     )

@@ -15,7 +15,7 @@ use veil_crypto::seal::MAX_ORIGINAL_BYTES;
 use veil_directory::title_of;
 use veil_env::os_error::with_causes;
 use veil_peer::{Batch, BatchError, Extras, ThumbnailFor};
-use veil_user::{LoggedIn, Photo, PhotoError, Sealer, UserOrGroup, split_title};
+use veil_user::{KeptNames, LoggedIn, Photo, Sealer, UserOrGroup, split_title, tells_time};
 
 use super::changes::{album_named, viewers};
 use crate::{
@@ -36,7 +36,7 @@ static STANDARD_COVER: LazyLock<Arc<Cover>> = LazyLock::new(|| Arc::new(Cover::s
 struct Form {
     /// The name of the photo's file.
     name: String,
-    /// Whether that name becomes the title if there is no other.
+    /// Whether that name becomes the title if there is no other. With `strip`, one that may tell the time does not.
     #[serde(default = "yes")]
     names: bool,
     #[serde(default)]
@@ -101,26 +101,21 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
         Some(cover) => Sealer::Device(Arc::new(Cover::decode(&cover).map_err(Problem::bad)?.prepared())),
         None => Sealer::DeviceOrNode(STANDARD_COVER.clone()),
     };
+    // The page goes on with the other photos.
+    let refuse = |sentence| Problem { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, sentence };
+    let photo = Photo::new(photo, form.strip).map_err(|error| refuse(with_causes(&error)))?;
     let name = match form.title.trim() {
-        "" if form.names => &form.name,
+        "" if form.names => &photo.title_keeping(&form.name, KeptNames::Undated),
         title => title,
     };
     let named = album_named(&form.album)?.map_or_else(|| title_of(name), |album| album.fitting_title(name));
-    // The page goes on with the other photos.
-    let refuse = |error: PhotoError| Problem {
-        status: StatusCode::UNSUPPORTED_MEDIA_TYPE,
-        sentence: with_causes(&error),
-    };
-    let photo = Photo::new(photo, form.strip).map_err(refuse)?;
     let thumbnail = if form.thumbnail { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
     let batch = Batch::new(grants, group_grants, sealer, Extras { thumbnail, original: false });
     let sealed = batch.seal(&me, &photo, &named).await.map_err(|error| match error {
+        BatchError::User(error) if error.is_about_photo() => refuse(with_causes(&error)),
         BatchError::User(error) => error.into(),
         error => Problem::broken(with_causes(&error)),
     })?;
-    if let Some(reason) = &sealed.no_thumbnail {
-        veil_env::warn!("{reason}");
-    }
     // The page proposes an album for whatever is dropped, which must not undo a move.
     let now = match sealed.is_new {
         true => named.clone(),
@@ -130,6 +125,9 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
         "said": filled("seal.sealed", &[("title", &title(&now))]),
         "is_new": sealed.is_new,
         "is_elsewhere": split_title(&now).0 != split_title(&named).0,
+        // A photo that was sealed before keeps its title.
+        "is_dated": form.strip && name.is_empty() && tells_time(split_title(&now).1),
+        "no_preview": sealed.no_thumbnail,
         "has_location": photo.has_location(),
     }))
 }

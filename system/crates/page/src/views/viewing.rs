@@ -17,8 +17,8 @@ use veil_peer::{
     DownloadError, Downloads, Library,
     transfer::{FetchProgress, PartialError},
 };
-use veil_types::{ImageId, UserName};
-use veil_user::{LoggedIn, Reading, Sight, UserError, Viewed, for_browser};
+use veil_types::{ImageId, Media, UserName};
+use veil_user::{LoggedIn, Reading, SAMPLE_AVIF, Screen, Showable, Sight, UserError, Viewed};
 
 use crate::{
     app::App,
@@ -44,27 +44,35 @@ pub struct Opening {
     /// Whether the file is wanted as it was sealed, even if browsers cannot show it.
     #[serde(default)]
     original: bool,
+    /// Whether the browser has failed to show the [`sample`].
+    #[serde(default)]
+    lacks_avif: bool,
+    /// Whether to answer with a `question`, and use no view, if the photo may be of a kind that cannot be shown.
+    #[serde(default)]
+    ask: bool,
+}
+
+/// A picture with which the page tries the browser's decoder.
+pub async fn sample() -> Response {
+    ([(CONTENT_TYPE, Media::Avif.mime())], SAMPLE_AVIF).into_response()
 }
 
 /// Uses a view, unless the image was opened in this sitting. The answer has the address of the picture, or of the cover
 /// if no view is left.
 pub async fn open(State(app): State<Arc<App>>, Json(opening): Json<Opening>) -> Result<Json<Value>, Problem> {
-    let Opening { image, sitting, free, original } = opening;
+    let Opening { image, free, .. } = opening;
+    let sitting = opening.sitting.clone();
     let (address, picture) = match sitting.as_ref().and_then(|sitting| app.pictures.again(image, sitting)) {
         Some(held) => held,
         None if free => return Ok(Json(json!({ "said": text("viewer.ended") }))),
         None => {
             app.pictures.forget(image);
             let news = app.news.clone();
-            let opened = app.work(move |me| open_one(me, image, original, news)).await?;
+            let opened = app.work(move |me| open_one(me, opening, news)).await?;
             app.news.tell(PageEvent::Change);
             match opened {
                 Ok((picture, viewed)) => app.pictures.add(picture, sitting, Some(viewed)),
-                Err(message) => {
-                    return Ok(Json(
-                        json!({ "said": message, "picture": format!("cover/{image}"), "refused": true }),
-                    ));
-                }
+                Err(answer) => return Ok(Json(answer)),
             }
         }
     };
@@ -75,26 +83,43 @@ pub async fn open(State(app): State<Arc<App>>, Json(opening): Json<Opening>) -> 
     ))
 }
 
-/// The picture, or why the cluster refuses.
+/// The picture, or the answer that says why there is none.
 async fn open_one(
     me: LoggedIn,
-    image: ImageId,
-    original: bool,
+    Opening { image, original, lacks_avif, ask, .. }: Opening,
     news: News,
-) -> Result<Result<(Picture, Viewed), String>, Problem> {
+) -> Result<Result<(Picture, Viewed), Value>, Problem> {
     let path = file(&me, image, &news).await?;
     let file = Reading::open(&path, me.timeout).and_then(|file| file.read()).map_err(UserError::from)?;
     let block = file.block.unverified();
+    let screen = Screen { shows_avif: !lacks_avif };
+    let is_own = block.owner == me.user;
+    let cannot_show = |key, reason| json!({ "said": filled(key, &[("reason", &reason), ("image", &image)]) });
+    if !original && !is_own {
+        match screen.check(block.media) {
+            Ok(Showable::CommonKinds) if ask => {
+                return Ok(Err(json!({ "question": text("viewer.rare_kind") })));
+            }
+            Ok(_) => {}
+            Err(reason) => return Ok(Err(cannot_show("viewer.no_decoder", reason))),
+        }
+    }
     let Sight::Original(mut viewed) = me.view(&file, || Ok::<_, UserError>(())).await? else {
-        return Ok(Err(text("viewer.refused").to_owned()));
+        return Ok(Err(
+            json!({ "said": text("viewer.refused"), "picture": format!("cover/{image}"), "refused": true }),
+        ));
     };
     if let Err(error) = me.refresh_after_view(&path, block, viewed.key_source()).await {
         veil_env::warn!("image {image} keeps its old permission block: {}", with_causes(&error));
     }
     let bytes = Bytes::from(std::mem::take(&mut viewed.original));
-    // The view is used, so a photo that cannot be converted is offered for saving.
-    let shown = if original { None } else { for_browser(&bytes).ok() };
-    let (media, bytes) = shown.unwrap_or((block.media, bytes));
+    let shown = if original { Ok((block.media, bytes)) } else { screen.picture(&bytes) };
+    let (media, bytes) = match shown {
+        Ok(shown) => shown,
+        Err(reason) if is_own => return Ok(Err(cannot_show("viewer.own_undecodable", reason))),
+        // The view is not settled, so the next attempt gets the same one.
+        Err(reason) => return Ok(Err(cannot_show("viewer.undecodable", reason))),
+    };
     Ok(Ok((Picture { image, media, bytes, views_left: viewed.views_left }, viewed)))
 }
 

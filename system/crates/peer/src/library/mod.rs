@@ -156,7 +156,7 @@ impl Library {
         self.lock_file().is_file()
     }
 
-    fn lock_file(&self) -> PathBuf {
+    pub(crate) fn lock_file(&self) -> PathBuf {
         self.hidden().join("lock")
     }
 

@@ -8,7 +8,6 @@ use std::{
 
 use bytes::Bytes;
 use rustix::fs::OFlags;
-use veil_client::ClientError;
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, OriginalError, SealedFile};
 use veil_env::os_error::with_causes;
 use veil_photo::taken;
@@ -104,8 +103,7 @@ impl NotNow {
     pub fn of((NotSealed::Nothing(error) | NotSealed::Unknown(error)): NotSealed, found: &Found) -> Self {
         let reason = with_causes(&error);
         match error {
-            UserError::Client(ClientError::BadOriginal(_) | ClientError::TooLarge { .. })
-            | UserError::Seal(_) => Self::Photo(format!("{}: {reason}", shown(&found.path))),
+            error if error.is_about_photo() => Self::Photo(format!("{}: {reason}", shown(&found.path))),
             UserError::Client(error) if error.is_unanswered() => {
                 veil_env::debug!("{} is sealed later: {reason}", shown(&found.path));
                 Self::Away

@@ -127,15 +127,52 @@ impl Photo {
 
     /// The default title: the name of its file. Without metadata, there is none, because cameras write the time into names.
     pub fn title(&self, file_name: &str) -> String {
-        if self.is_stripped { String::new() } else { title_of(file_name) }
+        self.title_keeping(file_name, KeptNames::None)
+    }
+
+    /// The same, but some names are kept even without metadata.
+    #[doc(hidden)]
+    pub fn title_keeping(&self, file_name: &str, kept: KeptNames) -> String {
+        let is_kept = match kept {
+            KeptNames::None => false,
+            KeptNames::Undated => !tells_time(file_name),
+            KeptNames::All => true,
+        };
+        if is_kept || !self.is_stripped { title_of(file_name) } else { String::new() }
     }
 }
 
+/// Which file names become titles although metadata is removed.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum KeptNames {
+    None,
+    Undated,
+    All,
+}
+
+/// Whether a name may contain a date or time. There are too many ways to write one, so this counts digits and numbers. A
+/// camera's counter has at most five digits.
+#[doc(hidden)]
+pub fn tells_time(name: &str) -> bool {
+    let numbers: Vec<usize> = name
+        .split(|c: char| !c.is_numeric())
+        .map(|number| number.chars().count())
+        .filter(|len| *len > 0)
+        .collect();
+    // Such as `9.15` and `4 May 2026`, but not `IMG_1234 (2)`.
+    numbers.iter().sum::<usize>() > 5 || matches!(numbers[..], [1 | 2, 2 | 4] | [_, _, _, ..])
+}
+
 /// Whether files and folders of this name are left out without a word: hidden ones, such as `._IMG_1.JPG`, the previews
-/// that a NAS keeps, and others' photos as `veil view` saves them.
+/// and deleted files that a NAS keeps, and others' photos as `veil view` saves them.
 pub fn is_ignored_name(name: &OsStr) -> bool {
+    const DELETED: [&str; 6] =
+        ["#recycle", "#snapshot", "@Recycle", "@Recently-Snapshot", "RECYCLER", "Network Trash Folder"];
     let is_opened = Path::new(name).file_stem().is_some_and(|stem| stem.as_bytes().ends_with(b".opened"));
-    veil_env::files::is_clutter(name) || is_opened
+    veil_env::files::is_clutter(name)
+        || is_opened
+        || DELETED.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
 #[cfg(test)]
@@ -159,6 +196,35 @@ mod tests {
             assert_eq!(Photo::new(content.to_vec().into(), false).unwrap_err().is_no_photo(), is_no_photo);
             assert_eq!(Photo::rule_out(&path).unwrap().is_some(), is_no_photo);
         }
+    }
+
+    #[test]
+    fn dates_and_times_are_told_from_counters() {
+        for name in [
+            "PXL_20261224_231502123.jpg",
+            "IMG-20261224-WA0001.jpg",
+            "Screenshot 2026-12-24 at 23.15.02.png",
+            "1798154102.jpg",
+            "1.5.26.jpg",
+            "4 May 2026.jpg",
+            "party 23h15.jpg",
+            "٢٠٢٦١٢٢٤.jpg",
+        ] {
+            assert!(tells_time(name), "{name}");
+        }
+        for name in ["lake.jpg", "lake 10.png", "DSC01234.JPG", "IMG_1234 (2).HEIC"] {
+            assert!(!tells_time(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_format_that_the_cluster_does_not_take_yet_is_explained_and_stops_no_batch() {
+        let refusal = veil_directory::Directory::default().require_version(2).unwrap_err();
+        let error = crate::UserError::Client(refusal.into());
+        assert!(error.is_about_photo());
+        assert!(
+            error.to_string().contains("other than JPEG and PNG: convert the photo, or ask the operator")
+        );
     }
 
     fn test_photo() -> Vec<u8> {

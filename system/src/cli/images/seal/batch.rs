@@ -3,7 +3,6 @@
 use std::{
     cell::Cell,
     collections::BTreeSet,
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -16,9 +15,12 @@ use veil_client::{ClientError, Sealed};
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
 use veil_directory::Refusal;
 use veil_env::{files::Existing, stderr::is_quiet};
-use veil_peer::{Batch, Counts, Library};
+use veil_peer::{
+    Batch, Counts, Library,
+    choice::{NotChosen, Tree},
+};
 use veil_types::ImageId;
-use veil_user::{LoggedIn, Photo, PhotoError, UserError, is_ignored_name, split_title};
+use veil_user::{LoggedIn, Photo, PhotoError, UserError, split_title};
 
 use super::{Done, Sealing, report, sealed_name};
 use crate::cli::{
@@ -45,26 +47,6 @@ fn skipped(path: &Path, reason: impl ToString) -> anyhow::Error {
     Skipped { path: path.to_owned(), reason: reason.to_string() }.into()
 }
 
-/// The files in a folder and its subfolders, by name. Links to folders are not followed. A path that is no folder stands for
-/// itself.
-pub(crate) fn files_in(path: &Path) -> Vec<anyhow::Result<PathBuf>> {
-    if !path.is_dir() {
-        return vec![Ok(path.to_owned())];
-    }
-    let mut entries = match fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
-        Ok(entries) => entries,
-        Err(error) => return vec![Err(error).context(shown(path))],
-    };
-    entries.retain(|entry| !is_ignored_name(&entry.file_name()));
-    entries.sort_by_cached_key(fs::DirEntry::file_name);
-    let files = |entry: &fs::DirEntry| match entry.path() {
-        path if path.is_file() => vec![Ok(path)],
-        path if path.is_dir() && !path.is_symlink() && !Library::at(&path).exists() => files_in(&path),
-        _ => Vec::new(),
-    };
-    entries.iter().flat_map(files).collect()
-}
-
 /// A file that looks like a photo, and the names for its sealed file.
 struct Job {
     path: PathBuf,
@@ -78,9 +60,6 @@ fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
     let mut job = |path: PathBuf| {
         if !seen.insert(path.canonicalize().with_context(|| shown(&path))?) {
             return Ok(None);
-        }
-        if path.file_name().is_some_and(is_ignored_name) {
-            return Err(skipped(&path, "it is hidden, or an image that you have opened"));
         }
         // Reading a pipe would block.
         match path.is_file().then(|| Photo::rule_out(&path)).transpose().with_context(|| shown(&path))? {
@@ -100,7 +79,11 @@ fn jobs(named: &[PathBuf], into: Option<&Path>) -> Vec<anyhow::Result<Job>> {
         let outputs = usual.into_iter().chain(longer).collect();
         Ok(Some(Job { path, outputs }))
     };
-    let files = named.iter().flat_map(|path| files_in(path));
+    let files = Tree::Disk.choose(named).into_iter().map(|(path, chosen)| match chosen {
+        Ok(()) => Ok(path),
+        Err(reason @ NotChosen::Ignored) => Err(skipped(&path, reason)),
+        Err(NotChosen::Unreadable(error)) => Err(error).context(shown(&path)),
+    });
     files.filter_map(|path| path.and_then(&mut job).transpose()).collect()
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use clap::Args;
 use veil_peer::{Extras, ThumbnailFor};
 use veil_types::{GroupName, UserName};
-use veil_user::AlbumName;
+use veil_user::{AlbumName, KeptNames};
 
 use super::{is_batch, parse_grant, parse_group_grant};
 use crate::cli::{args::file::ensure_read_once, terminal::output::ForceArgs};
@@ -38,7 +38,10 @@ pub(crate) struct SealOptions {
     pub(super) strip_metadata: bool,
     /// Use file names as titles in spite of --strip-metadata. Some cameras write the time into them.
     #[arg(long)]
-    pub(super) keep_names: bool,
+    keep_names: bool,
+    /// Like --keep-names, except for names that may contain a date or time. The page does this by default.
+    #[arg(long, conflicts_with = "keep_names")]
+    keep_undated_names: bool,
     /// The cover picture that everybody else sees, PNG or JPEG. The default is the standard cover. Implies
     /// --local.
     #[arg(long, value_name = "FILE", conflicts_with = "by_node")]
@@ -87,6 +90,14 @@ impl SealOptions {
             anyhow::ensure!(!is_given, "{option} is for a single photo, and {named}");
         }
         Ok(())
+    }
+
+    pub(super) fn kept_names(&self) -> KeptNames {
+        match (self.keep_names, self.keep_undated_names) {
+            (true, _) => KeptNames::All,
+            (false, true) => KeptNames::Undated,
+            (false, false) => KeptNames::None,
+        }
     }
 
     /// What is kept beside the sealed file.

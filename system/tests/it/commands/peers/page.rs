@@ -1,6 +1,8 @@
 //! The page of a peer, asked by a plain HTTP client: what it shows, and whom it refuses.
 
+mod choosing;
 pub(super) mod client;
+mod formats;
 mod gallery;
 mod in_a_browser;
 mod interrupted;
