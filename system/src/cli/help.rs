@@ -24,7 +24,10 @@ const GROUPS: &[(&str, &[&str])] = &[
     ),
     ("Other users", &["group", "block", "unblock", "blocked", "online"]),
     ("Peers", &["open", "peer", "send", "undelivered", "fetch", "library", "gallery", "keepers"]),
-    ("Your account", &["pair", "sessions", "passwd", "rekey", "usage", "delete-account"]),
+    (
+        "Your account",
+        &["pair", "devices", "recovery-code", "sessions", "passwd", "rekey", "usage", "delete-account"],
+    ),
     ("Data in pictures, without a cluster", &["hide", "reveal", "capacity"]),
     ("Operators", &["node", "health", "status", "leader", "tasks", "member", "cluster", "directory"]),
     ("More", &["connection", "completions", "help"]),

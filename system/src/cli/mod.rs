@@ -64,7 +64,7 @@ use self::{
         print::{self, Form, Stream, Unprinted, complain, fail, say, say_json},
         unreachable,
     },
-    users::{account, block, devices, group, invite, join, keepers, register, usage},
+    users::{account, block, devices, group, invite, join, keepers, lock_out, register, usage},
 };
 
 static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -114,6 +114,8 @@ enum Command {
     Passwd(account::PasswdArgs),
     Rekey(account::RekeyArgs),
     Pair(devices::PairArgs),
+    Devices(lock_out::DevicesArgs),
+    RecoveryCode(devices::RecoveryCodeArgs),
     DeleteAccount(devices::DeleteAccountArgs),
     Seal(seal::SealArgs),
     #[command(visible_alias = "images")]
@@ -245,6 +247,7 @@ pub fn run(cli: Cli) -> ExitCode {
     | Command::Login(_)
     | Command::Passwd(_)
     | Command::Rekey(_)
+    | Command::Devices(_)
     | Command::Cluster(_)
     | Command::Fetch(_)
     | Command::Restore(_) = &cli.command
@@ -274,6 +277,8 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Passwd(args) => block_on(account::passwd(args)),
         Command::Rekey(args) => block_on(account::rekey(args)),
         Command::Pair(args) => block_on(devices::pair(args)),
+        Command::Devices(args) => block_on(lock_out::run(args)),
+        Command::RecoveryCode(args) => block_on(devices::recovery_code(args)),
         Command::DeleteAccount(args) => block_on(devices::delete_account(args)),
         Command::Delete(args) => block_on(delete::run(args)),
         Command::Album(args) => block_on(album::run(args)),

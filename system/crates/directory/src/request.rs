@@ -106,21 +106,21 @@ pub enum Proof {
 }
 
 /// Serde only supports arrays of up to 32 bytes.
-mod signature {
+pub(crate) mod signature {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     use super::SIGNATURE_LEN;
 
     type Halves = ([u8; SIGNATURE_LEN / 2], [u8; SIGNATURE_LEN / 2]);
 
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8; SIGNATURE_LEN], to: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(bytes: &[u8; SIGNATURE_LEN], to: S) -> Result<S::Ok, S::Error> {
         let mut halves: Halves = ([0; 32], [0; 32]);
         halves.0.copy_from_slice(&bytes[..32]);
         halves.1.copy_from_slice(&bytes[32..]);
         halves.serialize(to)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<[u8; SIGNATURE_LEN], D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<[u8; SIGNATURE_LEN], D::Error> {
         let halves = Halves::deserialize(from)?;
         let mut bytes = [0; SIGNATURE_LEN];
         bytes[..32].copy_from_slice(&halves.0);

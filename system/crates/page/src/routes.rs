@@ -59,6 +59,8 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("cluster"), get(cluster::show))
         .route(&at("account"), get(account::show))
         .route(&at("pair"), post(account::pair))
+        .route(&at("lock-out"), post(account::lock_out))
+        .route(&at("recovery-code"), post(account::recovery_code))
         .route(&at("delete-account"), post(account::delete))
         .with_state(app);
     behind_entrance(router, &access)

@@ -62,8 +62,10 @@ use crate::{
 const RETRY: Duration = Duration::from_secs(2);
 /// How often the peer determines the address at which others reach it. It changes when a laptop changes networks.
 const FIND_ADDRESS: Duration = Duration::from_secs(10);
-/// How often the session is checked. It lasts for days.
-const RENEW: Duration = Duration::from_secs(3_600);
+/// How often the session is checked, and whether a paired device has changed the key.
+const RENEW: Duration = Duration::from_secs(5);
+/// The same after a file could not be written.
+const RENEW_AFTER_ERROR: Duration = Duration::from_secs(600);
 /// How often the journal is compared with the cluster.
 const CHECK_JOURNAL: Duration = Duration::from_secs(900);
 /// How long a peer that ends tries to tell the cluster.
@@ -342,14 +344,19 @@ async fn keep_journal(me: LoggedIn) -> Infallible {
     }
 }
 
-/// Renews the session in time.
+/// Renews the session in time, and follows changes of the key.
 async fn keep_session(mut me: LoggedIn) -> Infallible {
+    let mut pause = RENEW;
     loop {
-        sleep(RENEW).await;
-        // The disk may be full. There are days left to try it again.
-        if let Err(error) = me.renew().await {
-            veil_env::warn!("the renewed session is not stored: {}", with_causes(&error));
-        }
+        sleep(pause).await;
+        pause = match me.follow_key().await.and(me.renew().await) {
+            Ok(()) => RENEW,
+            // The disk may be full. There are days left to try it again.
+            Err(error) => {
+                veil_env::warn!("the new key or the renewed session is not stored: {}", with_causes(&error));
+                RENEW_AFTER_ERROR
+            }
+        };
     }
 }
 

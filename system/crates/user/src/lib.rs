@@ -32,7 +32,11 @@ pub mod sealed_copy;
 mod view;
 
 #[doc(hidden)]
-pub use self::account::close::removed;
+pub use self::account::{
+    close::removed,
+    key_changes::Repeated,
+    lock_out::{DeviceList, LockOutPlan, short_id},
+};
 #[doc(hidden)]
 pub use self::backup::load_dump;
 pub use self::{

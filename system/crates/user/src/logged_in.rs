@@ -68,6 +68,7 @@ impl Device {
         let journal = Journal::of(&home, &user, &session);
         let client = client.in_session(session.token.clone()).on_change(move |change| journal.note(change));
         let mut me = LoggedIn { user, home, client, session, timeout, on_progress };
+        Box::pin(me.resume()).await?;
         me.renew().await?;
         Ok(me)
     }
@@ -77,10 +78,27 @@ impl Device {
     /// # Errors
     /// If the cluster refuses or does not answer, or the file cannot be written.
     pub async fn log_in(&self, user: &UserName, credential: &Credential) -> Result<PathBuf, UserError> {
+        let session = self.start_session(user, credential).await?;
+        self.home.store_session(user, &session)
+    }
+
+    /// The same, but the user who logged in last stays the default.
+    pub(crate) async fn start_session(
+        &self,
+        user: &UserName,
+        credential: &Credential,
+    ) -> Result<StoredSession, UserError> {
+        let is_copy = self.home.identity(user)?.is_some_and(|identity| self.home.is_copy(&identity));
         let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
         let new = NewSession { token: self.client.draw_token(), device: name(), lifetime_ms };
         let expires_ms = self.client.log_in(user.clone(), credential, &new).timeout(self.timeout).await?;
-        self.home.store_session(user, &StoredSession { token: new.token, expires_ms })
+        let session = StoredSession { token: new.token, expires_ms };
+        self.home.write_session(user, &session)?;
+        if is_copy {
+            self.home.renew_identity(user)?;
+        }
+        self.enrol(user, &session.token).await?;
+        Ok(session)
     }
 }
 

@@ -5,13 +5,15 @@ use std::{
     io,
     os::unix::fs::DirBuilderExt as _,
     process::{Command, Stdio},
+    time::Duration,
 };
 
 use anyhow::Context;
 use clap::Args;
 use maud::{DOCTYPE, html};
 use serde_json::json;
-use veil_client::Credential;
+use veil_client::ClientError;
+use veil_directory::Refusal;
 use veil_env::{
     files::secret::{self, PRIVATE},
     os_error::with_causes,
@@ -23,7 +25,14 @@ use veil_types::shown;
 use veil_user::{Home, LoggedIn, UserError};
 
 use super::peer::keep;
-use crate::cli::{args::session::UserArgs, complain, users::join::Joining};
+use crate::cli::{
+    args::session::UserArgs,
+    complain,
+    users::{account::log_in, join::Joining},
+};
+
+/// How long to wait for the cluster to confirm the session.
+const SESSION_CHECK: Duration = Duration::from_secs(2);
 
 /// View and share photos in the browser.
 ///
@@ -35,8 +44,8 @@ pub(crate) struct OpenArgs {
     /// for you.
     #[arg(long)]
     print: bool,
-    /// Show the page on which you join a cluster with an invitation, or pair this device. This is the default if nobody
-    /// is logged in on this device, except with --print.
+    /// Show the page on which you join a cluster with an invitation, a pairing code or a recovery code. This is the default
+    /// if nobody is logged in on this device, except with --print.
     #[arg(long)]
     join: bool,
     #[command(flatten)]
@@ -115,17 +124,21 @@ async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, User
     Ok((who.session().await?, who))
 }
 
-/// The user's session. If it has expired, the key on this device begins another one: whoever uses the page alone does not
+/// The user's session. If it has ended, the key on this device begins another one: whoever uses the page alone does not
 /// know `veil login`.
 async fn session(who: &UserArgs) -> anyhow::Result<LoggedIn> {
     let me = who.session().await?;
-    if me.session.expires_ms > system_clock()() {
+    let sessions = me.client.sessions(me.user.clone()).deadline(me.short_deadline(SESSION_CHECK).await).await;
+    let has_ended = sessions == Err(ClientError::Refused(Refusal::NoSession))
+        || me.session.expires_ms <= system_clock()();
+    if !has_ended || me.home.key(&me.user)?.is_none() {
         return Ok(me);
     }
-    let Some(key) = me.home.key(&me.user)? else { return Ok(me) };
-    match who.cluster.device()?.log_in(&me.user, &Credential::Key(key)).await {
+    match log_in(&who.cluster.device()?, &me.user, None).await {
         // The page can show the user's own images without it.
-        Err(UserError::Client(error)) if error.is_unanswered() => Ok(me),
+        Err(error) if matches!(error.downcast_ref(), Some(UserError::Client(error)) if error.is_unanswered()) => {
+            Ok(me)
+        }
         begun => {
             begun?;
             who.session().await

@@ -206,6 +206,8 @@ pub(crate) async fn keep(
     on_page: impl FnOnce(&PageAddress),
 ) -> anyhow::Result<()> {
     let end = shutdown_signal().context("signals cannot be watched")?;
+    // The cluster lists one peer for each session.
+    let me = me.enrolled().await?;
     let _log = veil_env::stderr::non_blocking().context("cannot start a thread")?;
     let printer = Printer::start(Form::json_if(who.cluster.json)).context("cannot start a thread")?;
     let (news, print_event) = (News::default(), printer.on_event());

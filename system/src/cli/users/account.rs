@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use veil_client::{ClientError, Credential};
-use veil_crypto::identity::SessionId;
+use veil_crypto::identity::{Password, SessionId};
 use veil_directory::{EndSession, EndSessions, Refusal};
 use veil_env::system_clock;
 use veil_types::UserName;
-use veil_user::Rekeyed;
+use veil_user::{Device, Rekeyed, Repeated, UserError};
 
 use crate::cli::{
     ClusterArgs,
@@ -17,9 +17,12 @@ use crate::cli::{
         password::{PasswordArgs, new_password},
         session::{UserArgs, catch_up, kept_in},
     },
-    say, say_json,
+    complain, say, say_json,
     terminal::escape::{in_json, one_line, shown},
 };
+
+/// What the end of a session does not prevent.
+const CAN_LOG_IN: &str = "devices that have your key or password can log in again";
 
 /// Log in on this device.
 ///
@@ -41,18 +44,59 @@ pub(crate) struct LoginArgs {
 pub(crate) async fn login(args: LoginArgs) -> anyhow::Result<()> {
     let LoginArgs { user, password, password_from, cluster } = args;
     let device = cluster.device()?;
-    let by_password = password || password_from.is_given();
-    let credential = match device.home.key(&user)? {
-        Some(key) if !by_password => Credential::Key(key),
-        _ => Credential::Password(password_from.read()?),
-    };
-    let file = device.log_in(&user, &credential).await?;
+    let by_password = password || password_from.is_given() || device.home.key(&user)?.is_none();
+    let file = log_in(&device, &user, by_password.then(|| password_from.read()).transpose()?).await?;
     cluster.done(
         format_args!("{user} is logged in; {}", kept_in(&file)),
         json!({ "user": user.as_str(), "session_file": in_json(&file) }),
     )?;
     catch_up(&device.logged_in(Some(user)).await?).await;
     Ok(())
+}
+
+/// Logs in with the password, or else the key. Returns the session's file.
+pub(crate) async fn log_in(
+    device: &Device,
+    user: &UserName,
+    password: Option<Password>,
+) -> anyhow::Result<PathBuf> {
+    let repeated = reconcile_key(device, user).await?;
+    if let Some(password) = password.filter(|_| repeated != Some(Repeated::LockOut)) {
+        return Ok(device.log_in(user, &Credential::Password(password)).await?);
+    }
+    match device.log_in(user, &Credential::Key(device.home.own_key(user)?)).await {
+        Err(UserError::Client(error @ ClientError::NotProven)) => anyhow::bail!(
+            "{error}: the cluster does not accept this device's key for {user}. Log in on another device and pair this one \
+             again (`veil pair`), use your password (`veil login {user} --password`), or use a recovery code \
+             (`veil join CODE`), which an operator can make for you"
+        ),
+        done => Ok(done?),
+    }
+}
+
+/// Repeats a change of key that a restore has undone, and says so.
+pub(super) async fn reconcile_key(device: &Device, user: &UserName) -> Result<Option<Repeated>, UserError> {
+    let repeated = device.reconcile_key(user).await?;
+    if let Some(repeated) = repeated {
+        let credentials = match repeated {
+            Repeated::Rekey => "Your password is that of the backup, and you have no recovery code",
+            Repeated::LockOut => {
+                "Lost devices are locked out again, and you have no password and no recovery code"
+            }
+        };
+        complain(format_args!(
+            "the cluster was restored from a backup with an earlier key of {user}, and devices with that key could log in \
+             until now. The key is replaced again. {credentials} (`veil passwd --key`, `veil recovery-code`)"
+        ));
+    }
+    Ok(repeated)
+}
+
+/// Says what a command has left open to a lost device.
+fn warn_of_lost_device(who: &UserArgs, still_open: &str) {
+    if !who.cluster.json {
+        complain(format_args!("{still_open}. If one is lost: `veil devices lock-out`"));
+    }
 }
 
 /// End your session on this device, or all of them.
@@ -92,10 +136,15 @@ pub(crate) async fn logout(args: LogoutArgs) -> anyhow::Result<()> {
         ),
         json!({ "user": me.user.as_str(), "sessions_ended": count }),
     )?;
+    if all {
+        warn_of_lost_device(&who, CAN_LOG_IN);
+    }
     Ok(())
 }
 
 /// List your sessions, or end some.
+///
+/// A device that has your key or password can log in again. For a lost one, use `veil devices lock-out`.
 #[derive(Debug, Args)]
 pub(crate) struct SessionsArgs {
     #[command(subcommand)]
@@ -162,6 +211,7 @@ pub(crate) async fn sessions(args: SessionsArgs) -> anyhow::Result<()> {
                 me.home.forget_session(&me.user)?;
             }
             who.cluster.done(format_args!("session {found} is ended"), json!({ "sessions_ended": 1 }))?;
+            warn_of_lost_device(&who, CAN_LOG_IN);
         }
         Some(SessionsCommand::RevokeOthers) => {
             let count = me
@@ -172,13 +222,14 @@ pub(crate) async fn sessions(args: SessionsArgs) -> anyhow::Result<()> {
                 .await?;
             who.cluster
                 .done(format_args!("other sessions ended: {count}"), json!({ "sessions_ended": count }))?;
+            warn_of_lost_device(&who, CAN_LOG_IN);
         }
     }
     Ok(())
 }
 
 /// An approximate duration.
-fn span(ms: u64) -> String {
+pub(super) fn span(ms: u64) -> String {
     match ms / 1_000 {
         s @ 0..120 => format!("{s} s"),
         s @ 120..7_200 => format!("{} min", s / 60),
@@ -190,7 +241,7 @@ fn span(ms: u64) -> String {
 /// Change your password.
 ///
 /// You need the old password, or your key if you have no password yet (--key). Your sessions on other devices
-/// end.
+/// end, but those that have your key can log in again. For a lost device, use `veil devices lock-out`.
 #[derive(Debug, Args)]
 pub(crate) struct PasswdArgs {
     /// Authenticate with your key instead of the old password.
@@ -224,13 +275,15 @@ pub(crate) async fn passwd(args: PasswdArgs) -> anyhow::Result<()> {
         format_args!("{} has a new password; other sessions ended: {ended}", me.user),
         json!({ "user": me.user.as_str(), "sessions_ended": ended }),
     )?;
+    warn_of_lost_device(&who, "devices that have your key can log in again until `veil rekey`");
     Ok(())
 }
 
 /// Change your key.
 ///
 /// Generates a new key pair. You need the old key, or your password if the old key is lost (--password). Your
-/// sessions on other devices end. Images that you have sealed still name the old key.
+/// sessions on other devices end, they have to be paired again, and your recovery code is cancelled. Images that you have
+/// sealed still name the old key. Your password stays valid: for a lost device, use `veil devices lock-out`.
 #[derive(Debug, Args)]
 pub(crate) struct RekeyArgs {
     /// Authenticate with your password instead of the old key.
@@ -254,5 +307,9 @@ pub(crate) async fn rekey(args: RekeyArgs) -> anyhow::Result<()> {
         format_args!("{} has a new key, in {}; other sessions ended: {ended}", me.user, shown(&file)),
         json!({ "user": me.user.as_str(), "public_key": key.to_string(), "sessions_ended": ended }),
     )?;
+    warn_of_lost_device(
+        &who,
+        "pair your other devices again, and make a new recovery code. Devices that have your password can still log in",
+    );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `veil pair` and `veil delete-account`.
+//! `veil pair`, `veil recovery-code` and `veil delete-account`.
 
 use clap::Args;
 use serde_json::json;
@@ -23,7 +23,7 @@ pub(crate) struct PairArgs {
 }
 
 pub(crate) async fn pair(PairArgs { who }: PairArgs) -> anyhow::Result<()> {
-    let me = who.logged_in().await?;
+    let me = who.logged_in().await?.enrolled().await?;
     // Once a node has answered, the authority is known.
     me.client.leader().deadline(who.cluster.deadline()).await?;
     let code = me.pairing_code(who.cluster.authority()?).await?.to_text()?;
@@ -32,6 +32,43 @@ pub(crate) async fn pair(PairArgs { who }: PairArgs) -> anyhow::Result<()> {
         complain(
             "on your other device, within ten minutes: `veil join`, and this text. Give it to nobody else",
         );
+    }
+    Ok(())
+}
+
+/// Print a code that gets you back into your account if all your devices are lost.
+///
+/// Keep it away from this device: whoever has it can become you. To use it, type `veil join CODE`, or paste it into the page
+/// of `veil open`. That works once, and locks out all other devices. A newer code, a new key or a lock-out cancels it.
+#[derive(Debug, Args)]
+pub(crate) struct RecoveryCodeArgs {
+    /// Make the code for a user who cannot log in. Needs --operator.
+    #[arg(long = "for", value_name = "USER")]
+    locked_out: Option<UserName>,
+    #[command(flatten)]
+    who: UserArgs,
+}
+
+pub(crate) async fn recovery_code(
+    RecoveryCodeArgs { locked_out, who }: RecoveryCodeArgs,
+) -> anyhow::Result<()> {
+    let device = who.cluster.device()?;
+    // Once a node has answered, the authority is known.
+    device.client.leader().deadline(who.cluster.deadline()).await?;
+    let authority = who.cluster.authority()?;
+    let code = match &locked_out {
+        Some(user) => device.recovery_code(user, authority, None).await?,
+        None => who.logged_in().await?.recovery_code(authority).await?,
+    };
+    let user = code.user();
+    let text = code.to_text()?;
+    who.cluster.print(&text, json!({ "user": user.as_str(), "code": text }))?;
+    if !who.cluster.json {
+        let advice =
+            if locked_out.is_some() { "Give it to nobody else" } else { "Keep it away from this device" };
+        complain(format_args!(
+            "`veil join` with this code logs in as {user}, once, and locks out all other devices. {advice}"
+        ));
     }
     Ok(())
 }

@@ -8,11 +8,12 @@ use std::{
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
-use veil_client::Credential;
+use veil_client::ClientError;
 use veil_crypto::identity::Password;
 use veil_types::{ClusterName, UserName};
-use veil_user::{Device, Invitation, Joined, JoinedCluster, PairingCode};
+use veil_user::{Device, Invitation, Joined, JoinedCluster, PairingCode, PairingError, UserError};
 
+use super::account::{log_in, reconcile_key};
 use crate::cli::{
     ClusterArgs, TrustArgs,
     args::{duration, password::PasswordArgs, session::HomeArgs},
@@ -33,8 +34,8 @@ const VARIABLES: [&str; 4] = ["VEIL_NODES", "VEIL_CA", "VEIL_FINGERPRINT", "VEIL
 /// several, choose one with `veil cluster use`.
 #[derive(Debug, Args)]
 pub(crate) struct JoinArgs {
-    /// The invitation, as `veil invite` prints it; the code of `veil pair` on another device of yours; or - to read either
-    /// from standard input.
+    /// The invitation, as `veil invite` prints it; the code of `veil pair` on another device of yours; a recovery code;
+    /// or - to read it from standard input.
     invitation: String,
     /// Your user name in the cluster: up to 64 characters from a-z 0-9 . _ -. By default, you are asked for it.
     user: Option<UserName>,
@@ -124,10 +125,26 @@ impl Joining {
     /// Registers the user or pairs this device, and logs in.
     pub(crate) async fn enter(&self, user: &UserName, password: Option<Password>) -> anyhow::Result<Joined> {
         let Some(code) = &self.pairing else {
+            reconcile_key(&self.device, user).await?;
             return Ok(self.device.join(user, password, self.invitation.token.clone()).await?);
         };
         anyhow::ensure!(code.user() == user, "this code pairs a device of {}, not of {user}", code.user());
-        Ok(self.device.pair(code).await?)
+        match self.device.pair(code).await {
+            Err(PairingError::User(UserError::Client(ClientError::NotProven))) if code.is_recovery() => {
+                anyhow::bail!(
+                    "this recovery code was used, or cancelled by a newer code, a new key or a lock-out: ask an operator of the \
+                 cluster for a new one"
+                )
+            }
+            Ok(joined) if code.is_recovery() => {
+                complain(
+                    "all other devices are locked out, and you have no password. The code is used up: make a new one with \
+                     `veil recovery-code`. `veil restore` fetches your photos from those who have them",
+                );
+                Ok(joined)
+            }
+            paired => Ok(paired?),
+        }
     }
 
     /// Makes the cluster the current one.
@@ -153,14 +170,19 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
         if is_paired || (!login && !replace) {
             let password = if no_password || is_paired { None } else { Some(password.read_new()?) };
             let Joined { key, session } = joining.enter(&user, password).await?;
-            let done = if is_paired { "logged in on this device too" } else { "registered and logged in" };
+            let done = match &joining.pairing {
+                Some(code) if code.is_recovery() => "logged in with a new key",
+                Some(_) => "logged in on this device too",
+                None => "registered and logged in",
+            };
             return anyhow::Ok((done, Some(key), session));
         }
-        let credential = match device.home.key(&user)? {
-            Some(key) if !login => Credential::Key(key),
-            _ => Credential::Password(password.read()?),
-        };
-        Ok(("logged in", None, device.log_in(&user, &credential).await?))
+        let by_password = login || device.home.key(&user)?.is_none();
+        Ok((
+            "logged in",
+            None,
+            log_in(device, &user, by_password.then(|| password.read()).transpose()?).await?,
+        ))
     };
     let (done, key, session) = entering.await.inspect_err(|_| {
         if let Some(JoinedCluster { name, .. }) = earlier.as_ref().filter(|_| !replace) {

@@ -101,6 +101,31 @@ fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
 }
 
 #[test]
+fn a_login_repeats_the_changes_of_key_that_a_restore_has_undone() {
+    let ended = with_a_cluster(
+        r#"on() { veil "${@:2}" --home "$1" --timeout 60s; }
+        on lost join "$(cy pair)"
+        on kept join "$(cy pair)"
+        echo 'known to the lost one' > password
+        cy passwd --key --new-password-file password
+        veil cluster backup cluster -o backup.tar
+        as_operator cluster rekey
+        on lost login cy
+        cy devices lock-out "$(on lost devices | grep 'this one' | cut -c-8)"
+        stop; veil cluster restore backup.tar new; start new
+        as_operator new login dora
+        on lost login cy
+        cy login cy
+        on lost list && exit 1
+        on lost login cy && exit 1
+        on lost login cy --password-file password && exit 1
+        on kept login cy"#,
+    );
+    assert!(ended.err.contains("an earlier key of dora"), "{ended:?}");
+    assert!(ended.err.contains("Lost devices are locked out again"), "{ended:?}");
+}
+
+#[test]
 fn users_follow_a_cluster_to_a_new_authority_only_if_they_say_so() {
     let ended = with_a_cluster(
         r#"as_operator cluster directory dump -o dump.json --operator cluster/operator

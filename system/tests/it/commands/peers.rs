@@ -2,6 +2,7 @@
 
 mod albums;
 mod asking;
+mod devices;
 mod distance;
 mod figures;
 mod gallery;

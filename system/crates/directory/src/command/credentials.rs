@@ -91,6 +91,8 @@ impl Execute for SetKey {
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
         let SetKey { user, key, credentials, keep } = self;
         directory.change_credentials(&user, credentials, |changed| changed.key = key)?;
+        directory.unpair_devices(&user);
+        directory.set_recovery_key(&user, None);
         if is_planted(Mutant::KeyChangeKeepsSessions) {
             return Ok(Effect::SessionsEnded { count: 0 });
         }
@@ -101,7 +103,7 @@ impl Execute for SetKey {
 impl Directory {
     /// Changes a user's password or key, if neither has changed since the proof was checked. A password is accepted
     /// even if the quota has no room for its few bytes.
-    fn change_credentials(
+    pub(crate) fn change_credentials(
         &mut self,
         user: &UserName,
         credentials: u64,

@@ -107,7 +107,7 @@ impl Execute for Renew {
         let mut session = directory.session_of(&user, id)?.clone();
         session.expires_ms = directory.clock_ms.saturating_add(lifetime_ms);
         let expires_ms = session.expires_ms;
-        directory.forget_session(id);
+        directory.take_session(id);
         directory.insert_session(id, session);
         Ok(Effect::LoggedIn { expires_ms })
     }

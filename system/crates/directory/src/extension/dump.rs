@@ -3,14 +3,15 @@
 use std::ops::Bound::{self, Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
-use veil_crypto::identity::InvitationId;
+use veil_crypto::identity::{InvitationId, PublicKey};
 use veil_types::{GroupName, RequestId, UserName, codec::untrusted};
 
 pub use crate::model::restored::Restored;
 use crate::{
-    Applied, Backup, BackupError, Directory, Effect, MAX_RECORDS, OpenInvitation, Permission, Quota, Record,
-    Refusal, Usage, UserRequest,
+    Applied, Backup, BackupError, Directory, Effect, MAX_DEVICE_LEN, MAX_RECORDS, OpenInvitation, Permission,
+    Quota, Record, Refusal, Usage, UserRequest, at_most,
     command::Execute,
+    model::device::{DeviceId, DeviceRecord},
     question::{Context, Question, QuestionError},
 };
 
@@ -26,6 +27,10 @@ pub enum ExtensionRecord {
     KeeperGroup(GroupName, UserName),
     /// An open invitation.
     Invitation(InvitationId, OpenInvitation),
+    /// A device of a user.
+    Device(UserName, DeviceId, DeviceRecord),
+    /// The public key of a user's recovery code.
+    RecoveryKey(UserName, PublicKey),
 }
 
 /// A page of records that is being filled, one kind after the other.
@@ -76,6 +81,18 @@ impl Directory {
             |last| if let R::Invitation(id, _) = last { Some(id) } else { None },
             |range| self.invitations.range(range).map(|(id, open)| R::Invitation(*id, open.clone())),
         );
+        page.add(
+            |last| if let R::Device(user, id, _) = last { Some((user, id)) } else { None },
+            |range| {
+                self.devices
+                    .range(range)
+                    .map(|((user, id), device)| R::Device(user.clone(), *id, device.clone()))
+            },
+        );
+        page.add(
+            |last| if let R::RecoveryKey(user, _) = last { Some(user) } else { None },
+            |range| self.recovery_keys.range(range).map(|(user, key)| R::RecoveryKey(user.clone(), *key)),
+        );
         page.records
     }
 
@@ -83,6 +100,15 @@ impl Directory {
     fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
         Ok(match record {
             ExtensionRecord::Restored(restored) => self.restores.insert(restored).is_none(),
+            ExtensionRecord::Device(user, id, device) => {
+                at_most("length of a device's name", device.name.len() as u64, MAX_DEVICE_LEN as u64)?;
+                let user = self.known_name(&user)?;
+                !self.devices.contains_key(&(user.clone(), id)) && self.put_device(&user, id, device)
+            }
+            ExtensionRecord::RecoveryKey(user, key) => {
+                let user = self.known_name(&user)?;
+                !self.recovery_keys.contains_key(&user) && self.set_recovery_key(&user, Some(key)).is_none()
+            }
             ExtensionRecord::Keeper(owner, keeper) => {
                 let is_new =
                     self.keepers.insert((self.known_name(&owner)?, self.known_name(&keeper)?)).is_none();

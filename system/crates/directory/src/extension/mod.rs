@@ -3,8 +3,10 @@
 //! [`Action`], [`Change`](crate::Change) and [`Query`](crate::Query) are exhaustive and released, so they cannot grow. The
 //! types here are internal, and can.
 
+pub mod device;
 pub mod dump;
 mod encoding;
+pub mod lock_out;
 pub mod receipt;
 
 use serde::{Deserialize, Serialize};
@@ -163,10 +165,15 @@ macro_rules! questions {
 commands! {
     dump::RestoreExtensions since 3,
     receipt::Reregister since 3,
+    device::Enrol since 3,
+    lock_out::LockOut since 3,
+    lock_out::SetRecoveryKey since 3,
 }
 
 questions! {
     dump::DumpExtensions since 3,
     dump::Restores since 3,
     receipt::Receipts since 3,
+    device::Devices since 3,
+    device::CurrentKey since 3,
 }

@@ -1,6 +1,7 @@
 //! The data in the directory, without behaviour.
 
 mod cluster_version;
+pub(crate) mod device;
 mod grants;
 mod group;
 mod image;

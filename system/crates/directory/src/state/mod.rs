@@ -2,6 +2,7 @@
 
 mod answers;
 mod crowd;
+mod devices;
 mod forgotten;
 mod gather;
 mod groups;
@@ -34,12 +35,15 @@ pub(crate) use self::{
 };
 #[cfg(test)]
 pub(crate) use self::{forgotten::Forgotten, sections::EarlierImage};
-use veil_crypto::identity::{FIRST_KEY, InvitationId, KeyNumber, SessionId};
+use veil_crypto::identity::{FIRST_KEY, InvitationId, KeyNumber, PublicKey, SessionId};
 use veil_types::{GroupName, ImageId, RequestId, UserName};
 
 use crate::{
     Ask, Group, Image, Mailbox, OpenInvitation, Posted, Refusal, RegistrationPolicy, Session, User, View,
-    model::restored::Restored,
+    model::{
+        device::{DeviceId, DeviceRecord},
+        restored::Restored,
+    },
 };
 
 /// The state of the directory. Clones are cheap because they share structure, so snapshots and hashes are made from a
@@ -55,6 +59,11 @@ pub struct Directory {
     /// waste little space.
     pub(crate) images: OrdMap<ImageId, Arc<Image>>,
     pub(crate) sessions: OrdMap<SessionId, Session>,
+    pub(crate) devices: OrdMap<(UserName, DeviceId), DeviceRecord>,
+    /// The sessions that devices have claimed.
+    pub(crate) session_devices: OrdMap<SessionId, DeviceId>,
+    /// The public keys of users' recovery codes.
+    pub(crate) recovery_keys: OrdMap<UserName, PublicKey>,
     pub(crate) answers: Answers,
     pub(crate) groups: OrdMap<GroupName, Group>,
     /// The latest views of each image, with their numbers.
@@ -97,6 +106,9 @@ impl Default for Directory {
             users: OrdMap::new(),
             images: OrdMap::new(),
             sessions: OrdMap::new(),
+            devices: OrdMap::new(),
+            session_devices: OrdMap::new(),
+            recovery_keys: OrdMap::new(),
             answers: Answers::default(),
             groups: OrdMap::new(),
             views: OrdMap::new(),
@@ -158,6 +170,12 @@ impl Directory {
         let mut index = Index::gather(&self.images, &self.views);
         for (name, user) in &self.users {
             index.accounts.charge(name, Usage::of_user(name, user));
+        }
+        for (user, _) in self.devices.keys() {
+            index.accounts.charge(user, Usage::of_device());
+        }
+        for user in self.recovery_keys.keys() {
+            index.accounts.charge(user, Usage::of_recovery_key());
         }
         for (name, group) in &self.groups {
             group.members.iter().for_each(|(user, member)| index.add_member(name, user, *member));

@@ -17,7 +17,11 @@ use veil_types::{
 use super::{Directory, answers::Remembered, forgotten::Forgotten, quotas::Quotas};
 use crate::{
     About, Ask, Grants, Group, Image, Mailbox, NewerCluster, OpenInvitation, Posted, RegistrationPolicy,
-    Session, User, View, model::restored::Restored,
+    Session, User, View,
+    model::{
+        device::{DeviceId, DeviceRecord},
+        restored::Restored,
+    },
 };
 
 /// Receives the exported records.
@@ -149,6 +153,12 @@ sections! {
     19 "cluster version": u16, |from| Some(from.cluster_version).into_iter().filter(|version| *version > 1),
         |into, version| into.cluster_version = version;
     20 "restores": Restored, |from| &from.restores, |into, restored| into.restores.insert(restored);
+    26 "devices": ((UserName, DeviceId), DeviceRecord), |from| &from.devices,
+        |into, (id, device)| into.devices.insert(id, device);
+    27 "devices of sessions": (SessionId, DeviceId), |from| &from.session_devices,
+        |into, (session, device)| into.session_devices.insert(session, device);
+    28 "recovery keys": (UserName, PublicKey), |from| &from.recovery_keys,
+        |into, (user, key)| into.recovery_keys.insert(user, key);
 }
 
 /// Whether a planted bug leaves this section out.

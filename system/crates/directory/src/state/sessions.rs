@@ -55,13 +55,23 @@ impl Directory {
         self.sessions.insert(id, session);
     }
 
+    /// Ends a session. Its device stays listed.
     pub(crate) fn forget_session(&mut self, id: SessionId) {
-        if let Some(session) = self.sessions.remove(&id) {
-            self.work.touch(1);
-            self.index.accounts.release(&session.user, Usage::of_session(&session));
-            self.sessions_by_expiry.remove(&(session.expires_ms, id));
-            self.sessions_by_user.remove(&(session.user, id));
+        if let Some(session) = self.take_session(id)
+            && self.session_devices.remove(&id).is_none()
+        {
+            self.remember_unclaimed(id, &session);
         }
+    }
+
+    /// Undoes [`insert_session`](Self::insert_session).
+    pub(crate) fn take_session(&mut self, id: SessionId) -> Option<Session> {
+        let session = self.sessions.remove(&id)?;
+        self.work.touch(1);
+        self.index.accounts.release(&session.user, Usage::of_session(&session));
+        self.sessions_by_expiry.remove(&(session.expires_ms, id));
+        self.sessions_by_user.remove(&(session.user.clone(), id));
+        Some(session)
     }
 
     /// The registration policy.

@@ -19,6 +19,9 @@ const VIEW: u64 = 96;
 const USER: u64 = 256;
 const PASSWORD: u64 = 48;
 const SESSION: u64 = 256;
+/// A device with the longest name, bytes.
+const DEVICE: u64 = 256;
+const RECOVERY_KEY: u64 = 64;
 const ASK: u64 = 256;
 const NOTICE: u64 = 320;
 /// The membership of a user in a group, bytes. It also covers the group, which has at least one member.
@@ -66,6 +69,14 @@ impl Usage {
 
     pub(crate) fn of_session(session: &Session) -> Self {
         Self::bytes(SESSION + session.device.len() as u64)
+    }
+
+    pub(crate) fn of_device() -> Self {
+        Self::bytes(DEVICE)
+    }
+
+    pub(crate) fn of_recovery_key() -> Self {
+        Self::bytes(RECOVERY_KEY)
     }
 
     pub(crate) fn of_image(image: &Image) -> Self {

@@ -12,9 +12,9 @@ use crate::extension::{
     receipt::{Receipts, Reregister},
 };
 
-/// The sections of a snapshot that a restore does not bring back: sessions, and the deduplication cache with its gaps. Any
+/// The sections of a snapshot that a restore does not bring back: sessions, whose they are, and the deduplication cache. Any
 /// other section must survive, and `everything` must have an example of each, so new state fails here until it is dumped.
-const TRANSIENT: [u8; 3] = [4, 5, 13];
+const TRANSIENT: [u8; 4] = [4, 5, 13, 27];
 
 fn extensions(directory: &Directory) -> Vec<ExtensionRecord> {
     let mut records = Vec::new();

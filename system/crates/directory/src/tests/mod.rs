@@ -14,6 +14,7 @@ mod answers;
 mod backup;
 mod clock;
 mod crowding;
+mod devices;
 mod dump;
 mod fixture;
 mod golden;

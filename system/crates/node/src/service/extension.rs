@@ -39,8 +39,20 @@ impl ClientService {
         if self.leads() {
             self.allow(request, principal.actor, &command.permission()).await?;
         }
-        if let ExtensionCommand::Reregister(reregister) = &mut command {
-            self.rewrap_receipt(&mut reregister.receipt)?;
+        match &mut command {
+            ExtensionCommand::Reregister(reregister) => self.rewrap_receipt(&mut reregister.receipt)?,
+            ExtensionCommand::Enrol(enrol) if principal.session() != Some(enrol.session) => {
+                return Err(ServiceError::Declined(Refusal::UnknownSession));
+            }
+            // Anybody may send it, so a wrong signature must not reach the log.
+            ExtensionCommand::LockOut(lock_out) => {
+                self.confirm().await?;
+                let directory = self.consensus.directory().clone();
+                if !directory.has_answered(request) && !lock_out.is_proven(&directory, request) {
+                    return Err(ServiceError::NotProven);
+                }
+            }
+            _ => {}
         }
         self.commit(request, principal.actor, AnyAction::Extension(command)).await
     }

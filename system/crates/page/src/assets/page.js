@@ -229,6 +229,7 @@ async function submit(form, button) {
     say(done.said);
     // The peer has drawn it.
     if (done.invitation) find("#invitation").innerHTML = done.invitation;
+    if (done.recovery) find("#recovery").innerHTML = done.recovery;
     if (images) selected.clear();
     complete();
     // Meanwhile, the user may have typed something else.

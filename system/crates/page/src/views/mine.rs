@@ -79,6 +79,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
             }
         }
         (super::undelivered::notes(&app.news.stuck()))
+        (super::account::recovery_reminder(&app, &me).await)
         @if sections.is_empty() {
             (nothing_yet(Icon::PHOTO, text("mine.none"), text("mine.advice"), &html! {
                 button.primary type="button" data-choose="photos" { (text("mine.choose_photos")) }

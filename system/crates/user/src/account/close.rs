@@ -12,7 +12,7 @@ use veil_types::ImageId;
 use crate::{LoggedIn, UserError, queue::AT_A_TIME};
 
 /// The extensions of a user's files in the folder `users`.
-const FILES: [&str; 6] = ["answers.toml", "refused", "library", "key.next", "key", "session"];
+const FILES: [&str; 7] = ["device", "answers.toml", "refused", "library", "key.next", "key", "session"];
 
 impl LoggedIn {
     /// [Withdraws](Self::withdraw) images. Those that are withdrawn already count as done.

@@ -3,22 +3,26 @@
 //! The code contains a secret. The first device starts a short session whose token follows from the secret, and leaves
 //! the key in the name of that session, encrypted with a one-time pad that also follows from it. The second device reads
 //! the name, and ends the session. So the cluster never sees the key, and a used or old code is worth nothing.
+//!
+//! A recovery code needs no first device. A key pair follows from its secret, with which a new device replaces the user's key.
 
 use std::{fmt, str::FromStr, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
 use veil_client::{ClientError, Credential, NewSession};
 use veil_crypto::identity::{Fingerprint, InvitationToken, KeyPair, SessionToken};
-use veil_directory::{EndSession, Refusal, Session};
-use veil_env::files::secret::{self, PRIVATE};
+use veil_directory::{
+    EndSession, Refusal, Session,
+    extension::{device::PAIRING_PREFIX, lock_out::SetRecoveryKey},
+};
 use veil_types::UserName;
 
 use crate::{BadInvitation, Device, Invitation, Joined, LoggedIn, UserError};
 
 /// How long a pairing code is valid.
 pub const PAIRING_LIFETIME: Duration = Duration::from_secs(600);
-/// The beginning of the name of the session.
-const DEVICE: &str = "pairing ";
+/// The beginning of the text of a recovery code.
+const RECOVERY: &str = "recovery:";
 
 /// What a second device needs. Its text is the name of the user, an `@`, and an invitation whose token is the secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +30,7 @@ pub struct PairingCode {
     user: UserName,
     invitation: Invitation,
     secret: InvitationToken,
+    is_recovery: bool,
 }
 
 /// Why a device was not paired.
@@ -49,7 +54,13 @@ impl PairingCode {
 
     /// Whether a session is that of a code, and not of a device.
     pub fn is_session(session: &Session) -> bool {
-        session.device.starts_with(DEVICE)
+        session.device.starts_with(PAIRING_PREFIX)
+    }
+
+    /// Whether it is a recovery code, which locks out all other devices when it is used.
+    #[doc(hidden)]
+    pub fn is_recovery(&self) -> bool {
+        self.is_recovery
     }
 
     /// Whose code it is.
@@ -68,7 +79,8 @@ impl PairingCode {
     /// If not even one address of a node fits.
     pub fn to_text(&self) -> Result<String, BadInvitation> {
         let with_secret = Invitation { token: Some(self.secret.clone()), ..self.invitation.clone() };
-        Ok(format!("{}@{}", self.user, with_secret.to_text()?))
+        let prefix = if self.is_recovery { RECOVERY } else { "" };
+        Ok(format!("{prefix}{}@{}", self.user, with_secret.to_text()?))
     }
 
     fn derive(&self, purpose: &str) -> [u8; 32] {
@@ -80,6 +92,10 @@ impl PairingCode {
         SessionToken::from_bytes(self.derive("veil pairing 1 session"))
     }
 
+    fn recovery_key(&self) -> KeyPair {
+        KeyPair::from_seed(self.derive("veil recovery 1 key"))
+    }
+
     /// Encrypts or decrypts the seed of a key.
     fn padded(&self, seed: &[u8; 32]) -> [u8; 32] {
         let pad = self.derive("veil pairing 1 pad");
@@ -87,11 +103,11 @@ impl PairingCode {
     }
 
     fn session_name(&self, key: &KeyPair) -> String {
-        format!("{DEVICE}{}", STANDARD_NO_PAD.encode(self.padded(key.seed())))
+        format!("{PAIRING_PREFIX}{}", STANDARD_NO_PAD.encode(self.padded(key.seed())))
     }
 
     fn key_in(&self, session_name: &str) -> Option<KeyPair> {
-        let encrypted = STANDARD_NO_PAD.decode(session_name.strip_prefix(DEVICE)?).ok()?;
+        let encrypted = STANDARD_NO_PAD.decode(session_name.strip_prefix(PAIRING_PREFIX)?).ok()?;
         Some(KeyPair::from_seed(self.padded(&encrypted.try_into().ok()?)))
     }
 }
@@ -105,9 +121,12 @@ impl FromStr for PairingCode {
         let mut invitation: Invitation = rest.parse()?;
         // As around an invitation, there may be quotes.
         let user = user.trim_start_matches(|c: char| !c.is_alphanumeric());
+        let is_recovery =
+            user.get(..RECOVERY.len()).is_some_and(|start| start.eq_ignore_ascii_case(RECOVERY));
+        let user = if is_recovery { user[RECOVERY.len()..].trim() } else { user };
         let user = UserName::typed(user).map_err(|error| malformed(&error))?;
         let secret = invitation.token.take().ok_or_else(|| malformed(&"it is not a pairing code"))?;
-        Ok(Self { user, invitation, secret })
+        Ok(Self { user, invitation, secret, is_recovery })
     }
 }
 
@@ -117,25 +136,86 @@ impl LoggedIn {
     /// # Errors
     /// If the user's key is not on this device, or the cluster refuses or does not answer.
     pub async fn pairing_code(&self, authority: Fingerprint) -> Result<PairingCode, UserError> {
+        self.follow_key().await?;
         let key = self.home.own_key(&self.user)?;
-        let members = self.client.operator().members().timeout(self.timeout).await?;
-        let nodes = members.into_iter().filter(|role| role.voter).map(|role| role.member.client).collect();
-        let invitation = Invitation { nodes, authority, token: None };
-        let code = PairingCode { user: self.user.clone(), invitation, secret: self.client.draw_invitation() };
+        let device = self.device();
+        let code = device.draw_code(&self.user, authority, false).await?;
         let lifetime_ms = PAIRING_LIFETIME.as_millis() as u64;
         let session = NewSession { token: code.token(), device: code.session_name(&key), lifetime_ms };
         self.client.log_in(self.user.clone(), &Credential::Key(key), &session).timeout(self.timeout).await?;
+        device.enrol(&self.user, &self.session.token).await?;
+        device.link(&code).await?;
         Ok(code)
+    }
+
+    /// Makes a recovery code, which replaces an earlier one. It is not stored on this device.
+    #[doc(hidden)]
+    pub async fn recovery_code(&self, authority: Fingerprint) -> Result<PairingCode, UserError> {
+        self.follow_key().await?;
+        self.device().recovery_code(&self.user, authority, Some(&self.home.own_key(&self.user)?)).await
     }
 }
 
 impl Device {
+    async fn draw_code(
+        &self,
+        user: &UserName,
+        authority: Fingerprint,
+        is_recovery: bool,
+    ) -> Result<PairingCode, UserError> {
+        let members = self.client.operator().members().timeout(self.timeout).await?;
+        let nodes = members.into_iter().filter(|role| role.voter).map(|role| role.member.client).collect();
+        let invitation = Invitation { nodes, authority, token: None };
+        Ok(PairingCode { user: user.clone(), invitation, secret: self.client.draw_invitation(), is_recovery })
+    }
+
+    /// Tells the cluster that this device takes part in a pairing.
+    async fn link(&self, code: &PairingCode) -> Result<(), UserError> {
+        self.home.update_identity(&code.user, |identity| identity.is_paired = true)?;
+        self.enrol(&code.user, &code.token()).await.map(drop)
+    }
+
+    /// Makes a recovery code, with the user's key or as an operator.
+    #[doc(hidden)]
+    pub async fn recovery_code(
+        &self,
+        user: &UserName,
+        authority: Fingerprint,
+        key: Option<&KeyPair>,
+    ) -> Result<PairingCode, UserError> {
+        let code = self.draw_code(user, authority, true).await?;
+        let request = self.client.request_id();
+        let set = SetRecoveryKey::new(request, user.clone(), code.recovery_key().public(), key);
+        self.client.execute(set).request(request).timeout(self.timeout).await?;
+        Ok(code)
+    }
+
+    async fn recover(&self, code: &PairingCode) -> Result<Joined, UserError> {
+        let user = &code.user;
+        self.home.make_users()?;
+        let key = self.home.draw_next_key(user)?;
+        match self.replace_key(user, &code.recovery_key(), &key, Vec::new()).await {
+            // The login shows whether an interrupted attempt has used the code.
+            Ok(()) | Err(ClientError::NotProven) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let session = self.log_in(user, &Credential::Key(key.clone())).await?;
+        // A restored backup may accept the code again.
+        self.home.update_identity(user, |identity| identity.retire(&code.recovery_key(), true))?;
+        self.home.adopt_key(user, &key, true)?;
+        Ok(Joined { key: key.public(), session })
+    }
+
     /// Gets the key of the code's user, and logs in with a session of this device's own.
     ///
     /// # Errors
     /// If the code is not valid any more, the cluster does not answer, or a file cannot be written.
     pub async fn pair(&self, code: &PairingCode) -> Result<Joined, PairingError> {
-        let (user, id) = (&code.user, code.token().id());
+        if code.is_recovery {
+            return Ok(self.recover(code).await?);
+        }
+        let user = &code.user;
+        let id = code.token().id();
         let client = self.client.in_session(code.token());
         let sessions = match client.sessions(user.clone()).timeout(self.timeout).await {
             Err(ClientError::Refused(Refusal::NoSession)) => return Err(PairingError::Over),
@@ -145,8 +225,8 @@ impl Device {
         let key = own.and_then(|(_, session)| code.key_in(&session.device)).ok_or(PairingError::Over)?;
         // The login proves that it is the right key, before it replaces any other.
         let session = self.log_in(user, &Credential::Key(key.clone())).await?;
-        secret::replace(&self.home.next_key_path(user), &key.to_text(), PRIVATE).map_err(UserError::from)?;
-        self.home.adopt_next_key(user)?;
+        self.home.adopt_key(user, &key, true)?;
+        self.link(code).await?;
         let end = client.end_session(EndSession { user: user.clone(), session: id });
         end.timeout(self.timeout).await.map_err(UserError::from)?;
         Ok(Joined { key: key.public(), session })
@@ -165,7 +245,7 @@ mod tests {
         let (nodes, authority) = (vec!["192.0.2.1:7101".to_owned()], Fingerprint::from_bytes([1; 32]));
         let invitation = Invitation { nodes, authority, token: None };
         let secret = InvitationToken::from_bytes([2; 16]);
-        let code = PairingCode { user: "anna".parse().unwrap(), invitation, secret };
+        let code = PairingCode { user: "anna".parse().unwrap(), invitation, secret, is_recovery: false };
         let (text, key) = (code.to_text().unwrap(), KeyPair::from_seed([3; 32]));
         assert_eq!(text.to_ascii_uppercase().parse(), Ok(code.clone()));
         let name = code.session_name(&key);

@@ -72,11 +72,13 @@ impl LoggedIn {
     /// If the outcome is unknown. A retry uses the same new key.
     pub async fn rekey(&self, credential: &Credential) -> Result<Rekeyed, UserError> {
         // Keep both keys until the cluster has accepted the new one, in case this is interrupted.
-        let key = self.home.draw_next_key(&self.user)?.public();
+        let pair = self.home.draw_next_key(&self.user)?;
+        let key = pair.public();
         let set = self.client.set_key(self.user.clone(), key, credential).timeout(self.timeout).await;
         let path = || self.home.next_key_path(&self.user);
         let sessions_ended = set.map_err(|error| UserError::NotRekeyed { error, path: path() })?;
-        Ok(Rekeyed { key, path: self.home.adopt_next_key(&self.user)?, sessions_ended })
+        self.home.adopt_key(&self.user, &pair, false)?;
+        Ok(Rekeyed { key, path: self.home.file(&self.user, "key"), sessions_ended })
     }
 }
 

@@ -72,15 +72,15 @@ impl Home {
     }
 
     /// The file of a user with this extension.
-    fn file(&self, user: &UserName, ending: &str) -> PathBuf {
+    pub(crate) fn file(&self, user: &UserName, ending: &str) -> PathBuf {
         self.users().join(format!("{user}.{ending}"))
     }
 
-    fn users(&self) -> PathBuf {
+    pub(crate) fn users(&self) -> PathBuf {
         self.0.join("users")
     }
 
-    fn make_users(&self) -> Result<(), UserError> {
+    pub(crate) fn make_users(&self) -> Result<(), UserError> {
         self.check_version()?;
         let users = self.users();
         // An existing folder keeps its mode.
@@ -163,7 +163,11 @@ impl Home {
         Ok(())
     }
 
-    fn write_session(&self, user: &UserName, session: &StoredSession) -> Result<PathBuf, UserError> {
+    pub(crate) fn write_session(
+        &self,
+        user: &UserName,
+        session: &StoredSession,
+    ) -> Result<PathBuf, UserError> {
         self.make_users()?;
         let path = self.file(user, "session");
         secret::replace(
@@ -259,7 +263,7 @@ impl Home {
     }
 }
 
-fn key_in(text: &str, path: &Path) -> Result<KeyPair, UserError> {
+pub(super) fn key_in(text: &str, path: &Path) -> Result<KeyPair, UserError> {
     KeyPair::from_text(text).map_err(|reason| UserError::NoKeyIn { path: path.to_owned(), reason })
 }
 

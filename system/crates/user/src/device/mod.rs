@@ -4,6 +4,7 @@ pub(super) mod answer_rules;
 pub(super) mod clusters;
 pub(super) mod hint;
 pub(super) mod home;
+pub(super) mod identity;
 pub(super) mod known_nodes;
 pub(super) mod pending;
 pub(super) mod refused;

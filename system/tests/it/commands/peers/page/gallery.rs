@@ -240,12 +240,20 @@ async fn a_newcomer_joins_and_a_second_device_is_paired_without_a_terminal() {
         text(&browser, "h1", |text| text == "Welcome to Veil").await;
         Peer { child, events: channel().1 }
     };
-    let _laptop = device("laptop").await;
+    let mut laptop = device("laptop").await;
     fill(&browser, "[name=invitation]", &code).await;
     click(&browser, "button").await;
     until_true(&browser, "return document.querySelector('.gallery img')?.naturalWidth > 0").await;
     click(&browser, ".gallery a").await;
     until_true(&browser, SHOWN).await;
+
+    open(&browser, &scene, "anna").await;
+    go(&browser, "account", "Account").await;
+    click(&browser, "[data-to=lock-out] button").await;
+    click(&browser, "#sure [value=yes]").await;
+    text(&browser, "#said", |text| text.contains("is locked out")).await;
+    until("the laptop's peer ends", || laptop.child.try_wait().unwrap().is_some());
+    scene.refused(["open", "--print", "--home", "laptop"], "does not accept this device's key");
 
     let _carl = device("carl").await;
     fill(&browser, "[name=invitation]", &invitation).await;
@@ -253,6 +261,14 @@ async fn a_newcomer_joins_and_a_second_device_is_paired_without_a_terminal() {
     click(&browser, "button").await;
     text(&browser, ".error", |text| text.contains("ben")).await;
     fill(&browser, "[name=name]", "Carl").await;
+    click(&browser, "button").await;
+    text(&browser, ".user", |text| text == "carl").await;
+
+    click(&browser, ".reminder a").await;
+    click(&browser, "[data-to=recovery-code] button").await;
+    let recovery = text(&browser, "#recovery code", |_| true).await;
+    let _new_disk = device("new-disk").await;
+    fill(&browser, "[name=invitation]", &recovery).await;
     click(&browser, "button").await;
     text(&browser, ".user", |text| text == "carl").await;
 

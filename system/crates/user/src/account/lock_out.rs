@@ -1,0 +1,133 @@
+//! Lists a user's devices, and locks some out.
+
+use veil_client::{ClientError, Credential};
+use veil_crypto::identity::{KeyPair, Password};
+use veil_directory::extension::{
+    device::{Account, DeviceId, Devices, ListedDevice},
+    lock_out::LockOut,
+};
+use veil_types::UserName;
+
+use crate::{Device, LoggedIn, UserError};
+
+/// The id of a device as lists show it.
+pub fn short_id(device: DeviceId) -> String {
+    device.to_string()[..8].to_owned()
+}
+
+/// A user's devices, as seen from one of them.
+#[derive(Debug)]
+pub struct DeviceList {
+    /// What the cluster knows.
+    pub account: Account,
+    /// This device.
+    pub own: DeviceId,
+}
+
+/// What a lock-out means for the devices other than this one and the lost one.
+#[derive(Debug)]
+pub struct LockOutPlan {
+    own: DeviceId,
+    /// They get the new key by themselves.
+    pub kept: Vec<ListedDevice>,
+    /// They are locked out too, because whoever has the lost device may have added them.
+    pub unpaired: Vec<ListedDevice>,
+}
+
+impl DeviceList {
+    /// All devices but this one.
+    pub fn others(&self) -> impl Iterator<Item = &ListedDevice> {
+        self.account.devices.iter().filter(|device| device.id != self.own)
+    }
+
+    /// Plans to lock out one of the others.
+    pub fn without(&self, lost: DeviceId) -> LockOutPlan {
+        let linked = self.account.linked(self.own, Some(lost));
+        let rest = self.others().filter(|device| device.id != lost).cloned();
+        let (kept, unpaired) = rest.partition(|device| linked.contains(&device.id));
+        LockOutPlan { own: self.own, kept, unpaired }
+    }
+}
+
+impl Device {
+    /// Makes `new` the only way into the account, apart from the sessions of the devices to `keep`.
+    pub(crate) async fn replace_key(
+        &self,
+        user: &UserName,
+        old: &KeyPair,
+        new: &KeyPair,
+        keep: Vec<DeviceId>,
+    ) -> Result<(), ClientError> {
+        let Self { client, timeout, .. } = self;
+        let request = client.request_id();
+        match client
+            .execute(LockOut::new(request, user.clone(), old, new, keep))
+            .request(request)
+            .timeout(*timeout)
+            .await
+        {
+            Err(error) if error.needs_upgrade() => {}
+            done => return done,
+        }
+        // An older cluster cannot remove a password, so it gets one that nobody knows. The second time replaces one that
+        // the lost device has set between the steps.
+        let unknown = Password::try_from(client.draw_token().to_text()).expect("a token has 64 characters");
+        let old = Credential::Key(old.clone());
+        client.set_password(user.clone(), unknown.clone(), &old).timeout(*timeout).await?;
+        client.set_key(user.clone(), new.public(), &old).timeout(*timeout).await?;
+        client
+            .set_password(user.clone(), unknown, &Credential::Key(new.clone()))
+            .timeout(*timeout)
+            .await
+            .map(drop)
+    }
+}
+
+impl LoggedIn {
+    /// The user's devices. An older cluster knows only those that have a session.
+    #[doc(hidden)]
+    pub async fn devices(&self) -> Result<DeviceList, ClientError> {
+        let account = match self.client.query(Devices { user: self.user.clone() }).timeout(self.timeout).await
+        {
+            Err(error) if error.needs_upgrade() => {
+                let sessions = self.client.sessions(self.user.clone()).timeout(self.timeout).await?;
+                Account::new([], sessions, |session| session)
+            }
+            account => account?,
+        };
+        let session = self.session.token.id();
+        let own = account.devices.iter().find(|device| device.sessions.contains(&session));
+        Ok(DeviceList { own: own.map_or(session, |device| device.id), account })
+    }
+
+    /// Replaces the key, and removes the password, the recovery code, and the devices that the plan does not keep.
+    #[doc(hidden)]
+    pub async fn lock_out(&self, plan: &LockOutPlan) -> Result<(), UserError> {
+        let Self { user, home, .. } = self;
+        self.follow_key().await?;
+        let old = home.own_key(user)?;
+        let new = home.draw_next_key(user)?;
+        let keep: Vec<_> = [plan.own].into_iter().chain(plan.kept.iter().map(|device| device.id)).collect();
+        let replaced = self.device().replace_key(user, &old, &new, keep.clone()).await;
+        replaced.map_err(|error| UserError::NotRekeyed { error, path: home.next_key_path(user) })?;
+        home.adopt_key(user, &new, true)?;
+        home.update_identity(user, |identity| identity.linked = keep)
+    }
+
+    /// Locks out all other devices. This one gets a new secret and session, because a copy of its home folder has the old.
+    #[doc(hidden)]
+    pub async fn lock_out_others(&mut self) -> Result<(), UserError> {
+        self.home.renew_identity(&self.user)?;
+        self.log_in_again(&self.device()).await?;
+        let own = self.devices().await?.own;
+        self.lock_out(&LockOutPlan { own, kept: Vec::new(), unpaired: Vec::new() }).await
+    }
+
+    /// Whether this device has the user's current key, as far as the cluster can tell.
+    #[doc(hidden)]
+    pub async fn has_key(&self, devices: &DeviceList) -> Result<bool, UserError> {
+        let is_enrolled = devices.own != self.session.token.id();
+        Ok(self.home.key(&self.user)?.is_some()
+            && (!is_enrolled || self.device().fetch_key(&self.user).await?))
+    }
+}

@@ -1,0 +1,175 @@
+//! Several devices of one user, of which one is lost.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::Peer;
+use crate::commands::scene::{Scene, until};
+
+/// A home folder of anna.
+struct Device<'a> {
+    scene: &'a Scene,
+    home: String,
+}
+
+impl<'a> Device<'a> {
+    fn first(scene: &'a Scene) -> Self {
+        Self { scene, home: scene.home().to_str().unwrap().to_owned() }
+    }
+
+    fn other(&self, home: &str) -> Self {
+        Self { scene: self.scene, home: home.to_owned() }
+    }
+
+    fn pair(&self, home: &str) -> Self {
+        let new = self.other(home);
+        new.done(&format!("join {}", self.code("pair")));
+        new
+    }
+
+    fn copy(&self, home: &str) -> Self {
+        assert!(self.scene.program("cp").args(["-a", &self.home, home]).status().unwrap().success());
+        self.other(home)
+    }
+
+    fn done(&self, line: &str) -> Value {
+        serde_json::from_str(&self.scene.done(line.split(' ').chain(["--json", "--home", &self.home])))
+            .unwrap()
+    }
+
+    fn refused(&self, line: &str, words: &str) {
+        self.scene.refused(line.split(' ').chain(["--home", &self.home]), words);
+    }
+
+    fn code(&self, line: &str) -> String {
+        self.done(line)["code"].as_str().unwrap().to_owned()
+    }
+
+    fn id(&self) -> String {
+        let listed = self.done("devices");
+        let own = listed.as_array().unwrap().iter().find(|device| device["this_device"] == true);
+        own.unwrap()["device"].as_str().unwrap().to_owned()
+    }
+
+    fn lock_out(&self, lost: &Self) -> Value {
+        self.done(&format!("devices lock-out {}", &lost.id()[..8]))
+    }
+
+    fn assert_locked_out(&self) {
+        self.refused("list --user anna", "not logged in");
+        self.refused("login anna", "does not accept this device's key");
+    }
+
+    fn peer(&self) -> Peer {
+        Peer::start(self.scene, "anna", &["--home", &self.home]).0
+    }
+
+    fn key(&self) -> Vec<u8> {
+        fs::read(self.scene.at(&self.home).join("users/anna.key")).unwrap()
+    }
+}
+
+#[test]
+fn nothing_that_a_locked_out_device_has_made_lets_it_back_in() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let laptop = desktop.pair("laptop");
+    fs::write(scene.at("password"), "set on the laptop").unwrap();
+    laptop.done("passwd --key --new-password-file password");
+    let added = laptop.pair("added");
+    let added_id = added.id();
+    let pairing = laptop.code("pair");
+    let recovery = laptop.code("recovery-code");
+
+    desktop.done("login anna");
+    desktop.refused(&format!("devices lock-out {}", desktop.id()), "is this device");
+    desktop.refused("devices lock-out unknown", "you have no device");
+    assert_eq!(desktop.lock_out(&laptop)["pair_again"], Value::from([added_id]));
+    laptop.assert_locked_out();
+    added.assert_locked_out();
+    laptop.refused("login anna --password-file password", "is wrong");
+    laptop.refused(&format!("join {pairing}"), "pairing code was used");
+    laptop.refused(&format!("join {recovery}"), "recovery code was used");
+    assert_eq!(desktop.done("devices").as_array().unwrap().len(), 1);
+    desktop.pair("added").done("login anna");
+}
+
+#[test]
+fn other_devices_get_the_new_key_whether_they_run_or_are_logged_out() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let running = desktop.pair("running");
+    let away = running.pair("away");
+    let _peer = running.peer();
+    running.done("seal photo.png --for ben=1");
+    away.done("logout");
+    assert_eq!(desktop.done("devices")[2]["logged_in"], false);
+    for home in ["lost", "stolen"] {
+        let told = desktop.lock_out(&desktop.pair(home));
+        assert_eq!(told["kept"].as_array().unwrap().len(), 2);
+    }
+    until("the peer has the new key", || running.key() == desktop.key());
+    Peer::spawn(&scene, "ben", &[]).wait_for("arrived");
+    away.done("login anna");
+    away.lock_out(&desktop);
+    desktop.assert_locked_out();
+    running.done("login anna");
+}
+
+#[test]
+fn a_device_with_only_the_password_locks_out_the_one_with_the_key() {
+    let scene = Scene::new();
+    let laptop = Device::first(&scene);
+    fs::write(scene.at("password"), "a long password").unwrap();
+    laptop.done("passwd --key --new-password-file password");
+    let new = laptop.other("new");
+    new.done("login anna --password-file password");
+    new.done(&format!("devices lock-out {} --password-file password", laptop.id()));
+    laptop.assert_locked_out();
+    new.done("login anna");
+}
+
+#[test]
+fn a_recovery_code_works_once_and_an_operator_can_make_another() {
+    let scene = Scene::new();
+    let broken = Device::first(&scene);
+    let join = format!("join {}", broken.code("recovery-code"));
+    let second = broken.other("second");
+    second.done(&join);
+    broken.assert_locked_out();
+    let third = broken.other("third");
+    third.refused(&join, "ask an operator");
+    second.refused("recovery-code --for ben", "operator");
+    let by_operator = format!("recovery-code --for anna --operator {}", scene.operator().display());
+    third.done(&format!("join {}", broken.other("operator").code(&by_operator)));
+    second.assert_locked_out();
+    let unused = third.code("recovery-code");
+    third.done("delete-account anna");
+    third.refused(&format!("join {unused}"), "cancelled");
+}
+
+#[test]
+fn both_peers_of_a_copied_home_folder_deliver_and_copies_can_be_locked_out() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let laptop = desktop.copy("laptop");
+    let unused = desktop.copy("unused");
+    // Like a folder of an earlier release, it does not know that it is a copy.
+    fs::remove_file(scene.at("unused/users/anna.device")).unwrap();
+    let earlier = unused.copy("earlier");
+    let devices = [&desktop, &laptop, &earlier];
+    let _peers = devices.map(Device::peer);
+    let (ben, _) = Peer::start(&scene, "ben", &[]);
+    for (number, device) in devices.iter().enumerate() {
+        fs::copy(scene.at("photo.png"), scene.at(format!("{number}.png"))).unwrap();
+        let sealed = device.done(&format!("seal {number}.png --for ben=1"));
+        assert_eq!(ben.wait_for("arrived")["image"], sealed["image"]);
+    }
+    assert_eq!(desktop.done("devices").as_array().unwrap().len(), 3);
+    desktop.done("devices lock-out --others");
+    for copy in [laptop, unused, earlier] {
+        copy.assert_locked_out();
+    }
+    desktop.done("list");
+}
