@@ -85,7 +85,7 @@ impl Directory {
     }
 
     /// Only the owner of the image.
-    fn owner(&self, name: &UserName, image: ImageId) -> Result<(), Refusal> {
+    pub(crate) fn owner(&self, name: &UserName, image: ImageId) -> Result<(), Refusal> {
         match self.images.get(&image) {
             None => Err(Refusal::UnknownImage { image }),
             Some(record) if record.owner == *name => Ok(()),

@@ -35,6 +35,7 @@ impl Execute for AskForViews {
     fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
         let AskForViews { user, image: id, views, note } = self;
         directory.known_user(&user)?;
+        let id = directory.redirect_request(&user, id, &note).unwrap_or(id);
         let image = directory.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
         let owner = image.owner.clone();
         let known = directory.knows(&owner, &user);

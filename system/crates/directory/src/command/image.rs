@@ -1,12 +1,12 @@
 //! Describing and withdrawing images.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use veil_types::{ImageId, RequestId, UserName};
 
 use super::Execute;
-use crate::{About, Applied, Directory, Effect, Image, Notice, Permission, Refusal, Usage, UserRequest};
+use crate::{About, Applied, Directory, Effect, Notice, Permission, Refusal, UserRequest};
 
 /// Sets the title and the description of an image. Only its owner may do this. Everybody who may view the image can
 /// read them.
@@ -31,19 +31,10 @@ impl Execute for Describe {
         Permission::Owner(&self.owner, self.image)
     }
 
-    fn execute(self, directory: &mut Directory, _: RequestId) -> Applied {
+    fn execute(self, directory: &mut Directory, request: RequestId) -> Applied {
         let Describe { owner: _, image: id, title, description } = self;
-        let about = About { title, description };
-        about.check()?;
-        let image = directory.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
-        let (before, owner) = (Usage::of_image(image), image.owner.clone());
-        let described = Image { about: about.boxed(), ..Image::clone(image) };
-        let after = Usage::of_image(&described);
-        directory.room_for(&owner, after.minus(before))?;
-        directory.work.touch(1);
-        directory.index.accounts.release(&owner, before);
-        directory.index.accounts.charge(&owner, after);
-        directory.images.insert(id, Arc::new(described));
+        let old = directory.set_about(id, About { title, description }, &BTreeSet::new(), request)?;
+        directory.keep_album_requests(&[(id, old)]);
         Ok(Effect::Done)
     }
 }
@@ -72,6 +63,8 @@ impl Execute for Withdraw {
         directory.work.touch(1 + image.grants.len() + image.group_grants.len());
         directory.forget_views(id, &owner);
         directory.index.remove_image(id, &image);
+        directory.forget_past(id, &image);
+        directory.keep_album_requests(&[(id, image.clone())]);
         // There may be many requests. Their users are notified as the requests are deleted.
         if directory.asks_for(&owner, id).next().is_some() {
             directory.index.withdrawn.insert(id, owner.clone());

@@ -8,7 +8,10 @@ use veil_types::{
 };
 
 use super::Execute;
-use crate::{Applied, Directory, Effect, Permission, Refusal, UserRequest};
+use crate::{
+    Applied, Directory, Effect, Permission, Refusal, UserRequest,
+    model::ended_grant::{Ending, Grantee},
+};
 
 /// Uses one view of the viewer's grant, or of a grant of one of their groups, and releases the content key. The owner
 /// needs no grant, and the owner's views are not counted.
@@ -84,6 +87,10 @@ impl Execute for OpenView {
         }
         if let (Some(group), true) = (&group, used_up) {
             directory.index.set_group_image(group, id, true);
+        }
+        if used_up {
+            let grantee = group.map_or_else(|| Grantee::User(viewer.clone()), Grantee::Group);
+            directory.end_grant(id, grantee, Ending::UsedUp);
         }
         directory.log_view(id, &owner, viewer);
         let views_left = views_left.map(|left| left + u32::from(is_planted(Mutant::ViewsLeftOffByOne)));

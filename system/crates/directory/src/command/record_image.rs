@@ -193,7 +193,7 @@ impl Directory {
             about: about.boxed(),
             body,
         };
-        self.room_for(&image.owner, Usage::of_image(&image))?;
+        self.make_room(&image, Usage::of_image(&image), request)?;
         self.work.touch(1 + image.grants.len() + image.group_grants.len());
         self.index.add_image(id, &image);
         self.images.insert(id, Arc::new(image));

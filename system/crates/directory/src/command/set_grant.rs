@@ -7,7 +7,7 @@ use veil_types::{
 use super::Execute;
 use crate::{
     Applied, Directory, Effect, Grant, MAX_GRANTS, MAX_VIEWS, Notice, Permission, Quota, Refusal, Usage,
-    UserRequest, at_most,
+    UserRequest, at_most, model::ended_grant::Grantee,
 };
 
 /// Sets the number of views that a user has left; 0 revokes the grant, and is refused if the user has none. Only the owner
@@ -73,6 +73,11 @@ impl Directory {
         }
     }
 
+    /// Notifies nobody, and returns whether the viewer is to be notified.
+    pub(crate) fn grant_silently(&mut self, set: SetGrant) -> Result<bool, Refusal> {
+        Ok(self.give_views(set)?.is_news)
+    }
+
     /// Always notifies the viewer.
     pub(crate) fn grant_and_tell(&mut self, set: SetGrant) -> Applied {
         let given = self.give_views(set)?;
@@ -116,6 +121,7 @@ impl Directory {
         }
         image.revision += 1;
         let revision = image.revision;
+        self.note_views(&owner, id, Grantee::User(viewer.clone()), views);
         let answered = views > 0 && self.settle_ask(&owner, id, &viewer);
         let is_news = answered || views != before;
         Ok(Given { image: id, owner, viewer, views_left: views, revision, is_news })

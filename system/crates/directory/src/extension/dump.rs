@@ -4,16 +4,23 @@ use std::ops::Bound::{self, Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 use veil_crypto::identity::{InvitationId, PublicKey};
-use veil_types::{GroupName, RequestId, UserName, codec::untrusted};
+use veil_types::{GroupName, ImageId, RequestId, UserName, codec::untrusted};
 
 pub use crate::model::restored::Restored;
 use crate::{
     Applied, Backup, BackupError, Directory, Effect, MAX_DEVICE_LEN, MAX_RECORDS, OpenInvitation, Permission,
-    Quota, Record, Refusal, Usage, UserRequest, at_most,
+    Quota, Record, Refusal, Usage, UserRequest, at_most, check_title,
     command::Execute,
-    model::device::{DeviceId, DeviceRecord},
+    model::{
+        album::AlbumId,
+        device::{DeviceId, DeviceRecord},
+        ended_grant::{EndedGrant, Grantee},
+    },
     question::{Context, Question, QuestionError},
 };
+
+/// The maximum size of the titles and descriptions in a page, bytes.
+const MAX_TEXT_BYTES: u64 = 256 << 10;
 
 /// A record of a dump. Each is small, so that a page of them is too. The order defines the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +38,12 @@ pub enum ExtensionRecord {
     Device(UserName, DeviceId, DeviceRecord),
     /// The public key of a user's recovery code.
     RecoveryKey(UserName, PublicKey),
+    /// The owner, name and id of an album.
+    Album(UserName, String, AlbumId),
+    /// A grant without views left.
+    EndedGrant(ImageId, Grantee, EndedGrant),
+    /// The name under which a renamed photo was sealed.
+    FirstName(ImageId, String),
 }
 
 /// A page of records that is being filled, one kind after the other.
@@ -93,6 +106,31 @@ impl Directory {
             |last| if let R::RecoveryKey(user, _) = last { Some(user) } else { None },
             |range| self.recovery_keys.range(range).map(|(user, key)| R::RecoveryKey(user.clone(), *key)),
         );
+        page.add(
+            |last| if let R::Album(owner, name, _) = last { Some((owner, name)) } else { None },
+            |range| {
+                self.albums.range(range).map(|((owner, name), id)| R::Album(owner.clone(), name.clone(), *id))
+            },
+        );
+        page.add(
+            |last| if let R::EndedGrant(image, grantee, _) = last { Some((image, grantee)) } else { None },
+            |range| {
+                let ended = self.ended_grants.range(range);
+                ended.map(|((image, grantee), ended)| R::EndedGrant(*image, grantee.clone(), ended.clone()))
+            },
+        );
+        page.add(
+            |last| if let R::FirstName(image, _) = last { Some(image) } else { None },
+            |range| self.first_names.range(range).map(|(image, name)| R::FirstName(*image, name.clone())),
+        );
+        // Earlier descriptions can be long.
+        let mut bytes = 0;
+        page.records.retain(|record| {
+            if let R::EndedGrant(_, _, EndedGrant { known: Some(known), .. }) = record {
+                bytes += Usage::of_about(known).bytes;
+            }
+            bytes <= MAX_TEXT_BYTES
+        });
         page.records
     }
 
@@ -128,6 +166,29 @@ impl Directory {
                 self.known_user(&open.inviter)?;
                 self.insert_invitation(id, open);
                 true
+            }
+            // These three are skipped if their photos changed while the dump was taken.
+            ExtensionRecord::Album(owner, name, id) => {
+                self.album_id(&owner, &name).is_some() && self.put_album(&owner, &name, id)
+            }
+            ExtensionRecord::EndedGrant(id, grantee, ended) => {
+                let Some(image) = self.images.get(&id) else { return Ok(false) };
+                let has_ended = image.grant_of(&grantee).is_some_and(|grant| grant.left == 0);
+                if !has_ended || self.ended_grants.contains_key(&(id, grantee.clone())) {
+                    return Ok(false);
+                }
+                if let Some(known) = &ended.known {
+                    known.check()?;
+                    self.index.accounts.charge(&image.owner, Usage::of_about(known));
+                }
+                self.ended_grants.insert((id, grantee), ended).is_none()
+            }
+            ExtensionRecord::FirstName(id, _) if self.first_names.contains_key(&id) => false,
+            ExtensionRecord::FirstName(id, name) => {
+                check_title(&name)?;
+                let Some(image) = self.images.get(&id) else { return Ok(false) };
+                self.index.accounts.charge(&image.owner, Usage::of_name(&name));
+                self.first_names.insert(id, name).is_none()
             }
         })
     }

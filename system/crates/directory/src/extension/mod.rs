@@ -3,6 +3,8 @@
 //! [`Action`], [`Change`](crate::Change) and [`Query`](crate::Query) are exhaustive and released, so they cannot grow. The
 //! types here are internal, and can.
 
+pub mod access;
+pub mod album;
 pub mod device;
 pub mod dump;
 mod encoding;
@@ -168,6 +170,9 @@ commands! {
     device::Enrol since 3,
     lock_out::LockOut since 3,
     lock_out::SetRecoveryKey since 3,
+    album::SetGrants since 3,
+    album::MovePhotos since 3,
+    album::RenameAlbum since 3,
 }
 
 questions! {
@@ -176,4 +181,8 @@ questions! {
     receipt::Receipts since 3,
     device::Devices since 3,
     device::CurrentKey since 3,
+    album::FindAlbum since 3,
+    access::GrantStates since 3,
+    access::GroupViewers since 3,
+    access::SealedFrom since 3,
 }

@@ -68,7 +68,7 @@ impl Directory {
     pub fn details(&self, user: &UserName, id: ImageId) -> Option<ImageDetails> {
         let image = self.images.get(&id)?;
         let all = image.owner == *user;
-        let about = image.about.as_deref().cloned().unwrap_or_default();
+        let about = self.about_for(user, id, image).cloned().unwrap_or_default();
         let grants = image.grants.iter().filter(|(viewer, _)| all || *viewer == user);
         let groups = image.group_grants.iter();
         let seen = |group| all && self.known_group(group).is_ok() || self.index.is_member(user, group);
@@ -89,7 +89,7 @@ impl Directory {
     /// The title of an image, if it has one and `user` may know it.
     pub(crate) fn title_for(&self, user: &UserName, image: ImageId) -> Option<String> {
         self.involved(user, image).ok()?;
-        let about = self.images.get(&image)?.about.as_ref()?;
+        let about = self.about_for(user, image, self.images.get(&image)?)?;
         (!about.title.is_empty()).then(|| about.title.clone())
     }
 

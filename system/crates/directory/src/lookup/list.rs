@@ -88,7 +88,13 @@ impl Directory {
                 if self.source(user, image, &mut owners) == wanted {
                     let own = image.owner == *user;
                     let left = || self.index.views_left(image, user).unwrap_or_default();
-                    page.lines.push(Listing::new(id, image, (!own).then(left)));
+                    let mut line = Listing::new(id, image, (!own).then(left));
+                    if line.views_left == Some(0)
+                        && let Some(known) = self.about_for(user, id, image)
+                    {
+                        line.title.clone_from(&known.title);
+                    }
+                    page.lines.push(line);
                 }
             }
         }

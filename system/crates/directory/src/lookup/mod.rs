@@ -66,6 +66,11 @@ impl Directory {
         members.take(limit.min(PAGE_LIMIT)).map(|(name, member)| (name.clone(), *member)).collect()
     }
 
+    /// All members of a group, sorted.
+    pub(crate) fn member_names(&self, group: &GroupName) -> Vec<UserName> {
+        self.group(group).into_iter().flat_map(|group| group.members.keys().cloned()).collect()
+    }
+
     /// Lists the requests to join a group after `after`, sorted by user; at most [`PAGE_LIMIT`].
     pub fn join_requests(
         &self,

@@ -1,7 +1,9 @@
 //! The data in the directory, without behaviour.
 
+pub(crate) mod album;
 mod cluster_version;
 pub(crate) mod device;
+pub(crate) mod ended_grant;
 mod grants;
 mod group;
 mod image;

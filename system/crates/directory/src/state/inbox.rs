@@ -73,6 +73,16 @@ impl Directory {
         }
     }
 
+    /// Counts notices as dropped without posting them. The reader then looks at the lists.
+    pub(crate) fn skip_notices(&mut self, user: &UserName, sender: &UserName, count: u64) {
+        if count > 0 && !self.has_blocked(user, sender) {
+            let mailbox = self.mailboxes.entry(user.clone()).or_default();
+            mailbox.last += count;
+            mailbox.dropped += count;
+            mailbox.last_dropped = mailbox.last;
+        }
+    }
+
     /// Deletes a notice that the reader may not have seen.
     fn drop_notice(&mut self, user: &UserName, number: u64) {
         self.take_notice(user, number);

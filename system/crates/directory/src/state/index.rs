@@ -11,9 +11,13 @@ use super::{
     crowd::{Crowd, Entry},
     gather::Gathering,
     groups::Ties,
+    sections::insert_packed,
     usage::{Accounts, Usage},
 };
-use crate::{Ask, Image, JoinRequest, Membership, OpenInvitation, Posted, Role, Topic, View};
+use crate::{
+    Ask, Image, JoinRequest, Membership, OpenInvitation, Posted, Role, Topic, View,
+    model::album::{Key, key_of},
+};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Index {
@@ -21,6 +25,10 @@ pub struct Index {
     pub owned: OrdSet<(UserName, ImageId)>,
     /// Users with the images that they were ever granted directly.
     pub granted: OrdSet<(UserName, ImageId)>,
+    /// Images by their owner and the name of their album.
+    pub by_album: OrdSet<(Key, ImageId)>,
+    /// Images by their owner and the hash of their original.
+    pub by_digest: OrdSet<(Key, ImageId)>,
     /// What owners have granted to other users.
     ties: OrdMap<(UserName, UserName), Ties>,
     /// Groups with the images that were granted to them. Images without views left (`true`) are separate from the
@@ -62,7 +70,14 @@ impl Index {
         for (id, image) in images {
             gathering.add_image(*id, image);
             index.add_groups_of(*id, image);
+            index.enter_album(*id, image);
         }
+        let mut digests: Vec<_> =
+            images.iter().map(|(id, image)| (key_of(&image.owner, image.digest), *id)).collect();
+        digests.sort_unstable();
+        insert_packed(digests, |entry| {
+            index.by_digest.insert(entry);
+        });
         let mut views = views.keys().map(|(id, _)| *id).peekable();
         while let Some(id) = views.next() {
             let count = 1 + std::iter::from_fn(|| views.next_if_eq(&id)).count();
@@ -82,12 +97,31 @@ impl Index {
 
     pub fn add_image(&mut self, id: ImageId, image: &Image) {
         self.owned.insert((image.owner.clone(), id));
+        self.by_digest.insert((key_of(&image.owner, image.digest), id));
+        self.enter_album(id, image);
         for (viewer, grant) in image.grants.iter() {
             self.granted.insert((viewer.clone(), id));
             self.tie(&image.owner, viewer, |ties| ties.add(grant.used > 0));
         }
         self.add_groups_of(id, image);
         self.accounts.charge(&image.owner, Usage::of_image(image));
+    }
+
+    pub fn enter_album(&mut self, id: ImageId, image: &Image) {
+        if let Some(album) = image.album() {
+            self.by_album.insert((key_of(&image.owner, album), id));
+        }
+    }
+
+    pub fn leave_album(&mut self, id: ImageId, image: &Image) {
+        if let Some(album) = image.album() {
+            self.by_album.remove(&(key_of(&image.owner, album), id));
+        }
+    }
+
+    /// The images with a key in a set.
+    pub fn images_with(set: &OrdSet<(Key, ImageId)>, key: Key) -> impl DoubleEndedIterator<Item = ImageId> {
+        set.range((key, ImageId(0))..=(key, ImageId(u128::MAX))).map(|(_, id)| *id)
     }
 
     fn add_groups_of(&mut self, id: ImageId, image: &Image) {
@@ -98,6 +132,8 @@ impl Index {
 
     pub fn remove_image(&mut self, id: ImageId, image: &Image) {
         self.owned.remove(&(image.owner.clone(), id));
+        self.by_digest.remove(&(key_of(&image.owner, image.digest), id));
+        self.leave_album(id, image);
         for (viewer, grant) in image.grants.iter() {
             self.granted.remove(&(viewer.clone(), id));
             self.tie(&image.owner, viewer, |ties| ties.remove(grant.used > 0));

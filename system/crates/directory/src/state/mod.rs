@@ -1,8 +1,10 @@
 //! The state of the directory, and changes that several commands have in common.
 
+mod albums;
 mod answers;
 mod crowd;
 mod devices;
+mod ended_grants;
 mod forgotten;
 mod gather;
 mod groups;
@@ -41,7 +43,9 @@ use veil_types::{GroupName, ImageId, RequestId, UserName};
 use crate::{
     Ask, Group, Image, Mailbox, OpenInvitation, Posted, Refusal, RegistrationPolicy, Session, User, View,
     model::{
+        album::AlbumId,
         device::{DeviceId, DeviceRecord},
+        ended_grant::{EndedGrant, Grantee},
         restored::Restored,
     },
 };
@@ -86,6 +90,11 @@ pub struct Directory {
     pub(crate) keeper_groups: OrdSet<(GroupName, UserName)>,
     /// When the directory was restored from backups, so that devices can repeat what was lost.
     pub(crate) restores: OrdSet<Restored>,
+    /// The ids of albums, by owner and name.
+    pub(crate) albums: OrdMap<(UserName, String), AlbumId>,
+    pub(crate) ended_grants: OrdMap<(ImageId, Grantee), EndedGrant>,
+    /// The names under which renamed photos were sealed, so that their files are still recognised.
+    pub(crate) first_names: OrdMap<ImageId, String>,
     pub(crate) index: Index,
     /// The work of the last command.
     pub(crate) work: Work,
@@ -122,6 +131,9 @@ impl Default for Directory {
             keepers: OrdSet::new(),
             keeper_groups: OrdSet::new(),
             restores: OrdSet::new(),
+            albums: OrdMap::new(),
+            ended_grants: OrdMap::new(),
+            first_names: OrdMap::new(),
             index: Index::default(),
             work: Work::default(),
             told: Notified::default(),
@@ -155,7 +167,7 @@ impl Directory {
     }
 
     /// The number of records that the last command has touched; at most [`MAX_WORK`], except when operators restore
-    /// records.
+    /// records, or owners change many photos at once.
     pub fn work(&self) -> u64 {
         self.work.done()
     }
@@ -168,6 +180,7 @@ impl Directory {
     /// Builds the index, except what follows from the sessions.
     fn make_index(&self) -> Index {
         let mut index = Index::gather(&self.images, &self.views);
+        self.charge_albums(&mut index);
         for (name, user) in &self.users {
             index.accounts.charge(name, Usage::of_user(name, user));
         }

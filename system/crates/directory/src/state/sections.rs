@@ -19,7 +19,9 @@ use crate::{
     About, Ask, Grants, Group, Image, Mailbox, NewerCluster, OpenInvitation, Posted, RegistrationPolicy,
     Session, User, View,
     model::{
+        album::AlbumId,
         device::{DeviceId, DeviceRecord},
+        ended_grant::{EndedGrant, Grantee},
         restored::Restored,
     },
 };
@@ -153,6 +155,11 @@ sections! {
     19 "cluster version": u16, |from| Some(from.cluster_version).into_iter().filter(|version| *version > 1),
         |into, version| into.cluster_version = version;
     20 "restores": Restored, |from| &from.restores, |into, restored| into.restores.insert(restored);
+    21 "albums": ((UserName, String), AlbumId), |from| &from.albums, |into, (name, id)| into.albums.insert(name, id);
+    22 "ended grants": ((ImageId, Grantee), EndedGrant), |from| &from.ended_grants,
+        |into, (grant, ended)| into.ended_grants.insert(grant, ended);
+    23 "first names": (ImageId, String), |from| &from.first_names,
+        |into, (id, name)| into.first_names.insert(id, name);
     26 "devices": ((UserName, DeviceId), DeviceRecord), |from| &from.devices,
         |into, (id, device)| into.devices.insert(id, device);
     27 "devices of sessions": (SessionId, DeviceId), |from| &from.session_devices,

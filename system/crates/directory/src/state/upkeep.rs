@@ -9,7 +9,7 @@ use std::sync::Arc;
 use veil_types::{GroupName, ImageId, UserName};
 
 use super::{Directory, usage::Usage};
-use crate::Notice;
+use crate::{Notice, model::ended_grant::Grantee};
 
 /// The maximum number of records that each command deletes.
 pub const CLEARED_AT_ONCE: usize = 32;
@@ -47,7 +47,9 @@ impl Directory {
                 && image.group_grants.remove(group).is_some()
             {
                 image.revision += 1;
-                self.index.accounts.release(&image.owner, Usage::of_grant());
+                let owner = image.owner.clone();
+                self.index.accounts.release(&owner, Usage::of_grant());
+                self.forget_ending(&owner, id, Grantee::Group(group.clone()));
             }
             return;
         }
@@ -85,7 +87,7 @@ impl Directory {
 
 /// The maximum number of records that one command touches, except [`Restore`](crate::Restore), which is for
 /// operators and limited by [`MAX_WEIGHT`](crate::MAX_WEIGHT). Larger changes take effect at once, and their
-/// records are deleted by later commands.
+/// records are deleted by later commands. Atomic changes of many photos have limits of their own.
 pub const MAX_WORK: u64 = 3_072;
 
 /// The number of records that the last command has touched. It is not part of the state, because nothing depends on it.

@@ -8,14 +8,16 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use veil_types::{GroupName, UserName};
 
-use crate::{Ask, Image, Notice, Quota, Session, User};
+use crate::{About, Ask, Image, Notice, Quota, Session, User};
 
 /// An image without grants, bytes.
 const IMAGE: u64 = 256;
-/// A grant of one user or group, bytes.
+/// A grant of one user or group, bytes. It also covers why the grant has ended, because revoking must need no space.
 const GRANT: u64 = 64;
 /// A view in the log of an image, bytes.
 const VIEW: u64 = 96;
+/// An album, or an earlier title of an image, without its text, bytes.
+const TEXT: u64 = 64;
 const USER: u64 = 256;
 const PASSWORD: u64 = 48;
 const SESSION: u64 = 256;
@@ -87,6 +89,14 @@ impl Usage {
 
     pub(crate) fn of_grant() -> Self {
         Self::bytes(GRANT)
+    }
+
+    pub(crate) fn of_name(name: &str) -> Self {
+        Self::bytes(TEXT + name.len() as u64)
+    }
+
+    pub(crate) fn of_about(about: &About) -> Self {
+        Self::bytes(TEXT + (about.title.len() + about.description.len()) as u64)
     }
 
     pub(crate) fn of_view() -> Self {

@@ -112,6 +112,13 @@ impl Fixture {
         self.does(Action::AnswerRequest(AnswerRequest { owner, image, user, views }))
     }
 
+    pub(super) fn titles(&mut self, owner: &str, image: ImageId, title: &str) -> Applied {
+        self.does(
+            Describe { owner: name(owner), image, title: title.to_owned(), description: String::new() }
+                .into(),
+        )
+    }
+
     pub(super) fn withdraws(&mut self, owner: &str, image: ImageId) -> Applied {
         self.does(Action::Withdraw(Withdraw { owner: name(owner), image }))
     }

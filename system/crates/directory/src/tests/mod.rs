@@ -10,6 +10,7 @@ use veil_types::{GroupName, ImageId, Media, RequestId, UserName, codec};
 
 use super::*;
 
+mod albums;
 mod answers;
 mod backup;
 mod clock;

@@ -54,7 +54,7 @@ pub(super) fn copy(directory: &Directory) -> Directory {
 const SECTIONS: [&[u8]; CLUSTER_VERSIONS.newest as usize] = [
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18],
     &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19],
-    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 26, 27, 28],
+    &[1, 2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 26, 27, 28],
 ];
 
 fn raise(directory: &mut Directory, actor: Actor, to: u16) -> Applied {
@@ -84,6 +84,8 @@ fn everything_at(version: u16) -> Directory {
     fixture.does(Invite { user: name("anna"), invitation, valid_s: None }.into()).unwrap();
     fixture.does(SetKeepers { user: name("anna"), keepers: vec![name("ben")] }.into()).unwrap();
     fixture.does(SetKeeperGroups { user: name("anna"), groups: vec![group("choir")] }.into()).unwrap();
+    fixture.does(grant("anna", image, "ben", 0)).unwrap();
+    fixture.titles("anna", image, "Trip › lake").unwrap();
     if version >= 3 {
         devices::add_examples(&mut fixture);
         let records = vec![ExtensionRecord::Restored(Restored { at_ms: NOW, taken_ms: NOW - 1 })];

@@ -3,7 +3,7 @@ use veil_types::{GroupName, ImageId, RequestId, UserName};
 
 use crate::{
     Applied, Directory, Effect, Execute, Grant, MAX_GROUP_GRANTS, MAX_GROUP_IMAGES, MAX_VIEWS, Permission,
-    Refusal, Usage, UserRequest, at_most,
+    Refusal, Usage, UserRequest, at_most, model::ended_grant::Grantee,
 };
 
 /// Sets the number of views that the members of a group have left together; 0 revokes the grant. Only the owner of the
@@ -51,7 +51,7 @@ impl Execute for SetGroupGrant {
 impl Directory {
     /// The effect, and whether the number has changed.
     pub(crate) fn give_group_views(&mut self, set: &SetGroupGrant) -> Result<(Effect, bool), Refusal> {
-        let &SetGroupGrant { owner: _, image: id, ref group, views } = set;
+        let &SetGroupGrant { ref owner, image: id, ref group, views } = set;
         at_most("views of a grant", u64::from(views), u64::from(MAX_VIEWS))?;
         let group = self.known_group_name(group)?;
         let image = self.images.get(&id).ok_or(Refusal::UnknownImage { image: id })?;
@@ -77,6 +77,7 @@ impl Directory {
             }
         };
         self.work.touch(1);
+        self.note_views(owner, id, Grantee::Group(group.clone()), views);
         let image = self.image_mut(id)?;
         image.group_grants.insert(group, Grant { left: views, used });
         image.revision += 1;
