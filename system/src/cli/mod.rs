@@ -215,6 +215,17 @@ impl ClusterArgs {
     fn done(&self, text: impl std::fmt::Display, value: serde_json::Value) -> anyhow::Result<()> {
         Ok(Form::json_if(self.json).say_done(Stream::Output, text, &value)?)
     }
+
+    /// The same for a change that bears on who can open photos.
+    fn confirm(
+        &self,
+        text: impl std::fmt::Display,
+        value: serde_json::Value,
+        remaining: &veil_user::Remaining,
+    ) -> anyhow::Result<()> {
+        use terminal::access::{with_access, with_viewers};
+        self.done(with_access(text, remaining), with_viewers(value, remaining))
+    }
 }
 
 /// Parses and runs a command line. Exit codes: 0 for success; 1 if the command was refused or failed, or its

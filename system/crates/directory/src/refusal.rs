@@ -29,8 +29,8 @@ pub enum Refusal {
     /// The user was never granted a view of the image.
     #[error("{viewer} has no grant for image {image}")]
     NoGrant { image: ImageId, viewer: UserName },
-    /// The user has used up all views of the image.
-    #[error("{viewer} has used up all views of image {image}")]
+    /// The user has used up all views of the image, or the owner has revoked them.
+    #[error("{viewer} has no views left of image {image}")]
     QuotaUsedUp { image: ImageId, viewer: UserName },
     /// The client is not logged in, or the session has ended.
     #[error("not logged in, or the session has ended: log in")]

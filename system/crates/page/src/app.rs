@@ -18,7 +18,7 @@ use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
 use veil_peer::{Event, Locations};
 use veil_types::{ImageId, UserName};
-use veil_user::{LoggedIn, QueuedChange, Submitted};
+use veil_user::{LoggedIn, QueuedChange, Remaining, Submitted};
 
 use crate::{
     news::{News, PageEvent},
@@ -26,7 +26,7 @@ use crate::{
     problem::Problem,
     remembered::Remembered,
     session::access::Access,
-    words::{text, with_count},
+    words::{text, with_access, with_count},
 };
 
 /// The header with which an open page updates itself.
@@ -123,20 +123,34 @@ impl App {
         Ok(Json(json!({ "said": sentence })))
     }
 
-    /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made, and adds which
-    /// locations viewers get.
+    /// Makes changes that can wait for the cluster, after earlier ones. Returns `done` if they were made, and adds the
+    /// access that remains, and which locations viewers get.
     pub async fn submit(
         &self,
         me: &LoggedIn,
         changes: Vec<QueuedChange>,
         done: String,
     ) -> Result<String, Problem> {
+        self.submit_for(me, changes, &[], |_| done).await
+    }
+
+    /// The same for changes that concern further `images`, with a sentence that depends on the remaining access.
+    pub async fn submit_for(
+        &self,
+        me: &LoggedIn,
+        changes: Vec<QueuedChange>,
+        images: &[ImageId],
+        done: impl FnOnce(Option<&Remaining>) -> String,
+    ) -> Result<String, Problem> {
         let Locations { found, unknown, .. } = Locations::granted_by(me, &changes).await;
-        let message = match me.submit_all(changes, |settled| self.news.note(&Event::Settled(settled))).await?
-        {
-            Submitted::Done => done,
-            Submitted::Queued => text("frame.queued").to_owned(),
-        };
+        let message =
+            match me.submit_together(&changes, |settled| self.news.note(&Event::Settled(settled))).await? {
+                Submitted::Done => match me.remaining_after(&changes, images).await {
+                    Some(remaining) => with_access(done(Some(&remaining)), &remaining),
+                    None => done(None),
+                },
+                Submitted::Queued => text("frame.queued").to_owned(),
+            };
         Ok(with_count(
             with_count(message, "script.located", found.len()),
             "gallery.maybe_located",

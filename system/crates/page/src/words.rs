@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt::Display, sync::LazyLock};
 
 use veil_types::one_line;
+use veil_user::Remaining;
 
 /// The file with all texts. For another language, name a translation of it here.
 const LANGUAGE: &str = include_str!("assets/english.toml");
@@ -65,6 +66,14 @@ pub fn with_count(message: String, key: &'static str, count: usize) -> String {
     match count {
         0 => message,
         _ => format!("{message} {}", filled(key, &[("count", &photos(count))])),
+    }
+}
+
+/// Adds to a confirmation who can open the photos, if there is something to say.
+pub fn with_access(message: String, remaining: &Remaining) -> String {
+    match remaining.to_string().as_str() {
+        "" => message,
+        access => format!("{message} {access}."),
     }
 }
 

@@ -14,7 +14,7 @@ use veil_crypto::seal::SealError;
 use veil_directory::{ImageDetails, Refusal, SetGrant, SetGroupGrant};
 use veil_env::os_error::with_causes;
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Photo, Reading, Sealer, UserError, split_title};
+use veil_user::{LoggedIn, Photo, PhotoHistory, Reading, Sealer, UserError, UserOrGroup, split_title};
 use veil_wire::client::NewImage;
 
 use crate::{Extras, Library, NotStored, PeerError, ThumbnailFor, live_library::off_thread, store_sealed};
@@ -41,6 +41,37 @@ pub struct Outcome {
     pub is_new: bool,
     /// Why it has no thumbnail.
     pub no_thumbnail: Option<String>,
+    /// The viewers who get no views, because the photo was taken back from them.
+    #[doc(hidden)]
+    pub withheld: Vec<UserOrGroup>,
+}
+
+/// What a batch does with one photo.
+#[doc(hidden)]
+pub struct Plan {
+    /// The batch without the viewers in `withheld`.
+    pub batch: Batch,
+    /// The viewers from whom the photo was taken back. Only a grant gives it back.
+    pub withheld: Vec<UserOrGroup>,
+    /// The images that may stand for the photo, the best first.
+    earlier: Vec<ImageId>,
+}
+
+impl Plan {
+    /// [Completes](Batch::complete) an earlier image of the photo, if one [may be reused](Batch::may_reuse).
+    pub async fn reuse(
+        &self,
+        me: &LoggedIn,
+        photo: &Photo,
+        title: &str,
+    ) -> Result<Option<Sealed>, BatchError> {
+        for &image in &self.earlier {
+            if self.batch.may_reuse(me, image, title).await? {
+                return self.batch.complete(me, image, photo, None).await;
+            }
+        }
+        Ok(None)
+    }
 }
 
 /// Why a photo of a batch is not sealed, or not in the library. Another attempt makes no second image.
@@ -107,7 +138,7 @@ impl Batch {
         Self { grants, group_grants, sealer, extras }
     }
 
-    /// Seals a photo into the library. If this device has sealed it under this name before, and that image
+    /// Seals a photo into the library. If any device of the user has sealed it under this name before, and that image
     /// [may be reused](Self::may_reuse), it is [completed](Self::complete) instead.
     ///
     /// # Errors
@@ -115,24 +146,35 @@ impl Batch {
     pub async fn seal(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Outcome, BatchError> {
         let _room = Self::room(photo.bytes().len() as u64).await;
         Library::of(&me.home, &me.user)?;
-        let request = loop {
+        let (request, withheld) = loop {
             let before = me.sealed_before(photo, title);
-            if let Some(image) = before
-                && self.may_reuse(me, image, title).await?
-                && self.complete(me, image, photo, None).await?.is_some()
-            {
-                return Ok(Outcome { image, is_new: false, no_thumbnail: None });
+            let plan = self.plan(me, photo, title).await?;
+            if let Some(Sealed { image, .. }) = plan.reuse(me, photo, title).await? {
+                return Ok(Outcome { image, is_new: false, no_thumbnail: None, withheld: plan.withheld });
             }
-            let request = me.begin_seal(self.new_image(me, title), photo.bytes().clone()).await?;
+            let request = me.begin_seal(plan.batch.new_image(me, title), photo.bytes().clone()).await?;
             // This may have waited for another call with the same photo.
             if me.sealed_before(photo, title) == before {
-                break request;
+                break (request, plan.withheld);
             }
             request.cancel();
         };
         let sealed = request.seal(self.sealer()).await?;
         let no_thumbnail = self.store(me, &sealed.answer, photo, title).await?;
-        Ok(Outcome { image: sealed.settle()?.image, is_new: true, no_thumbnail })
+        Ok(Outcome { image: sealed.settle()?.image, is_new: true, no_thumbnail, withheld })
+    }
+
+    /// Looks up what has happened to a photo before.
+    #[doc(hidden)]
+    pub async fn plan(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Plan, ClientError> {
+        let PhotoHistory { images: earlier, taken_back } = me.photo_history(photo, title).await?;
+        let mut batch = self.clone();
+        let mut withheld = Vec::from_iter(taken_back);
+        withheld.retain(|whom| match whom {
+            UserOrGroup::User(user) => batch.grants.remove(user).is_some(),
+            UserOrGroup::Group(group) => batch.group_grants.remove(group).is_some(),
+        });
+        Ok(Plan { batch, withheld, earlier })
     }
 
     /// Whether an image can stand for a photo that is to have this title. One that is not in the title's album can only if it

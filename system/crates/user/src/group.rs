@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use veil_directory::{CreateGroup, LeaveGroup};
+use veil_directory::{CreateGroup, LeaveGroup, extension::album::Grantee};
 use veil_types::{GroupName, InvalidName, UserName};
 
 use crate::{
@@ -46,6 +46,22 @@ pub enum UserOrGroup {
     User(UserName),
     /// Written with an `@` before the name.
     Group(GroupName),
+}
+
+impl UserOrGroup {
+    pub(crate) fn of(grantee: Grantee) -> Self {
+        match grantee {
+            Grantee::User(user) => Self::User(user),
+            Grantee::Group(group) => Self::Group(group),
+        }
+    }
+
+    pub(crate) fn grantee(self) -> Grantee {
+        match self {
+            Self::User(user) => Grantee::User(user),
+            Self::Group(group) => Grantee::Group(group),
+        }
+    }
 }
 
 impl FromStr for UserOrGroup {

@@ -75,3 +75,8 @@ pub use self::{
     sealed_copy::{BlankCopy, CopyError, MAX_FILE_BYTES, Reading, SealedCopy},
     view::{KeySource, Sight, Viewed},
 };
+#[doc(hidden)]
+pub use self::{
+    album::access::{Access, Focus, Remaining},
+    seal::history::PhotoHistory,
+};

@@ -7,26 +7,25 @@ use clap::{Args, Subcommand, value_parser};
 use serde_json::{Value, json};
 use veil_directory::{AnswerRequest, MAX_VIEWS};
 use veil_env::moment;
-use veil_peer::Locations;
 use veil_types::{
     ImageId, UserName, count_of,
     text::{best_matches, folded},
 };
 use veil_user::{
-    Album, AlbumName, Approval, LoggedIn, QueuedChange, Submitted, UserOrGroup, overview, split_note,
+    Album, AlbumName, Approval, Focus, LoggedIn, QueuedChange, Remaining, UserOrGroup, overview, split_note,
 };
 
-use super::{queue::Queued, seal::tell_locations, view};
+use super::{queue::submit_all, view};
 use crate::cli::{
     args::{image::image_of, session::UserArgs},
     complain, say, say_json,
-    terminal::escape::one_line,
+    terminal::{access::with_access, escape::one_line},
 };
 
 /// List albums, share them, and see who has looked.
 ///
-/// `veil seal --album NAME` makes an album. Views are counted for each of its photos. A change that was interrupted may
-/// have reached only some of them: repeat it.
+/// `veil seal --album NAME` makes an album. Views are counted for each of its photos. A change of its viewers
+/// is atomic for up to 50,000 grants (photos times viewers), and names any access that remains.
 #[derive(Debug, Args)]
 pub(crate) struct AlbumArgs {
     #[command(subcommand)]
@@ -60,13 +59,21 @@ enum AlbumCommand {
         #[command(flatten)]
         of: Named,
     },
-    /// Move your images into an album, which need not exist yet. Their grants stay as they are.
+    /// Move your images into an album, which need not exist yet. Their grants stay, and the command names who can
+    /// still open them.
     Add {
         #[command(flatten)]
         of: Named,
         /// The images: their ids or titles, or the sealed files.
         #[arg(required = true, value_name = "IMAGE")]
         images: Vec<OsString>,
+    },
+    /// Rename your album. Its viewers and requests stay. Former viewers do not learn the new name.
+    Rename {
+        #[command(flatten)]
+        of: Named,
+        /// The new name: at most 40 characters.
+        name: AlbumName,
     },
     /// Set how many more times a user or group may view each photo of your album.
     Grant {
@@ -163,17 +170,14 @@ impl Named {
     async fn submit(
         &self,
         me: &LoggedIn,
+        album: &Album,
         changes: Vec<QueuedChange>,
-        text: String,
+        text: impl FnOnce(Option<&Remaining>) -> String,
         mut json: Value,
     ) -> anyhow::Result<()> {
         json["album"] = json!(self.album.as_str());
-        tell_locations(&Locations::granted_by(me, &changes).await);
-        let last = changes.last().cloned();
-        match (me.submit_all(changes, complain).await?, last) {
-            (Submitted::Queued, Some(change)) => Err(Queued::report(change, &self.who.cluster)),
-            _ => self.who.cluster.done(text, json),
-        }
+        let own = if album.owner == me.user { album.images() } else { Vec::new() };
+        submit_all(me, &self.who.cluster, &changes, &own, text, json).await
     }
 }
 
@@ -192,7 +196,15 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             }
             me.move_to_album(&images, Some(&of.album)).await?;
             let text = format!("{} moved to \"{}\"", photos(images.len()), of.album);
-            of.who.cluster.done(text, json!({ "album": of.album.as_str(), "photos": images.len() }))
+            let json = json!({ "album": of.album.as_str(), "photos": images.len() });
+            of.who.cluster.confirm(text, json, &me.remaining(&images, Focus::default()).await)
+        }
+        AlbumCommand::Rename { of, name } => {
+            let (me, album) = of.find(None).await?;
+            me.rename_album(&album, &name).await?;
+            let text = format!("\"{}\" is renamed to \"{name}\"", of.album);
+            let json = json!({ "album": name.as_str(), "photos": album.photos.len() });
+            of.who.cluster.confirm(text, json, &me.remaining(&album.images(), Focus::default()).await)
         }
         AlbumCommand::Grant { of, viewer, views } => {
             let (me, album) = of.find(None).await?;
@@ -201,23 +213,9 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             let text =
                 format!("{viewer} has {} left of each of {}", count_of(views, "view"), photos(changes.len()));
             let json = json!({ "viewer": viewer.to_string(), "views_left": views, "photos": changes.len() });
-            of.submit(&me, changes, text, json).await
+            of.submit(&me, &album, changes, |_| text, json).await
         }
-        AlbumCommand::Revoke { of, viewer } => {
-            let (me, album) = of.find(None).await?;
-            let changes = me.revocations(&album.images(), viewer.as_ref()).await?;
-            let viewer = viewer.map(|viewer| viewer.to_string());
-            if let (Some(viewer), []) = (&viewer, changes.as_slice()) {
-                anyhow::bail!(
-                    "{viewer} was never granted a photo of \"{}\": see `veil album show`",
-                    of.album
-                );
-            }
-            let text =
-                format!("\"{}\" is taken back from {}", of.album, viewer.as_deref().unwrap_or("everybody"));
-            let json = json!({ "viewer": viewer, "grants": changes.len() });
-            of.submit(&me, changes, text, json).await
-        }
+        AlbumCommand::Revoke { of, viewer } => revoke(&of, viewer.as_ref()).await,
         AlbumCommand::Request { owner, of, views, note } => {
             let (me, album) = of.find(Some(&owner)).await?;
             let asked = count_of(views, "view");
@@ -226,7 +224,7 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
                 of.album
             );
             let change = me.album_request(&album, views, &note);
-            of.submit(&me, change.into_iter().collect(), text, json!({ "views": views })).await
+            of.submit(&me, &album, change.into_iter().collect(), |_| text, json!({ "views": views })).await
         }
         AlbumCommand::Approve { of, viewer, views } => {
             let (me, album) = of.find(None).await?;
@@ -245,8 +243,14 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
                 (false, _) => format!("refused, because you took back {}", photos(taken_back)),
             };
             let text = format!("the request of {viewer} for \"{}\" is {answer}", of.album);
-            of.submit(&me, changes, text, json!({ "viewer": viewer.as_str(), "taken_back": taken_back }))
-                .await
+            of.submit(
+                &me,
+                &album,
+                changes,
+                |_| text,
+                json!({ "viewer": viewer.as_str(), "taken_back": taken_back }),
+            )
+            .await
         }
         AlbumCommand::Refuse { of, viewer } => {
             let (me, album) = of.find(None).await?;
@@ -254,9 +258,30 @@ pub(crate) async fn run(args: AlbumArgs) -> anyhow::Result<()> {
             let change =
                 QueuedChange::Answer(AnswerRequest { owner, image, user: viewer.clone(), views: None });
             let text = format!("the request of {viewer} for \"{}\" is refused", of.album);
-            of.submit(&me, vec![change], text, json!({ "viewer": viewer.as_str() })).await
+            of.submit(&me, &album, vec![change], |_| text, json!({ "viewer": viewer.as_str() })).await
         }
     }
+}
+
+async fn revoke(of: &Named, viewer: Option<&UserOrGroup>) -> anyhow::Result<()> {
+    let (me, album) = of.find(None).await?;
+    let changes = me.revocations(&album.images(), viewer).await?;
+    let name = &of.album;
+    let whom = viewer.map_or_else(|| "everybody".to_owned(), ToString::to_string);
+    if viewer.is_some() && changes.is_empty() {
+        let focus = Focus::Everybody(viewer.into_iter().cloned().collect());
+        let text = format!("{whom} was never granted a photo of \"{name}\" directly");
+        anyhow::bail!(
+            "{}: see `veil album show`",
+            with_access(text, &me.remaining(&album.images(), focus).await)
+        );
+    }
+    let text = |remaining: Option<&Remaining>| match remaining.is_none_or(|it| it.excludes(viewer)) {
+        true => format!("\"{name}\" is taken back from {whom}"),
+        false => format!("only the views of \"{name}\" given directly to {whom} are revoked"),
+    };
+    let json = json!({ "viewer": viewer.map(ToString::to_string), "grants": changes.len() });
+    of.submit(&me, &album, changes, text, json).await
 }
 
 pub(super) fn photos(count: usize) -> String {
@@ -309,23 +334,28 @@ async fn list(who: &UserArgs) -> anyhow::Result<()> {
 async fn show(of: &Named) -> anyhow::Result<()> {
     let (me, album) = of.find(None).await?;
     let viewers = overview(&me.sharing(&album.images()).await?);
+    let access = me.access(&album.images()).await?;
     if of.who.cluster.json {
         let rows = viewers.iter().map(|(whom, has)| {
             json!({
                 "viewer": whom.to_string(), "granted": has.granted, "viewable": has.viewable, "opened": has.opened,
-                "views_left": has.left, "last_view_ms": has.last_ms,
+                "views_left": has.left, "last_view_ms": has.last_ms, "can_open": access.photos_of(whom),
             })
         });
         let viewers = Value::from_iter(rows);
-        return Ok(say_json(&json!({ "album": album.name, "images": album.images(), "viewers": viewers }))?);
+        let id = me.album_id(&album).await?.map(|id| id.to_string());
+        return Ok(say_json(&json!({
+            "album": album.name, "id": id, "images": album.images(), "viewers": viewers, "still_open_to": access.users(),
+        }))?);
     }
     let alone = if viewers.is_empty() { ", for you alone" } else { "" };
     say(format_args!("\"{}\": {}{alone}", of.album, photos(album.photos.len())))?;
     for (whom, has) in &viewers {
         let last = has.last_ms.map(|at| format!(", last at {}", moment(at))).unwrap_or_default();
-        let left = match has.granted {
-            0 => "through a group".to_owned(),
-            _ => format!("can still open {}", photos(has.viewable)),
+        let viewable = access.photos_of(whom);
+        let left = match viewable.saturating_sub(has.viewable) {
+            0 => format!("can still open {}", photos(viewable)),
+            more => format!("can still open {}, {more} through a group", photos(viewable)),
         };
         say(format_args!("{whom} has opened {}{last}; {left}", has.opened))?;
     }

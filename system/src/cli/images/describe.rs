@@ -9,7 +9,7 @@ use veil_directory::{Describe, Grant, ImageDetails, Refusal};
 use veil_env::{moment, os_error::with_causes};
 use veil_peer::Library;
 use veil_types::count_of;
-use veil_user::UserError;
+use veil_user::{Focus, UserError, split_title};
 
 use crate::cli::{
     args::{
@@ -47,11 +47,20 @@ pub(crate) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let changes = title.is_some() || description.is_some();
     let mut known = me.client.image(me.user.clone(), image).deadline(who.cluster.deadline()).await?;
     if changes {
+        let is_moved = title.as_ref().is_some_and(|new| split_title(new).0 != split_title(&known.title).0);
         known.title = title.unwrap_or(known.title);
         known.description = description.unwrap_or(known.description);
         let (title, description) = (known.title.clone(), known.description.clone());
-        let describe = Describe { owner: me.user, image, title, description };
+        let describe = Describe { owner: me.user.clone(), image, title, description };
         me.client.describe(describe).deadline(who.cluster.deadline()).await?;
+        if is_moved {
+            let text = format!("{}\nthe new title changes the photo's album", text(&known));
+            return who.cluster.confirm(
+                text,
+                details(&known),
+                &me.remaining(&[image], Focus::default()).await,
+            );
+        }
     }
     match changes {
         true => who.cluster.done(text(&known), details(&known)),

@@ -4,12 +4,17 @@ use std::{fmt, process::ExitCode};
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_directory::Refusal;
 use veil_env::moment;
 use veil_peer::Locations;
-use veil_user::{LoggedIn, QueuedChange, Submitted, Waiting};
+use veil_types::ImageId;
+use veil_user::{Focus, LoggedIn, QueuedChange, Remaining, Submitted, UserError, Waiting};
 
 use super::seal::tell_locations;
-use crate::cli::{ClusterArgs, args::session::UserArgs, complain, fail, say, say_json};
+use crate::cli::{
+    ClusterArgs, args::session::UserArgs, complain, fail, say, say_json, terminal::access::with_access,
+};
 
 /// The exit code if a change waits for the cluster: that of sysexits.h for a temporary failure. It is not 0, so that no
 /// script assumes that the change was made.
@@ -27,7 +32,7 @@ pub(crate) struct Queued {
 
 impl Queued {
     /// The error for a change that was queued. With `--json`, prints the change first.
-    pub(super) fn report(change: QueuedChange, cluster: &ClusterArgs) -> anyhow::Error {
+    fn report(change: QueuedChange, cluster: &ClusterArgs) -> anyhow::Error {
         match cluster.json.then(|| say_json(&json!({ "queued": change.to_string() }))) {
             Some(Err(unprinted)) => unprinted.into(),
             _ => Self { change }.into(),
@@ -49,10 +54,35 @@ pub(crate) async fn submit(
     text: impl fmt::Display,
     json: Value,
 ) -> anyhow::Result<()> {
-    tell_locations(&Locations::granted_by(me, std::slice::from_ref(&change)).await);
-    match me.submit(change.clone(), complain).await? {
-        Submitted::Done => cluster.done(text, json),
-        Submitted::Queued => Err(Queued::report(change, cluster)),
+    submit_all(me, cluster, &[change], &[], |_| text.to_string(), json).await
+}
+
+/// The same for changes that belong together, and concern further `images`. The text may depend on the remaining access.
+pub(super) async fn submit_all(
+    me: &LoggedIn,
+    cluster: &ClusterArgs,
+    changes: &[QueuedChange],
+    images: &[ImageId],
+    text: impl FnOnce(Option<&Remaining>) -> String,
+    json: Value,
+) -> anyhow::Result<()> {
+    tell_locations(&Locations::granted_by(me, changes).await);
+    match (me.submit_together(changes, complain).await, changes.last()) {
+        (Ok(Submitted::Queued), Some(change)) => Err(Queued::report(change.clone(), cluster)),
+        (Ok(_), _) => match me.remaining_after(changes, images).await {
+            Some(remaining) => cluster.confirm(text(Some(&remaining)), json, &remaining),
+            None => cluster.done(text(None), json),
+        },
+        (Err(error), _) => match &error {
+            // The user may have views through a group.
+            UserError::Client(ClientError::Refused(Refusal::NoGrant { image, viewer })) => {
+                anyhow::bail!(with_access(
+                    &error,
+                    &me.remaining(&[*image], Focus::User(viewer.clone())).await
+                ))
+            }
+            _ => Err(error.into()),
+        },
     }
 }
 

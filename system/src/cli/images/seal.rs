@@ -228,7 +228,12 @@ impl Sealing {
 impl Prepared<'_> {
     /// Seals the photo, writes its file, and puts it into the library.
     pub(crate) async fn seal(self, me: &LoggedIn) -> anyhow::Result<Done> {
-        let Self { sealing: Sealing { batch, .. }, path, photo, title, output } = self;
+        let batch = &self.sealing.batch;
+        self.seal_as(me, batch).await
+    }
+
+    async fn seal_as(self, me: &LoggedIn, batch: &Batch) -> anyhow::Result<Done> {
+        let Self { path, photo, title, output, .. } = self;
         // Viewers would be notified of an image that they never get.
         Library::of(&me.home, &me.user)?;
         let request = me.begin_seal(batch.new_image(me, &title), photo.bytes().clone()).await;

@@ -231,7 +231,9 @@ async fn open(args: &ViewArgs, place: &SealedPath, me: Option<&LoggedIn>) -> any
     let sight = me.view(&file, || target.ensure_free()).await;
     let viewed = match sight.map_err(|error| error.downcast().map_or_else(identity, in_file))? {
         Sight::Original(viewed) => viewed,
-        Sight::Cover(refusal) => anyhow::bail!("{refusal}{}", cover(&place.near, &bytes, block)),
+        Sight::Cover(refusal) => {
+            anyhow::bail!("{}{}", me.explain(&refusal).await, cover(&place.near, &bytes, block))
+        }
     };
     let (to, output, on, looked_at) = match target {
         Target::File(output) => {

@@ -5,12 +5,15 @@ use std::{ffi::OsString, path::PathBuf, sync::Arc};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
+use veil_client::ClientError;
+use veil_directory::Refusal;
 use veil_env::{network::Tcp, stderr::is_quiet};
 use veil_peer::{
-    Downloaded, Downloads, FindError, Library, Named, OnEvent, find,
+    DownloadError, Downloaded, Downloads, FindError, Library, Named, OnEvent, find,
     transfer::{FetchProgress, unrelated_part},
 };
 use veil_types::ImageId;
+use veil_user::UserError;
 
 use crate::cli::{
     ClusterArgs,
@@ -73,7 +76,13 @@ pub(crate) async fn run(args: FetchArgs) -> anyhow::Result<()> {
             (None, None) => Library::at("").path_for(image, &title),
         };
         let bar = Bar::new(number, count, who.cluster.json || is_quiet())?;
-        fetch(&downloads, image, path, library.as_ref(), bar, &who.cluster).await
+        let fetched = fetch(&downloads, image, path, library.as_ref(), bar, &who.cluster).await;
+        match fetched.as_ref().err().and_then(|error| error.downcast_ref()) {
+            Some(DownloadError::User(UserError::Client(ClientError::Refused(
+                refusal @ Refusal::QuotaUsedUp { .. },
+            )))) => anyhow::bail!(me.explain(refusal).await),
+            _ => fetched,
+        }
     });
     fetched.await?.settle()
 }

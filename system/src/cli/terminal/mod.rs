@@ -1,5 +1,6 @@
 //! What commands print and write.
 
+pub(super) mod access;
 pub(super) mod escape;
 pub(super) mod output;
 pub(super) mod print;

@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use veil_directory::{Block, Unblock};
 use veil_types::UserName;
+use veil_user::Focus;
 
 use crate::cli::{args::session::UserArgs, say, say_json};
 
@@ -21,11 +22,11 @@ pub(crate) struct BlockArgs {
 
 pub(crate) async fn block(BlockArgs { blocked, who }: BlockArgs) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
-    let block = Block { user: me.user, blocked: blocked.clone() };
+    let block = Block { user: me.user.clone(), blocked: blocked.clone() };
     me.client.block_user(block).deadline(who.cluster.deadline()).await?;
     let json = json!({ "user": blocked.as_str(), "blocked": true });
-    who.cluster.done(format_args!("{blocked} is blocked"), json)?;
-    Ok(())
+    let remaining = me.remaining_of_all(None, Focus::User(blocked.clone())).await;
+    who.cluster.confirm(format_args!("{blocked} is blocked"), json, &remaining)
 }
 
 /// Unblock a user.

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use veil_directory::{AnswerJoin, AskToJoin, RemoveMember, Role, SetRole};
 use veil_env::moment;
 use veil_types::{GroupName, UserName};
+use veil_user::Focus;
 
 use crate::cli::{args::session::UserArgs, say, say_json};
 
@@ -152,14 +153,14 @@ async fn requests(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
 
 async fn answer(OneMember { group, member, who }: OneMember, accept: bool) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
-    let answer = AnswerJoin { admin: me.user, group: group.clone(), user: member.clone(), accept };
+    let answer = AnswerJoin { admin: me.user.clone(), group: group.clone(), user: member.clone(), accept };
     me.client.answer_join(answer).deadline(who.cluster.deadline()).await?;
-    let text = match accept {
-        true => format!("{member} is a member of group {group}"),
-        false => format!("{member}'s request to join group {group} is refused"),
-    };
-    who.cluster.done(text, json!({ "group": group.as_str(), "user": member.as_str(), "member": accept }))?;
-    Ok(())
+    let json = json!({ "group": group.as_str(), "user": member.as_str(), "member": accept });
+    if !accept {
+        return who.cluster.done(format_args!("{member}'s request to join group {group} is refused"), json);
+    }
+    let remaining = me.remaining_of_all(Some(&group), Focus::Member(member.clone())).await;
+    who.cluster.confirm(format_args!("{member} is a member of group {group}"), json, &remaining)
 }
 
 async fn refuse_all(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
@@ -175,20 +176,24 @@ async fn refuse_all(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
 async fn leave(OneGroup { group, who }: OneGroup) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
     me.leave_group(&group).await?;
-    who.cluster.done(
+    let remaining = me.remaining_of_all(Some(&group), Focus::default()).await;
+    who.cluster.confirm(
         format_args!("{} is not in group {group} any more", me.user),
         json!({ "group": group.as_str(), "user": me.user.as_str(), "member": false }),
+        &remaining,
     )?;
     Ok(())
 }
 
 async fn remove(OneMember { group, member, who }: OneMember) -> anyhow::Result<()> {
     let me = who.logged_in().await?;
-    let remove = RemoveMember { admin: me.user, group: group.clone(), member: member.clone() };
+    let remove = RemoveMember { admin: me.user.clone(), group: group.clone(), member: member.clone() };
     me.client.remove_from_group(remove).deadline(who.cluster.deadline()).await?;
-    who.cluster.done(
+    let remaining = me.remaining_of_all(None, Focus::User(member.clone())).await;
+    who.cluster.confirm(
         format_args!("{member} is not in group {group} any more"),
         json!({ "group": group.as_str(), "user": member.as_str(), "member": false }),
+        &remaining,
     )?;
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Peers as processes: sealed files go from one to the other, whoever is killed.
 
+mod access;
 mod albums;
 mod asking;
 mod devices;
@@ -248,7 +249,7 @@ fn another_viewer_hands_on_what_the_owner_cannot_and_only_to_those_who_may_have_
     // Taken back.
     scene.done(["grant", "s.png", "dora", "1", "--user", "anna"]);
     scene.done(["grant", "s.png", "dora", "0", "--user", "anna"]);
-    scene.refused(["fetch", &image, "--user", "dora"], "dora has used up all views");
+    scene.refused(["fetch", &image, "--user", "dora"], "the owner has revoked dora's views");
     // Nobody is left.
     ben.kill();
     scene.done(["grant", "s.png", "dora", "1", "--user", "anna"]);

@@ -10,7 +10,7 @@ use crate::commands::scene::Scene;
 const POSITION: &[u8] = b"exif:GPSLatitude='52,30.9N'";
 
 /// A photo that differs from those with another number.
-fn photo(number: u8, format: ImageFormat) -> Vec<u8> {
+pub fn photo(number: u8, format: ImageFormat) -> Vec<u8> {
     let mut file = Cursor::new(Vec::new());
     RgbImage::from_pixel(40, 30, Rgb([number * 20, 90, 90])).write_to(&mut file, format).unwrap();
     file.into_inner()

@@ -146,7 +146,7 @@ async function sealOne(file, settings, cover) {
 
 /** Seals files until all are done, or one fails for a reason that is not in the file. */
 async function sealAll(files, settings, cover) {
-  const result = { sealed: 0, before: 0, elsewhere: 0, located: 0, dated: 0, leftOut: [], noPreview: [], waiting: [...files], error: undefined };
+  const result = { sealed: 0, before: 0, elsewhere: 0, withheld: 0, located: 0, dated: 0, leftOut: [], noPreview: [], waiting: [...files], error: undefined };
   const [progress, count] = [find("#toast progress"), files.filter((file) => !isFilm(file)).length];
   const tell = () => {
     const done = result.sealed + result.before;
@@ -162,6 +162,7 @@ async function sealAll(files, settings, cover) {
         result[done.is_new ? "sealed" : "before"] += 1;
         result.elsewhere += Number(done.is_elsewhere);
         if (done.no_preview) result.noPreview.push(`${file.name}: ${done.no_preview}`);
+        result.withheld += Number(done.is_withheld);
         result.located += Number(done.has_location);
         result.dated += Number(done.is_dated);
       } catch ({ message, status }) {
@@ -175,19 +176,20 @@ async function sealAll(files, settings, cover) {
 }
 
 /** Says in one line what has become of a batch. What has not been tried returns to the form. */
-function report({ sealed, before, elsewhere, located, dated, leftOut, noPreview, waiting, error }, settings) {
+function report({ sealed, before, elsewhere, withheld, located, dated, leftOut, noPreview, waiting, error }, settings) {
   const notes = [...leftOut, ...noPreview];
   const whom = namesIn(settings.whom).join(", ");
   const parts = [
     sealed && word(whom ? "script.shared" : "script.kept", { photos: photos(sealed), whom }),
     before && word(whom ? "script.before_shared" : "script.before", { count: photos(before) }),
     elsewhere && word("script.elsewhere", { count: photos(elsewhere) }),
+    withheld && word("script.withheld", { count: photos(withheld) }),
     leftOut.length && word("script.left_out", { count: leftOut.length }),
     dated && word("script.dated", { count: photos(dated) }),
     noPreview.length && word("script.no_preview", { count: photos(noPreview.length) }),
     located && whom && word("script.located", { count: photos(located) }),
   ];
-  say(parts.filter(Boolean).join(" "), Boolean(notes.length || dated || (located && whom)));
+  say(parts.filter(Boolean).join(" "), Boolean(notes.length || withheld || dated || (located && whom)));
   find("#files").replaceChildren(...notes.map((textContent) => make("li", { textContent })));
   find("#toast details").hidden = !notes.length;
   if (error) offer([...waiting, ...chosen], error);

@@ -9,12 +9,12 @@ use veil_directory::AskForViews;
 use veil_env::system_clock;
 use veil_peer::{Library, delete_images};
 use veil_types::ImageId;
-use veil_user::{Album, AlbumName, QueuedChange, UserOrGroup};
+use veil_user::{Album, AlbumName, Focus, QueuedChange, Remaining, UserOrGroup};
 
 use crate::{
     app::{App, Requested},
     problem::Problem,
-    words::{filled, listed, photos, text, views},
+    words::{filled, listed, photos, text, views, with_access},
 };
 
 type Answer = Result<Json<Value>, Problem>;
@@ -88,9 +88,17 @@ pub async fn revoke(State(app): State<Arc<App>>, Json(form): Json<Selected>) -> 
             // A grant that waits in the queue has to be taken back, too.
             app.submit(&me, Vec::new(), String::new()).await?;
             let changes = me.revocations(&form.images, from.as_ref()).await?;
-            let key = if changes.is_empty() { "gallery.not_shared" } else { "gallery.revoked" };
-            app.submit(&me, changes, filled(key, &[("photos", &photos(form.images.len())), ("whom", &whom)]))
-                .await
+            let was_granted = !changes.is_empty();
+            let done = |remaining: Option<&Remaining>| {
+                let key = match (was_granted, remaining.is_none_or(|it| it.excludes(from.as_ref()))) {
+                    (true, true) => "gallery.revoked",
+                    (true, false) => "gallery.partly_revoked",
+                    (false, true) => "gallery.not_shared",
+                    (false, false) => "gallery.not_revoked",
+                };
+                filled(key, &[("photos", &photos(form.images.len())), ("whom", &whom)])
+            };
+            app.submit_for(&me, changes, &form.images, done).await
         })
         .await
 }
@@ -100,7 +108,8 @@ pub async fn move_to_album(State(app): State<Arc<App>>, Json(form): Json<Selecte
     app.change(async move |me| {
         me.move_to_album(&form.images, album.as_ref()).await?;
         let key = if album.is_some() { "gallery.moved" } else { "gallery.moved_out" };
-        Ok(filled(key, &[("photos", &photos(form.images.len())), ("album", &form.album.trim())]))
+        let done = filled(key, &[("photos", &photos(form.images.len())), ("album", &form.album.trim())]);
+        Ok(with_access(done, &me.remaining(&form.images, Focus::default()).await))
     })
     .await
 }

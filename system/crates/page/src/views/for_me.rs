@@ -8,7 +8,7 @@ use std::{
 
 use axum::{extract::State, response::Response};
 use maud::{Markup, html};
-use veil_directory::Listing;
+use veil_directory::{Listing, extension::album::Ending};
 use veil_env::{executor, network::Tcp};
 use veil_peer::{Library, fetch_thumbnails};
 use veil_types::{ImageId, UserName};
@@ -80,6 +80,8 @@ pub struct Received<'a> {
     files: BTreeMap<ImageId, PathBuf>,
     /// The images for which a request waits.
     requested: BTreeSet<ImageId>,
+    /// Why no views are left.
+    endings: BTreeMap<ImageId, Ending>,
     present: Present,
 }
 
@@ -113,6 +115,7 @@ impl<'a> Received<'a> {
     pub async fn of(app: &'a App, me: &'a LoggedIn, lines: &[Listing]) -> Result<Self, Problem> {
         let library = Library::of(&me.home, &me.user)?;
         let used_up = lines.iter().filter(|line| line.views_left == Some(0));
+        let endings = me.endings(&used_up.clone().map(|line| line.image).collect::<Vec<_>>()).await;
         for path in used_up.filter_map(|line| library.fetched_thumbnails().find(line.image)) {
             removed(&path, |path| std::fs::remove_file(path))?;
         }
@@ -128,7 +131,15 @@ impl<'a> Received<'a> {
             });
         }
         let requested = app.requests.lock().keys().copied().collect();
-        Ok(Self { app, me, files: library.files()?, library, requested, present: Present::of(me).await })
+        Ok(Self {
+            app,
+            me,
+            files: library.files()?,
+            library,
+            requested,
+            endings,
+            present: Present::of(me).await,
+        })
     }
 
     /// Whether the user has not deleted the file of an image.
@@ -170,6 +181,7 @@ impl<'a> Received<'a> {
     fn tile(&self, line: &Listing, name: &str) -> Markup {
         let (image, left) = (line.image, line.views_left.unwrap_or(0));
         let state = match left {
+            0 if self.endings.get(&image) == Some(&Ending::Revoked) => text("for_me.revoked").to_owned(),
             0 => text("for_me.used_up").to_owned(),
             left => filled("for_me.left", &[("views", &views(left))]),
         };

@@ -12,7 +12,7 @@ use serde_json::Value;
 use veil_directory::{Acknowledge, AnswerRequest, Ask, Listing, Notice};
 use veil_types::{ImageId, UserName, one_line};
 use veil_user::{
-    LoggedIn, NoticeGroup, QueuedChange, group_notices, requested_album, split_note, split_title,
+    Album, LoggedIn, NoticeGroup, QueuedChange, group_notices, requested_album, split_note, split_title,
 };
 
 use super::{
@@ -247,7 +247,10 @@ pub async fn answer(
             };
             let done =
                 with_count(with_count(done, "inbox.left_out", taken_back), "inbox.uncertain", uncertain);
-            app.submit(&me, changes, done).await
+            // Without the cluster, the answer is queued, and nothing is confirmed.
+            let lines = if is_album { me.own_images().await.unwrap_or_default() } else { Vec::new() };
+            let images = Album::with(image, lines).map(|album| album.images()).unwrap_or_default();
+            app.submit_for(&me, changes, &images, |_| done).await
         })
         .await
 }

@@ -168,6 +168,7 @@ async fn viewers_of_one(me: &LoggedIn, photo: &Sharing) -> Result<Markup, Proble
 
 async fn viewers_of_all(me: &LoggedIn, all: &[Arc<Sharing>]) -> Markup {
     let (viewers, present) = (overview(all.iter().map(Arc::as_ref)), Present::of(me).await);
+    let access = me.access(&all.iter().map(|photo| photo.details.image).collect::<Vec<_>>()).await;
     let delivery = |whom: &UserOrGroup| {
         let UserOrGroup::User(user) = whom else { return None };
         let viewable =
@@ -184,9 +185,10 @@ async fn viewers_of_all(me: &LoggedIn, all: &[Arc<Sharing>]) -> Markup {
                         b { (whom) } " " (filled("image.opened", &[("opened", &has.opened), ("photos", &photos(all.len()))]))
                         meter max=(all.len()) value=(has.opened) aria-hidden="true" {}
                         small {
-                            @if has.granted == 0 { (text("image.through_group")) }
-                            @else if has.viewable == 0 { (text("for_me.used_up")) }
-                            @else { (filled("image.viewable", &[("photos", &photos(has.viewable))])) " " (state(delivery(whom).as_ref())) }
+                            @let viewable = access.as_ref().map_or(has.viewable, |access| access.photos_of(whom));
+                            @if has.granted == 0 || (has.viewable == 0 && viewable > 0) { (text("image.through_group")) }
+                            @else if viewable == 0 { (text("for_me.used_up")) }
+                            @else { (filled("image.viewable", &[("photos", &photos(viewable))])) " " (state(delivery(whom).as_ref())) }
                         }
                     }
                     @if has.viewable > 0 {

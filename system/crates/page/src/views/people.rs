@@ -13,7 +13,7 @@ use veil_directory::{
     AnswerJoin, AskToJoin, Block, MAX_VIEWS, Membership, RemoveMember, Role, SetRole, Unblock,
 };
 use veil_types::{GroupName, UserName};
-use veil_user::{LoggedIn, UserOrGroup};
+use veil_user::{Focus, LoggedIn, UserOrGroup};
 
 use super::{
     contacts::contacts,
@@ -25,7 +25,7 @@ use crate::{
     app::App,
     problem::Problem,
     remembered::Remembered,
-    words::{filled, spoken, text, views},
+    words::{filled, spoken, text, views, with_access},
 };
 
 pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
@@ -205,7 +205,8 @@ async fn change_group(me: LoggedIn, group: GroupName, what: WithGroup) -> Result
         }
         WithGroup::Leave => {
             me.leave_group(&group).await?;
-            "people.left"
+            let remaining = me.remaining_of_all(Some(&group), Focus::default()).await;
+            return Ok(with_access(filled("people.left", &[("group", &group)]), &remaining));
         }
     };
     Ok(filled(done, &[("group", &group)]))
@@ -243,8 +244,9 @@ async fn change_member(me: LoggedIn, asked: OneMember) -> Result<String, Problem
     let (admin, done) = (me.user.clone(), filled("people.done", &[("user", &user), ("group", &group)]));
     match what {
         WithMember::Remove => {
-            let remove = RemoveMember { admin, group, member: user };
+            let remove = RemoveMember { admin, group, member: user.clone() };
             me.client.remove_from_group(remove).timeout(me.timeout).await?;
+            return Ok(with_access(done, &me.remaining_of_all(None, Focus::User(user)).await));
         }
         WithMember::Admin | WithMember::Member => {
             let role = if what == WithMember::Admin { Role::Admin } else { Role::Member };
@@ -253,8 +255,11 @@ async fn change_member(me: LoggedIn, asked: OneMember) -> Result<String, Problem
         }
         WithMember::Accept | WithMember::Refuse => {
             let accept = what == WithMember::Accept;
-            let answer = AnswerJoin { admin, group, user, accept };
+            let answer = AnswerJoin { admin, group: group.clone(), user: user.clone(), accept };
             me.client.answer_join(answer).timeout(me.timeout).await?;
+            if accept {
+                return Ok(with_access(done, &me.remaining_of_all(Some(&group), Focus::Member(user)).await));
+            }
         }
     }
     Ok(done)
@@ -306,7 +311,8 @@ async fn change_block(me: LoggedIn, blocked: UserName, what: WithUser) -> Result
     let done = match what {
         WithUser::Block => {
             me.client.block_user(Block { user, blocked }).timeout(me.timeout).await?;
-            "people.is_blocked"
+            let done = filled("people.is_blocked", &[("user", &name)]);
+            return Ok(with_access(done, &me.remaining_of_all(None, Focus::User(name)).await));
         }
         WithUser::Unblock => {
             me.client.unblock_user(Unblock { user, blocked }).timeout(me.timeout).await?;

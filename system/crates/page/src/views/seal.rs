@@ -123,6 +123,7 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
     };
     Ok(json!({
         "said": filled("seal.sealed", &[("title", &title(&now))]),
+        "is_withheld": !sealed.withheld.is_empty(),
         "is_new": sealed.is_new,
         "is_elsewhere": split_title(&now).0 != split_title(&named).0,
         // A photo that was sealed before keeps its title.

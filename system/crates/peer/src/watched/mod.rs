@@ -14,9 +14,8 @@ use stego::Cover;
 use tokio::time::{Instant, sleep, timeout};
 use veil_client::Sealed;
 use veil_env::{FileError, os_error::with_causes, system_clock};
-use veil_types::{GroupName, ImageId, UserName, shown};
-use veil_user::{LoggedIn, NotSealed, NotedSeal, Photo};
-use veil_wire::client::NewImage;
+use veil_types::{GroupName, ImageId, RequestId, UserName, shown};
+use veil_user::{LoggedIn, NotSealed, NotedSeal, Photo, Sealer};
 
 use self::{
     ledger::{Begun, Entry, Fate, FolderId, Ledger, PhotoHash, Root},
@@ -24,7 +23,7 @@ use self::{
     photo::{Examined, NotNow, examine},
 };
 use crate::{
-    Audience, Event, OnEvent, PeerError,
+    Audience, Batch, BatchError, Event, Extras, OnEvent, PeerError, ThumbnailFor,
     live_library::{LiveLibrary, off_thread},
     notices::Notices,
 };
@@ -273,12 +272,24 @@ impl WatchedFolder {
     ) -> Result<(), NotNow> {
         let original = photo.bytes().clone();
         let title = photo.title(&found.path.file_name().unwrap_or_default().to_string_lossy());
-        let image = NewImage {
-            owner: self.me.user.clone(),
-            grants: self.rule.grants.clone(),
-            group_grants: self.rule.group_grants.clone(),
-            title: title.clone(),
+        let not_now = |error: BatchError| match error {
+            BatchError::User(error) => NotNow::of(NotSealed::Unknown(error), found),
+            error => NotNow::All(with_causes(&error)),
         };
+        let plan =
+            self.batch().plan(&self.me, &photo, &title).await.map_err(|error| not_now(error.into()))?;
+        for whom in &plan.withheld {
+            veil_env::warn!("{}: {whom} gets no new views, because you took it back", shown(&found.path));
+        }
+        if begun.is_none()
+            && let Some(Sealed { image, .. }) = plan.reuse(&self.me, &photo, &title).await.map_err(not_now)?
+        {
+            let done = Begun { request: RequestId(image.0), done: true };
+            self.in_ledger(move |ledger| ledger.note_photo(&hash, done)).await?;
+            self.report_sealed(found, &photo, image, title);
+            return Ok(());
+        }
+        let image = plan.batch.new_image(&self.me, &title);
         let mut noted = match begun {
             Some(Begun { request, .. }) => NotedSeal { request, again: true },
             None => self.note_new(hash).await?,
@@ -307,7 +318,23 @@ impl WatchedFolder {
         self.make_thumbnail(image, original).await;
         let done = self.in_ledger(move |ledger| ledger.note_photo(&hash, Begun { request, done: true }));
         done.await?;
-        self.me.note_sealed(&photo, &title, image);
+        self.report_sealed(found, &photo, image, title);
+        Ok(())
+    }
+
+    fn batch(&self) -> Batch {
+        let thumbnail = if self.rule.shows_thumbnails { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
+        let extras = Extras { thumbnail, original: false };
+        Batch::new(
+            self.rule.grants.clone(),
+            self.rule.group_grants.clone(),
+            Sealer::Device(self.cover.clone()),
+            extras,
+        )
+    }
+
+    fn report_sealed(&self, found: &Found, photo: &Photo, image: ImageId, title: String) {
+        self.me.note_sealed(photo, &title, image);
         if photo.has_location() {
             veil_env::warn!(
                 "{} contains the location where it was taken, which its viewers get: --watch-strip-metadata removes it",
@@ -315,7 +342,6 @@ impl WatchedFolder {
             );
         }
         self.on_event.call(Event::Sealed { path: found.path.clone(), image, title });
-        Ok(())
     }
 
     /// Makes the thumbnail. The image is sealed even if this fails.

@@ -1,27 +1,27 @@
-//! Albums: photos that are shared together. This module is pure.
+//! Albums: photos that are shared together. This file is pure.
 //!
-//! The name of an album is the beginning of its photos' titles, as in `Holiday › lake.jpg`. So the directory counts views
-//! for each photo as ever, viewers learn only of the photos that they were granted, and programs that know nothing of
-//! albums show something sensible.
+//! Lists show the name of an album as the beginning of its photos' titles, as in `Holiday › lake.jpg`. Views are counted
+//! for each photo, and viewers learn only of the photos that they were granted.
 
+pub(crate) mod access;
+mod atomic;
 mod overview;
 mod revoked;
 mod sharing;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use veil_directory::{Ask, Listing, Notice, Posted, check_title, title_of};
+use veil_directory::{
+    Ask, Listing, Notice, Posted,
+    extension::album::{self, MAX_ALBUM_NAME_LEN, WHOLE_ALBUM, is_album_name, join_title},
+    title_of,
+};
 use veil_types::{ImageId, UserName};
 
 pub use self::{
     overview::{Sharing, ViewerSummary, overview},
     sharing::Approval,
 };
-
-/// What follows the name of the album in a title. It is rare in names of files, unlike a dash, and no part of a path.
-const SEPARATOR: &str = " ›";
-/// The beginning of the note of a request that is for the whole album of its image.
-const WHOLE_ALBUM: &str = "(whole album)";
 
 /// The name of an album.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +34,7 @@ pub struct InvalidAlbumName(String);
 
 impl AlbumName {
     /// Maximum length in characters. The rest of a title is for the name of the photo.
-    pub const MAX_LEN: usize = 40;
+    pub const MAX_LEN: usize = MAX_ALBUM_NAME_LEN;
 
     /// The name as text.
     pub fn as_str(&self) -> &str {
@@ -43,7 +43,7 @@ impl AlbumName {
 
     /// The title of a photo in this album. It may be too long for the directory.
     pub fn title(&self, name: &str) -> String {
-        format!("{self}{SEPARATOR} {name}").trim_end().to_owned()
+        join_title(Some(&self.0), name)
     }
 
     /// The same, shortened to what the directory takes.
@@ -57,8 +57,7 @@ impl FromStr for AlbumName {
 
     fn from_str(text: &str) -> Result<Self, InvalidAlbumName> {
         let name = text.trim();
-        let fits = (1..=Self::MAX_LEN).contains(&name.chars().count());
-        match fits && !name.contains('›') && check_title(name).is_ok() {
+        match is_album_name(name) {
             true => Ok(Self(name.to_owned())),
             false => Err(InvalidAlbumName(text.to_owned())),
         }
@@ -73,10 +72,7 @@ impl fmt::Display for AlbumName {
 
 /// The album that a title names, if any, and the name of the photo.
 pub fn split_title(title: &str) -> (Option<&str>, &str) {
-    match title.split_once(SEPARATOR) {
-        Some((album, name)) if !album.is_empty() => (Some(album), name.trim_start()),
-        _ => (None, title),
-    }
+    album::split_title(title)
 }
 
 /// An album, as far as a user may know it.
@@ -164,6 +160,8 @@ pub fn group_notices<'a>(
 
 #[cfg(test)]
 mod tests {
+    use veil_directory::check_title;
+
     use super::*;
 
     #[test]

@@ -1,8 +1,8 @@
-//! Tells revoked grants from those that were used up. The directory has no views left for both.
+//! Remembers revocations on this device, because the directory records only those from cluster version 3 on.
 
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
-use veil_directory::Grant;
+use veil_directory::{Grant, extension::album::Ending};
 use veil_types::ImageId;
 
 use crate::{Queue, QueuedChange, UserOrGroup, device::hint::write_hint, removed};
@@ -16,19 +16,30 @@ impl Queue {
     /// that were not [submitted](crate::LoggedIn::submit). A failure is only reported.
     pub fn note_done(&self, change: &QueuedChange) {
         let Some((image, whom, views)) = change.views_set() else { return };
-        let hint = self.revoked_hint(image, &whom);
-        if views == 0 {
-            write_hint(&hint, "");
-        } else if let Err(error) = removed(&hint, |path| fs::remove_file(path)) {
+        match views {
+            0 => write_hint(&self.revoked_hint(image, &whom), ""),
+            _ => self.forget_revocation(image, &whom),
+        }
+    }
+
+    fn forget_revocation(&self, image: ImageId, whom: &UserOrGroup) {
+        if let Err(error) = removed(&self.revoked_hint(image, whom), |path| fs::remove_file(path)) {
             veil_env::warn!("{}", veil_env::os_error::with_causes(&error));
         }
     }
 
-    /// Whether a grant is known to be revoked: it was never used, or its revocation was made or waits on this device.
-    pub(crate) fn is_revoked(&self, image: ImageId, whom: &UserOrGroup, grant: Grant) -> bool {
-        let revocation = Some((image, whom.clone(), 0));
-        let waits =
-            || self.waiting().is_ok_and(|all| all.iter().any(|one| one.change.views_set() == revocation));
-        grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file() || waits())
+    /// Returns a function that tells why a grant has ended, if that is known. A revocation that waits in the queue counts.
+    /// What the directory has recorded replaces the hint.
+    pub(crate) fn endings(&self) -> impl Fn(ImageId, &UserOrGroup, Grant, Option<Ending>) -> Option<Ending> {
+        let waiting = self.waiting().unwrap_or_default();
+        let waiting: BTreeSet<_> = waiting.iter().filter_map(|one| one.change.views_set()).collect();
+        move |image, whom, grant, recorded| {
+            if recorded.is_some() {
+                self.forget_revocation(image, whom);
+            }
+            let is_revoked = waiting.contains(&(image, whom.clone(), 0))
+                || (grant.left == 0 && (grant.used == 0 || self.revoked_hint(image, whom).is_file()));
+            is_revoked.then_some(Ending::Revoked).or(recorded)
+        }
     }
 }

@@ -1,16 +1,19 @@
 //! Shares albums, or any other set of photos.
-//!
-//! Each photo has its own request, so a change is not atomic. It succeeds only if it was made for all photos, and can be
-//! repeated.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use veil_client::ClientError;
-use veil_directory::{AnswerRequest, AskForViews, Describe, Refusal, SetGrant, SetGroupGrant, check_title};
+use veil_directory::{
+    AnswerRequest, AskForViews, Describe, Refusal, SetGrant, SetGroupGrant, check_title,
+    extension::album::{
+        AlbumId, Ending, FindAlbum, MAX_PHOTOS_AT_ONCE, MovePhotos, RenameAlbum, WHOLE_ALBUM,
+        album_name_taken,
+    },
+};
 use veil_types::{ImageId, UserName};
 
-use super::{Album, AlbumName, Sharing, WHOLE_ALBUM, split_note, split_title};
+use super::{Album, AlbumName, Sharing, access::PhotoGrant, split_note, split_title};
 use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::AT_A_TIME};
 
 /// What approving a request does.
@@ -21,7 +24,7 @@ pub struct Approval {
     pub changes: Vec<QueuedChange>,
     /// Number of photos of the album that are left out, because the owner took them back.
     pub taken_back: usize,
-    /// Number of photos that get views again, although the owner may have taken them back without this device knowing.
+    /// Number of photos that get views again, although the owner may have taken them back before cluster version 3.
     pub uncertain: usize,
 }
 
@@ -70,16 +73,14 @@ impl LoggedIn {
         images: &[ImageId],
         from: Option<&UserOrGroup>,
     ) -> Result<Vec<QueuedChange>, ClientError> {
-        let mut changes = Vec::new();
-        for photo in self.sharing(images).await? {
-            // Also those without views left: a grant may be on its way, or wait in the queue.
-            let meant = photo.grants().filter(|(whom, _)| from.is_none_or(|from| from == whom));
-            changes.extend(meant.map(|(whom, _)| self.grant(photo.details.image, &whom, 0)));
-        }
-        Ok(changes)
+        // Also those without views left: a grant may be on its way, or wait in the queue.
+        let grants = self.photo_grants(images).await?;
+        let meant = grants.iter().filter(|grant| from.is_none_or(|from| *from == grant.whom));
+        Ok(meant.map(|grant| self.grant(grant.image, &grant.whom, 0)).collect())
     }
 
-    /// The one request that asks for views of each photo of an album. It is made for the first photo.
+    /// The one request that asks for views of each photo of an album. It names the first photo, and stays with the album
+    /// if that leaves.
     pub fn album_request(&self, album: &Album, views: u32, note: &str) -> Option<QueuedChange> {
         let (image, note) =
             (album.photos.first()?.image, format!("{WHOLE_ALBUM} {note}").trim_end().to_owned());
@@ -112,29 +113,32 @@ impl LoggedIn {
             (false, _) => None,
         };
         let (is_album, views) = (album.is_some(), views.unwrap_or(ask.views));
-        let photos = self.sharing(&album.map_or_else(|| vec![image], |album| album.images())).await?;
-        let (viewer, names) = (UserOrGroup::User(user.clone()), self.names_of(user, &photos).await?);
-        let (mut approval, mut answer) = (Approval::default(), None);
-        for photo in &photos {
-            let id = photo.details.image;
-            let own = photo.grants().find(|(whom, _)| *whom == viewer);
-            let left = own.as_ref().map_or(0, |(_, grant)| grant.left);
+        let all = self.photo_grants(&album.map_or_else(|| vec![image], |album| album.images())).await?;
+        let viewer = UserOrGroup::User(user.clone());
+        let names = self.names_of(user, &all).await?;
+        let mut photos = BTreeMap::from([(image, Vec::new())]);
+        for grant in all.iter().filter(|grant| names.contains(&grant.whom)) {
+            photos.entry(grant.image).or_default().push(grant);
+        }
+        let is_revoked = |grant: &&PhotoGrant| grant.ending == Some(Ending::Revoked);
+        let mut approval = Approval::default();
+        let mut answer = None;
+        for (id, grants) in photos {
+            let own = grants.iter().copied().find(|grant| grant.whom == viewer);
+            let left = own.map_or(0, |grant| grant.left);
             // The grants of groups only count if the user has none.
-            let grants: Vec<_> = match own {
-                Some(own) => vec![own],
-                None => photo.grants().filter(|(whom, _)| names.contains(whom)).collect(),
-            };
-            let has_run_out =
-                is_album && !grants.is_empty() && grants.iter().all(|(_, grant)| grant.left == 0);
-            let is_taken_back =
-                has_run_out && grants.iter().all(|(whom, grant)| self.queue().is_revoked(id, whom, *grant));
+            let grants = own.map_or(grants, |own| vec![own]);
+            let is_taken_back = is_album && !grants.is_empty() && grants.iter().all(is_revoked);
+            let has_run_out = is_album && grants.iter().all(|grant| grant.left == 0);
+            let is_uncertain =
+                has_run_out && !is_taken_back && grants.iter().any(|grant| grant.ending.is_none());
             approval.taken_back += usize::from(is_taken_back);
-            approval.uncertain += usize::from(has_run_out && !is_taken_back);
+            approval.uncertain += usize::from(is_uncertain);
             if id == image {
                 let (owner, user) = (self.user.clone(), user.clone());
                 let views = (!is_taken_back).then_some(views.max(left));
                 answer = Some(QueuedChange::Answer(AnswerRequest { owner, image, user, views }));
-            } else if left < views && !grants.is_empty() && !is_taken_back {
+            } else if left < views && !is_taken_back {
                 approval.changes.push(self.grant(id, &viewer, views));
             }
         }
@@ -143,15 +147,15 @@ impl LoggedIn {
         Ok(approval)
     }
 
-    /// A user, and those of their groups to which one of these photos was granted.
+    /// A user, and those of their groups that have one of these grants.
     async fn names_of(
         &self,
         user: &UserName,
-        photos: &[Sharing],
+        grants: &[PhotoGrant],
     ) -> Result<BTreeSet<UserOrGroup>, ClientError> {
-        let granted = photos.iter().flat_map(|photo| &photo.details.group_grants);
         let mut names = BTreeSet::from([UserOrGroup::User(user.clone())]);
-        for group in granted.map(|(group, _)| group).collect::<BTreeSet<_>>() {
+        for whom in grants.iter().map(|grant| &grant.whom).collect::<BTreeSet<_>>() {
+            let UserOrGroup::Group(group) = whom else { continue };
             let is_member = match self.group_members(group).await {
                 // The owner has left the group.
                 Err(ClientError::Refused(Refusal::NotMember { .. } | Refusal::UnknownGroup { .. })) => false,
@@ -163,12 +167,49 @@ impl LoggedIn {
     }
 
     /// Moves some of the user's images into an album, or out of theirs. Their grants stay as they are. If a title would
-    /// become too long, none is changed.
+    /// become too long, none is changed; above 10,000 images, that holds for each 10,000.
     pub async fn move_to_album(
         &self,
         images: &[ImageId],
         album: Option<&AlbumName>,
     ) -> Result<(), ClientError> {
+        for some in images.chunks(MAX_PHOTOS_AT_ONCE) {
+            let name = album.map(ToString::to_string);
+            let command = MovePhotos { owner: self.user.clone(), images: some.to_vec(), album: name };
+            match self.client.execute(command).timeout(self.timeout).await {
+                Err(error) if error.needs_upgrade() => return self.move_each(images, album).await,
+                moved => moved?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The id of one of the user's albums. `None` before cluster version 3.
+    #[doc(hidden)]
+    pub async fn album_id(&self, album: &Album) -> Result<Option<AlbumId>, ClientError> {
+        let question = FindAlbum { owner: self.user.clone(), name: album.name.clone() };
+        match self.client.query(question).timeout(self.timeout).await {
+            Err(error) if error.needs_upgrade() => Ok(None),
+            id => id.map(Some),
+        }
+    }
+
+    /// Gives one of the user's albums a name that none of the others has.
+    #[doc(hidden)]
+    pub async fn rename_album(&self, album: &Album, name: &AlbumName) -> Result<(), ClientError> {
+        if let Some(id) = self.album_id(album).await? {
+            let command = RenameAlbum { owner: self.user.clone(), album: id, name: name.to_string() };
+            return self.client.execute(command).timeout(self.timeout).await;
+        }
+        let albums = Album::all(self.own_images().await?);
+        if albums.iter().any(|other| other.name == name.as_str() && other.name != album.name) {
+            return Err(album_name_taken().into());
+        }
+        self.move_each(&album.images(), Some(name)).await
+    }
+
+    /// Before cluster version 3, each title is a request of its own.
+    async fn move_each(&self, images: &[ImageId], album: Option<&AlbumName>) -> Result<(), ClientError> {
         let mut changes = Vec::new();
         for Sharing { details, .. } in self.sharing(images).await? {
             let (_, name) = split_title(&details.title);

@@ -97,7 +97,7 @@ impl QueuedChange {
     }
 
     /// Whether repeating the change is harmless: a user without views still has none the second time.
-    pub(super) fn is_revocation(&self) -> bool {
+    pub(crate) fn is_revocation(&self) -> bool {
         matches!(
             self,
             Self::Grant(SetGrant { views: 0, .. }) | Self::GroupGrant(SetGroupGrant { views: 0, .. })

@@ -150,6 +150,19 @@ impl Queue {
         })?
     }
 
+    /// Queues all of these changes, or none.
+    pub(crate) fn add_all(&self, changes: &[QueuedChange]) -> Result<Submitted, UserError> {
+        file::change(&self.folder, |content| {
+            if content.waiting.len() + changes.len() > MAX_WAITING {
+                return Err(UserError::QueueFull { limit: MAX_WAITING });
+            }
+            for change in changes {
+                content.add(change.clone(), system_clock()(), None);
+            }
+            Ok(Submitted::Queued)
+        })?
+    }
+
     /// Removes a change from the queue and returns it. `None` if no change has this number. If it [may have been
     /// done](Waiting::is_open), that is not undone.
     ///

@@ -217,7 +217,7 @@ async fn an_old_attempt_is_forgotten_if_the_viewer_was_never_granted_views() {
 #[tokio::test]
 async fn a_revocation_counts_until_it_is_cancelled_or_a_grant_is_delivered() {
     let (scene, ben) = (Scene::new(), crate::UserOrGroup::User("ben".parse().unwrap()));
-    let is_revoked = || scene.queue.is_revoked(ImageId(9), &ben, Grant { left: 0, used: 1 });
+    let is_revoked = || scene.queue.endings()(ImageId(9), &ben, Grant { left: 0, used: 1 }, None).is_some();
     scene.add(0, None);
     assert!(is_revoked());
     scene.queue.cancel(1).unwrap().unwrap();

@@ -1,6 +1,7 @@
 //! Seals pictures, and withdraws images.
 
 mod device_sealer;
+pub(super) mod history;
 pub(super) mod noted_seal;
 mod own_images;
 pub(super) mod photo;

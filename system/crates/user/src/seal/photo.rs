@@ -25,6 +25,8 @@ pub struct Photo {
     media: Media,
     has_location: bool,
     is_stripped: bool,
+    /// The hash of the file, if metadata was removed from it.
+    file_digest: Option<[u8; 32]>,
 }
 
 /// Why a file is not sealed.
@@ -81,6 +83,7 @@ impl Photo {
     /// If it is no photo, or its metadata cannot be removed.
     pub fn chosen(mut bytes: Bytes, strip_metadata: bool) -> Result<Self, PhotoError> {
         let media = Original::check(&bytes)?.media;
+        let file_digest = strip_metadata.then(|| blake3::hash(&bytes).into());
         if strip_metadata {
             bytes = without_metadata(bytes).map_err(PhotoError::Metadata)?;
         }
@@ -88,7 +91,7 @@ impl Photo {
             true if strip_metadata => Err(PhotoError::Location),
             has_location => {
                 let digest = blake3::hash(&bytes).into();
-                Ok(Self { bytes, digest, media, has_location, is_stripped: strip_metadata })
+                Ok(Self { bytes, digest, media, has_location, is_stripped: strip_metadata, file_digest })
             }
         }
     }
@@ -113,6 +116,12 @@ impl Photo {
 
     pub(crate) fn digest(&self) -> [u8; 32] {
         self.digest
+    }
+
+    /// The hash that it would have with the opposite choice about metadata, if that differs.
+    pub(crate) fn other_digest(&self) -> Option<[u8; 32]> {
+        let stripped = || Some(blake3::hash(&without_metadata(self.bytes.clone()).ok()?).into());
+        self.file_digest.or_else(stripped).filter(|other| *other != self.digest)
     }
 
     /// Its format.

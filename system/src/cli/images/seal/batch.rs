@@ -172,7 +172,17 @@ impl Sealing {
         };
         let is_forced = matches!(self.options.force.existing(), Existing::Replaced);
         let (title, mut output) = (self.title(path, &photo)?, outputs.first().context("no output")?);
-        for candidate in outputs.iter().filter(|_| !is_forced) {
+        if is_forced {
+            return self.prepare_output(path, photo, output)?.seal(me).await;
+        }
+        let plan = self.batch.plan(me, &photo, &title).await.context(shown(path))?;
+        for whom in &plan.withheld {
+            complain(format_args!(
+                "{}: {whom} gets no new views, because you took it back: `veil grant` shares it again",
+                shown(path)
+            ));
+        }
+        for candidate in outputs {
             output = candidate;
             let bytes =
                 output.is_file().then(|| read_sealed(output, me.timeout)).transpose()?.map(Bytes::from);
@@ -184,11 +194,11 @@ impl Sealing {
                 Err(error) => return Err(error).context(shown(path)),
                 Ok(true)
                     if self.is_elsewhere(me, image).await.context(shown(path))?
-                        && !self.batch.may_reuse(me, image, &title).await.context(shown(path))? =>
+                        && !plan.batch.may_reuse(me, image, &title).await.context(shown(path))? =>
                 {
                     continue;
                 }
-                Ok(true) => self.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
+                Ok(true) => plan.batch.complete(me, image, &photo, Some(bytes)).await.context(shown(path))?,
             };
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
             let sealed = completed.ok_or_else(withdrawn)?;
@@ -196,16 +206,14 @@ impl Sealing {
             return done_before(path, &photo, &sealed, &title, output);
         }
         let prepared = self.prepare_output(path, photo.clone(), output)?;
-        // Its sealed file may have been moved or deleted.
-        if let Some(image) = me.sealed_before(&photo, &title).filter(|_| !is_forced)
-            && self.batch.may_reuse(me, image, &title).await.context(shown(path))?
-            && let Some(sealed) = self.batch.complete(me, image, &photo, None).await.context(shown(path))?
-        {
+        // Its sealed file may have been moved or deleted, or be on another device.
+        if let Some(sealed) = plan.reuse(me, &photo, &title).await.context(shown(path))? {
+            let image = sealed.image;
             prepared.output.write(&sealed.png)?;
             self.move_to_album(me, image).await.context(shown(path))?;
             return done_before(path, &photo, &sealed, &title, output);
         }
-        prepared.seal(me).await
+        prepared.seal_as(me, &plan.batch).await
     }
 
     /// Whether an album is named, and the image is in another one.

@@ -11,16 +11,16 @@ use crate::commands::{
 };
 
 /// Runs a command line without quotes that must succeed.
-fn done(scene: &Scene, line: &str) -> String {
+pub(super) fn done(scene: &Scene, line: &str) -> String {
     scene.done(line.split(' '))
 }
 
-fn json_of(scene: &Scene, line: &str) -> Value {
+pub(super) fn json_of(scene: &Scene, line: &str) -> Value {
     serde_json::from_str(&done(scene, &format!("{line} --json"))).unwrap()
 }
 
 /// A command on another device, which knows nothing of the cluster but what it has joined.
-fn on_laptop(scene: &Scene, line: &str) -> std::process::Command {
+pub(super) fn on_laptop(scene: &Scene, line: &str) -> std::process::Command {
     let mut command = scene.veil(line.split(' '));
     command.env_remove("VEIL_NODES").env_remove("VEIL_CA").env("VEIL_HOME", scene.at("laptop"));
     command
@@ -64,7 +64,7 @@ fn an_album_is_granted_asked_for_and_taken_back_as_one() {
     done(&scene, "album request anna Trip --views 3 --user ben");
     let approved = scene.run("album approve Trip ben --user anna".split(' '));
     assert!(approved.out.contains("approved, except for 2 photos that you took back"), "{approved:?}");
-    assert!(approved.err.contains("includes 1 photo without views left"), "{approved:?}");
+    assert_eq!(approved.err, "");
     assert_eq!(scene.images("ben"), [Some(0), Some(0), Some(3)]);
     assert_eq!(json_of(&scene, "requests --user anna"), json!([]));
 

@@ -101,6 +101,29 @@ fn a_photo_is_sealed_viewed_and_asked_for_on_pages_alone() {
 }
 
 #[test]
+fn the_page_names_the_access_that_remains() {
+    let scene = super::access::trip();
+    scene.done("album grant Trip @family 9 --user anna".split(' '));
+    let images = &super::albums::json_of(&scene, "album show Trip --user anna")["images"];
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let page = Page::open(&scene, "anna");
+    let said = |to: &str, form| page.post(to, &form).json()["said"].take();
+    let remains = "ben can still open 2 photos through group family.";
+    assert_eq!(
+        said("revoke", json!({ "images": images, "whom": "ben" })),
+        format!("Only the views given directly to ben are revoked. {remains}")
+    );
+    assert_eq!(
+        said("move", json!({ "images": images, "album": "Mine" })),
+        format!("2 photos moved to \"Mine\". {remains}")
+    );
+    // One unknown name, and nobody gets views.
+    page.post("share", &json!({ "images": images, "whom": "ben, nobody", "views": 1 }));
+    assert_eq!(scene.images("ben"), [Some(9); 2]);
+    assert_eq!(said("revoke", json!({ "images": images })), "2 photos taken back from everybody.");
+}
+
+#[test]
 fn the_page_tells_of_locations_removes_them_like_the_command_line_and_seals_nothing_twice() {
     let scene = Scene::new();
     let (_anna, _) = Peer::start(&scene, "anna", &[]);

@@ -1,0 +1,314 @@
+//! Finds out who can open photos. Every confirmation of a change, on the command line and on the page, comes from here.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use veil_client::ClientError;
+use veil_directory::{
+    AnswerRequest, Refusal,
+    extension::{
+        access::{GrantState, GrantStates, GroupViewers, MAX_IMAGES_ASKED},
+        album::Ending,
+    },
+};
+use veil_types::{GroupName, ImageId, UserName, count_of};
+
+use super::overview::Sharing;
+use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::AT_A_TIME};
+
+/// How many members of a group are named, beside those whom a change was about.
+const NAMED: usize = 10;
+
+/// A grant of one photo.
+pub(crate) struct PhotoGrant {
+    pub(crate) image: ImageId,
+    pub(crate) whom: UserOrGroup,
+    pub(crate) left: u32,
+    /// `None` if views are left, or nobody has recorded why none are.
+    pub(crate) ending: Option<Ending>,
+}
+
+/// The grants with views left of one user or group.
+#[derive(Debug, Default)]
+struct Route {
+    images: BTreeSet<ImageId>,
+    /// Without the owner. `None` for a group that the owner has left, before cluster version 3.
+    users: Option<BTreeSet<UserName>>,
+}
+
+impl Route {
+    fn may_include(&self, user: &UserName) -> bool {
+        self.users.as_ref().is_none_or(|users| users.contains(user))
+    }
+}
+
+/// Who can open some of an owner's photos, and through which grants.
+#[derive(Debug, Default)]
+pub struct Access(BTreeMap<UserOrGroup, Route>);
+
+impl Access {
+    /// The users who can open at least one photo. `None` if the members of a group are not known.
+    pub fn users(&self) -> Option<BTreeSet<&UserName>> {
+        let each: Option<Vec<_>> = self.0.values().map(|route| route.users.as_ref()).collect();
+        Some(each?.into_iter().flatten().collect())
+    }
+
+    /// How many photos a group can open, or a user, in any way.
+    pub fn photos_of(&self, whom: &UserOrGroup) -> usize {
+        let theirs = self.0.iter().filter(|(through, route)| match whom {
+            UserOrGroup::User(user) => route.may_include(user),
+            UserOrGroup::Group(_) => *through == whom,
+        });
+        theirs.flat_map(|(_, route)| &route.images).collect::<BTreeSet<_>>().len()
+    }
+}
+
+/// Whose access a confirmation names.
+#[derive(Debug)]
+pub enum Focus {
+    /// Everybody's, after photos were moved, or taken back from these.
+    Everybody(BTreeSet<UserOrGroup>),
+    /// That of one user, who was refused, blocked or removed from a group.
+    User(UserName),
+    /// That of one user, who has joined a group.
+    Member(UserName),
+    /// What these can open in other ways than through the grants that were just set.
+    Granted(BTreeSet<UserOrGroup>),
+}
+
+impl Default for Focus {
+    fn default() -> Self {
+        Self::Everybody(BTreeSet::new())
+    }
+}
+
+/// The access after a change. It is displayed as the clauses that its confirmation needs, if any.
+#[derive(Debug)]
+pub struct Remaining {
+    /// The change was made, so it is confirmed even if the cluster stops answering.
+    access: Result<Access, ClientError>,
+    focus: Focus,
+}
+
+impl Remaining {
+    /// See [`Access::users`].
+    pub fn users(&self) -> Option<BTreeSet<&UserName>> {
+        self.access.as_ref().ok()?.users()
+    }
+
+    /// Whether it is certain that this user or group, or else anybody, can open none of the photos.
+    pub fn excludes(&self, whom: Option<&UserOrGroup>) -> bool {
+        self.access
+            .as_ref()
+            .is_ok_and(|access| whom.map_or(access.0.is_empty(), |whom| access.photos_of(whom) == 0))
+    }
+
+    /// The users of a route who are in focus, in words.
+    fn subject(&self, access: &Access, through: &UserOrGroup, route: &Route) -> Option<String> {
+        let mut users: Vec<&UserName> = route.users.iter().flatten().collect();
+        match &self.focus {
+            Focus::Everybody(first) => {
+                users.sort_by_key(|user| !first.contains(&UserOrGroup::User((*user).clone())))
+            }
+            Focus::User(one) | Focus::Member(one) => users.retain(|user| *user == one),
+            Focus::Granted(granted) if granted.contains(through) => return None,
+            Focus::Granted(granted) => {
+                let routes = || granted.iter().filter_map(|whom| access.0.get(whom));
+                users.retain(|user| routes().any(|route| route.may_include(user)));
+            }
+        }
+        let named = users.iter().take(NAMED).map(|user| user.as_str()).collect::<Vec<_>>().join(", ");
+        match users.len() {
+            0 if route.users.is_none() => Some("any member".to_owned()),
+            0 => matches!(self.focus, Focus::Everybody(_)).then(|| "future members".to_owned()),
+            1..=NAMED => Some(named),
+            count => Some(format!("{named} and {} more", count - NAMED)),
+        }
+    }
+}
+
+impl fmt::Display for Remaining {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let access = match &self.access {
+            Ok(access) => access,
+            Err(error) => {
+                return write!(f, "other grants may still give access, and could not be checked: {error}");
+            }
+        };
+        let adverb = match self.focus {
+            Focus::Everybody(_) | Focus::User(_) => "still",
+            Focus::Member(_) => "now",
+            Focus::Granted(_) => "also",
+        };
+        let clauses = access.0.iter().filter_map(|(through, route)| {
+            let who = self.subject(access, through, route)?;
+            let photos = count_of(u32::try_from(route.images.len()).unwrap_or(u32::MAX), "photo");
+            Some(match through {
+                UserOrGroup::User(_) => format!("{who} can {adverb} open {photos} with their own views"),
+                UserOrGroup::Group(group) => {
+                    format!("{who} can {adverb} open {photos} through group {group}")
+                }
+            })
+        });
+        f.write_str(&clauses.collect::<Vec<_>>().join("; "))
+    }
+}
+
+impl LoggedIn {
+    /// The grants of these images that the user may know.
+    pub(crate) async fn photo_grants(&self, images: &[ImageId]) -> Result<Vec<PhotoGrant>, ClientError> {
+        let pages = stream::iter(0..images.len().div_ceil(MAX_IMAGES_ASKED)).map(|page| {
+            let images =
+                images.iter().skip(page * MAX_IMAGES_ASKED).take(MAX_IMAGES_ASKED).copied().collect();
+            self.client
+                .query(GrantStates { user: self.user.clone(), images })
+                .timeout(self.timeout)
+                .into_future()
+        });
+        let states = match pages.buffered(AT_A_TIME).try_concat().await {
+            Err(error) if error.needs_upgrade() => {
+                let each = stream::iter(images.to_vec()).map(|image| self.grants_in_details(image));
+                each.buffered(AT_A_TIME).try_collect().await?
+            }
+            states => states?,
+        };
+        let queue = self.queue();
+        let ending_of = queue.endings();
+        let mut grants = Vec::new();
+        for (image, states) in states {
+            for GrantState { grantee, grant, ending } in states {
+                let whom = UserOrGroup::of(grantee);
+                let ending = ending_of(image, &whom, grant, ending);
+                grants.push(PhotoGrant { image, whom, left: grant.left, ending });
+            }
+        }
+        Ok(grants)
+    }
+
+    /// What a cluster before version 3 tells of the grants of an image.
+    async fn grants_in_details(&self, image: ImageId) -> Result<(ImageId, Vec<GrantState>), ClientError> {
+        let details = match self.client.image(self.user.clone(), image).timeout(self.timeout).await {
+            Err(ClientError::Refused(Refusal::UnknownImage { .. } | Refusal::NoGrant { .. })) => {
+                return Ok((image, Vec::new()));
+            }
+            details => details?,
+        };
+        let photo = Sharing { details, views: Vec::new() };
+        let states =
+            photo.grants().map(|(whom, grant)| GrantState { grantee: whom.grantee(), grant, ending: None });
+        Ok((image, states.collect()))
+    }
+
+    /// Who can open these images of the user now.
+    #[doc(hidden)]
+    pub async fn access(&self, images: &[ImageId]) -> Result<Access, ClientError> {
+        let mut routes = BTreeMap::<_, Route>::new();
+        for grant in self.photo_grants(images).await?.into_iter().filter(|grant| grant.left > 0) {
+            routes.entry(grant.whom).or_default().images.insert(grant.image);
+        }
+        routes.remove(&UserOrGroup::User(self.user.clone()));
+        for (through, route) in &mut routes {
+            let users = match through {
+                UserOrGroup::User(user) => Some(vec![user.clone()]),
+                UserOrGroup::Group(group) => self.group_viewers(group, &route.images).await?,
+            };
+            route.users = users.map(|users| users.into_iter().filter(|user| *user != self.user).collect());
+        }
+        Ok(Access(routes))
+    }
+
+    async fn group_viewers(
+        &self,
+        group: &GroupName,
+        images: &BTreeSet<ImageId>,
+    ) -> Result<Option<Vec<UserName>>, ClientError> {
+        match self.group_members(group).await {
+            Err(ClientError::Refused(Refusal::NotMember { .. })) => {}
+            members => return Ok(Some(members?.into_iter().map(|(user, _)| user).collect())),
+        }
+        for &image in images {
+            let question = GroupViewers { owner: self.user.clone(), image, group: group.clone() };
+            match self.client.query(question).timeout(self.timeout).await {
+                Err(error) if error.needs_upgrade() => return Ok(None),
+                // The last view of this photo has just been used.
+                Ok(users) if users.is_empty() => {}
+                users => return users.map(Some),
+            }
+        }
+        Ok(Some(Vec::new()))
+    }
+
+    /// The access to these images of the user, after a change.
+    #[doc(hidden)]
+    pub async fn remaining(&self, images: &[ImageId], focus: Focus) -> Remaining {
+        Remaining { access: self.access(images).await, focus }
+    }
+
+    /// The same for the user's images of which a group has views left, or else for all of them.
+    #[doc(hidden)]
+    pub async fn remaining_of_all(&self, group: Option<&GroupName>, focus: Focus) -> Remaining {
+        let access = async {
+            let images: Vec<_> = self.own_images().await?.iter().map(|line| line.image).collect();
+            let Access(mut routes) = self.access(&images).await?;
+            if let Some(group) = group {
+                let shared = routes.get(&UserOrGroup::Group(group.clone()));
+                let shared = shared.map(|route| route.images.clone()).unwrap_or_default();
+                routes.retain(|_, route| {
+                    route.images.retain(|image| shared.contains(image));
+                    !route.images.is_empty()
+                });
+            }
+            Ok(Access(routes))
+        };
+        Remaining { access: access.await, focus }
+    }
+
+    /// The same for the images of changes that were made, and `others` that the user meant. `None` if no own image is
+    /// concerned.
+    #[doc(hidden)]
+    pub async fn remaining_after(&self, changes: &[QueuedChange], others: &[ImageId]) -> Option<Remaining> {
+        let set = || changes.iter().filter_map(QueuedChange::views_set);
+        let mut images: BTreeSet<_> = set().map(|(image, ..)| image).chain(others.iter().copied()).collect();
+        let whom = set().map(|(_, whom, _)| whom).collect();
+        let focus = match changes {
+            [QueuedChange::Answer(AnswerRequest { image, user, views: None, .. })] => {
+                images.insert(*image);
+                Focus::User(user.clone())
+            }
+            _ if set().any(|(.., views)| views > 0) => Focus::Granted(whom),
+            _ => Focus::Everybody(whom),
+        };
+        if images.is_empty() {
+            return None;
+        }
+        Some(self.remaining(&Vec::from_iter(images), focus).await)
+    }
+
+    /// Why the user has no views left of these images of others, as far as that is known.
+    #[doc(hidden)]
+    pub async fn endings(&self, images: &[ImageId]) -> BTreeMap<ImageId, Ending> {
+        let grants = self.photo_grants(images).await.unwrap_or_default();
+        let ending = |grants: &[PhotoGrant]| {
+            let revoked = grants.iter().find(|grant| grant.ending == Some(Ending::Revoked));
+            let decisive = revoked.or_else(|| grants.iter().min_by_key(|grant| grant.ending.is_some()))?;
+            Some((decisive.image, decisive.ending?))
+        };
+        grants.chunk_by(|one, next| one.image == next.image).filter_map(ending).collect()
+    }
+
+    /// A refusal in words. The cluster sends the same one for revoked views as for used ones, as programs expect.
+    #[doc(hidden)]
+    pub async fn explain(&self, refusal: &Refusal) -> String {
+        let Refusal::QuotaUsedUp { image, viewer } = refusal else { return refusal.to_string() };
+        match self.endings(&[*image]).await.get(image) {
+            Some(Ending::UsedUp) => format!("{viewer} has used up all views of image {image}"),
+            Some(Ending::Revoked) => format!(
+                "the owner has revoked {viewer}'s views of image {image}: `veil request` asks for new ones"
+            ),
+            None => refusal.to_string(),
+        }
+    }
+}
