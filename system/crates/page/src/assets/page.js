@@ -226,7 +226,8 @@ async function submit(form, button) {
     if (done.then ?? form.dataset.then) return location.assign(done.then ?? form.dataset.then);
     if (done.ended) return end(done.said);
     form.closest("dialog")?.close();
-    say(done.said);
+    // A further sentence is a warning, such as who can still open the photos.
+    say(done.said, done.said?.includes(". "));
     // The peer has drawn it.
     if (done.invitation) find("#invitation").innerHTML = done.invitation;
     if (done.recovery) find("#recovery").innerHTML = done.recovery;
