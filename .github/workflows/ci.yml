@@ -1,4 +1,4 @@
-# Runs `.ci/run` for every change, and `.ci/run --all` every night.
+# Runs `.ci/run` for every change, and each of its parts every night.
 name: ci
 on:
   push:
@@ -24,14 +24,27 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
       # Tests with network namespaces need root.
       - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run
-  nightly:
+  parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 300
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "names=$(.ci/run --list | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
+  nightly:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
-          # `cargo install --git` cannot read a shallow clone.
+          # `cargo install --git` cannot read a shallow clone, and the upgrade builds an earlier commit.
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
-      - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run --all
+      - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run ${{ matrix.part }}
