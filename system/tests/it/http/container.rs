@@ -1,5 +1,8 @@
 //! The image that `docker/build.sh` makes: a node in it becomes healthy, and tells its metrics.
 
+#[cfg(feature = "testcontainers")]
+mod lifecycle;
+
 use std::{
     fs::{self, Permissions},
     io::{Read, Write},
@@ -10,6 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tempfile::TempDir;
 use veil::identity::ClusterKeys;
 
 /// A cluster of one.
@@ -49,13 +53,13 @@ impl Drop for DockerImage {
     }
 }
 
-#[test]
-fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
+/// Builds the image for a test, and a folder for its `/etc/veil`, if there is a Docker engine.
+fn build(test: &str) -> Option<(DockerImage, TempDir)> {
     if let Err(error) = docker(&["version"]) {
         test_support::skip(error);
-        return;
+        return None;
     }
-    let image = DockerImage(format!("veil-test-{}", std::process::id()));
+    let image = DockerImage(format!("veil-test-{test}-{}", std::process::id()));
     let name = image.0.as_str();
     let script = super::docker::path("build.sh");
     let built = Command::new(script).args(["--tag", name, env!("CARGO_BIN_EXE_veil")]).output().unwrap();
@@ -66,6 +70,21 @@ fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
     fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
     fs::write(folder.path().join("node.toml"), CONFIG).unwrap();
     fs::write(folder.path().join("cluster.key"), ClusterKeys::from_secret([7; 32]).to_text() + "\n").unwrap();
+    Some((image, folder))
+}
+
+fn metrics(address: &str) -> String {
+    let mut stream = TcpStream::connect((address, 7300)).unwrap();
+    write!(stream, "GET /metrics HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    answer
+}
+
+#[test]
+fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
+    let Some((image, folder)) = build("metrics") else { return };
+    let name = image.0.as_str();
     let config = format!("--volume={}:/etc/veil:ro", folder.path().display());
     docker(&["network", "create", name]).unwrap();
     docker(&[
@@ -88,10 +107,6 @@ fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
         sleep(Duration::from_millis(250));
     }
 
-    let address = inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}");
-    let mut stream = TcpStream::connect((address.as_str(), 7300)).unwrap();
-    write!(stream, "GET /metrics HTTP/1.1\r\nHost: {address}\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
+    let answer = metrics(&inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"));
     assert!(answer.contains("\nveil_is_leader 1.0\n") && answer.ends_with("# EOF\n"), "{answer}");
 }
