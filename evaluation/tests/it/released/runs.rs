@@ -112,10 +112,44 @@ fn an_old_run_that_lost_a_write_fails() {
 
 #[test]
 fn a_released_experiment_is_reported() {
-    let experiment = copy_of("facbc0a/runs/experiment");
-    let output = report(experiment.path());
+    for release in ["facbc0a", "23ee089"] {
+        let experiment = copy_of(&format!("{release}/runs/experiment"));
+        let output = report(experiment.path());
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("2 combinations, 2 runs"), "{output:?}");
+    }
+}
+
+/// These fields of each check in a summary.
+fn checks(summary: &Value, fields: &[&str]) -> Vec<Value> {
+    let all = summary["checks"].as_array().unwrap().iter();
+    all.flat_map(|check| fields.iter().map(|field| check.get(field).unwrap().clone())).collect()
+}
+
+#[test]
+fn a_released_run_of_a_custom_system_is_reported_whole() {
+    let run = copy_of("23ee089/runs/custom");
+    let then = read(run.path().join("summary.json"));
+    let output = report(run.path());
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stdout).contains("2 combinations, 2 runs"), "{output:?}");
+    let now = read(run.path().join("summary.json"));
+    let fields = ["name", "result", "operations"];
+    assert_eq!(checks(&now, &fields), checks(&then, &fields));
+    assert_eq!(now["faults"][0]["kind"], "kill");
+}
+
+#[test]
+fn the_released_scenario_of_a_custom_system_runs_again() {
+    if Command::new("python3").arg("--version").output().is_err() {
+        return test_support::skip("there is no python3");
+    }
+    let run = copy_of("23ee089/runs/custom");
+    let arguments = ["run", "scenario.toml", "--json"];
+    let output = Command::new(EVALUATION).args(arguments).current_dir(&run).output().unwrap();
+    let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    // Not the verdict, which a busy machine makes inconclusive.
+    let fields = ["name", "result"];
+    assert_eq!(checks(&now, &fields), checks(&read(run.path().join("summary.json")), &fields), "{now}");
 }
 
 #[test]

@@ -69,6 +69,11 @@ fn record(evaluation: &Path, scenario: &Path, to: &Path) {
 
 fn hide_machine(path: &Path) {
     entries(path).iter().for_each(|inner| hide_machine(inner));
+    if name(path) == "scenario.toml" {
+        // That of a custom system names the folder that it was read from.
+        let text = fs::read_to_string(path).unwrap();
+        fs::write(path, text.replace(folder().to_str().unwrap(), ".")).unwrap();
+    }
     if name(path).ends_with(".json") {
         let mut text = fs::read_to_string(path).unwrap();
         let json: Value = text.parse().unwrap();

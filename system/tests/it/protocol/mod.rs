@@ -67,11 +67,12 @@ fn everything_is_encoded_as_listed() {
 
 #[test]
 fn released_versions_stay_as_they_are() {
-    let (released, _) = LAYOUT.split_once("# protocol 13").unwrap();
+    // The sections up to protocol 14 and cluster version 2.
+    let released = LAYOUT.split("\n# ").take(3).map(str::trim_end).collect::<Vec<_>>().join("\n");
     let hash: String =
         digest(&SHA256, released.as_bytes()).as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(
-        hash, "acd90ddffcdac2116f6e80d5c69df2844231e40b46edf97ff37f46c3c57c0560",
+        hash, "78946f3746fe3b3b9eed187d7076171ebde0be51f73d5dd5613a273011f505cf",
         "only the name of an enum or a variant may change here"
     );
 }

@@ -12,7 +12,18 @@
 //! After the first release, `home` also has a library with a watched folder, rules, a queued grant and a pending view, and
 //! there are a home that has `joined`, an `invitation`, and a partial download `fetched.png.part`. `veil-peer` has the tests
 //! for its private formats.
+//!
+//! After the second release, there is also:
+//!
+//! | path | content |
+//! | --- | --- |
+//! | `albums`, `home-of-albums` | a cluster of three nodes, and its users. carl is anna's keeper, and holds her photos |
+//! | `albums/PHOTO.sealed.png` | anna's album `Été` of `lake.png`, `party.png` and `dot.webp`. ben has used one of 3 views of each, the party is revoked, and he asks for 5 views of the album |
+//! | `albums/backup.tar` | a backup of all that, with the directory of `albums/dump.json` |
+//! | `albums/backup-before-webp.tar` | an earlier one, with that of `albums/dump-before-webp.json` |
+//! | `paired` | the home of anna's second device, which has fetched her photos |
 
+mod albums;
 mod devices;
 mod first_release;
 mod nodes;
@@ -42,6 +53,7 @@ use veil::{
 };
 
 const FIRST: &str = "fcad41b";
+const SECOND: &str = "facbc0a";
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The names of all archives.
@@ -51,6 +63,12 @@ fn releases() -> Vec<String> {
         names.filter_map(|name| Some(name.to_str()?.strip_suffix(".tar.gz")?.to_owned())).collect();
     assert!(releases.len() >= 2, "{releases:?}");
     releases
+}
+
+/// Lets the simulated clock run on from a time, in milliseconds since the Unix epoch.
+fn set_clock(now_ms: u64) {
+    let began = Instant::now();
+    replace_system_clock(Arc::new(move || now_ms + began.elapsed().as_millis() as u64));
 }
 
 /// An unpacked archive.
@@ -66,8 +84,7 @@ impl Release {
     /// Unpacks an archive, and sets the simulated clock to its time.
     fn revive(name: &str) -> Self {
         let release = Self::unpack(name);
-        let (made_ms, began) = (release.time_ms(), Instant::now());
-        replace_system_clock(Arc::new(move || made_ms + began.elapsed().as_millis() as u64));
+        set_clock(release.time_ms());
         release
     }
 
@@ -90,10 +107,14 @@ impl Release {
     /// A cluster in which no node runs yet. The addresses in its files are names of pipes here.
     fn cluster(&self, name: &str) -> Cluster {
         let network = Pipes::default();
-        let size = if name == "three" { 3 } else { 1 };
+        let size = if name.starts_with("one") { 1 } else { 3 };
         let addresses = (1..=size).map(address).collect();
         let client = Client::new(Arc::new(network.clone()), addresses, 1).unwrap();
-        let home = Home::new(self.at(if size == 3 { "home" } else { "home-of-one" }));
+        let home = Home::new(self.at(match name {
+            "three" => "home",
+            "one" | "one-with-snapshot" => "home-of-one",
+            _ => "home-of-albums",
+        }));
         Cluster { folder: self.at(name), home, network, client, nodes: BTreeMap::new() }
     }
 }

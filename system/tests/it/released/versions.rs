@@ -21,7 +21,7 @@ use veil_types::StoredFormat;
 
 use super::{Release, TIMEOUT, edit, files, releases};
 
-const LATEST: &str = "facbc0a";
+const LATEST: &str = "23ee089";
 const LIBRARY: &str = "home/library/anna";
 const LOG: &str = "three/n1/data/log/0000000001.log";
 const SNAPSHOT: &str = "three/n1/data/snapshot";
@@ -86,7 +86,7 @@ fn of_tables(file: &Path) -> u32 {
     versions.max().unwrap()
 }
 
-/// Version 4 is only written for photos that the archives do not have.
+/// Version 4 is only written for photos that are neither PNG nor JPEG.
 fn sealed_gif() -> PathBuf {
     test_support::stored::folder().join("sealed-image-4.png")
 }

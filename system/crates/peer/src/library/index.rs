@@ -101,11 +101,13 @@ mod tests {
 
     #[test]
     fn the_index_of_a_release_is_read() {
-        let folder = tempfile::tempdir().unwrap();
-        test_support::stored::unpack("facbc0a", folder.path());
-        let image = std::fs::read_to_string(folder.path().join("fetched.id")).unwrap().parse().unwrap();
-        let items = Index::open(&folder.path().join("home/library/anna/.veil")).items();
-        let item = items.iter().find(|item| item.image == image).unwrap();
-        assert_eq!((item.owner.as_str(), item.manifest.unwrap().unverified().image), ("anna", image));
+        for release in ["facbc0a", "23ee089"] {
+            let folder = tempfile::tempdir().unwrap();
+            test_support::stored::unpack(release, folder.path());
+            let image = std::fs::read_to_string(folder.path().join("fetched.id")).unwrap().parse().unwrap();
+            let items = Index::open(&folder.path().join("home/library/anna/.veil")).items();
+            let item = items.iter().find(|item| item.image == image).unwrap();
+            assert_eq!((item.owner.as_str(), item.manifest.unwrap().unverified().image), ("anna", image));
+        }
     }
 }

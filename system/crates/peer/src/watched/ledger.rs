@@ -231,17 +231,19 @@ mod tests {
 
     #[test]
     fn the_ledger_of_a_release_is_read() {
-        let folder = tempfile::tempdir().unwrap();
-        test_support::stored::unpack("facbc0a", folder.path());
-        let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
-        let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
-        let watched = Path::new("/tmp/veil-fixture/watched");
-        let entries = ledger.entries(watched).unwrap().unwrap();
-        assert_eq!(ledger.root(watched).unwrap(), (None, HashSet::new()));
-        let fates = ["before.png", "party.png"].map(|name| entries[&watched.join(name)].fate);
-        assert_eq!(fates, [Fate::Before, Fate::Sealed]);
-        let begun = ledger.photo(blake3::hash(&read("party.png")).as_bytes()).unwrap().unwrap();
-        assert_eq!((begun.request.to_string().into_bytes(), begun.done), (read("fetched.id"), true));
+        for release in ["facbc0a", "23ee089"] {
+            let folder = tempfile::tempdir().unwrap();
+            test_support::stored::unpack(release, folder.path());
+            let read = |name: &str| fs::read(folder.path().join(name)).unwrap();
+            let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
+            let watched = Path::new("/tmp/veil-fixture/watched");
+            let entries = ledger.entries(watched).unwrap().unwrap();
+            assert_eq!(ledger.root(watched).unwrap(), (None, HashSet::new()));
+            let fates = ["before.png", "party.png"].map(|name| entries[&watched.join(name)].fate);
+            assert_eq!(fates, [Fate::Before, Fate::Sealed]);
+            let begun = ledger.photo(blake3::hash(&read("party.png")).as_bytes()).unwrap().unwrap();
+            assert_eq!((begun.request.to_string().into_bytes(), begun.done), (read("fetched.id"), true));
+        }
     }
 
     #[test]

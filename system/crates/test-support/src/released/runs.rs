@@ -85,6 +85,10 @@ pub(super) fn reports(sandbox: &mut Sandbox<'_>) {
             sandbox.see(&format!("overlay: {run} {run} --out overlay"));
         }
     }
+    let lost_write = "{:type :invoke, :process 0, :f :add, :value 1}\n{:type :ok, :process 0, :f :add, :value 1}\n\
+                      {:type :invoke, :process 0, :f :read}\n{:type :ok, :process 0, :f :read, :value []}\n";
+    fs::write(sandbox.at("history.edn"), lost_write).unwrap();
+    sandbox.see("check: history.edn --model set");
     entries(&sandbox.at("overlay")).iter().for_each(|path| sandbox.seen.add_file("an overlay", path));
 }
 

@@ -56,6 +56,7 @@ pub(super) fn with_cluster(sandbox: &mut Sandbox<'_>) {
     nodes[0].wait_until("a leader", || sandbox.printed("leader").is_some());
     let image = users(sandbox);
     peers(sandbox);
+    albums_and_devices(sandbox);
     invitations(sandbox);
 
     sandbox.run("seal photo.png --by-node -o by-node.png --user anna");
@@ -67,9 +68,12 @@ pub(super) fn with_cluster(sandbox: &mut Sandbox<'_>) {
     sandbox.see_all(&format!(
         "cluster limits
          cluster rewrap
+         cluster backup: keys -o backup.tar --nodes {}
+         cluster restore: backup.tar restored
          directory dump: -o dump.json
          member add: 2 --client {} --peer {} --timeout 60s
          member list",
+        address(0),
         address(1),
         address(101)
     ));
@@ -79,6 +83,8 @@ pub(super) fn with_cluster(sandbox: &mut Sandbox<'_>) {
         let is_due = |name: &&str| metrics.contains(&format!("# TYPE {name} "));
         let mut of_nodes = ["veil_link_delay_seconds", "veil_health_age_seconds"].into_iter().filter(is_due);
         of_nodes.all(|name| metrics.contains(&format!("{name}{{")))
+            && (!is_due(&"veil_round_trip_seconds")
+                || metrics.contains("veil_round_trip_seconds{node=\"2\"}"))
     });
     node_routes(sandbox, text(&listening[0]["http"]));
     sandbox.see("leader transfer: --timeout 60s");
@@ -178,6 +184,27 @@ fn users(sandbox: &mut Sandbox<'_>) -> String {
          {ask}"
     ));
     image
+}
+
+fn albums_and_devices(sandbox: &mut Sandbox<'_>) {
+    let request = "album request: erik Trip --views 2 --user ben";
+    sandbox.see_all(&format!(
+        "register: erik
+         seal: photo.png -o trip.png --user erik
+         album add: Trip trip.png --user erik
+         album grant: Trip ben 1 --user erik
+         album view: Trip -o trip --user ben
+         album list: --user ben
+         album show: Trip --user erik
+         {request}
+         album approve: Trip ben --user erik
+         {request}
+         album refuse: Trip ben --user erik
+         album revoke: Trip ben --user erik
+         pair: --user erik
+         delete: trip.png --user erik
+         delete-account: erik --user erik"
+    ));
 }
 
 fn invitations(sandbox: &mut Sandbox<'_>) {

@@ -100,24 +100,27 @@ fn a_link_in_the_place_of_the_partial_file_is_not_followed() {
 
 #[test]
 fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    test_support::stored::unpack("facbc0a", folder.path());
-    let at = |name: &str| folder.path().join(name);
-    let image = fs::read_to_string(at("fetched.id")).unwrap().parse().unwrap();
-    let owner = veil_user::Home::new(at("home")).own_key(&"anna".parse().unwrap()).unwrap().public();
-    let (there, total) = PartialFile::open(&at("fetched.png"), image, &owner, 1).unwrap().progress().unwrap();
-    assert!(0 < there && there < total, "{there} of {total}");
+    for release in ["facbc0a", "23ee089"] {
+        let folder = tempfile::tempdir().unwrap();
+        test_support::stored::unpack(release, folder.path());
+        let at = |name: &str| folder.path().join(name);
+        let image = fs::read_to_string(at("fetched.id")).unwrap().parse().unwrap();
+        let owner = veil_user::Home::new(at("home")).own_key(&"anna".parse().unwrap()).unwrap().public();
+        let (there, total) =
+            PartialFile::open(&at("fetched.png"), image, &owner, 1).unwrap().progress().unwrap();
+        assert!(0 < there && there < total, "{there} of {total}");
 
-    let library = crate::Library::at(folder.path());
-    let path = library.path_for(image, "newer");
-    let (part, info) = (beside(&path, ".part"), beside(&path, ".part.info"));
-    fs::write(&part, "pieces").unwrap();
-    fs::write(&info, b"VEILPART\x02").unwrap();
-    let error = PartialFile::open(&path, image, &owner, 1).unwrap_err().to_string();
-    assert!(
-        error.ends_with(".part.info: version is 2, this program reads 1: upgrade the program"),
-        "{error}"
-    );
-    assert!(library.discard_begun(image).is_err());
-    assert_eq!([fs::read(part).unwrap(), fs::read(info).unwrap()], [&b"pieces"[..], b"VEILPART\x02"]);
+        let library = crate::Library::at(folder.path());
+        let path = library.path_for(image, "newer");
+        let (part, info) = (beside(&path, ".part"), beside(&path, ".part.info"));
+        fs::write(&part, "pieces").unwrap();
+        fs::write(&info, b"VEILPART\x02").unwrap();
+        let error = PartialFile::open(&path, image, &owner, 1).unwrap_err().to_string();
+        assert!(
+            error.ends_with(".part.info: version is 2, this program reads 1: upgrade the program"),
+            "{error}"
+        );
+        assert!(library.discard_begun(image).is_err());
+        assert_eq!([fs::read(part).unwrap(), fs::read(info).unwrap()], [&b"pieces"[..], b"VEILPART\x02"]);
+    }
 }
