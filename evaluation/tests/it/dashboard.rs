@@ -70,7 +70,7 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
     let run = Running::start(
         Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .args(["run", "--driver", "docker", "--rate", "40", "--duration", "1h", "--prometheus", &load])
-            .arg("--output")
+            .args([crate::SMALL_PHOTO, "--output"])
             .arg(&reports),
     );
     let nodes =

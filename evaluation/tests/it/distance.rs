@@ -16,7 +16,7 @@ fn assert_operations_take_both_round_trips(driver: &str) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("far.toml"), SCENARIO).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
-        .args(["run", "far.toml", "--json", "--driver", driver])
+        .args(["run", "far.toml", "--json", "--driver", driver, crate::SMALL_PHOTO])
         .current_dir(folder.path())
         .output()
         .unwrap();

@@ -28,6 +28,7 @@ fn start(folder: &Path, nodes: &str) -> Child {
         .args([Path::new("run"), &path, Path::new("--plain"), Path::new("--nodes"), Path::new(nodes)])
         .arg("--out")
         .arg(folder.join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()

@@ -34,6 +34,7 @@ fn start(folder: &Path, scenario: &str, generators: u32) -> Child {
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .args(["run", path.to_str().unwrap(), "--json", "--generators", &generators.to_string(), "--out"])
         .arg(folder.join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()

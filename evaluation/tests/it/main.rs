@@ -27,3 +27,6 @@ mod watching;
 
 /// Each run in containers sweeps what dead runs have left. A test that looks at such remains needs the engine for itself.
 static ENGINE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());
+
+/// An option for runs that are not about photos. Drawing the built-in ones takes each load generator seconds of CPU time.
+const SMALL_PHOTO: &str = concat!("--set=load.images=", env!("CARGO_MANIFEST_DIR"), "/tests/photos");

@@ -35,11 +35,16 @@ limits = [{limits}]
 }
 
 fn run(folder: &Path, scenario: &str) -> Output {
+    run_with(folder, scenario, &[crate::SMALL_PHOTO])
+}
+
+fn run_with(folder: &Path, scenario: &str, options: &[&str]) -> Output {
     let path = folder.join("scenario.toml");
     std::fs::write(&path, scenario).unwrap();
     Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .args(["run", path.to_str().unwrap(), "--json", "--out"])
         .arg(folder.join("reports"))
+        .args(options)
         .output()
         .unwrap()
 }
@@ -197,6 +202,7 @@ mod processes {
         Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .args(["run", path.to_str().unwrap(), "--out"])
             .arg(folder.join("reports"))
+            .arg(crate::SMALL_PHOTO)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()

@@ -25,6 +25,8 @@ impl Ran {
         let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .args([Path::new("run"), &path, Path::new("--json"), Path::new("--out")])
             .arg(folder.path().join("reports"))
+            // A simulation has its own photo.
+            .args((!scenario.contains("simulated")).then_some(crate::SMALL_PHOTO))
             .output()
             .unwrap();
         let Output { status, stdout, stderr } = output;

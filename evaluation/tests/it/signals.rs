@@ -33,6 +33,7 @@ fn start(folder: &Path, generators: u32, configure: impl FnOnce(&mut Command)) -
     command
         .args(["run", path.to_str().unwrap(), "--generators", &generators.to_string(), "--out"])
         .arg(folder.join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
@@ -136,6 +137,7 @@ fn whoever_is_to_outlive_the_terminal_does() {
         .arg(env!("CARGO_BIN_EXE_evaluation"))
         .args(["run", path.to_str().unwrap(), "--out"])
         .arg(folder.path().join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())

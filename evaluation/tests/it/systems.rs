@@ -48,6 +48,7 @@ fn run(folder: &Path, cluster: &str, load: &str, faults: &str) -> (Output, Value
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .args(["run", path.to_str().unwrap(), "--json", "--out"])
         .arg(folder.join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .output()
         .unwrap();
     let summary = serde_json::from_slice(&output.stdout)

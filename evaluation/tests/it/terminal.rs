@@ -18,8 +18,9 @@ const LEAVE: &str = "\x1b[?1049l";
 fn shown(ending: Signal) -> String {
     let folder = tempfile::tempdir().unwrap();
     let run = format!(
-        "stty cols 60 rows 24; {} run --clients 8 --rate 20 --duration 1h --fault pause:n1@1s+1s --output {}; stty -a",
+        "stty cols 60 rows 24; {} run {:?} --clients 8 --rate 20 --duration 1h --fault pause:n1@1s+1s --output {}; stty -a",
         env!("CARGO_BIN_EXE_evaluation"),
+        crate::SMALL_PHOTO,
         folder.path().display()
     );
     let mut terminal = Command::new("script")

@@ -22,6 +22,7 @@ fn run(folder: &Path, options: &[&str]) -> (Option<i32>, Value, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))
         .args([Path::new("run"), &path, Path::new("--json"), Path::new("--output")])
         .arg(folder.join("reports"))
+        .arg(crate::SMALL_PHOTO)
         .args(options)
         .output()
         .unwrap();

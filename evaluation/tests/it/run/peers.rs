@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use loadgen::record::{HistoryReader, HistoryRecord, Outcome, Reply, file};
 
-use super::{check, run, summary};
+use super::{check, run_with, summary};
 
 fn scenario(mix: &str, faults: &str) -> String {
     format!(
@@ -60,7 +60,7 @@ target = "peer"
 heal = "2s"
 "#;
     let faults = [slow, slow, slow, kill].concat();
-    let output = run(folder.path(), &scenario("fetch = 80, seal = 10, grant = 10", &faults));
+    let output = run_with(folder.path(), &scenario("fetch = 80, seal = 10, grant = 10", &faults), &[]);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(0), "{summary:#}");
     let transfers = check(&summary, "transfers");
@@ -77,7 +77,7 @@ fn stories_come_to_their_end_although_peers_stand_still_or_are_cut_off() {
     let faults = [("3s", "pause"), ("7s", "ignore")]
         .map(|(at, fault)| format!("[[fault]]\nat = '{at}'\ndo = '{fault}'\ntarget = 'peer'\nheal = '2s'\n"));
     let mix = "story = 80, seal = 4, fetch = 4, thumbnail = 4, request = 3, approve = 3, revoke = 2";
-    let output = run(folder.path(), &scenario(mix, &faults.concat()));
+    let output = run_with(folder.path(), &scenario(mix, &faults.concat()), &[]);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(0), "{summary:#}");
     let stories = check(&summary, "stories");

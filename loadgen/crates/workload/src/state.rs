@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn users_meet_everybody_of_their_part_and_nobody_else() {
-        let photos = Photos::built_in(1);
+        let photos = Photos::tiny(1);
         for (part, names) in Part::all(3).zip([["u0000000", "u0000003"], ["u0000001", "u0000004"]]) {
             let state = WorkloadState::new(5, part, Names::default(), photos.clone());
             let mut rng = ChaCha8Rng::seed_from_u64(1);
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn every_session_has_a_token_of_its_own() {
-        let state = WorkloadState::new(12, Part::WHOLE, Names::default(), Photos::built_in(1));
+        let state = WorkloadState::new(12, Part::WHOLE, Names::default(), Photos::tiny(1));
         let mut tokens = BTreeSet::new();
         for user in state.users().map(|user| state.names.user(user)) {
             let further = (0..12).map(|number| state.further_session(&user, number));
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_workload_holds_only_so_many_images() {
-        let state = WorkloadState::new(2, Part::WHOLE, Names::default(), Photos::built_in(1));
+        let state = WorkloadState::new(2, Part::WHOLE, Names::default(), Photos::tiny(1));
         let publish = |image| {
             let (owner, viewers) = (state.names.user(0), Vec::new());
             state.publish(Published {

@@ -119,7 +119,7 @@ mod tests {
 
     /// A workload state with this many images. Consecutive images belong to different users.
     fn state(users: u32, images: u32) -> WorkloadState {
-        let state = WorkloadState::new(users, Part::WHOLE, Names::default(), Photos::built_in(1));
+        let state = WorkloadState::new(users, Part::WHOLE, Names::default(), Photos::tiny(1));
         let mut rng = ChaCha8Rng::seed_from_u64(5);
         for image in 1..=images {
             let number = image % users;
