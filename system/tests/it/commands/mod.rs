@@ -6,6 +6,7 @@ mod backups;
 mod deprecated;
 mod examples;
 mod joining;
+mod model;
 mod names;
 mod open_files;
 mod outputs;
