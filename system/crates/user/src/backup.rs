@@ -204,6 +204,17 @@ pub async fn load_dump(
             }
         }
     }
+    // Returns whether the cluster version allows it.
+    let mark = async |at_ms| {
+        let records = vec![ExtensionRecord::Restored(Restored { at_ms, taken_ms })];
+        match client.execute(RestoreExtensions { records }).timeout(timeout).await {
+            Err(error) if error.needs_upgrade() => Ok(false),
+            marked => marked.map(|_| true),
+        }
+    };
+    if !resume {
+        mark(0).await?;
+    }
     let mut loaded = Loaded { records: 0, restored: 0 };
     for portion in portions {
         loaded.records += portion.len();
@@ -215,13 +226,10 @@ pub async fn load_dump(
         loaded.restored += client.execute(portion).timeout(timeout).await?;
     }
     // Last, because devices then compare the directory with what they know.
-    let records = vec![ExtensionRecord::Restored(Restored { at_ms: system_clock()(), taken_ms })];
-    match client.execute(RestoreExtensions { records }).timeout(timeout).await {
-        Ok(_) => {}
-        Err(error) if error.needs_upgrade() => veil_env::warn!(
-            "devices will not repeat what the dump lacks: finish the upgrade, and load it again with --resume"
-        ),
-        Err(error) => return Err(error.into()),
+    if !mark(system_clock()()).await? {
+        veil_env::warn!(
+            "the cluster is not upgraded, so devices will not repeat the revocations that the dump lacks"
+        );
     }
     Ok(loaded)
 }

@@ -9,8 +9,10 @@ use std::{
 
 use veil_client::ClientError;
 use veil_directory::{
-    Change, MAX_RECORDS, Refusal, SetGrant, SetGroupGrant,
+    Change, MAX_RECORDS, Refusal, Role,
     extension::{
+        ExtensionCommand,
+        album::{MovePhotos, SetGrants, Share},
         dump::{Restored, Restores},
         receipt::{Receipts, Reregister},
     },
@@ -18,10 +20,18 @@ use veil_directory::{
 use veil_env::{moment, os_error::with_causes, system_clock};
 use veil_types::{ImageId, RequestId};
 
-use crate::{LoggedIn, UserError, UserOrGroup, journal::State};
+use crate::{
+    Focus, LoggedIn, UserError, UserOrGroup,
+    journal::{Noted, State},
+    split_title,
+};
 
 /// How long a seal waits for its receipt. The peer fetches those that are missing.
 const RECEIPT: Duration = Duration::from_secs(5);
+/// How long a restore is mentioned to a device that may not have been there, milliseconds.
+const NEWS_MS: u64 = 30 * 24 * 3_600_000;
+const ADVICE: &str = "other changes since then are lost, including a new password or recovery code. Log in on your other \
+                      devices too, and check who can see your photos";
 /// How many things a line of the report names.
 const NAMED: usize = 10;
 
@@ -31,6 +41,8 @@ struct Intent {
     /// The views that were set last.
     views: BTreeMap<ImageId, BTreeMap<UserOrGroup, u32>>,
     withdrawn: BTreeSet<ImageId>,
+    /// The album to which a photo was moved last.
+    albums: BTreeMap<ImageId, Option<String>>,
     /// The last change of each other subject. `None` if that is not to be repeated.
     others: BTreeMap<String, Option<Change>>,
 }
@@ -40,7 +52,27 @@ impl Intent {
         self.views.entry(image).or_default().insert(whom, views);
     }
 
-    fn add(&mut self, change: Change) {
+    fn add(&mut self, change: Noted) {
+        match change {
+            Noted::Base(change) => self.add_base(*change),
+            Noted::Extension(ExtensionCommand::SetGrants(set)) => {
+                if let Some(answer) = set.answer {
+                    self.add_base(answer.into());
+                }
+                for Share { grantee, views, images } in set.shares {
+                    images
+                        .into_iter()
+                        .for_each(|image| self.set(image, UserOrGroup::of(grantee.clone()), views));
+                }
+            }
+            Noted::Extension(ExtensionCommand::MovePhotos(moved)) => {
+                self.albums.extend(moved.images.iter().map(|image| (*image, moved.album.clone())));
+            }
+            Noted::Extension(_) => {}
+        }
+    }
+
+    fn add_base(&mut self, change: Change) {
         let removal = |user, group| format!("removal of {user} from group {group}");
         let (subject, is_repeated) = match &change {
             Change::SetGrant(set) => {
@@ -58,11 +90,14 @@ impl Intent {
             // These sort last, after the changes that take an admin.
             Change::LeaveGroup(leave) => (format!("your leaving group {}", leave.group), true),
             Change::AskToJoin(ask) => (format!("your leaving group {}", ask.group), false),
-            Change::SetRole(set) => (format!("role of {} in group {}", set.member, set.group), true),
+            Change::SetRole(set) => (
+                format!("revocation of the admin role of {} in group {}", set.member, set.group),
+                set.role == Role::Member,
+            ),
             Change::Block(block) => (format!("block of {}", block.blocked), true),
             Change::Unblock(unblock) => (format!("block of {}", unblock.blocked), false),
-            Change::SetKeepers(_) => ("list of keepers".to_owned(), true),
-            Change::SetKeeperGroups(_) => ("list of keeper groups".to_owned(), true),
+            Change::SetKeepers(_) => ("removal of keepers".to_owned(), true),
+            Change::SetKeeperGroups(_) => ("removal of keeper groups".to_owned(), true),
             Change::RevokeInvitation(revoke) => {
                 (format!("revocation of invitation {}", revoke.invitation), true)
             }
@@ -74,11 +109,15 @@ impl Intent {
 
 /// What was done, as lists under their headings.
 #[derive(Default)]
-struct Report(BTreeMap<String, Vec<String>>);
+struct Report(Vec<(String, Vec<String>)>);
 
 impl Report {
     fn add(&mut self, heading: impl Into<String>, item: &str) {
-        self.0.entry(heading.into()).or_default().push(item.to_owned());
+        let heading = heading.into();
+        match self.0.iter_mut().find(|(known, _)| *known == heading) {
+            Some((_, items)) => items.push(item.to_owned()),
+            None => self.0.push((heading, vec![item.to_owned()])),
+        }
     }
 
     fn lines(self) -> impl Iterator<Item = String> {
@@ -93,6 +132,12 @@ impl Report {
 
 fn label(image: ImageId, title: &str) -> String {
     if title.is_empty() { image.to_string() } else { title.to_owned() }
+}
+
+/// Limits a list to the `current` one, from which another device may have removed more. Returns whether it is shorter.
+fn narrows<T: PartialEq>(wanted: &mut Vec<T>, current: &[T]) -> bool {
+    wanted.retain(|one| current.contains(one));
+    wanted.len() < current.len()
 }
 
 /// Separates a refusal of one change from a failure after which all has to be tried again.
@@ -114,33 +159,31 @@ impl LoggedIn {
         };
         let journal = self.journal();
         let before = journal.state()?;
-        let mut state = State { session: journal.session.clone(), ..before.clone() };
+        let mut state = State { session: journal.session.clone(), untold: Vec::new(), ..before.clone() };
         let new: Vec<Restored> =
             restores.into_iter().filter(|restored| state.restores.insert(*restored)).collect();
-        let mut report = Report::default();
-        if !new.is_empty() || !state.refused.is_empty() {
-            let is_lost = |at_ms| new.iter().any(|restored| restored.may_have_lost(at_ms));
-            let mut intent = Intent::default();
-            // Also the changes since the restore, which override the lost ones.
-            for entry in journal.changes()?.into_iter().skip_while(|entry| !is_lost(entry.at_ms)) {
-                intent.add(entry.change);
-            }
-            let own = self.own_titles().await?;
-            self.repeat(&intent, &own, &mut report).await?;
-            let is_missing = |image: ImageId| {
-                (is_lost(RequestId(image.0).unix_ms()) || before.refused.contains(&image))
-                    && !own.contains_key(&image)
-                    && !intent.withdrawn.contains(&image)
+        let mut lines = before.untold.clone();
+        if let Some(last) = state.restores.last() {
+            let mut report = Report::default();
+            let refused = self.replay(&new, &before.refused, &mut report).await;
+            lines.extend(report.lines());
+            state.refused = match refused {
+                Ok(refused) => refused,
+                Err(error) => {
+                    journal.store_state(&State { untold: lines, session: String::new(), ..before })?;
+                    return Err(error);
+                }
             };
-            state.refused = self.reregister(is_missing, &before.refused, &mut report).await?;
-        }
-        let mut lines: Vec<String> = report.lines().collect();
-        if let Some(restored) = state.restores.last().filter(|_| !lines.is_empty()) {
-            lines.insert(
-                0,
-                format!("the cluster was restored from a backup of {}", moment(restored.taken_ms)),
-            );
-            state.report = Some((system_clock()(), lines.clone()));
+            // A device that has no journal may be newer than the restore.
+            let is_news = !before.session.is_empty() || system_clock()().abs_diff(last.at_ms) < NEWS_MS;
+            if !lines.is_empty() || (!new.is_empty() && is_news) {
+                lines.insert(
+                    0,
+                    format!("the cluster was restored from a backup of {}", moment(last.taken_ms)),
+                );
+                lines.push(ADVICE.to_owned());
+                state.report = Some((system_clock()(), lines.clone()));
+            }
         }
         if state != before {
             journal.store_state(&state)?;
@@ -148,51 +191,134 @@ impl LoggedIn {
         Ok(lines)
     }
 
+    /// Replays the journal for the `new` restores. Returns the images that the cluster refuses to register.
+    async fn replay(
+        &self,
+        new: &[Restored],
+        refused: &BTreeSet<ImageId>,
+        report: &mut Report,
+    ) -> Result<BTreeSet<ImageId>, UserError> {
+        let is_lost = |at_ms| new.iter().any(|restored| restored.may_have_lost(at_ms));
+        let mut intent = Intent::default();
+        let mut has_begun = false;
+        for entry in self.journal().changes()? {
+            // Changes since the restore override the lost ones. Deletions always count, because another device may
+            // register the image again at any time.
+            has_begun |= is_lost(entry.at_ms);
+            if has_begun
+                || matches!(&entry.change, Noted::Base(change) if matches!(**change, Change::Withdraw(_)))
+            {
+                intent.add(entry.change);
+            }
+        }
+        let own = self.own_titles().await?;
+        for (&image, title) in own.iter().filter(|(image, _)| intent.withdrawn.contains(image)) {
+            self.withdraw_all(&[image]).await?;
+            report.add("deleted again", &label(image, title));
+        }
+        let is_missing = |image: ImageId| {
+            (is_lost(RequestId(image.0).unix_ms()) || refused.contains(&image))
+                && !own.contains_key(&image)
+                && !intent.withdrawn.contains(&image)
+        };
+        let refused = self.reregister(is_missing, refused, report).await?;
+        if has_begun {
+            let own = self.own_titles().await?;
+            // Before the moves, so that former viewers learn no new title.
+            let revoked = self.repeat_views(&intent, report).await?;
+            self.repeat_moves(&intent, &own, report).await?;
+            self.repeat_others(&intent, report).await?;
+            let remaining = self.remaining(&revoked, Focus::default()).await.to_string();
+            if !remaining.is_empty() {
+                report.add("who can open those that were taken back", &remaining);
+            }
+        }
+        Ok(refused)
+    }
+
     async fn own_titles(&self) -> Result<BTreeMap<ImageId, String>, ClientError> {
         Ok(self.own_images().await?.into_iter().map(|line| (line.image, line.title)).collect())
     }
 
-    async fn repeat(
+    /// Returns the images that were taken back from somebody.
+    async fn repeat_views(&self, intent: &Intent, report: &mut Report) -> Result<Vec<ImageId>, UserError> {
+        let mut revoked = BTreeSet::new();
+        for photo in self.sharing(&Vec::from_iter(intent.views.keys().copied())).await? {
+            let image = photo.details.image;
+            let grants: BTreeMap<_, _> = photo.grants().collect();
+            for (whom, &views) in &intent.views[&image] {
+                let set = |steps: &[u32]| {
+                    let share = |&views| Share { grantee: whom.clone().grantee(), views, images: vec![image] };
+                    let command = SetGrants {
+                        owner: self.user.clone(),
+                        shares: steps.iter().map(share).collect(),
+                        answer: None,
+                    };
+                    self.client.execute(command).timeout(self.timeout)
+                };
+                let heading = match grants.get(whom).map(|grant| grant.left) {
+                    Some(left) if views < left => match refusal_of(set(&[views]).await)? {
+                        Some(refusal) => format!("could not be taken back from {whom} ({refusal})"),
+                        None if views > 0 => format!("views of {whom} lowered to {views} again"),
+                        None => {
+                            revoked.insert(image);
+                            format!("taken back from {whom} again")
+                        }
+                    },
+                    None | Some(0) if views > 0 => format!("the grant to {whom} is not repeated"),
+                    // The grant was lost too. An atomic grant and revocation records it as revoked, so that adding the
+                    // folder again does not give the photo back.
+                    None => {
+                        refusal_of(set(&[1, 0]).await)?;
+                        continue;
+                    }
+                    Some(_) => continue,
+                };
+                report.add(heading, &label(image, &photo.details.title));
+            }
+        }
+        Ok(Vec::from_iter(revoked))
+    }
+
+    async fn repeat_moves(
         &self,
         intent: &Intent,
         own: &BTreeMap<ImageId, String>,
         report: &mut Report,
     ) -> Result<(), UserError> {
-        let withdrawn: Vec<ImageId> =
-            intent.withdrawn.iter().copied().filter(|id| own.contains_key(id)).collect();
-        self.withdraw_all(&withdrawn).await?;
-        for image in withdrawn {
-            report.add("deleted again", &label(image, &own[&image]));
+        for (&image, album) in &intent.albums {
+            let Some(title) = own.get(&image).filter(|title| split_title(title).0 != album.as_deref()) else {
+                continue;
+            };
+            let place =
+                album.as_ref().map_or_else(|| "out of its album".to_owned(), |album| format!("to {album}"));
+            let command = MovePhotos { owner: self.user.clone(), images: vec![image], album: album.clone() };
+            let heading = match refusal_of(self.client.execute(command).timeout(self.timeout).await)? {
+                None => format!("moved {place} again"),
+                Some(refusal) => format!("could not be moved {place} ({refusal})"),
+            };
+            report.add(heading, &label(image, title));
         }
-        let send = async |change| refusal_of(self.client.repeat(change).timeout(self.timeout).await);
-        let changed: Vec<ImageId> = intent.views.keys().copied().filter(|id| own.contains_key(id)).collect();
-        for photo in self.sharing(&changed).await? {
-            let image = photo.details.image;
-            let grants: BTreeMap<_, _> = photo.grants().collect();
-            for (whom, &views) in &intent.views[&image] {
-                let left = grants.get(whom).map_or(0, |grant| grant.left);
-                let owner = self.user.clone();
-                let change = match whom.clone() {
-                    UserOrGroup::User(viewer) => SetGrant { owner, image, viewer, views }.into(),
-                    UserOrGroup::Group(group) => SetGroupGrant { owner, image, group, views }.into(),
-                };
-                let heading = if views < left {
-                    match send(change).await? {
-                        Some(refusal) => format!("could not be taken back from {whom} ({refusal})"),
-                        None if views == 0 => format!("taken back from {whom} again"),
-                        None => format!("views of {whom} lowered to {views} again"),
-                    }
-                } else if left == 0 && views > 0 {
-                    format!("{whom} has no views until you share again")
-                } else {
-                    continue;
-                };
-                report.add(heading, &label(image, &photo.details.title));
-            }
-        }
+        Ok(())
+    }
+
+    async fn repeat_others(&self, intent: &Intent, report: &mut Report) -> Result<(), UserError> {
         for (subject, change) in &intent.others {
-            let Some(change) = change else { continue };
-            match send(change.clone()).await? {
+            let Some(mut change) = change.clone() else { continue };
+            let user = self.user.clone();
+            let is_needed = match &mut change {
+                Change::SetKeepers(set) => {
+                    narrows(&mut set.keepers, &self.client.keepers(user).timeout(self.timeout).await?)
+                }
+                Change::SetKeeperGroups(set) => {
+                    narrows(&mut set.groups, &self.client.keeper_groups(user).timeout(self.timeout).await?)
+                }
+                _ => true,
+            };
+            if !is_needed {
+                continue;
+            }
+            match refusal_of(self.client.repeat(change).timeout(self.timeout).await)? {
                 None => report.add("repeated", subject),
                 // The backup has the change, or not even what it undid.
                 Some(Refusal::UnknownGroup { .. } | Refusal::NotMember { .. } | Refusal::InvitationOver) => {}
@@ -238,7 +364,9 @@ impl LoggedIn {
         }
     }
 
-    async fn fetch_receipts(&self, images: &[ImageId], timeout: Duration) -> Result<(), UserError> {
+    /// Stores the receipts of these images.
+    #[doc(hidden)]
+    pub async fn fetch_receipts(&self, images: &[ImageId], timeout: Duration) -> Result<(), UserError> {
         let journal = self.journal();
         for images in images.chunks(MAX_RECORDS) {
             let question = Receipts { owner: self.user.clone(), images: images.to_vec() };

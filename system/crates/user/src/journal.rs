@@ -3,7 +3,7 @@
 //! | file in `journal/NAME` | content |
 //! | --- | --- |
 //! | `changes`, `changes.old` | a line of JSON for each change of access |
-//! | `receipts/ID` | the [`Receipt`] of an own image |
+//! | `receipts/ID` | the [`Receipt`] of an own image; empty once it is withdrawn |
 //! | `state` | the restores that were dealt with |
 
 use std::{
@@ -16,8 +16,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use veil_directory::{
-    Change,
-    extension::{Extended, dump::Restored, receipt::Receipt},
+    Change, Withdraw,
+    extension::{Extended, ExtensionCommand, dump::Restored, receipt::Receipt},
 };
 use veil_env::{
     FileError,
@@ -25,8 +25,11 @@ use veil_env::{
     os_error::with_causes,
     system_clock,
 };
-use veil_types::{ImageId, UserName};
-use veil_wire::client::{Request, extension::AnyAsked};
+use veil_types::{ImageId, RequestId, UserName};
+use veil_wire::client::{
+    Request,
+    extension::{AnyAsked, ExtensionRequest},
+};
 
 use crate::{Home, StoredSession};
 
@@ -38,7 +41,13 @@ const MAX_BYTES: u64 = 16 << 20;
 pub(crate) struct Entry {
     /// When, milliseconds since the Unix epoch.
     pub(crate) at_ms: u64,
-    pub(crate) change: Change,
+    pub(crate) change: Noted,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Noted {
+    Base(Box<Change>),
+    Extension(ExtensionCommand),
 }
 
 /// How far a device has dealt with restores.
@@ -49,6 +58,8 @@ pub struct State {
     pub(crate) restores: BTreeSet<Restored>,
     /// Images that the cluster has refused to register again.
     pub(crate) refused: BTreeSet<ImageId>,
+    /// What an interrupted attempt has done, and the user has yet to be told.
+    pub(crate) untold: Vec<String>,
     /// When the device last repeated something, and what it told the user.
     pub report: Option<(u64, Vec<String>)>,
 }
@@ -79,7 +90,6 @@ impl Journal {
                     change @ (Change::SetGrant(_)
                     | Change::SetGroupGrant(_)
                     | Change::AnswerRequest(_)
-                    | Change::Withdraw(_)
                     | Change::AskToJoin(_)
                     | Change::AnswerJoin(_)
                     | Change::LeaveGroup(_)
@@ -91,7 +101,11 @@ impl Journal {
                     | Change::SetKeeperGroups(_)
                     | Change::RevokeInvitation(_)),
                 ..
-            }) => change.clone(),
+            }) => Noted::Base(Box::new(change.clone())),
+            Extended::Extension(ExtensionRequest::Execute(
+                _,
+                command @ (ExtensionCommand::SetGrants(_) | ExtensionCommand::MovePhotos(_)),
+            )) => Noted::Extension(command.clone()),
             _ => return,
         };
         if let Err(error) = self.append(&Entry { at_ms: system_clock()(), change }) {
@@ -145,9 +159,24 @@ impl Journal {
         write(&self.receipt(receipt.image), receipt)
     }
 
+    /// Notes that the user has withdrawn or deleted an image here.
+    pub(crate) fn note_withdrawn(&self, owner: &UserName, image: ImageId) -> Result<(), FileError> {
+        let change = Noted::Base(Box::new(Withdraw { owner: owner.clone(), image }.into()));
+        self.append(&Entry { at_ms: system_clock()(), change })?;
+        self.forget_receipt(image)
+    }
+
     pub(crate) fn forget_receipt(&self, image: ImageId) -> Result<(), FileError> {
         let path = self.receipt(image);
-        unless_missing(fs::remove_file(&path), &path)
+        create_folder_of(&path).and_then(|()| fs::write(&path, "")).map_err(FileError::at(&path))
+    }
+
+    /// Whether an own image that the cluster does not know was withdrawn, and not lost in a restore. A cluster that has
+    /// issued a receipt also records its `restores`, which are `None` if it did not tell them.
+    pub fn is_withdrawn(&self, image: ImageId, restores: Option<&[Restored]>) -> bool {
+        let is_lost = |restored: &Restored| restored.may_have_lost(RequestId(image.0).unix_ms());
+        let has_survived = restores.is_some_and(|restores| !restores.iter().any(is_lost));
+        fs::metadata(self.receipt(image)).is_ok_and(|receipt| receipt.len() == 0 || has_survived)
     }
 
     pub(crate) fn receipts(&self) -> Result<BTreeMap<ImageId, Receipt>, FileError> {
@@ -175,8 +204,13 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     unless_missing(fs::read(path), path)
 }
 
+fn create_folder_of(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""))
+}
+
 fn write(path: &Path, value: &impl Serialize) -> Result<(), FileError> {
-    let folder = DirBuilder::new().recursive(true).mode(0o700).create(path.with_file_name(""));
-    let text = folder.and_then(|()| Ok(serde_json::to_string(value)?)).map_err(FileError::at(path))?;
+    let text = create_folder_of(path)
+        .and_then(|()| Ok(serde_json::to_string(value)?))
+        .map_err(FileError::at(path))?;
     secret::replace(path, &text, PRIVATE)
 }

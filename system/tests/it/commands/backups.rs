@@ -77,11 +77,13 @@ fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
         cy seal gone.png --for dora=2
         veil cluster backup cluster -o backup.tar
         cy revoke photo.sealed.png dora; cy delete gone.sealed.png; cy seal newer.png --for dora=1
+        cy revoke newer.sealed.png dora
         stop; veil cluster add-key cluster; start cluster
         as_operator cluster cluster rewrap --operator cluster/operator
         cy seal newest.png
         stop; veil cluster restore backup.tar new; start new
         cy login cy; as_operator new login dora
+        mkdir again; cp newer.png again; cy seal again --for dora=1
         for name in photo gone newer; do as_operator new view $name.sealed.png -o seen.png && exit 1; done
         cy grant newer.sealed.png dora 1
         as_operator new view newer.sealed.png -o seen.png; cmp seen.png newer.png

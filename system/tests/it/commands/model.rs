@@ -126,6 +126,7 @@ impl Model {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Promise {
     Exists(usize),
+    Deleted(usize),
     Revoked(usize, Name),
     Removed(Name),
 }
@@ -312,9 +313,7 @@ impl Trial {
                 self.anna(&format!("delete {}", self.ids[photo]));
                 self.model.photos.remove(&photo);
                 self.promise(Promise::Exists(photo), false);
-                for whom in VIEWERS.into_iter().chain([GROUP]) {
-                    self.promise(Promise::Revoked(photo, whom), true);
-                }
+                self.promise(Promise::Deleted(photo), true);
             }
             Action::PairOrLockOut => self.pair_or_lock_out(),
             Action::SwitchDevice => self.devices.reverse(),
@@ -368,9 +367,9 @@ impl Trial {
         self.done("", "cluster restore backup.tar cluster");
         self.start();
         self.model = self.backup.clone().unwrap();
-        // The desktop first: it has the key of the backup.
+        // The desktop first: it has the key of the backup. Again at the end, for photos that the laptop has registered.
         self.devices.sort();
-        for device in self.devices.clone() {
+        for device in [&self.devices[..], &self.devices[..1]].concat() {
             let ended = self.run(&device, "login anna");
             assert_eq!(ended.code, Some(0), "{device}: {ended:?}");
             print!("{}", ended.err);
@@ -386,6 +385,7 @@ impl Trial {
             let photos = &self.model.photos;
             let is_kept = match promise {
                 Promise::Exists(photo) => photos.contains_key(photo),
+                Promise::Deleted(photo) => !photos.contains_key(photo),
                 Promise::Revoked(photo, whom) => {
                     photos.get(photo).and_then(|photo| photo.views.get(whom)).is_none_or(|left| *left == 0)
                 }
@@ -405,6 +405,10 @@ impl Trial {
         } else if heading.contains("registered again") {
             let album = ALBUMS.into_iter().find(|album| item.starts_with(album)).unwrap();
             self.model.photos.insert(photo, Photo { album, views: BTreeMap::new() });
+        } else if let Some(album) =
+            ALBUMS.into_iter().find(|album| heading.contains(&format!("moved to {album}")))
+        {
+            self.model.photo(photo).album = album;
         } else if heading.contains("taken back") || heading.contains("lowered to") {
             let views = heading.split(' ').find_map(|word| word.parse().ok()).unwrap_or(0);
             self.model.photo(photo).views.insert(whom, views);

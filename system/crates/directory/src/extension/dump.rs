@@ -134,10 +134,13 @@ impl Directory {
         page.records
     }
 
+    fn loading(&self) -> Option<Restored> {
+        self.restores.get_min().copied().filter(|restored| restored.at_ms == 0)
+    }
+
     /// Adds a record, and returns whether it is new. The quotas of single users do not apply.
     fn put_extension(&mut self, record: ExtensionRecord) -> Result<bool, Refusal> {
         Ok(match record {
-            ExtensionRecord::Restored(restored) => self.restores.insert(restored).is_none(),
             ExtensionRecord::Device(user, id, device) => {
                 at_most("length of a device's name", device.name.len() as u64, MAX_DEVICE_LEN as u64)?;
                 let user = self.known_name(&user)?;
@@ -146,6 +149,15 @@ impl Directory {
             ExtensionRecord::RecoveryKey(user, key) => {
                 let user = self.known_name(&user)?;
                 !self.recovery_keys.contains_key(&user) && self.set_recovery_key(&user, Some(key)).is_none()
+            }
+            ExtensionRecord::Restored(restored) => {
+                // The end of a load, or the beginning of another one.
+                if let Some(loading) =
+                    self.loading().filter(|it| it.taken_ms == restored.taken_ms || restored.at_ms == 0)
+                {
+                    self.restores.remove(&loading);
+                }
+                self.restores.insert(restored).is_none()
             }
             ExtensionRecord::Keeper(owner, keeper) => {
                 let is_new =
@@ -264,6 +276,11 @@ impl Question for Restores {
     }
 
     fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
+        // A device would take the images that are still to come for lost or withdrawn.
+        if directory.loading().is_some() {
+            let reason = "the operator has not finished `veil directory load`".to_owned();
+            return Err(Refusal::BadRecord { record: "request".to_owned(), reason }.into());
+        }
         Ok(directory.restores.iter().rev().take(MAX_RECORDS).copied().collect())
     }
 }

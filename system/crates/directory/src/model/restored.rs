@@ -8,7 +8,7 @@ use crate::REQUEST_WINDOW_MS;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Restored {
-    /// When the backup was restored.
+    /// When the backup was restored; 0 while it is being loaded.
     pub at_ms: u64,
     /// When it had been taken.
     pub taken_ms: u64,

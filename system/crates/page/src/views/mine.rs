@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use veil_directory::{Listing, extension::dump::Restores};
 use veil_env::system_clock;
 use veil_peer::{Library, about_file};
-use veil_types::{ImageId, RequestId};
+use veil_types::ImageId;
 use veil_user::{LoggedIn, Sharing, overview};
 
 use super::{
@@ -122,10 +122,9 @@ async fn split_lost(me: &LoggedIn, unknown: Vec<ImageId>) -> (Vec<ImageId>, Vec<
     if unknown.is_empty() {
         return Default::default();
     }
-    let Ok(restores) = me.client.query(Restores).timeout(me.timeout).await else {
-        return (unknown, Vec::new());
-    };
-    unknown.iter().partition(|image| restores.iter().any(|it| it.may_have_lost(RequestId(image.0).unix_ms())))
+    let restores = me.client.query(Restores).timeout(me.timeout).await.ok();
+    let journal = me.journal();
+    unknown.iter().partition(|image| !journal.is_withdrawn(**image, restores.as_deref()))
 }
 
 /// A section. `sharing` is that of its photos, if it is known.

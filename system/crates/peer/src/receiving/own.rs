@@ -55,5 +55,8 @@ async fn missing(me: &LoggedIn, library: &LiveLibrary) -> Result<Vec<Subject>, C
     let mut known = library.deleted().await.unwrap_or_default();
     known.extend(library.images());
     let missing = lines.into_iter().rev().filter(|line| !known.contains(&line.image));
+    let images: Vec<_> = missing.clone().map(|line| line.image).collect();
+    // If this fails, the peer's next comparison of its journal fetches them.
+    let _ = me.fetch_receipts(&images, me.timeout).await;
     Ok(missing.map(|line| Subject { image: line.image, title: line.title, owner: line.owner }).collect())
 }

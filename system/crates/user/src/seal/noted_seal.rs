@@ -60,7 +60,10 @@ impl LoggedIn {
         let media = Original::check(&original).map_err(|error| NotSealed::Unknown(error.into()))?.media;
         let device = DeviceSealer::new(self, image, media, original, cover).map_err(NotSealed::Unknown)?;
         let error = match device.seal(Turn { request, again }).await {
-            Ok(sealed) => return Ok(sealed),
+            Ok(sealed) => {
+                self.keep_receipt(sealed.image).await;
+                return Ok(sealed);
+            }
             Err(error) => error,
         };
         match outcome(&error, again.then_some(request)) {

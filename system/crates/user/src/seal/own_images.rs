@@ -49,7 +49,10 @@ impl LoggedIn {
 
     /// Deletes the content key and the receipt of an image that is withdrawn.
     pub(crate) fn forget_content_key(&self, image: ImageId) -> Result<(), UserError> {
-        self.journal().forget_receipt(image)?;
+        // A full disk must not prevent a deletion.
+        if let Err(error) = self.journal().note_withdrawn(&self.user, image) {
+            veil_env::warn!("this deletion would not be repeated after a restore: {}", with_causes(&error));
+        }
         let path = self.content_keys().join(image.to_string());
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(FileError::at(&path)(error).into()),
