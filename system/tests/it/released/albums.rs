@@ -136,4 +136,5 @@ async fn assert_restores_whole(suffix: &str, photos: &[&str]) {
 #[test_support::simulated]
 async fn a_backup_restores_whole() {
     assert_restores_whole("-before-webp", &PHOTOS[..2]).await;
+    assert_restores_whole("", &PHOTOS).await;
 }
