@@ -57,6 +57,7 @@ services:
     <<: *veil
     profiles: [backup]
     command: [cluster, backup, /cluster, --output=-]
+    environment: *published
     healthcheck: { disable: true }
     # Docker would keep a copy of the output, with all keys.
     logging: { driver: none }

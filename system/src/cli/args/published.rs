@@ -9,8 +9,8 @@ const BASE_PORT: u64 = 7100;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct PublishedArgs {
-    /// Send clients to this host, which forwards port 7101 to node 1, 7102 to node 2, and so on. Invitations name it.
-    /// Takes effect when a cluster is founded or restored.
+    /// The host at which clients reach all nodes: port 7101 leads to node 1, 7102 to node 2, and so on. A cluster that is
+    /// founded or restored with it names it in invitations.
     #[arg(long, env = "VEIL_PUBLISHED_HOST", value_name = "HOST", value_parser = parse)]
     published_host: Option<String>,
 }

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::cli::{
     Form, TrustArgs,
-    args::{duration, session::HomeArgs},
+    args::{duration, published::PublishedArgs, session::HomeArgs},
     complain,
     terminal::{
         escape::{in_json, shown},
@@ -55,6 +55,8 @@ pub(crate) struct BackupArgs {
     /// Addresses of nodes, separated by commas. The default is the members in the nodes' node.toml in DIR.
     #[arg(long, value_name = "HOST:PORT")]
     nodes: Option<AddressList>,
+    #[command(flatten)]
+    published: PublishedArgs,
     /// How long to keep trying each request: seconds, or a time such as 10s, 500ms or 2m.
     #[arg(long, value_parser = duration::parse, default_value = "10s", value_name = "TIME")]
     timeout: Duration,
@@ -64,10 +66,12 @@ pub(crate) struct BackupArgs {
 }
 
 pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
-    let BackupArgs { folder, output, force, nodes, timeout, json } = args;
+    let BackupArgs { folder, output, force, nodes, published, timeout, json } = args;
     let handout = Handout::at(&folder);
     let (authority, keys) = (read_authority(&folder)?.to_pem(), handout.cluster_keys()?);
     let (mut configs, mut founders) = (BTreeMap::new(), BTreeSet::new());
+    // A router may not let this machine reach its own published ports.
+    let mut routes = Vec::new();
     for id in handout.nodes()? {
         let path = handout.node(id).join(CONFIG);
         if path.exists() {
@@ -75,6 +79,10 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
             let text = read_toml(&path, u64::MAX).with_context(|| shown(&path))?;
             let table: toml::Table = text.parse().with_context(|| shown(&path))?;
             let members = table.get("member").and_then(toml::Value::as_array).into_iter().flatten();
+            routes.extend(members.clone().filter_map(|member| {
+                let to = published.address(member.get("id")?.as_integer()?.try_into().ok()?)?;
+                Some((to, member.get("client")?.as_str()?.to_owned()))
+            }));
             founders.extend(members.filter_map(|member| Some(member.get("client")?.as_str()?.to_owned())));
             configs.insert(id, text);
         }
@@ -85,7 +93,8 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
 
     let (ca, operator) = (Some(folder.join(AUTHORITY)), Some(folder.join(OPERATOR)));
     let trust = TrustArgs { ca, operator, ..TrustArgs::default() };
-    let network = trust.network(Arc::new(Tcp::default()), &nodes, &HomeArgs::default())?;
+    let tcp = Tcp { routes: routes.into_iter().collect(), ..Tcp::default() };
+    let network = trust.network(Arc::new(tcp), &nodes, &HomeArgs::default())?;
     let client = Client::new(network, nodes, 1)?;
     unreachable::tell(&client, timeout, None);
     let roles = client.operator().members().timeout(timeout).await?;

@@ -15,7 +15,7 @@ use std::{
 use anyhow::Context;
 use veil_env::files::interrupt::{Unfinished, watch};
 use veil_types::Media;
-use veil_user::Screen;
+use veil_user::{Screen, Showable};
 
 use crate::cli::terminal::{escape::shown, output::reserve, print::complain};
 
@@ -55,7 +55,12 @@ impl Show {
         watch();
         let viewer = Viewer::find()?;
         let converts = lacks_viewer(media);
-        if converts && let Err(reason) = DESKTOP.check(media) {
+        let missing = match converts.then(|| DESKTOP.check(media)) {
+            None | Some(Ok(Showable::All)) => None,
+            Some(Ok(Showable::CommonKinds)) => Some("showing every kind of it needs ImageMagick".to_owned()),
+            Some(Err(reason)) => Some(reason.to_string()),
+        };
+        if let Some(reason) = missing {
             anyhow::bail!(
                 "this desktop has no viewer for {media}, and {reason}. No view was used: install that, name a viewer in \
                  {VIEWER}, or write the photo with --output"

@@ -28,6 +28,8 @@ impl Deployment {
             let text = fs::read_to_string(path(file))
                 .unwrap()
                 .replace("172.30.71.", &subnet)
+                // Health checks slow a busy machine down.
+                .replace("interval: 2s", "interval: 1h")
                 .replace("veil:latest", &this.name)
                 .replace("name: veil", &format!("name: {}", this.name))
                 .replace("127.0.0.1", &this.host);
@@ -72,7 +74,7 @@ impl Deployment {
     fn invite_and_share(&self) {
         let invited = self.done("veil invite 2>&1 > invitation");
         assert!(invited.contains(&format!("{0}:7101, {0}:7102, {0}:7103", self.host)), "{invited}");
-        self.done("remote join $(head -1 invitation) ben; veil grant photo.png ben 1");
+        self.done("remote join $(head -1 invitation) ben --no-password; veil grant photo.png ben 1");
         self.done("remote view - -o - < photo.sealed.png | cmp - photo.png");
     }
 
@@ -101,6 +103,7 @@ fn the_cluster_is_backed_up_restored_and_joined_from_another_machine() {
     let restore = "compose run --rm -T restore < backup.tar";
     deployment.found();
     deployment.done(backup);
+    deployment.done("docker run --rm -i --network none $NAME cluster restore - /data --json < backup.tar");
     let refused = deployment.run(restore).unwrap_err();
     assert!(refused.contains("is not empty"), "{refused}");
 

@@ -51,8 +51,6 @@ function albumFor(files, folder, answer) {
     wanted = fitting(folder.replace(/\P{L}*\p{N}\P{L}*/gu, " "));
   }
   const names = new Set(files.map((file) => file.name));
-  // Photos whose names tell the time have no title to be recognised by.
-  if (wanted && answer.has_dated_file && !answer.is_folder_dated) names.add(word("script.numbered", { number: 1 }));
   wanted ||= fitting(DAY.format(new Date()));
   const others = ownAlbums().filter((album) => !all(".gallery > li", album).some((tile) => names.has(nameOf(tile))));
   for (let number = 1; ; number++) {

@@ -20,7 +20,7 @@ pub struct Found {
     paths: Vec<PathBuf>,
 }
 
-/// Answers with the paths to seal, and whether the name of a file, or that of the only folder, may tell the time.
+/// Answers with the paths to seal, and whether the name of the only folder may tell the time.
 pub async fn choose(Json(Found { paths }): Json<Found>) -> Result<Json<Value>, Problem> {
     if paths.iter().any(|path| path.iter().count() > MAX_DEPTH) {
         return Err(Problem::bad(format!("folders are nested too deeply, the limit is {MAX_DEPTH}")));
@@ -32,7 +32,6 @@ pub async fn choose(Json(Found { paths }): Json<Found>) -> Result<Json<Value>, P
     let is_dated = |path: &PathBuf| tells_time(&path.file_name().unwrap_or_default().to_string_lossy());
     Ok(Json(json!({
         "paths": paths,
-        "has_dated_file": paths.iter().any(is_dated),
         "is_folder_dated": named.iter().all(is_dated),
     })))
 }

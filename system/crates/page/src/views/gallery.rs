@@ -113,7 +113,7 @@ impl Section {
     /// id of the image.
     pub fn grid(&self, tile: impl Fn(&Listing, &str) -> Markup) -> Markup {
         let named = |(number, line): (usize, &Listing)| match split_title(&line.title).1 {
-            "" => tile(line, &filled("script.numbered", &[("number", &(number + 1))])),
+            "" => tile(line, &filled("gallery.numbered", &[("number", &(number + 1))])),
             name => tile(line, &one_line(name)),
         };
         html! {

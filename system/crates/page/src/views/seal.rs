@@ -108,7 +108,17 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
         "" if form.names => &photo.title_keeping(&form.name, KeptNames::Undated),
         title => title,
     };
-    let named = album_named(&form.album)?.map_or_else(|| title_of(name), |album| album.fitting_title(name));
+    let album = album_named(&form.album)?;
+    let in_album =
+        |name: &str| album.as_ref().map_or_else(|| title_of(name), |album| album.fitting_title(name));
+    let named = in_album(name);
+    // Release 0.1.2 kept every name, and has noted the photo under it.
+    if name.is_empty()
+        && me.sealed_before(&photo, &named).is_none()
+        && let Some(image) = me.sealed_before(&photo, &in_album(&form.name))
+    {
+        me.note_sealed(&photo, &named, image);
+    }
     let thumbnail = if form.thumbnail { ThumbnailFor::Viewers } else { ThumbnailFor::Owner };
     let batch = Batch::new(grants, group_grants, sealer, Extras { thumbnail, original: false });
     let sealed = batch.seal(&me, &photo, &named).await.map_err(|error| match error {

@@ -164,13 +164,19 @@ pub enum KeptNames {
 /// camera's counter has at most five digits.
 #[doc(hidden)]
 pub fn tells_time(name: &str) -> bool {
+    const MONTHS: &str =
+        "january february march april may june july august september october november december";
+    let is_month = |word: &str| word.len() >= 3 && MONTHS.split(' ').any(|month| month.starts_with(word));
+    let has_month = name.to_lowercase().split(|c: char| !c.is_alphabetic()).any(is_month);
     let numbers: Vec<usize> = name
         .split(|c: char| !c.is_numeric())
         .map(|number| number.chars().count())
         .filter(|len| *len > 0)
         .collect();
     // Such as `9.15` and `4 May 2026`, but not `IMG_1234 (2)`.
-    numbers.iter().sum::<usize>() > 5 || matches!(numbers[..], [1 | 2, 2 | 4] | [_, _, _, ..])
+    numbers.iter().sum::<usize>() > 5
+        || matches!(numbers[..], [1 | 2, 1 | 2 | 4] | [_, _, _, ..])
+        || (has_month && !numbers.is_empty())
 }
 
 /// Whether files and folders of this name are left out without a word: hidden ones, such as `._IMG_1.JPG`, the previews
@@ -215,6 +221,8 @@ mod tests {
             "Screenshot 2026-12-24 at 23.15.02.png",
             "1798154102.jpg",
             "1.5.26.jpg",
+            "Dec 24.jpg",
+            "4.5.jpg",
             "4 May 2026.jpg",
             "party 23h15.jpg",
             "٢٠٢٦١٢٢٤.jpg",
