@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  every history is valid
-  1  one is invalid
-  2  none is, but one cannot be read or does not belong to the model; or bad usage
-  3  none of these, but one is undecided";
+  1  a history is invalid
+  2  bad usage, or a history cannot be read or does not fit the model (and none is invalid)
+  3  a history is undecided, and all others are valid";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CheckArgs {

@@ -2,6 +2,7 @@
 
 mod check;
 mod export;
+mod help;
 #[cfg(target_os = "linux")]
 mod randomness;
 
@@ -21,7 +22,11 @@ use evaluation_experiment::{
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
 };
-use evaluation_report::{Made, ci, summary_json, terminal, words};
+use evaluation_report::{
+    Made, ci, summary_json,
+    terminal::{self, Detail},
+    words,
+};
 use evaluation_run::escape;
 use indicatif::ProgressBar;
 use loadgen_console::{self as console, Verbosity};
@@ -34,7 +39,7 @@ use loadgen_run::cli::{
 };
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
-/// Run scenarios, and turn runs into figures, tables, reports and verdicts.
+/// Test a distributed system under load and faults, check its responses, and report a verdict.
 #[derive(Debug, Parser)]
 #[command(version, long_version = LONG_VERSION.as_str(), after_help = EXIT_CODES)]
 struct Arguments {
@@ -46,10 +51,10 @@ struct Arguments {
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  all checks and limits hold
-  1  one does not
+  0  pass: all checks passed and all limits were met
+  1  fail: a check failed or a limit was not met
   2  bad usage, scenario or environment, or a run directory that cannot be read or written
-  3  inconclusive: nothing failed, but the run does not show what it was to show";
+  3  inconclusive: nothing failed, but there is too little evidence for a pass";
 
 const OVERLAY_EXIT_CODES: &str = "\
 Exit codes:
@@ -58,17 +63,17 @@ Exit codes:
 
 const REGRESS_EXIT_CODES: &str = "\
 Exit codes:
-  0  nothing is worse than its limit
-  1  something is, or a check of the head found a violation
+  0  no metric regressed beyond its limit
+  1  a metric regressed, or a check failed in the head
   2  bad usage or environment, a version that cannot be built, or runs that may not be compared
-  3  inconclusive: the runs do not show whether something is worse";
+  3  inconclusive: the runs neither show nor rule out a regression";
 
 const SIMULATE_EXIT_CODES: &str = "\
 Exit codes:
   0  no invariant was broken
-  1  one was
+  1  a seed broke an invariant
   2  bad usage, scenario or environment
-  3  none was, but the seeds were interrupted, or in none of them could every check examine everything";
+  3  inconclusive: the search was interrupted, or every seed had an inconclusive check";
 
 #[cfg(feature = "mutants")]
 const MUTANTS_EXIT_CODES: &str = "\
@@ -80,7 +85,7 @@ Exit codes:
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a scenario and judge it.
+    /// Run a scenario, and print its verdict.
     ///
     /// Starts a cluster on this machine, loads it, injects the scenario's faults, reads back every
     /// node's state, and creates the report. Neither Docker nor root is needed. Ctrl-C ends the load early
@@ -99,21 +104,20 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
-    /// Write an example scenario and its client, to put your own system under test.
+    /// Create a scenario and a client from an example.
     Init(InitArgs),
-    /// Start the nodes of your own system, perform each operation once, and say what is wrong.
+    /// Smoke-test a scenario: start the nodes, and send each operation once.
     ///
-    /// Prints what was sent and answered. Exits with 0 if all is as expected, and with 1 if not.
+    /// Prints each request and response. Exits with 0 if all is as expected, and with 1 if not.
     Try(TryArgs),
-    /// Print a JSON Schema of scenarios, with which editors complete and check them.
+    /// Print the JSON Schema of scenario files, for editors.
     Schema,
     /// Continue an experiment that was interrupted.
     ///
-    /// Makes the runs that are missing, and creates the report. This must be the same program, on the same machine, as
-    /// for the other runs.
+    /// Performs the missing runs, and creates the report. Use the same build and machine as for the earlier runs.
     #[command(after_help = EXIT_CODES)]
     Resume(Box<ResumeArgs>),
-    /// Create the report, figures, tables and summary of a run directory again.
+    /// Regenerate the report and the summary of a recorded run.
     ///
     /// Reads nothing but this directory, and replaces report.html, report.md, summary.json, the
     /// derived tables and the figures in it. A run that was killed is reported as far as it got.
@@ -128,7 +132,7 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
-    /// Judge histories that Jepsen or another tool recorded.
+    /// Check histories from Jepsen or another tool for consistency violations.
     ///
     /// Reads Jepsen logs, and events in EDN or JSON: one a line, or all in one list. Prints a verdict for each file, and a
     /// counter-example for each anomaly.
@@ -136,7 +140,7 @@ enum Command {
     Check(check::CheckArgs),
     /// Write the history of a run for Knossos, Elle, Porcupine or `evaluation check`.
     Export(export::ExportArgs),
-    /// Compare runs of one scenario, for instance one with processes and one with containers.
+    /// Plot several runs on one time axis.
     ///
     /// Creates a page, overlay.html, with goodput, latency and faults of all runs on one time axis that
     /// begins with the first stage, latency by percentile, and a table with the ratio of each run to the
@@ -155,7 +159,7 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Judge whether recorded runs are worse than others.
+    /// Compare two sets of recorded runs for regressions.
     ///
     /// Each side is a run directory, or a folder of them. Runs are paired in the order in which they were recorded. They
     /// must be of one scenario and one machine.
@@ -168,25 +172,25 @@ enum Command {
         #[command(flatten)]
         judging: JudgingArgs,
     },
-    /// Judge whether a version is worse than another one: build both, and run them alternately.
+    /// Build two versions, run them alternately, and compare them for regressions.
     ///
     /// Examines the results after --at-most pairs of runs, and if they are unclear, after as many again.
     /// docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
-    /// Simulate a scenario with many seeds, and stop at the first in which an invariant is broken.
+    /// Run deterministic simulations with many seeds, until one breaks an invariant.
     ///
     /// Every seed is another run, with other users, delays and, with [chaos], other faults. The run directory of the first
-    /// seed that breaks an invariant is kept, with the fewest faults that still do.
+    /// seed that breaks an invariant is kept, and its faults are shrunk to a minimal failing scenario.
     #[command(after_help = SIMULATE_EXIT_CODES)]
     Simulate(Box<SimulateArgs>),
     /// Run one seed of `simulate`, and print the result.
     #[command(hide = true)]
     Seed(SeedArgs),
-    /// Append the numbers of all runs in a folder to CSV files in the same folder.
+    /// Collect the metrics of a folder of runs in CSV files, to track them over time.
     ///
-    /// Runs are in one file if they may be compared: same scenario, driver and machine. Those that are there already are
-    /// left out. Tools such as Apache Otava find changes in a file.
+    /// Writes one file per scenario, driver and machine into that folder, and appends only new runs. Tools such as
+    /// Apache Otava detect change points in these files.
     History {
         /// The folder of run directories.
         #[arg(value_name = "DIR")]
@@ -220,8 +224,8 @@ fn main() -> ExitCode {
     // First of all, so that an unknown name is reported at once.
     #[cfg(feature = "mutants")]
     veil_types::mutant::planted();
-    let arguments: Arguments = match console::parse() {
-        Ok(arguments) => arguments,
+    let (arguments, matches) = match console::parse_with::<Arguments>(help::arrange(Arguments::command())) {
+        Ok(parsed) => parsed,
         Err(code) => {
             if code != ExitCode::SUCCESS {
                 let junit = ci::earlier_junit(&std::env::args_os().collect::<Vec<_>>());
@@ -231,9 +235,10 @@ fn main() -> ExitCode {
         }
     };
     console::init(arguments.verbosity);
+    let detail = if matches.get_count("verbose") > 0 { Detail::Full } else { Detail::Brief };
     let junit = arguments.command.junit().map(Path::to_owned);
     let ready = ci::ensure_writable(junit.as_deref()).map_err(anyhow::Error::from);
-    ready.and_then(|()| execute(arguments.command)).unwrap_or_else(|error| {
+    ready.and_then(|()| execute(arguments.command, detail)).unwrap_or_else(|error| {
         let why = escape::lines(&console::sentence(&error));
         console::error(&why);
         ci::tell_error(&why, junit.as_deref());
@@ -255,7 +260,7 @@ impl Command {
 }
 
 /// Carries out a command, and returns its exit code.
-fn execute(command: Command) -> anyhow::Result<ExitCode> {
+fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
     match command {
         Command::Run { run, json, junit } => {
             let file = run.file().map(Path::to_owned);
@@ -267,7 +272,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
                 Ok(folder) => {
                     let folder_name = escape::line(&folder.display().to_string());
                     end_on_signals(format!("no report was made; `evaluation report {folder_name}` makes it"));
-                    report(&folder, json, junit.as_deref(), file.as_deref())
+                    report(&folder, json, detail, junit.as_deref(), file.as_deref())
                 }
                 Err(Failure::Interrupted) => Ok(Verdict::Inconclusive.into()),
                 Err(Failure::Unusable(error)) => Err(error),
@@ -277,7 +282,7 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Report { run, json, junit } if experiment::is_experiment(&run) => {
             experiment::report(&run, json, junit.as_deref())
         }
-        Command::Report { run, json, junit } => report(&run, json, junit.as_deref(), None),
+        Command::Report { run, json, junit } => report(&run, json, detail, junit.as_deref(), None),
         Command::Init(args) => examples::init(&args).map(|()| ExitCode::SUCCESS),
         Command::Try(args) => trial::main(&args),
         Command::Export(args) => export::main(&args).map(|()| ExitCode::SUCCESS),
@@ -302,7 +307,13 @@ fn execute(command: Command) -> anyhow::Result<ExitCode> {
 
 /// Makes the report of a run directory, tells a CI of it, and prints it in short or as JSON. `about` is its scenario file, if
 /// that is known.
-fn report(run: &Path, json: bool, junit: Option<&Path>, about: Option<&Path>) -> anyhow::Result<ExitCode> {
+fn report(
+    run: &Path,
+    json: bool,
+    detail: Detail,
+    junit: Option<&Path>,
+    about: Option<&Path>,
+) -> anyhow::Result<ExitCode> {
     let Made { run, assessment, html } = show("making the report", || evaluation_report::make(run))?;
     ci::tell(&[ci::of_run(&run, &assessment)], junit, about)?;
 
@@ -311,7 +322,7 @@ fn report(run: &Path, json: bool, junit: Option<&Path>, about: Option<&Path>) ->
     } else {
         let note =
             words::earlier_rules(&run, &assessment).map(|note| format!("note: {}\n", escape::line(&note)));
-        terminal::render(&assessment, &html) + &note.unwrap_or_default()
+        terminal::render_run(&run, &assessment, &html, detail) + &note.unwrap_or_default()
     };
     console::print(&text).with_context(|| format!("the report is {}", html.display()))?;
     Ok(assessment.judgement.verdict.into())

@@ -237,7 +237,7 @@ mod processes {
         let output = child.wait_with_output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         assert_eq!(output.status.code(), Some(3), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
-        assert!(printed.contains("the load generator was in time"), "{printed}");
+        assert!(printed.contains("the load generator fell behind"), "{printed}");
         assert!(
             printed.contains("limit \"max < 1s\" could not be decided") && printed.contains(" late itself"),
             "{printed}"

@@ -28,7 +28,7 @@ fn a_line_without_a_file_is_run_told_in_short_and_can_be_run_again() {
     let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load].concat());
     assert_eq!(code, Some(0), "{printed}");
     for told in
-        ["were due for 2.0 s", "were answered", "sent late by", " mean ", " p95 ", "limit \"max<1h\" holds: "]
+        ["offered for 2.0 s", "succeeded", "generator lag", " mean ", " p95 ", "limit \"max<1h\" is met: "]
     {
         assert!(printed.contains(told), "{told:?} is missing: {printed}");
     }
@@ -54,7 +54,7 @@ fn a_limit_that_does_not_hold_fails_the_run_and_is_named_even_to_those_who_want_
     let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load, &IMPOSSIBLE].concat());
     assert_eq!(code, Some(1), "{printed}");
     assert!(
-        printed.starts_with("limit \"ok <= 3\" does not hold: ") && printed.lines().count() == 1,
+        printed.starts_with("limit \"ok <= 3\" is not met: ") && printed.lines().count() == 1,
         "{printed}"
     );
     assert!(Path::new(out.trim_end_matches('\n')).join(file::MANIFEST).is_file(), "{out}");

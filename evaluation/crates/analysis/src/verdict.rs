@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
-use loadgen_record::Readback;
+use loadgen_record::{Readback, quantity::counted};
 use loadgen_scenario::Implied;
 
 use crate::{failover::Failover, limit::LimitReport};
@@ -90,8 +90,8 @@ pub(crate) fn judge_with_restarts(
         match &check.result {
             CheckResult::Pass => {}
             CheckResult::Fail { violations, .. } => {
-                let times = if *violations == 1 { "violation" } else { "violations" };
-                failures.push(format!("check {}: {violations} {times}", check.check.name()));
+                let count = counted(*violations, "violation");
+                failures.push(format!("{} (check {}: {count})", check.symptom(), check.check.name()));
             }
             CheckResult::Inconclusive { reason } if check.required => {
                 let (reason, name) =
@@ -105,8 +105,8 @@ pub(crate) fn judge_with_restarts(
         }
     }
     doubts.extend(unmade.into_iter().map(|(reason, names)| match names[..] {
-        [name] => format!("check {name} could not be made: {reason}"),
-        _ => format!("{} checks could not be made ({}): {reason}", names.len(), names.join(", ")),
+        [name] => format!("check {name} could not be completed: {reason}"),
+        _ => format!("{} checks could not be completed ({}): {reason}", names.len(), names.join(", ")),
     }));
     for node in failed_restarts {
         failures.push(format!("n{node} did not start again"));
@@ -115,11 +115,14 @@ pub(crate) fn judge_with_restarts(
         let LimitReport { text, shown, .. } = limit;
         match (limit.implied, limit.undecided) {
             // The reasons why checks could not be made, and limits not be decided.
-            (Some(Implied::WholeHistory | Implied::InTime), _) => {
-                doubts.insert(0, format!("not satisfied: {text}: {shown}"));
+            (Some(Implied::WholeHistory), _) => {
+                doubts.insert(0, format!("the history is incomplete: {shown}"))
+            }
+            (Some(Implied::InTime), _) => {
+                doubts.insert(0, format!("the load generator fell behind: {shown}"))
             }
             (_, true) => doubts.push(format!("limit {text:?} could not be decided: {shown}")),
-            (_, false) => failures.push(format!("limit {text:?} does not hold: {shown}")),
+            (_, false) => failures.push(format!("limit {text:?} is not met: {shown}")),
         }
     }
     // It may have been ended early, or a fault may not have happened as planned. Most other doubts follow from that.
@@ -206,7 +209,7 @@ mod tests {
         });
         assert_eq!(cut.verdict, Verdict::Inconclusive);
         let [run, checks] = &cut.reasons[..] else { panic!("{cut:#?}") };
-        assert!(checks.starts_with("9 checks could not be made (no_lost_ack, "), "{checks}");
+        assert!(checks.starts_with("9 checks could not be completed (no_lost_ack, "), "{checks}");
         assert_eq!(run, "the run is not complete: Ctrl-C");
     }
 
@@ -385,7 +388,7 @@ mod tests {
         });
         assert_eq!(judgement.verdict, Verdict::Inconclusive, "{judgement:#?}");
         assert!(
-            judgement.reasons.iter().any(|r| r.contains("the load generator was in time")),
+            judgement.reasons.iter().any(|r| r.contains("the load generator fell behind")),
             "{judgement:#?}"
         );
         assert!(judgement.reasons.iter().any(|r| r.contains("view.p99 < 50ms @ steady")), "{judgement:#?}");

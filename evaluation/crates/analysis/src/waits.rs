@@ -66,8 +66,8 @@ impl Cause {
             Self::Election => "an election",
             Self::Snapshot => "a snapshot",
             Self::NodeDisk => "a node's disk",
-            Self::MachineDisk => "the machine's disk",
-            Self::MachineCpu => "the machine's processors",
+            Self::MachineDisk => "host disk",
+            Self::MachineCpu => "host CPU",
             Self::Generator => "the load generator",
             Self::Unexplained => "unexplained",
         }
@@ -220,7 +220,7 @@ impl<'a> Records<'a> {
             let written = self.highest(MachineMetric::WriteMibS, during);
             let written =
                 written.map_or_else(String::new, |rate| format!("; all programs wrote {rate:.0} MiB/s"));
-            (Cause::MachineDisk, format!("the probe's sync took {sync}{pressure}{written}"))
+            (Cause::MachineDisk, format!("a probe fsync took {sync}{pressure}{written}"))
         })
     }
 
@@ -276,13 +276,16 @@ impl<'a> Records<'a> {
         if 2.0 * sync_ms >= (to_s - from_s) * 1e3 && sync_ms > 2.0 * timer_ms {
             let (sync, written) = (time(sync_ms), highest(MachineMetric::OwnWriteMibS));
             let evidence =
-                format!("the probe's sync took {sync}, while the run itself wrote {written:.0} MiB/s");
+                format!("a probe fsync took {sync}, while the run itself wrote {written:.0} MiB/s");
             return Some((Cause::MachineDisk, evidence));
         }
         let is_saturated = highest(MachineMetric::OwnCpuPercent) >= SATURATED_PERCENT
             || highest(MachineMetric::CpuPressurePercent) >= CONTENDED_PERCENT;
         (is_saturated || self.fitting_delay_ms(during).is_some()).then(|| {
-            (Cause::MachineCpu, format!("overload: the run itself kept them busy{}", self.processors(during)))
+            (
+                Cause::MachineCpu,
+                format!("overload: the run itself saturated the CPU{}", self.processors(during)),
+            )
         })
     }
 
@@ -295,7 +298,7 @@ impl<'a> Records<'a> {
     /// How busy the processors were, as the end of a sentence.
     fn processors(&self, during: (f64, f64)) -> String {
         self.also("CPU pressure", MachineMetric::CpuPressurePercent, during)
-            + &self.also("the run's own share", MachineMetric::OwnCpuPercent, during)
+            + &self.also("the run's own CPU use", MachineMetric::OwnCpuPercent, during)
     }
 
     /// Nodes report how long their syncs took, but not when. So a node's longest sync explains only waits that are about as
@@ -345,7 +348,7 @@ impl<'a> Records<'a> {
         let highest = |metric| self.highest(metric, (from_s - 0.25, to_s + 0.25)).map(time);
         match highest(MachineMetric::SyncMs).zip(highest(MachineMetric::TimerLateMs)) {
             Some((sync, timer)) => {
-                format!("the probe's syncs took at most {sync}, and its timer was at most {timer} late")
+                format!("host fsync max {sync}, timer delay max {timer}")
             }
             None => "the machine was not measured".to_owned(),
         }

@@ -8,9 +8,21 @@ use crate::{CheckResult, Checker, Evidence, Examined};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[],
+    symptom: "consistency was violated",
     promise: "the answers of a custom system obey the model of its workload",
     examine,
 };
+
+/// What a counter-example means, by the name of the anomaly with which it starts.
+pub(crate) fn symptom(example: &str) -> Option<&'static str> {
+    match example.split_once(':')?.0 {
+        "lost" => Some("acknowledged writes were lost"),
+        "too low" | "too high" => Some("the counter returned wrong values"),
+        "not linearizable" => Some("the history is not linearizable"),
+        name if name.starts_with('G') || name == "lost-update" => Some("transaction isolation was violated"),
+        _ => None,
+    }
+}
 
 fn examine(evidence: &Evidence<'_>) -> Examined {
     let Some(workload) = &evidence.workload else {

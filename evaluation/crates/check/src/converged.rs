@@ -8,6 +8,7 @@ use crate::{Checker, Evidence, Examined, Violations, histories::short};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[5],
+    symptom: "the replicas diverged",
     promise: "after the last heal all nodes hold the same directory at the same log index",
     examine,
 };

@@ -43,6 +43,8 @@ const NOT_EXERCISED: &str = "not exercised";
 struct Checker {
     /// The numbers of the invariants that it checks.
     invariants: &'static [u8],
+    /// What a violation means, for the first line of the summary.
+    symptom: &'static str,
     /// The property that it checks, in one sentence for readers of the report.
     promise: &'static str,
     examine: fn(&Evidence<'_>) -> Examined,
@@ -98,6 +100,18 @@ impl CheckReport {
     /// Whether it found nothing wrong only because there was nothing to examine.
     pub fn is_idle(&self) -> bool {
         self.operations == 0 && self.result == CheckResult::Pass
+    }
+
+    /// What a failure of this check means, in a few words.
+    #[doc(hidden)]
+    pub fn symptom(&self) -> &'static str {
+        let specific = match &self.result {
+            CheckResult::Fail { examples, .. } if self.check == HistoryCheck::Consistency => {
+                examples.iter().find_map(|example| consistency::symptom(example))
+            }
+            _ => None,
+        };
+        specific.unwrap_or(checker(self.check).symptom)
     }
 
     /// The result for people: `pass`, `fail`, `inconclusive` or `not exercised`.

@@ -26,6 +26,7 @@ use crate::{
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[2, 3, 6, 7],
+    symptom: "the history is not linearizable",
     promise: "a single order of all operations, each between its request and its answer, explains every answer",
     examine,
 };

@@ -6,12 +6,16 @@
 
 use std::collections::BTreeMap;
 
-use loadgen_record::{EventKind, quantity::thousands};
+use loadgen_record::{EventKind, quantity::counted};
 
 use crate::{Checker, Evidence, Examined, Violations};
 
-pub(crate) const CHECKER: Checker =
-    Checker { invariants: &[4], promise: "no two nodes were seen leading in the same term", examine };
+pub(crate) const CHECKER: Checker = Checker {
+    invariants: &[4],
+    symptom: "two nodes led in the same term",
+    promise: "no two nodes were seen leading in the same term",
+    examine,
+};
 
 /// The first node that was seen to lead a term, and how this is known.
 struct Seen {
@@ -54,10 +58,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
         });
     }
     let unseen = terms.is_empty().then(|| "no node was ever seen to lead".to_owned());
-    let effort = format!(
-        "{} terms in {} reports of who leads",
-        thousands(terms.len() as u64),
-        thousands(observations)
-    );
+    let effort =
+        format!("{} in {}", counted(terms.len() as u64, "term"), counted(observations, "leader report"));
     Examined { result: violations.conclude(unseen), operations: terms.len() as u64, effort: Some(effort) }
 }

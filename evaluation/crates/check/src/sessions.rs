@@ -14,6 +14,7 @@ use crate::{
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[7],
+    symptom: "sessions were wrongly accepted or refused",
     promise: "a session works until it is ended and never again, and only the current key starts one",
     examine,
 };
@@ -25,7 +26,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let histories = evidence.histories();
     let operations = histories.session_operations();
     if operations == 0 {
-        return Examined::nothing_to_examine("nobody began or ended a session");
+        return Examined::nothing_to_examine("there were no logins or logouts");
     }
     let (mut examination, mut crowded) = (Examination::new(histories), 0_u64);
     let from = State::registered();

@@ -18,7 +18,8 @@ use crate::{
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[6],
-    promise: "a list that may be outdated is no older than it claims, and was correct at some time",
+    symptom: "stale reads were wrong or older than stated",
+    promise: "a stale read is no older than it claims, and was correct at some time",
     examine,
 };
 
@@ -29,7 +30,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let listings = &evidence.history.listings.all;
     let stale = listings.iter().filter(|listing| listing.stale).count() as u64;
     if stale == 0 {
-        return Examined::nothing_to_examine("nobody asked for a list that may be outdated");
+        return Examined::nothing_to_examine("there were no stale reads");
     }
     let histories = evidence.histories();
     let mut examination = Examination::new(histories);

@@ -11,6 +11,7 @@ use crate::{Checker, Evidence, Examined, Violations};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[2, 7, 8],
+    symptom: "an end-to-end user story went wrong",
     promise: "in every story, the viewer got the file, used the views that were sent, and none after they were revoked",
     examine,
 };

@@ -20,6 +20,7 @@ use crate::{
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[2, 8],
+    symptom: "a peer sent a wrong or unauthorised file",
     promise: "only users who were given views got a file or a thumbnail from a peer, and each was the right one",
     examine,
 };
@@ -128,7 +129,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
             None if exchanges.iter().any(has_failed) => {
                 Examined::nothing_seen("nothing that was to be fetched has arrived".to_owned())
             }
-            None => Examined::nothing_to_examine("nobody fetched an image"),
+            None => Examined::nothing_to_examine("no image was fetched"),
         };
     }
     let mut known = Known::default();

@@ -84,7 +84,7 @@ fn origin(manifest: &Manifest) -> String {
 
 fn limits_of_a_node(limits: &NodeLimits) -> String {
     let parts: Vec<String> = [
-        limits.cpus.map(|cpus| format!("{cpus} processors")),
+        limits.cpus.map(|cpus| format!("{cpus} CPUs")),
         limits.memory_bytes.map(|bytes| format!("{} of memory", words::bytes(bytes))),
         limits.disk_bytes.map(|bytes| format!("{} of disk", words::bytes(bytes))),
     ]

@@ -6,7 +6,6 @@ mod failover;
 
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
-    failover::Failover,
     limit::LimitReport,
     waits::LONG_MS,
 };
@@ -39,16 +38,16 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure]) -
     let mut sections = vec![
         ("Failover", failovers(run, assessment, &near)),
         ("Limits", limits(assessment)),
-        ("Longest waits", waits(assessment)),
+        ("Slowest requests", waits(assessment)),
         ("Errors", list(&tables::errors(assessment, ERRORS), "Errors", crate::file::ERRORS)),
         ("Checks", checks(run, assessment)),
         ("Operations", operations(assessment)),
-        ("Stages of a write", stages(run)),
-        ("Figures", html! { @for figure in others { (inline(figure)) } }),
+        ("Write latency by stage", stages(run)),
+        ("Plots", html! { @for figure in others { (inline(figure)) } }),
         ("Events", events(run)),
-        ("What ran where", environment(run)),
+        ("Environment", environment(run)),
         ("Scenario", scenario(run)),
-        ("Files of this run", files()),
+        ("Files", files()),
     ];
     sections.retain(|(_, content)| !content.0.is_empty());
     let body = html! {
@@ -108,11 +107,11 @@ fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Marku
 fn waits(assessment: &Assessment) -> Markup {
     html! {
         @if assessment.waits.is_empty() {
-            p { "No operation waited " (words::time(LONG_MS)) " or longer." }
+            p { "No request took " (words::time(LONG_MS)) " or longer." }
         } @else {
-            p { "Waits of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
-            (list(&tables::waits(assessment, WAITS), "Longest waits", crate::file::WAITS))
-            p.quiet { "Waits that overlap are one row. The cause is that of the longest of them." }
+            p { "Latency spikes of " (words::time(LONG_MS)) " or more, by cause: " (tables::causes(assessment)) "." }
+            (list(&tables::waits(assessment, WAITS), "Slowest requests", crate::file::WAITS))
+            p.quiet { "Slow requests that overlap in time share a row, which shows the cause of the slowest." }
         }
     }
 }
@@ -125,22 +124,20 @@ fn tiles(assessment: &Assessment) -> Markup {
     };
     let held = assessment.limits.iter().filter(|l| l.holds).count();
     let mut tiles = vec![
-        (part(total.ok), format!("of {} operations answered", thousands(total.offered))),
+        (part(total.ok), format!("of {} requests succeeded", thousands(total.offered))),
         (
             total.latencies.quantile_ms(0.99).map_or_else(|| "–".to_owned(), words::time),
-            "p99 of the whole load".to_owned(),
+            "p99 latency".to_owned(),
         ),
         (thousands(total.failed + total.unknown + total.shed), "failed, unknown or shed".to_owned()),
     ];
     if !assessment.limits.is_empty() {
-        tiles.push((format!("{held} of {}", assessment.limits.len()), "limits hold".to_owned()));
+        tiles.push((format!("{held} of {}", assessment.limits.len()), "limits met".to_owned()));
     }
-    let stretches = assessment.failovers.iter().map(Failover::worst_stretch);
-    let worst = stretches.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()));
-    if let Some(worst) = worst {
-        let who = worst.operation.map_or("waiting user", |kind| kind.name());
-        let so = if worst.is_distinguishable() == Some(false) { ": within noise" } else { ", at worst" };
-        tiles.insert(0, (words::unavailable(worst), format!("without an answer for any {who}{so}")));
+    if let Some(worst) = words::longest_outage(&assessment.failovers) {
+        let operation = worst.operation.map(|kind| format!(" ({})", kind.name())).unwrap_or_default();
+        let noise = if worst.is_distinguishable() == Some(false) { ", within noise" } else { "" };
+        tiles.insert(0, (words::unavailable(worst), format!("failover downtime{operation}{noise}")));
     }
     html! {
         div.tiles { @for (value, what) in &tiles { div.tile { b { (value) } span { (what) } } } }
@@ -161,7 +158,7 @@ fn limits(assessment: &Assessment) -> Markup {
         } @else {
             div.wide tabindex="0" role="group" aria-label="Limits" { table {
                 thead { tr {
-                    th scope="col" { "limit" } th scope="col" { "measured" } th scope="col" { "holds" }
+                    th scope="col" { "limit" } th scope="col" { "measured" } th scope="col" { "result" }
                     th.n scope="col" { "samples" }
                 } }
                 tbody { @for limit in &assessment.limits { tr {
@@ -177,10 +174,9 @@ fn limits(assessment: &Assessment) -> Markup {
                 } } }
             } }
             p.quiet {
-                "The warm-up is left out. " code { "@ steady" } " also leaves out what was due between a fault and the "
-                "recovery from its healing, and " code { "@ unstalled" } " the times in which the machine itself stalled. "
-                "An operation that timed out counts with at least its timeout. A limit without samples does not hold. Implied limits hold for every run "
-                "whose scenario does not leave them out."
+                "Limits exclude the warm-up. " code { "@ steady" } " also excludes faults and the recovery from them, and "
+                code { "@ unstalled" } " excludes stalls of the host. A request that timed out counts as at least its "
+                "timeout. A limit without samples is not met. Implied limits apply unless the scenario turns them off."
             }
         }
     }
@@ -219,9 +215,9 @@ fn operations(assessment: &Assessment) -> Markup {
         } }
         p.quiet {
             @if let Some(sent) = words::send_error(&assessment.total) { (sent) ". " }
-            "This includes the warm-up. Latency is measured from when an operation was due to its answer, however late "
+            "This includes the warm-up. Latency is measured from a request's scheduled time to its response, however late "
             "it was sent; quantiles are exact. Unknown operations got no answer in time, and may have taken effect. They "
-            "have no latency, and are only counted. Shed ones were due while too many were in flight, and were never sent."
+            "have no latency, and are only counted. Shed requests were never sent, because too many were in flight."
         }
     }
 }
@@ -231,7 +227,7 @@ fn stages(run: &RunDirectory) -> Markup {
     let rows = stages::rows(run);
     html! {
         @if !rows.is_empty() {
-            div.wide tabindex="0" role="group" aria-label="Stages of a write" { table {
+            div.wide tabindex="0" role="group" aria-label="Write latency by stage" { table {
                 thead { tr { @for (place, name) in stages::COLUMNS.into_iter().enumerate() {
                     th.n[place > 1] scope="col" { (name) }
                 } } }

@@ -86,7 +86,7 @@ pub const FILES: [(&str, &str); 15] = [
     (recorded::HISTORY, "every operation: when it was due, sent and ended, with request and answer"),
     (recorded::LATENCY, "the same latencies as an HdrHistogram interval log, for other tools"),
     (recorded::EVENTS, "faults, heals and leaders: when they were requested, and when they had happened"),
-    (recorded::NODES, "processor time, memory, tasks and log position, one row per node and second"),
+    (recorded::NODES, "CPU, memory, tasks and log position, one row per node and second"),
     (recorded::STAGES, "how long each stage of a write took, one row per node and stage"),
     (recorded::READBACK, "what every node held after the last heal; the checks compare it with the history"),
     ("nodes/", "configuration and log of each node that the run started"),

@@ -53,7 +53,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
             let count = assessment.failovers.len();
             let _ = writeln!(out, "<details><summary>Each of the {count} faults</summary>\n");
         }
-        let columns = ["fault", "at", "elect", "unavailable", "healing", "recover", "unanswered"];
+        let columns = ["fault", "at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
         table(&mut out, &columns, 1);
         for fault in &assessment.failovers {
             row(
@@ -79,7 +79,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         }
     }
     if !assessment.limits.is_empty() {
-        table(&mut out, &["limit", "measured", "holds"], 3);
+        table(&mut out, &["limit", "measured", "result"], 3);
         for limit in &assessment.limits {
             let holds = match words::holds(limit) {
                 ("fail", word) => format!("**{word}**"),
@@ -111,7 +111,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
     out.push('\n');
     for (reason, checks) in words::inconclusive(&assessment.checks) {
         let names: Vec<String> = checks.into_iter().map(code).collect();
-        let _ = writeln!(out, "{} could not be made: {}.\n", names.join(", "), plain(reason));
+        let _ = writeln!(out, "{}: inconclusive: {}.\n", names.join(", "), plain(reason));
     }
     for check in &assessment.checks {
         if let Some(effort) = &check.effort {
@@ -154,7 +154,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         }
         out.push('\n');
     }
-    table(&mut out, &["what ran where", ""], 2);
+    table(&mut out, &["environment", ""], 2);
     for (name, value) in environment::facts(run) {
         row(&mut out, &[name.to_owned(), plain(&value)]);
     }
@@ -184,7 +184,7 @@ fn nodes(out: &mut String, run: &RunDirectory) {
     let chosen = |cells: [String; 5]| -> Vec<String> {
         cells.into_iter().zip(shown).filter_map(|(cell, shown)| shown.then_some(cell)).collect()
     };
-    let names = chosen(["node", "clients at", "nodes at", "container", "log"].map(str::to_owned));
+    let names = chosen(["node", "client address", "cluster address", "container", "log"].map(str::to_owned));
     table(out, &names.iter().map(String::as_str).collect::<Vec<_>>(), names.len());
     for node in &run.manifest.nodes {
         let log = match LogCell::of(run, node) {

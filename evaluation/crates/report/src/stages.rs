@@ -7,7 +7,7 @@ use loadgen_scenario::OperationKind;
 use crate::words;
 
 /// The names of the columns of [`rows`].
-pub const COLUMNS: [&str; 6] = ["stage of a write", "node", "writes", "p50 ms", "p99 ms", "max ms"];
+pub const COLUMNS: [&str; 6] = ["write stage", "node", "writes", "p50 ms", "p99 ms", "max ms"];
 
 /// The rows: first the time that users wait for a write, and then one row for each stage and node, in the order of the
 /// stages.

@@ -27,7 +27,7 @@ impl Table {
 /// The longest waits, at most so many. A row spans all waits that overlap, so its longest may have begun later.
 pub fn waits(assessment: &Assessment, most: usize) -> Table {
     Table::of(
-        &["longest wait", "from", "to", "operations", "cause", "evidence"],
+        &["max latency", "from", "to", "operations", "cause", "evidence"],
         &assessment.waits,
         most,
         |wait: &Wait| {
@@ -55,7 +55,7 @@ pub fn causes(assessment: &Assessment) -> String {
 
 /// The most frequent errors, at most so many.
 pub fn errors(assessment: &Assessment, most: usize) -> Table {
-    let columns = &["operation", "outcome", "count", "first", "last", "error, for instance"];
+    let columns = &["operation", "outcome", "count", "first", "last", "example message"];
     Table::of(columns, &assessment.errors, most, |error: &ErrorCount| {
         vec![
             error.operation.name().to_owned(),

@@ -1,90 +1,72 @@
-//! The report, for a terminal.
+//! The summary for a terminal: the verdict and its reason, then labelled figures.
 
-use std::{fmt::Write, path::Path};
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
 
 use evaluation_analysis::assessment::Assessment;
-use evaluation_run::escape::line;
-use loadgen_record::quantity::thousands;
+use evaluation_run::{RunDirectory, escape::line};
 
-use crate::{
-    tables::{self, Table},
-    words,
-};
+use crate::words;
 
-/// How many of the longest waits and of the most frequent errors are printed.
-const FEW: usize = 3;
+/// The width of the summary, columns.
+const WIDTH: usize = 100;
+/// The column at which the text after a label starts.
+const MARGIN: usize = 13;
 
-/// Verdict, faults (or only their distribution, if there are many), what does not hold, and the path of the full
-/// report.
+/// How much a summary shows.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// What fits one screen.
+    Brief,
+    /// Every reason, fault, error, check and limit.
+    Full,
+}
+
+/// The verdict, its reasons, the main figures, and the path of the full report.
 pub fn render(assessment: &Assessment, html: &Path) -> String {
-    let mut out = String::new();
-    let verdict = assessment.judgement.verdict.name();
-    // Writing to a string cannot fail.
-    let _ = writeln!(out, "{verdict}: {}", line(&words::headline(assessment)));
-    if let [_, others @ ..] = &assessment.judgement.reasons[..] {
-        for reason in others {
-            let _ = writeln!(out, "  - {}", line(reason));
-        }
-        let _ = writeln!(out, "{}", line(&words::story(assessment)));
-    }
-    let (kinds, many) = (words::kinds(&assessment.kinds), assessment.failovers.len() > words::MANY_FAULTS);
-    if many && !kinds.is_empty() {
-        let rows: Vec<_> = std::iter::once(words::KINDS.map(str::to_owned)).chain(kinds).collect();
-        let _ = writeln!(out, "\n{}", table(&rows));
-    }
-    if !many && !assessment.failovers.is_empty() {
-        let mut rows = vec![
-            ["fault", "at", "elect", "unavailable", "healing", "recover", "unanswered"].map(str::to_owned),
-        ];
-        rows.extend(assessment.failovers.iter().map(|fault| {
-            [
-                words::fault_name(fault),
-                format!("{:.3} s", fault.injected_s),
-                words::elect(fault),
-                words::at_fault(fault),
-                words::healing(fault),
-                words::recover(fault),
-                thousands(fault.lost_work),
-            ]
-        }));
-        let _ = writeln!(out, "\n{}", table(&rows));
-    }
-    // With many faults, the longest waits are those of the table above.
-    let waits = tables::waits(assessment, if many { 0 } else { FEW });
-    for Table { columns, rows, .. } in [waits, tables::errors(assessment, FEW)] {
-        if !rows.is_empty() {
-            let header = columns.iter().map(|name| (*name).to_owned()).collect();
-            let _ = writeln!(out, "\n{}", table(&std::iter::once(header).chain(rows).collect::<Vec<_>>()));
+    summary(assessment, None, html, Detail::Brief)
+}
+
+/// Like [`render`], with the request rate and a choice of detail.
+#[doc(hidden)]
+pub fn render_run(run: &RunDirectory, assessment: &Assessment, html: &Path, detail: Detail) -> String {
+    summary(assessment, rows::request_rate(run), html, detail)
+}
+
+fn summary(assessment: &Assessment, rate: Option<f64>, html: &Path, detail: Detail) -> String {
+    let judgement = &assessment.judgement;
+    let reason = judgement.reasons.first().cloned().unwrap_or_else(|| words::outline(assessment));
+    // The first and the last line are never wrapped, because scripts read them.
+    let mut out = format!("{}: {}\n\n", judgement.verdict.name(), line(&reason));
+    for (mut label, entries) in rows::all(assessment, rate, detail) {
+        for text in entries.iter().flat_map(|entry| wrap(&line(entry), WIDTH - MARGIN)) {
+            out += &format!("  {label:0$}{text}\n", MARGIN - 2);
+            label = "";
         }
     }
-    let total = &assessment.total;
-    let _ = writeln!(
-        out,
-        "\noperations: {} offered, {} ok, {} failed, {} unknown, {} shed; p50 {}, p99 {}",
-        thousands(total.offered),
-        thousands(total.ok),
-        thousands(total.failed),
-        thousands(total.unknown),
-        thousands(total.shed),
-        total.latencies.quantile_ms(0.5).map_or("–".to_owned(), words::time),
-        total.latencies.quantile_ms(0.99).map_or("–".to_owned(), words::time),
-    );
-    if let Some(stalls) = words::stalls(assessment) {
-        let _ = writeln!(out, "{stalls}");
+    out + &format!("\nreport: {}\n", line(&html.display().to_string()))
+}
+
+/// Breaks text into lines with a hanging indent. It prefers the end of a clause, so that `grep` still finds phrases,
+/// and never splits a word, which may be a path.
+fn wrap(mut text: &str, width: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut indent = "";
+    while let Some((limit, _)) = text.char_indices().nth(width - indent.len()) {
+        let spaces = || text.match_indices(' ').map(|(at, _)| at);
+        let fitting = || spaces().take_while(|at| *at <= limit);
+        let clause = fitting().filter(|at| *at > limit / 3 && text[..*at].ends_with([',', ';', ':'])).last();
+        let Some(end) = clause.or_else(|| fitting().last()).or_else(|| spaces().next()) else { break };
+        lines.push(format!("{indent}{}", &text[..end]));
+        text = &text[end + 1..];
+        indent = "  ";
     }
-    let (idle, busy): (Vec<_>, Vec<_>) = assessment.checks.iter().partition(|check| check.is_idle());
-    for check in busy {
-        if let Some(effort) = &check.effort {
-            let name = check.check.name();
-            let _ = writeln!(out, "{name}: {}: examined {}", check.result.name(), line(effort));
-        }
-    }
-    if !idle.is_empty() {
-        let names: Vec<_> = idle.iter().map(|check| check.check.name()).collect();
-        let _ = writeln!(out, "not exercised: {}", names.join(", "));
-    }
-    let _ = writeln!(out, "report: {}", line(&html.display().to_string()));
-    out
+    lines.push(format!("{indent}{text}"));
+    lines
 }
 
 /// Cells in columns that are as wide as their widest cell.

@@ -171,9 +171,7 @@ fn the_page_needs_nothing_but_itself() {
     let (_, script) = page.split_once("<script>").unwrap();
     let (script, _) = script.split_once("</script>").unwrap();
     assert!(page.contains(&page::policy(Some(script))), "the page is not allowed to run its script");
-    assert!(page.contains(
-        "n2, the leader, was killed at 15.0 s; no waiting user was answered for 353 to 354 ms; nothing acknowledged was lost"
-    ));
+    assert!(page.contains("leader killed, 353 to 354 ms of downtime, no data lost"));
     assert!(page.contains("A &lt;processor&gt; &amp; more"), "what was recorded is escaped");
     assert!(page.contains("# as &lt;resolved&gt;"));
 }
@@ -204,7 +202,7 @@ fn a_failure_says_what_failed_and_shows_counter_examples() {
         assert!(page.contains(expected), "{expected}");
     }
     let markdown = read(&folder, file::MARKDOWN);
-    assert!(markdown.contains("**fail**") && markdown.contains("**no**"));
+    assert!(markdown.contains("**fail**") && markdown.contains("**not met**"));
     let summary: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
     assert_eq!(summary["verdict"], "fail");
     assert_eq!(summary["limits"][0]["holds"], false);
@@ -235,7 +233,10 @@ fn a_counter_example_is_drawn_and_what_was_looked_at_is_told() {
     *told.unwrap() = 17;
     run.history = History::join(records).unwrap();
     let (folder, assessment) = written(&run);
-    assert_eq!(assessment.judgement.reasons, ["check linearizable: 1 violation"]);
+    assert_eq!(
+        assessment.judgement.reasons,
+        ["the history is not linearizable (check linearizable: 1 violation)"]
+    );
     let page = read(&folder, file::HTML);
     for expected in [
         "no order explains",
@@ -262,17 +263,15 @@ fn of_many_faults_the_distribution_is_told_and_each_is_folded_up() {
     let [median, worst] = [0.5, 1.0].map(|q| words::spread(&kill.unavailable, q));
     let (page, markdown) = (read(&folder, file::HTML), read(&folder, file::MARKDOWN));
     assert!(
-        page.contains(&format!(
-            "in the median the worst kind of operation was not answered for at least {median}"
-        )),
+        page.contains("100 faults, longest downtime ") && page.contains(&format!("<b>{median}</b>")),
         "{median}"
     );
     for summary in ["Each of the 100 faults", "All 301 events"] {
         assert!(page.contains(&format!("<summary>{summary}</summary>")), "{summary}");
     }
-    assert!(markdown.contains("| fault | figure | n | median | p90 | p99 | worst |"), "{markdown}");
+    assert!(markdown.contains("| fault | metric | n | median | p90 | p99 | worst |"), "{markdown}");
     let row =
-        markdown.lines().find(|line| line.starts_with("| kill | unavailable, at least | 100 |")).unwrap();
+        markdown.lines().find(|line| line.starts_with("| kill | downtime, lower bound | 100 |")).unwrap();
     assert!(row.contains(&median) && row.ends_with(&format!("{worst} |")), "{row}");
     let folded = markdown.find("<details>").unwrap()..markdown.find("</details>").unwrap();
     assert_eq!(markdown[folded].matches("kill of the leader").count(), 100);
@@ -331,13 +330,13 @@ fn stages_of_a_write_are_told_in_their_order_where_nodes_have_told_them() {
     let client = markdown.lines().position(|line| line.starts_with("| client | all | ")).expect("no whole");
     assert!(markdown.lines().nth(client + 1).is_some_and(|line| line.starts_with("| frame ")), "{markdown}");
     assert!(
-        read(&folder, file::HTML).contains("Stages of a write")
+        read(&folder, file::HTML).contains("Write latency by stage")
             && folder.path().join("figures/stages.png").exists()
     );
     let summary: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
     assert_eq!(summary["stages"][1]["p50_us"], 800);
     let (folder, _) = written(&SyntheticRun::leader_kill().run());
-    assert!(!read(&folder, file::HTML).contains("Stages of a write"));
+    assert!(!read(&folder, file::HTML).contains("Write latency by stage"));
 }
 
 /// A run in containers: n1 has a log of two lines, n2 an empty one, and that of n3 is gone.
@@ -383,7 +382,7 @@ fn a_report_names_what_ran_where() {
         "Docker 20.10.24, API 1.41",
         "sha256:2fb1c4, 8.8 MiB",
         "veil-7, 172.30.0.0/24",
-        "0.5 processors, 256 MiB of memory",
+        "0.5 CPUs, 256 MiB of memory",
         "direct, cut by iptables",
         "2.3 s after the program was started",
         "c0ffee2",
@@ -418,7 +417,7 @@ fn a_report_of_processes_has_no_empty_columns() {
     for absent in ["container", "engine", "<details>"] {
         assert!(!page.contains(absent) && !markdown.contains(absent), "{absent}");
     }
-    assert!(markdown.contains("| node | clients at | nodes at |"), "{markdown}");
+    assert!(markdown.contains("| node | client address | cluster address |"), "{markdown}");
     let summary: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
     assert!(summary["environment"]["containers"].is_null());
 }
@@ -473,7 +472,8 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
 fn unanswered_operations_are_not_called_lost() {
     let (folder, assessment) = written(&broken_run());
     let terminal = terminal::render(&assessment, Path::new("report.html"));
-    for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN), terminal] {
+    assert!(terminal.contains(" failed") && !terminal.contains("lost work"), "{terminal}");
+    for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN)] {
         assert!(text.contains("unanswered") && !text.contains("lost work"), "{text}");
     }
 }
@@ -494,7 +494,7 @@ fn a_fault_that_did_nothing_is_said_to_be_like_none_in_every_format() {
     assert_eq!(assessment.failovers[0].is_distinguishable(), Some(false));
     let terminal = terminal::render(&assessment, Path::new("report.html"));
     for text in [read(&folder, file::HTML), read(&folder, file::MARKDOWN), terminal] {
-        assert!(text.contains("not distinguishable from no fault"), "{text}");
+        assert!(text.contains("within noise"), "{text}");
     }
     let summary: Value = serde_json::from_str(&read(&folder, file::SUMMARY)).unwrap();
     assert_eq!(summary["faults"][0]["distinguishable"], false);

@@ -5,10 +5,7 @@ pub use evaluation_analysis::failover::words::{
 };
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
-    failover::{
-        Failover, KindFigures, Unavailable,
-        words::{longest_noise, not_answered, what_happened},
-    },
+    failover::{Elect, Failover, KindFigures, Unavailable, node_list, words::participle},
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
@@ -48,9 +45,7 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
     let stalls = &assessment.stalls;
     let (length, share) = (time(stalls.excluded_s() * 1e3), percent(stalls.share()));
     (stalls.excluded_s() > 0.0).then(|| {
-        format!(
-            "the machine stalled for {length}, {share} of the measured load; limits @ unstalled exclude that"
-        )
+        format!("the machine stalled for {length} ({share} of the run); \"@ unstalled\" limits exclude that")
     })
 }
 
@@ -59,110 +54,60 @@ pub fn earlier_rules(run: &RunDirectory, assessment: &Assessment) -> Option<Stri
     evaluation_analysis::released::note(run, &assessment.failovers, &assessment.checks)
 }
 
-/// What happened in a run, in one sentence.
+/// What happened in a run, with any caveat about its latencies.
 pub fn story(assessment: &Assessment) -> String {
-    let mut parts = Vec::new();
-    match assessment.failovers.as_slice() {
-        [] => {
-            let total = &assessment.total;
-            parts.push(format!(
-                "no fault was injected; {} of {} operations were answered",
-                thousands(total.ok),
-                thousands(total.offered)
-            ));
-        }
-        [fault] => {
-            parts.push(format!("{} at {:.1} s", what_happened(fault), fault.injected_s));
-            parts.push(at_the_fault(&fault.unavailable));
-            parts.extend(at_the_healing(fault));
-        }
-        faults => {
-            parts.push(format!("{} faults were injected", faults.len()));
-            let of = |told: Option<bool>| -> Vec<(&Failover, &Unavailable)> {
-                let alike = faults.iter().filter(|fault| fault.is_distinguishable() == told);
-                alike.map(|fault| (fault, fault.worst_stretch())).collect()
-            };
-            let (mut told, unknown) = (of(Some(true)), of(None));
-            if told.is_empty() && unknown.len() < faults.len() {
-                parts.push("none of them is distinguishable from no fault".to_owned());
-            } else if !told.is_empty() && told.len() < faults.len() {
-                let are = if told.len() == 1 { "is" } else { "are" };
-                parts.push(format!("{} of them {are} distinguishable from no fault", told.len()));
-            }
-            if !unknown.is_empty() {
-                parts.push(format!("there is nothing to compare {} of them with", unknown.len()));
-            }
-            if told.is_empty() {
-                told = unknown;
-            }
-            if faults.len() > MANY_FAULTS {
-                let all: Distribution = faults.iter().map(|fault| fault.unavailable.figure_ms()).collect();
-                parts.push(format!(
-                    "in the median the worst kind of operation was not answered for at least {}",
-                    spread(&all, 0.5)
-                ));
-            }
-            told.retain(|(_, stretch)| !stretch.nobody_waited());
-            let worst = told.into_iter().max_by(|a, b| a.1.figure_ms().total_cmp(&b.1.figure_ms()));
-            if let Some((fault, stretch)) = worst {
-                let when = if fault.is_at_healing(stretch) { ", during healing" } else { "" };
-                parts.push(format!(
-                    "in the longest outage {} ({} at {:.1} s{when})",
-                    not_answered(stretch),
-                    what_happened(fault),
-                    fault.injected_s
-                ));
-            }
-        }
-    }
-    let lost = assessment.checks.iter().find(|c| c.check == HistoryCheck::NoLostAck);
-    if let Some(lost) = lost {
-        parts.push(match &lost.result {
-            CheckResult::Pass if lost.is_idle() => "nothing was acknowledged that could be lost".to_owned(),
-            CheckResult::Pass => "nothing acknowledged was lost".to_owned(),
-            CheckResult::Fail { violations, .. } => {
-                format!("acknowledged writes were lost ({} times)", thousands(*violations))
-            }
-            CheckResult::Inconclusive { .. } => {
-                "whether anything acknowledged was lost could not be seen".to_owned()
-            }
-        });
-    }
-    let judged = assessment.checks.iter().find(|c| c.check == HistoryCheck::Consistency);
-    parts.extend(judged.and_then(|judged| judged.effort.clone()).filter(|effort| effort != "nothing"));
-    parts.extend(assessment.caveat.map(str::to_owned));
-    parts.join("; ")
+    let caveat = assessment.caveat.map(|caveat| format!("; {caveat}"));
+    outline(assessment) + &caveat.unwrap_or_default()
 }
 
-/// The effect of a fault, as a part of a sentence.
-fn at_the_fault(stretch: &Unavailable) -> String {
-    match (stretch.is_distinguishable(), stretch.noise) {
-        _ if stretch.nobody_waited() => "nobody waited then".to_owned(),
-        (Some(false), Some(noise)) => {
-            let is_longer = noise.worst.at_most_ms().is_some_and(|worst_ms| stretch.at_least_ms() > worst_ms);
-            // With few intervals, such a difference is normal.
-            let of = if is_longer { format!(", of {} such times", noise.times) } else { String::new() };
-            format!(
-                "{}, which is not distinguishable from no fault (at worst {} before it{of})",
-                not_answered(stretch),
-                longest_noise(&noise),
-            )
+/// What happened in a run: `leader killed, 13 ms of downtime, no data lost`.
+pub(crate) fn outline(assessment: &Assessment) -> String {
+    let total = &assessment.total;
+    let faults = &assessment.failovers;
+    let mut parts = vec![match faults.as_slice() {
+        [] => format!(
+            "no faults, {} of {} operations were answered",
+            thousands(total.ok),
+            thousands(total.offered)
+        ),
+        [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader => {
+            format!("leader {}", participle(fault))
         }
-        _ => not_answered(stretch),
-    }
+        [fault] => format!("{} {}", node_list(&fault.nodes), participle(fault)),
+        _ => format!("{} faults", faults.len()),
+    }];
+    parts.extend(longest_outage(faults).map(|outage| {
+        let length = match outage.at_most_ms() {
+            Some(_) => unavailable(outage),
+            None => format!("more than {}", time(outage.at_least_ms())),
+        };
+        if faults.len() == 1 { format!("{length} of downtime") } else { format!("longest downtime {length}") }
+    }));
+    let exercised = assessment.checks.iter().filter(|check| !check.is_idle());
+    let findings = exercised.filter_map(|check| match (check.check, &check.result) {
+        (HistoryCheck::NoLostAck, CheckResult::Pass) => Some("no data lost"),
+        (HistoryCheck::NoLostAck, CheckResult::Fail { .. }) => Some("acknowledged writes were lost"),
+        (HistoryCheck::NoLostAck, CheckResult::Inconclusive { .. }) => Some("data loss not ruled out"),
+        (HistoryCheck::Consistency, CheckResult::Pass) => Some("no consistency violations"),
+        _ => None,
+    });
+    parts.extend(findings.map(str::to_owned));
+    parts.join(", ")
 }
 
-/// The effect of the healing, as a part of a sentence; `None` if it is not distinguishable from noise.
-fn at_the_healing(fault: &Failover) -> Option<String> {
-    let stretch = fault
+/// The longest outage at any fault, or above noise during its healing.
+pub(crate) fn longest_outage(faults: &[Failover]) -> Option<&Unavailable> {
+    let outages =
+        faults.iter().flat_map(|fault| std::iter::once(&fault.unavailable).chain(healing_outage(fault)));
+    outages.filter(|outage| !outage.nobody_waited()).max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()))
+}
+
+/// The outage during the healing of a fault, unless it is within noise.
+pub(crate) fn healing_outage(fault: &Failover) -> Option<&Unavailable> {
+    fault
         .healing
         .as_ref()
-        .filter(|stretch| stretch.is_distinguishable() != Some(false) && !stretch.nobody_waited())?;
-    let until = match fault.settled_s {
-        Some(_) => "until the cluster had settled",
-        None => "while it had not settled yet",
-    };
-    Some(format!("later, {until}, for {}", with_operation(stretch)))
+        .filter(|outage| outage.is_distinguishable() != Some(false) && !outage.nobody_waited())
 }
 
 /// The quantiles of tables over faults: their names and parts.
@@ -183,7 +128,15 @@ pub fn spread(values: &Distribution, q: f64) -> String {
 pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
     let several = kinds.iter().filter(|kind| kind.faults > 1);
     let rows = several.flat_map(|kind| {
-        kind.figures().into_iter().filter(|(_, values)| values.count() > 0).map(|(figure, values)| {
+        let figures = [
+            ("election", &kind.elect),
+            ("downtime, lower bound", &kind.unavailable),
+            ("downtime, upper bound", &kind.unavailable_at_most),
+            ("baseline noise", &kind.noise),
+            ("healing downtime, lower bound", &kind.healing),
+            ("recovery", &kind.recover),
+        ];
+        figures.into_iter().filter(|(_, values)| values.count() > 0).map(|(figure, values)| {
             let [median, p90, p99, worst] = OVER_FAULTS.map(|(_, q)| spread(values, q));
             [kind.kind.clone(), figure.to_owned(), thousands(values.count() as u64), median, p90, p99, worst]
         })
@@ -192,13 +145,13 @@ pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
 }
 
 /// The names of the columns of [`kinds`].
-pub const KINDS: [&str; 7] = ["fault", "figure", "n", "median", "p90", "p99", "worst"];
+pub const KINDS: [&str; 7] = ["fault", "metric", "n", "median", "p90", "p99", "worst"];
 
 /// How punctual the load generator was.
 pub fn send_error(total: &Tally) -> Option<String> {
     let told = |q| total.send_errors.quantile_ms(q).map(time);
     let (p50, p99, max) = (told(0.5)?, told(0.99)?, told(1.0)?);
-    Some(format!("Operations were sent {p50} after they were due (p50), {p99} (p99), at most {max}"))
+    Some(format!("Load generator lag: p50 {p50}, p99 {p99}, max {max}"))
 }
 
 /// The text, or a dash.
@@ -236,9 +189,9 @@ pub fn inconclusive<'a>(
 /// Whether a limit holds: `pass`, `fail` or `inconclusive`, and the word for it.
 pub fn holds(limit: &LimitReport) -> (&'static str, &'static str) {
     match (limit.holds, limit.undecided) {
-        (true, _) => ("pass", "yes"),
-        (false, true) => ("inconclusive", "not seen"),
-        (false, false) => ("fail", "no"),
+        (true, _) => ("pass", "met"),
+        (false, true) => ("inconclusive", "undecided"),
+        (false, false) => ("fail", "not met"),
     }
 }
 
@@ -250,29 +203,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn faults_without_anything_to_compare_with_are_not_told_from_none() {
-        let mut assessment = assess(&SyntheticRun::many_kills(3).run());
-        let alone = |fault: &mut Failover| {
-            fault.unavailable.noise = None;
-            fault.healing = None;
-        };
-        alone(&mut assessment.failovers[0]);
-        let text = sentence(&assessment);
-        assert!(text.contains("there is nothing to compare 1 of them with"), "{text}");
-        assert!(!text.contains("3 of them are distinguishable"), "{text}");
-        assessment.failovers.iter_mut().for_each(alone);
-        let text = sentence(&assessment);
-        assert!(
-            !text.contains("distinguishable from no fault") && text.contains("compare 3 of them"),
-            "{text}"
-        );
-        // A single one that was not seen to settle was not healed and settled.
+    fn a_fault_without_a_baseline_is_not_called_within_noise() {
+        let mut plan = SyntheticRun::leader_kill();
+        plan.outages.clear();
+        let mut assessment = assess(&plan.run());
+        let summary =
+            |assessment: &Assessment| crate::terminal::render(assessment, std::path::Path::new("x"));
+        assert!(summary(&assessment).contains("within noise"));
+        assessment.failovers[0].unavailable.noise = None;
+        assert!(!summary(&assessment).contains("within noise"));
+    }
+
+    #[test]
+    fn the_headline_has_the_outage_during_healing_if_that_is_longer() {
         let mut plan = SyntheticRun::leader_kill();
         plan.outages = vec![(15.003, 15.053), (23.2, 23.7)];
-        let mut single = assess(&plan.run());
-        assert!(sentence(&single).contains("until the cluster had settled"), "{}", sentence(&single));
-        single.failovers[0].settled_s = None;
-        assert!(!sentence(&single).contains("until the cluster had settled"), "{}", sentence(&single));
+        let assessment = assess(&plan.run());
+        let healing = unavailable(&assessment.failovers[0].healing.unwrap());
+        assert_eq!(outline(&assessment), format!("leader killed, {healing} of downtime, no data lost"));
     }
 
     #[test]
@@ -282,7 +230,7 @@ mod tests {
         let assessment = assess(&run);
         let reason = &assessment.judgement.reasons[0];
         let terminal = crate::terminal::render(&assessment, std::path::Path::new("report.html"));
-        assert!(reason.starts_with("check "), "{reason}");
+        assert!(reason.contains("check no_lost_ack"), "{reason}");
         assert_eq!(terminal.lines().next(), Some(format!("fail: {reason}").as_str()));
         assert!(crate::summary::Summary::of(&run, &assessment).sentence.starts_with(reason));
     }

@@ -203,7 +203,7 @@ fn a_cut_that_the_nodes_bypass_or_never_use_is_no_pass() {
     let direct = STORE.replace("{{ nodes[0].host }}", "127.0.0.2");
     let unconnected = STORE.replace("id > 1", "false").replace("\"set\"", "\"load\"");
     for (scenario, reason) in
-        [(direct, "where faults of links have no effect"), (unconnected, "no node has used the links")]
+        [(direct, "where network faults have no effect"), (unconnected, "no node has used the links")]
     {
         let Some(project) = Project::with(&scenario) else { return };
         project.run(&["--fault", "partition:n2@1s+1s"]).shows(3, reason);
@@ -252,7 +252,7 @@ fn a_client_that_hangs_or_dies_is_replaced_and_one_that_chats_is_quoted() {
             "8s",
         ])
     };
-    for (defect, error) in [("hang", "no answer in time"), ("die", "the client has ended")] {
+    for (defect, error) in [("hang", "no answer in time"), ("die", "the client exited")] {
         let run = run(defect);
         // The first process of each node answers nine.
         assert!(run.shows(0, error).summary["operations"]["ok"].as_u64().unwrap() > 18);
@@ -268,7 +268,7 @@ fn a_node_that_does_not_start_or_is_not_empty_is_refused() {
         ("node.command=[\"no-such-server\"]", "cannot run \"no-such-server\""),
         (
             r#"node.command=[["sleep", "600"], ["sh", "-c", "sleep 600 & exit 7"]]"#,
-            "sh has ended with exit code 7",
+            "sh exited with exit code 7",
         ),
         ("client.command=[\"python3\", \"-c\", \"1/0\"]", "ZeroDivisionError"),
         (old, "the system must start empty"),

@@ -53,7 +53,7 @@ fn stale_reads_do_not_hide_that_nothing_can_be_written_and_the_errors_are_listed
          --fault kill:majority@2s+3s --limit fault[*].unavailable<=1s",
     );
     assert_eq!(code, 1, "{printed}");
-    assert!(printed.starts_with("fail: limit \"fault[*].unavailable<=1s\" does not hold: 2."), "{printed}");
+    assert!(printed.starts_with("fail: limit \"fault[*].unavailable<=1s\" is not met: 2."), "{printed}");
     let summary: Value = serde_json::from_str(&folder.of_run("summary.json")).unwrap();
     assert_eq!(summary["faults"][0]["unavailable"]["operation"], "grant");
     assert_eq!(summary["waits"][0]["cause"], "fault");
@@ -89,7 +89,7 @@ fn a_check_that_is_asked_for_by_name_must_examine_something() {
     let (code, printed) = Folder::new().evaluation("run tiny.toml -q --set pass.history=['sessions']");
     assert_eq!(code, 3, "{printed}");
     assert!(
-        printed.starts_with("inconclusive: check sessions could not be made: not exercised"),
+        printed.starts_with("inconclusive: check sessions could not be completed: not exercised"),
         "{printed}"
     );
 }

@@ -42,7 +42,7 @@ pub trait NodeControl {
     /// Removes all data of a node that is down. It will not found a cluster when it is started.
     fn wipe(&self, node: NodeId) -> DriverFuture<'_>;
 
-    /// Limits a node to a share of one processor. `None` restores its original limit.
+    /// Limits a node to a share of one CPU. `None` restores its original limit.
     fn throttle(&self, node: NodeId, share: Option<f64>) -> DriverFuture<'_>;
 }
 

@@ -20,7 +20,7 @@ pub enum Driver {
     Docker,
     /// Each node is a container on one of several machines.
     Hosts,
-    /// All nodes share one simulation, which a seed repeats.
+    /// All nodes run in one deterministic simulation.
     Simulated,
 }
 
@@ -177,7 +177,7 @@ impl Host {
 /// What each node may use, according to the scenario. An absent value means that there is no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize)]
 pub struct NodeLimits {
-    /// Processor time, in cores. Can be a fraction.
+    /// CPU time, in cores. Can be a fraction.
     pub cpus: Option<f64>,
     /// Memory in bytes, without swap.
     pub memory_bytes: Option<u64>,

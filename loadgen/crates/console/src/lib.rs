@@ -79,8 +79,14 @@ fn ensure_open() -> Result<(), PrintError> {
 /// # Errors
 /// The exit code if there is no command to run: 0 if help or version was printed, 2 otherwise.
 pub fn parse<T: clap::Parser>() -> Result<T, ExitCode> {
-    let matches = veil_env::arguments::parse(T::command(), std::env::args_os());
-    matches.and_then(|mut matches| T::from_arg_matches_mut(&mut matches)).map_err(|answer| {
+    parse_with(T::command()).map(|(arguments, _)| arguments)
+}
+
+/// Like [`parse`], for a customised `command`. Also returns the raw matches.
+#[doc(hidden)]
+pub fn parse_with<T: clap::Parser>(command: clap::Command) -> Result<(T, clap::ArgMatches), ExitCode> {
+    let matches = veil_env::arguments::parse(command, std::env::args_os());
+    matches.and_then(|matches| Ok((T::from_arg_matches(&matches)?, matches))).map_err(|answer| {
         let printed = answer.print().map_err(PrintError::from);
         if answer.exit_code() != 0 {
             return ExitCode::from(2);

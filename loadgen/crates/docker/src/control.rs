@@ -33,7 +33,7 @@ impl NodeControl for DockerCluster {
 
     fn stop(&self, id: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
-            let late = format!("it has not ended {STOP_TIMEOUT:?} after SIGTERM");
+            let late = format!("it is still running {STOP_TIMEOUT:?} after SIGTERM");
             match tokio::time::timeout(STOP_TIMEOUT, self.0.end_with(id, "SIGTERM")).await {
                 Ok(ended) => ended,
                 Err(_) => Err(LocalError::Signal { node: id, reason: late }.into()),

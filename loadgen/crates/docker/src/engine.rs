@@ -197,9 +197,9 @@ pub(crate) fn how_it_ended(state: &ContainerState) -> String {
     match (state.status, state.exit_code) {
         (Some(ContainerStateStatusEnum::CREATED), _) => "it was never started".to_owned(),
         (_, Some(code)) if state.oom_killed == Some(true) => {
-            format!("it ended by itself: out of memory, exit code {code}")
+            format!("it crashed: out of memory, exit code {code}")
         }
-        (_, Some(code)) => format!("it has ended by itself: exit code {code}"),
+        (_, Some(code)) => format!("it exited unexpectedly: exit code {code}"),
         (_, None) => "it is not running".to_owned(),
     }
 }

@@ -177,7 +177,7 @@ impl Nodes {
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<_> = log.lines().rev().take(LAST_WORDS).collect();
         if lines.is_empty() {
-            return "it has ended without a message".to_owned();
+            return "it exited without a message".to_owned();
         }
         lines.into_iter().rev().collect::<Vec<_>>().join("\n")
     }
@@ -240,7 +240,7 @@ impl Nodes {
             };
             let removed = spec.remove(engine).await;
             for error in [log, data, removed].into_iter().filter_map(Result::err) {
-                veil_env::warn!(node = id, %error, "some of a node was left behind");
+                veil_env::warn!(node = id, %error, "a node was not fully cleaned up");
             }
         });
         join_all(ending).await;
@@ -257,7 +257,7 @@ impl Nodes {
             };
             let removed = engine.remove_container(name).await;
             for error in [log, fetched, removed].into_iter().filter_map(Result::err) {
-                veil_env::warn!(%error, "some of a load generator was left behind");
+                veil_env::warn!(%error, "a load generator was not fully cleaned up");
             }
         });
         join_all(ending).await;

@@ -136,7 +136,7 @@ impl Gates {
             "a node must advertise `{{ host }}`, and reach the others at their `host` in `{{ nodes }}`";
         if let Some(address) = direct {
             let reason =
-                format!("n{from} reaches n{to} at {address}, where faults of links have no effect: {advice}");
+                format!("n{from} reaches n{to} at {address}, where network faults have no effect: {advice}");
             return Err(DriverError::new(reason));
         }
         if self.links().shape((from, to)).is_cut() && !self.ways.is_used.load(Ordering::Relaxed) {

@@ -100,9 +100,9 @@ pub struct Machine {
     pub os: String,
     /// The version of the kernel.
     pub kernel: String,
-    /// The model of the processor.
+    /// The CPU model.
     pub cpu: String,
-    /// The number of logical processors.
+    /// The number of logical CPUs.
     pub cores: usize,
     /// The size of the memory, in bytes.
     pub memory_bytes: u64,

@@ -28,6 +28,12 @@ pub fn thousands(value: u64) -> String {
     text
 }
 
+/// A count with a noun whose plural is regular: `1 term`, `1,200 terms`.
+#[doc(hidden)]
+pub fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
+}
+
 /// A latency in milliseconds, with as many digits as matter.
 pub fn latency(ms: Option<f64>) -> String {
     match ms {

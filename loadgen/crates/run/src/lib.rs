@@ -168,7 +168,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         ended.failures.extend(killed.map(|id| format!("n{id} was killed by the kernel: out of memory")));
     }
 
-    let step = Step::begin("reading every node back");
+    let step = Step::begin("reading the final state of every node");
     let ids = system.ids().await;
     let readback = system.read_back(&ids).await;
     let stages = system.stages(&ids).await;
@@ -200,7 +200,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let was_stopped = *stop.borrow();
     let broken = watching.broken().borrow().clone();
     let cut_short = match broken {
-        Some(limit) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer hold")),
+        Some(limit) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer be met")),
         None => was_stopped.then(|| "stopped by the user".to_owned()),
     };
     // An early end explains other failures, but not a node that does not start.
@@ -245,7 +245,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
     let Nodes { cluster, addresses, access, transport, .. } = system.nodes().clone();
     drop(step);
     if cluster.is_some() {
-        let _step = Step::begin("letting the disk come to rest");
+        let _step = Step::begin("waiting for the disk to be idle");
         machine::flush().await;
     }
 

@@ -17,7 +17,7 @@ pub(crate) async fn flush() {
     }
     let flushing = tokio::task::spawn_blocking(rustix::fs::sync);
     if tokio::time::timeout(FLUSH_TIMEOUT, flushing).await.is_err() {
-        veil_env::warn!("the disk is busy, which the nodes will feel");
+        veil_env::warn!("the disk is busy, which may slow the nodes down");
     }
 }
 

@@ -330,7 +330,7 @@ impl Listener {
 
     async fn how_it_ended(&mut self) -> String {
         let ended = tokio::time::timeout(ENDING, self.handle.ended()).await;
-        ended.unwrap_or_else(|_| "it has hung up".to_owned())
+        ended.unwrap_or_else(|_| "it closed the connection".to_owned())
     }
 }
 

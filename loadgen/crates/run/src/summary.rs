@@ -198,10 +198,10 @@ impl fmt::Display for Summary {
         self.caveat.iter().try_for_each(|caveat| writeln!(f, "{caveat}"))?;
         write!(
             f,
-            "{offered_per_s:.1} operations per second were due for {measured_s:.1} s, {answered_per_s:.1} were answered"
+            "{offered_per_s:.1} requests/s offered for {measured_s:.1} s, {answered_per_s:.1}/s succeeded"
         )?;
         if let Some(Latency { p50_ms, p99_ms, .. }) = send_error {
-            write!(f, "; sent late by {p50_ms:.2} ms (p50), {p99_ms:.2} ms (p99)")?;
+            write!(f, "; generator lag {p50_ms:.2} ms (p50), {p99_ms:.2} ms (p99)")?;
         }
         writeln!(f)?;
         write!(f, "\n{:14} {:>9}", "", "due")?;

@@ -48,8 +48,7 @@ pub enum ScenarioError {
     },
     /// The scenario stands for several runs, but this command carries out a single one.
     #[error(
-        "the scenario has `matrix` or `repeat` and stands for {runs} runs, which `evaluation run` makes; --once leaves \
-         them out"
+        "the scenario has `matrix` or `repeat` and stands for {runs} runs, so use `evaluation run`, or add --once for a single run"
     )]
     Several {
         /// The number of runs.

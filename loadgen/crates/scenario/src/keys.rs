@@ -73,10 +73,10 @@ tables! {
         "load": table("LOAD"), REQUIRED, "the operations";
         "fault": list(table("FAULT")), "", "a schedule of [faults](scenarios.md#faults)";
         "chaos": table("CHAOS"), "", "instead, [a random one](scenarios.md#chaos)";
-        "pass": table("PASS"), "", "what must hold";
+        "pass": table("PASS"), "", "the pass criteria";
         "node": table("NODE"), "", "how to start [your own system](../testing/your-own-system.md)";
-        "client": table("CLIENT"), "", "how to ask it";
-        "workload": table("WORKLOAD"), "", "what to ask it";
+        "client": table("CLIENT"), "", "the client of your own system";
+        "workload": table("WORKLOAD"), "", "the workload for your own system";
         "vars": map(json!({})), "", "values for its templates, which `--set` and `[matrix]` can change";
     }
     CLUSTER "`[cluster]`" {
@@ -97,8 +97,8 @@ tables! {
         "simulated_work": text(), "\"0s\"", "[added to each seal](../internals/workers.md#experiments), at most 10 s";
         "coordinator": either(choice(Strategy::ALL.map(Strategy::name)), table("COORDINATOR")), "\"raft\"", "a [strategy](../internals/coordinators.md), or a table";
         "store": text(), "", "keep the log [in a database](../operating/sql-store.md#experiments). With processes, without `slow_disk`";
-        "program": text(), "that of the run", "the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.1. With processes or Docker. **The run executes it, so read a stranger's scenario first**";
-        "upgrade_to": text(), "that of the run", "the same for the fault `upgrade`";
+        "program": text(), "the running program", "the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.1. With processes or Docker. **The run executes it, so read a stranger's scenario first**";
+        "upgrade_to": text(), "the running program", "the same for the fault `upgrade`";
         "distance": either(text(), map(text())), "", "[round trips](scenarios.md#distance)";
     }
     HOST "`cluster.hosts[]`" {
@@ -108,7 +108,7 @@ tables! {
         "socket": text(), "\"/var/run/docker.sock\"", "the engine's socket on the host itself";
     }
     SLOW_DISK "`cluster.slow_disk`" {
-        "node": number(), REQUIRED, "its number";
+        "node": number(), REQUIRED, "the node ID";
         "sync": text(), REQUIRED, "how much longer each sync takes, at most 10 s";
     }
     COORDINATOR "`cluster.coordinator`" {
@@ -152,7 +152,7 @@ tables! {
     FAULT "`[[fault]]`" {
         "at": text(), "", "when to inject it; before the last stage ends";
         "every": text(), "", "instead of `at`: the interval at which it is repeated";
-        "between": list(text()), "", "with `every`: the first time, and the time before which the last one is";
+        "between": list(text()), "", "with `every`: the start and the exclusive end of the repetitions";
         "spread": text(), "\"0s\"", "a uniform random delay up to this, at most `every`";
         "when": choice(["due", "healthy", "whole"]), "\"due\"", "otherwise, it also [waits for a healthy cluster](scenarios.md#timing)";
         "do": choice(FaultKind::each().map(|kind| kind.name())), REQUIRED, "the [fault type](faults.md), which says what settings it takes";
@@ -162,7 +162,7 @@ tables! {
         "cut": choice(["silent", "reset"]), "\"silent\"", "`ignore`, `partition`, `halves`, `one_way`, `bridge`, `flapping`: how links are [cut](scenarios.md#cuts)";
         "direction": choice(["out", "in"]), "\"out\"", "`one_way`: the others do not hear the node, or it does not hear them";
         "period": text(), "\"1s\"", "`flapping`: from one cut to the next, at least 100 ms; a cut lasts half of it";
-        "share": number(), "0.1", "`throttle`: of one processor, 0.05 to 1";
+        "share": number(), "0.1", "`throttle`: of one CPU, 0.05 to 1";
         "stall": text(), "\"1500ms\"", "`disk_hang`: how long a write hangs, at most 10 s";
         "delay": text(), "\"0s\"", "`link`: fixed delay in each direction";
         "jitter": text(), "\"0s\"", "`link`: random delay up to this for each piece";
@@ -196,10 +196,10 @@ tables! {
         "compose": text(), "", "a Compose file";
         "services": list(text()), "", "its services that are nodes";
         "ports": either(list(text()), map(number())), "[\"client\"]", "names, or names with numbers";
-        "ready": table("READY"), "", "what shows that a node has started";
+        "ready": table("READY"), "", "the readiness probe";
         "prepare": list(text()), "", "a command that runs once, before everything";
-        "user": text(), "", "the account of the commands if the run has root's";
-        "stop_signal": choice(["TERM", "INT", "QUIT"]), "\"TERM\"", "what asks a node to end";
+        "user": text(), "", "the user that runs the commands if the run is started as root";
+        "stop_signal": choice(["TERM", "INT", "QUIT"]), "\"TERM\"", "the signal for a graceful shutdown";
         "folder": text(), "that of the file", "where relative paths start";
         "n1": table("SINGLE"), "", "settings of this node alone";
         "n2": table("SINGLE"), "", "likewise";
@@ -227,8 +227,8 @@ tables! {
     CLIENT "`[client]`" {
         "command": list(text()), "", "a program that speaks JSON lines; [Clients](../testing/your-own-system.md#clients) explains this table";
         "env": map(text()), "", "its environment variables";
-        "processes": number(), "4", "for each node and generator, up to 256";
-        "in_flight": number(), "1", "operations that each is given at a time";
+        "processes": number(), "4", "client processes per node and load generator, up to 256";
+        "in_flight": number(), "1", "concurrent requests per client process";
         "setup": flag(), "false", "whether it takes the operation `setup`";
         "status": flag(), "false", "whether it takes the operation `status`";
         "http": map(table("REQUEST")), "", "instead of a program, a request for each operation";
@@ -239,20 +239,20 @@ tables! {
         "port": text(), "the first", "the name of its port";
         "headers": map(text()), "", "its headers";
         "body": text(), "", "its body";
-        "responses": list(table("RESPONSE")), "", "rules, of which the first that fits applies";
+        "responses": list(table("RESPONSE")), "", "response rules; the first match applies";
     }
     RESPONSE "`client.http.read.responses[]`" {
-        "status": either(number(), list(number())), "any 2xx", "the codes that it fits";
+        "status": either(number(), list(number())), "any 2xx", "the HTTP status codes that the rule matches";
         "when": text(), "", "an expression that must hold too";
-        "type": choice(["ok", "fail", "info"]), "\"ok\"", "how the operation has ended";
+        "type": choice(["ok", "fail", "info"]), "\"ok\"", "the operation's outcome";
         "value": text(), "\"body\"", "an expression for its result";
     }
     WORKLOAD "`[workload]`" {
         "name": choice(MODELS), REQUIRED, "the [workload](../testing/your-own-system.md#workloads)";
-        "keys": number(), "", "how many are in use at a time";
-        "operations_per_key": number(), "", "after how many a key is replaced";
+        "keys": number(), "", "the number of keys in use at a time";
+        "operations_per_key": number(), "", "operations after which a key is replaced by a new one";
         "isolation": choice(ISOLATIONS), "\"strict-serializable\"", "`list-append`: the [level](../testing/checkers.md#isolation-levels) that must hold";
-        "accounts": number(), "5", "`bank`: how many there are";
+        "accounts": number(), "5", "`bank`: the number of accounts";
         "total": number(), "100", "`bank`: the sum of their balances";
     }
 }

@@ -148,8 +148,7 @@ impl Arrival {
         match self {
             Self::Poisson | Self::Constant => None,
             Self::Closed => Some(
-                "closed loop: each user waits for an answer before it asks again, so latencies leave out everybody who \
-                 would have asked meanwhile (coordinated omission)",
+                "closed loop: clients wait for each response before they send again, so latency is understated (coordinated omission)",
             ),
         }
     }

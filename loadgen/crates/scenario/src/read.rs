@@ -191,14 +191,14 @@ fn coordinator(item: Item) -> Result<CoordinatorConfig, Invalid> {
 
 fn slow_disk(item: &Item, nodes: u32) -> Result<SlowDisk, Invalid> {
     let section = item.section(&SLOW_DISK)?;
-    let node = section.need("node", "the number of a node, such as 2")?.integer_u32(1..=nodes)?;
+    let node = section.need("node", "a node ID, such as 2")?.integer_u32(1..=nodes)?;
     let sync = section.need("sync", "how much longer each sync takes, such as \"20ms\"")?;
     let sync = no_longer_than(ExperimentConfig::MAX_SYNC_DELAY, &sync, sync.duration_above_zero()?)?;
     Ok(SlowDisk { node, sync })
 }
 
 fn processors(item: &Item) -> Result<f64, Invalid> {
-    const EXPECTED: &str = "a number of processors above 0 and up to 1024, such as 0.5";
+    const EXPECTED: &str = "a number of CPUs above 0 and up to 1024, such as 0.5";
     match item.number(EXPECTED)? {
         cpus if cpus > 0.0 && cpus <= 1024.0 => Ok(cpus),
         cpus => Err(item.invalid(format_args!("{cpus} is not possible"), EXPECTED)),
@@ -268,7 +268,7 @@ fn stages(section: &Section, arrival: Arrival) -> Result<Vec<Stage>, Invalid> {
 }
 
 fn stage(item: &Item, arrival: Arrival) -> Result<Stage, Invalid> {
-    const RATE: &str = "operations a second: a number from 0 to 1000000, or [from, to]";
+    const RATE: &str = "requests per second: a number from 0 to 1000000, or [from, to]";
     let section = item.section(&STAGE)?;
     let length = section.need("for", "how long the stage lasts, such as for = \"40s\"")?;
     let rate = match (arrival, section.get("rate")) {
@@ -372,7 +372,7 @@ fn pass(section: &Section, faults: Option<usize>, cluster: &Cluster) -> Result<P
         None => implied.extend(Implied::ALL),
         Some(item) => {
             let names = Implied::ALL.map(|implied| (implied.name(), implied));
-            for item in item.array("a list of what a pass takes in any case such as [\"recovered\"]")? {
+            for item in item.array("a list of implied limits such as [\"recovered\"]")? {
                 let one = item.choice(&names, &[])?;
                 if implied.contains(&one) {
                     return Err(item.invalid("is listed twice", "each once"));

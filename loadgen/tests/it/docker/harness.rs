@@ -90,7 +90,7 @@ impl Containers {
     pub async fn leader_other_than(&self, node: NodeId) -> NodeId {
         let mut leadership = self.client.leadership();
         let known = leadership.wait_for(|now| now.leader.as_ref().is_some_and(|leader| leader.id != node));
-        let known = tokio::time::timeout(SOON, known).await.expect("nobody leads").unwrap().clone();
+        let known = tokio::time::timeout(SOON, known).await.expect("no leader").unwrap().clone();
         known.leader.unwrap().id
     }
 

@@ -1,17 +1,23 @@
 //! Describes faults in words, in the same way in every format and figure.
 
-use loadgen_record::quantity::{time, times};
+use loadgen_record::quantity::{counted, time, times};
 use loadgen_scenario::fault::FaultKind;
 
 use super::{Elect, Failover, Noise, Recover, Unavailable, node_list};
 
-/// `n2, the leader, was killed`.
-pub fn what_happened(fault: &Failover) -> String {
-    let did = match FaultKind::named(&fault.kind) {
+/// `killed`, `paused`.
+#[doc(hidden)]
+pub fn participle(fault: &Failover) -> String {
+    match FaultKind::named(&fault.kind) {
         Some(kind) => kind.participle().to_owned(),
         // Run directories of other versions may have such faults.
         None => format!("affected by {}", fault.kind),
-    };
+    }
+}
+
+/// `n2, the leader, was killed`.
+pub fn what_happened(fault: &Failover) -> String {
+    let did = participle(fault);
     let were = if fault.nodes.len() == 1 { "was" } else { "were" };
     let nodes = node_list(&fault.nodes);
     let led = fault.leader_before.is_some_and(|(leader, _)| fault.nodes.contains(&leader));
@@ -38,7 +44,7 @@ pub fn elect(fault: &Failover) -> String {
     match fault.elect {
         Elect::NotLeader if fault.leader_before.is_none() => "no leader is known".to_owned(),
         Elect::NotLeader => "not the leader".to_owned(),
-        Elect::Never => "nobody elected".to_owned(),
+        Elect::Never => "no new leader".to_owned(),
         Elect::After { ms, node, term } => format!("{} (n{node}, term {term})", time(ms)),
     }
 }
@@ -46,37 +52,25 @@ pub fn elect(fault: &Failover) -> String {
 /// *unavailable* in words: `352 to 354 ms`, or `nobody waited`.
 pub fn unavailable(stretch: &Unavailable) -> String {
     if stretch.nobody_waited() {
-        return "nobody waited".to_owned();
+        return "no request was waiting".to_owned();
     }
     match stretch.at_most_ms() {
-        None => format!("more than {}, to the end", time(stretch.at_least_ms())),
+        None => format!("more than {}, no end observed", time(stretch.at_least_ms())),
         Some(most) => times(stretch.at_least_ms(), most),
     }
 }
 
 /// The noise beside *unavailable*, and whether *unavailable* is distinguishable from it.
 pub fn noise(stretch: &Unavailable) -> String {
-    let Some(noise) = stretch.noise else { return "no noise is known of this load".to_owned() };
-    let told = match stretch.is_distinguishable() {
-        _ if stretch.nobody_waited() => "without a fault",
-        Some(false) => "not distinguishable from no fault",
-        Some(true) => "more than noise",
-        None if noise.ongoing => "an outage had begun before the fault",
-        None => "seen too little to tell it from noise",
+    let Some(noise) = stretch.noise else { return "no baseline".to_owned() };
+    let finding = match stretch.is_distinguishable() {
+        _ if stretch.nobody_waited() => "",
+        Some(false) => "within noise; ",
+        Some(true) => "above noise; ",
+        None if noise.ongoing => "began before the fault; ",
+        None => "too little data to compare; ",
     };
-    format!("{told}: {}", noise_alone(&noise))
-}
-
-/// `1.2 ms in the last such time before, at worst 2.2 to 3.4 ms in 97 of them`.
-fn noise_alone(noise: &Noise) -> String {
-    let latest = time(noise.latest.at_least_ms());
-    match noise.times {
-        1 => format!("{latest} in {:.1} s before", noise.length_s),
-        times => {
-            let worst = longest_noise(noise);
-            format!("{latest} in the last such time before, at worst {worst} in {times} of them")
-        }
-    }
+    format!("{finding}baseline max {} in {}", longest_noise(&noise), counted(noise.times as u64, "window"))
 }
 
 /// The longest outage without a fault: `1.2 to 3.4 ms`.

@@ -7,6 +7,7 @@ use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     FIRST_PEER,
     limit::{Stalls, without_majority},
+    quantity::counted,
 };
 use loadgen_scenario::{OperationKind, OutcomeKind, fault::FaultKind};
 
@@ -106,7 +107,7 @@ pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
         holds: silent.is_empty() && seen > 0,
         unseen: seen == 0 || only_cut_off,
         value: Some((seen - silent.len() as u64) as f64),
-        shown: if silent.is_empty() { format!("{seen} stages") } else { silent.join(", ") },
+        shown: if silent.is_empty() { counted(seen, "stage") } else { silent.join(", ") },
         samples: seen,
     }
 }
@@ -200,7 +201,7 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
     });
     let mut unanswered: Vec<(u64, Found)> = unanswered.collect();
     unanswered.sort_by_key(|(offered, _)| std::cmp::Reverse(*offered));
-    let shown = format!("{kinds} {}", if kinds == 1 { "kind" } else { "kinds" });
+    let shown = counted(kinds, "operation type");
     let answered = Found { holds: true, unseen: false, value: None, shown, samples: kinds };
     worst(
         unanswered

@@ -61,7 +61,7 @@ pub(super) fn distinguishable(failovers: &[Failover], stalls: &Stalls) -> Measur
     }
     let shown = match unknown {
         0 => format!("{told} of {faults} faults"),
-        _ => format!("{told} of {faults} faults, and nothing to compare {unknown} with"),
+        _ => format!("{told} of {faults} faults, and {unknown} without a baseline"),
     };
     let value = Range::between(told as f64, (told + unknown) as f64);
     Measured::Between { value, shown, samples: faults as u64 }
@@ -202,8 +202,7 @@ fn is_undecided(fault: &Failover, figure: FailoverFigure) -> bool {
 /// The observed value of a metric of a fault; `None` if the fault does not have it.
 fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<Seen> {
     if let Some((least, shown)) = so_far(fault, figure) {
-        let when =
-            if fault.cut_off { "when the run was ended" } else { "and then it could not be seen further" };
+        let when = if fault.cut_off { "when the run was ended" } else { "when observation ended" };
         let shown = format!("at least {shown}, {when}");
         return Some(Seen { value: Range::between(least, f64::INFINITY), shown, at_healing: false });
     }
@@ -216,7 +215,7 @@ fn seen(delays: Delays<'_>, fault: &Failover, figure: FailoverFigure) -> Option<
         _ => (value - delays.stalled_ms(fault.injected_s, fault.injected_s + value / 1e3)).max(0.0),
     };
     let shown = match figure {
-        FailoverFigure::Elect if value.is_infinite() => "nobody was elected".to_owned(),
+        FailoverFigure::Elect if value.is_infinite() => "no new leader was elected".to_owned(),
         FailoverFigure::Recover if value.is_infinite() => "not recovered".to_owned(),
         FailoverFigure::LostWork => format!("{value} operations"),
         FailoverFigure::Elect | FailoverFigure::Unavailable | FailoverFigure::Recover => time(value),
@@ -247,7 +246,7 @@ fn unavailable(delays: Delays<'_>, fault: &Failover) -> Seen {
     let mut shown = match (longest.stretch.open_ended, longest.stretch.is_endless()) {
         (_, true) => format!("more than {}, and not available again", time(longest.at_least_ms())),
         (true, false) => {
-            format!("at least {}, and then too little was asked to see it end", time(longest.at_least_ms()))
+            format!("at least {}, with too few requests to observe its end", time(longest.at_least_ms()))
         }
         (false, false) if stalled_ms(longest) > 0.0 || longest.at_most_ms().is_some_and(|own| own > most) => {
             times(least_ms(longest), most)

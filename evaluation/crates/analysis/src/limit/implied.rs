@@ -81,7 +81,7 @@ fn recovered(run: &RunDirectory, failovers: &[Failover]) -> Found {
         shown.push_str(&format!(", {open} not seen for long enough"));
     }
     if !unasked.is_empty() {
-        shown.push_str(&format!(", and nobody asked after {} more", unasked.len()));
+        shown.push_str(&format!(", and no requests followed {} more", unasked.len()));
     }
     if let Some(first) = never.first() {
         let name = format!("fault {}: {} of {}", first.index, first.kind, first.victim());
@@ -104,7 +104,7 @@ fn whole_history(run: &RunDirectory) -> Found {
         holds: run.history_flaw.is_none(),
         unseen: true,
         value: None,
-        shown: run.history_flaw.clone().unwrap_or_else(|| format!("{records} records, as they were made")),
+        shown: run.history_flaw.clone().unwrap_or_else(|| format!("{records} records, all intact")),
         samples: records,
     }
 }
@@ -117,9 +117,9 @@ fn in_time(run: &RunDirectory) -> Found {
     // The run connects generators, faults and nodes, so its own stalls count too.
     let stood_still = run.manifest.stood_still_s.unwrap_or(0.0) * 1e3;
     let latest = sent.max(stood_still);
-    let mut shown = format!("{} late at most", time(sent));
+    let mut shown = format!("max lag {}", time(sent));
     if stood_still > LATEST_MS {
-        shown.push_str(&format!(", and the run itself stood still for {}", time(stood_still)));
+        shown.push_str(&format!(", and the test runner stalled for {}", time(stood_still)));
     }
     Found { holds: latest <= LATEST_MS, unseen: true, value: Some(latest), shown, samples }
 }

@@ -20,7 +20,7 @@ mod seen;
 use std::collections::BTreeMap;
 
 use evaluation_run::{Call, Exchange, Observed, Reply};
-use loadgen_record::quantity::thousands;
+use loadgen_record::quantity::{counted, thousands};
 use veil_directory::Notice;
 use veil_types::ImageId;
 
@@ -29,6 +29,7 @@ use crate::{Checker, Evidence, Examined, Violations, spans::Span};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[1],
+    symptom: "notices were lost or wrong",
     promise: "users are notified of views that they get or lose, of requests, and of answers to theirs, once and in order",
     examine,
 };
@@ -154,11 +155,14 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
         false => Count::default(),
     };
     let notices: usize = seen_inboxes.values().map(SeenInbox::len).sum();
+    let replies = match reads {
+        0 => String::new(),
+        _ => format!("{} by {} and ", counted(reads as u64, "inbox read"), counted(users as u64, "user")),
+    };
     let mut effort = format!(
-        "{} notices in {} replies to {} users and in what {nodes} nodes held; {} were due",
-        thousands(notices as u64),
-        thousands(reads as u64),
-        thousands(users as u64),
+        "{} from {replies}the final state of {}; {} expected",
+        counted(notices as u64, "notice"),
+        counted(nodes as u64, "node"),
         thousands(due.due),
     );
     if due.given_way > 0 {

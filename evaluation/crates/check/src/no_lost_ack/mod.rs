@@ -21,6 +21,7 @@ use crate::{Checker, Evidence, Examined, Violations, histories::short};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[1],
+    symptom: "stored data differs from acknowledged writes",
     promise: "every acknowledged user, image and grant is on every node, with the right owner, content and views left",
     examine,
 };

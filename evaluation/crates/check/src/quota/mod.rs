@@ -25,6 +25,7 @@ use crate::{Checker, Evidence, Examined, Violations, histories::GrantKey};
 
 pub(crate) const CHECKER: Checker = Checker {
     invariants: &[2, 8],
+    symptom: "view counts or image contents are wrong",
     promise: "no grant was used more often than it allows, or less often than views were acknowledged",
     examine,
 };

@@ -10,15 +10,19 @@ mod against;
 mod known;
 
 use evaluation_run::{Call, Exchange, Observed, escape::line};
-use loadgen_record::quantity::thousands;
+use loadgen_record::quantity::counted;
 use veil_directory::Refusal;
 use veil_types::ImageId;
 
 use self::known::Known;
 use crate::{Checker, Evidence, Examined, Violations};
 
-pub(crate) const CHECKER: Checker =
-    Checker { invariants: &[3], promise: "no operation was refused that had to succeed", examine };
+pub(crate) const CHECKER: Checker = Checker {
+    invariants: &[3],
+    symptom: "valid requests were refused",
+    promise: "no operation was refused that had to succeed",
+    examine,
+};
 
 /// An exchange that was refused.
 #[derive(Debug, Clone, Copy)]
@@ -71,7 +75,7 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     let refused = || evidence.history.exchanges.iter().filter_map(Refused::of);
     let count = refused().count() as u64;
     if count == 0 && evidence.whole {
-        return Examined::nothing_to_examine("nobody was refused anything");
+        return Examined::nothing_to_examine("no request was refused");
     }
     let known = Known::of(evidence, refused());
     let mut violations = Violations::default();
@@ -89,6 +93,6 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
             });
         }
     }
-    let effort = Some(format!("{} refusals", thousands(count)));
+    let effort = Some(counted(count, "refusal"));
     Examined { result: violations.conclude(evidence.cut_off()), operations: count, effort }
 }

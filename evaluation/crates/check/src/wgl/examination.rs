@@ -88,7 +88,7 @@ impl<'o, O: Principals> Examination<'o, O> {
                 if named.len() < NAMED {
                     let why = match exhausted {
                         Exhausted::Steps => "too many steps",
-                        Exhausted::Configurations => "too much that is possible at a time",
+                        Exhausted::Configurations => "too many candidate states",
                     };
                     named.push(format!("{} ({why})", line(&subject())));
                 }
@@ -131,7 +131,7 @@ impl<'o, O: Principals> Examination<'o, O> {
     /// The result: how many operations on `objects` were examined, in words.
     pub(crate) fn conclude(self, operations: u64, objects: &str, blind_spot: Option<String>) -> Examined {
         let mut effort = format!(
-            "{} operations on {} {objects}, in {} steps with at most {} possible at a time",
+            "{} operations on {} {objects}, in {} steps with at most {} candidate states",
             thousands(operations),
             thousands(self.looked_at),
             thousands(self.steps),

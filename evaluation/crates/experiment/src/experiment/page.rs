@@ -47,7 +47,7 @@ pub(super) fn html(made: &Made, figures: &[Figure], folder: &Path) -> String {
 fn combinations(made: &Made) -> Markup {
     let columns = columns(&made.rows);
     html! {
-        div.wide tabindex="0" role="group" aria-label="Figures of each combination" { table {
+        div.wide tabindex="0" role="group" aria-label="Metrics by combination" { table {
             thead { tr {
                 th scope="col" { "combination" } th.n scope="col" { "runs" }
                 @for quantity in &columns { th.n scope="col" { (quantity.to_string()) } }

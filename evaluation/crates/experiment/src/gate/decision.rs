@@ -196,7 +196,7 @@ pub fn decide(
     doubts.extend(broken.doubts);
     doubts.extend(unseen(pairs, &whole, &rows));
     if !in_turns {
-        let why = "a machine that became slower cannot be told from a program that did";
+        let why = "a slower machine would look like a slower program";
         doubts.push(format!("the runs of base and head did not take turns: {why}"));
     }
     doubts.extend(of(Finding::Undecided).filter(|_| in_turns).map(|row| {

@@ -148,7 +148,7 @@ pub enum MetricError {
     },
     /// This machine cannot detect so small a change.
     #[error(
-        "{metric}: the limit is {}, and this machine cannot see less than {}",
+        "{metric}: the limit is {}, but the smallest detectable change on this machine is {}",
         percent(*.limit),
         percent(*.smallest)
     )]

@@ -64,7 +64,7 @@ impl Numbers {
         let is_unmade =
             |check: &&CheckReport| check.required && matches!(check.result, CheckResult::Inconclusive { .. });
         let unmade = assessment.checks.iter().filter(is_unmade);
-        let unmade = unmade.map(|check| format!("check {} could not be made", check.check.name()));
+        let unmade = unmade.map(|check| format!("check {} could not be completed", check.check.name()));
         let late = is_late(assessment).then(|| "the load generator was late".to_owned());
         let is_unseen = |limit: &&LimitReport| limit.implied == Some(Implied::Recovered) && limit.undecided;
         let unseen = assessment.limits.iter().filter(is_unseen).filter(|_| late.is_none());

@@ -37,7 +37,7 @@ pub fn render(overlay: &Overlay) -> String {
         groups(&mut out, overlay, &folded);
         let _ = writeln!(out, "\n</details>");
     }
-    let _ = writeln!(out, "\n## What ran where\n");
+    let _ = writeln!(out, "\n## Environment\n");
     let letters = overlay.layers.iter().map(|layer| layer.letter.to_string());
     let names: Vec<String> = std::iter::once(String::new()).chain(letters).collect();
     table(&mut out, &names.iter().map(String::as_str).collect::<Vec<_>>(), names.len());

@@ -98,7 +98,7 @@ impl Overlay {
 
     fn title(&self) -> String {
         let scenario = self.layers.first().map_or("", |layer| layer.run.manifest.scenario.as_str());
-        format!("{scenario}: {} runs laid over one another", self.layers.len())
+        format!("{scenario}: {} runs compared", self.layers.len())
     }
 
     /// A caveat about latencies, if those of any run are easily misunderstood.

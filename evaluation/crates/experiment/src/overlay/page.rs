@@ -109,7 +109,7 @@ fn table(overlay: &Overlay) -> Markup {
 fn groups(overlay: &Overlay, groups: &[&Group]) -> Markup {
     let columns = overlay.columns();
     html! {
-        div.wide tabindex="0" role="group" aria-label="Figures of each run" { table {
+        div.wide tabindex="0" role="group" aria-label="Metrics by run" { table {
             thead { tr { @for (place, name) in columns.iter().enumerate() {
                 th.n[place > 0] scope="col" { (name) }
             } } }
@@ -129,8 +129,8 @@ fn groups(overlay: &Overlay, groups: &[&Group]) -> Markup {
 
 fn facts(overlay: &Overlay) -> Markup {
     html! {
-        (heading("What ran where"))
-        div.wide tabindex="0" role="group" aria-label="What ran where" { table.facts {
+        (heading("Environment"))
+        div.wide tabindex="0" role="group" aria-label="Environment" { table.facts {
             thead { tr {
                 td {}
                 @for (place, layer) in overlay.layers.iter().enumerate() { th scope="col" { (letter(place, layer)) } }

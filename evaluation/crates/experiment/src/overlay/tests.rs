@@ -71,7 +71,7 @@ fn what_was_not_seen_has_no_ratio() {
     let unavailable = row(&overlay, Some(0), "unavailable_at_least");
     assert!(unavailable.cells[1].words.starts_with("more than "), "{unavailable:?}");
     assert_eq!((unavailable.cells[2].value, unavailable.cells[2].words.as_str()), (None, "–"));
-    assert_eq!(row(&overlay, Some(0), "elect").cells[1].words, "nobody elected");
+    assert_eq!(row(&overlay, Some(0), "elect").cells[1].words, "no new leader");
     for figure in ["injected", "elect", "unavailable_at_least", "recover"] {
         assert!(row(&overlay, Some(0), figure).cells.iter().all(|cell| cell.ratio.is_none()), "{figure}");
     }

@@ -89,15 +89,14 @@ impl Disturbance {
     pub(super) fn in_words(self) -> Option<String> {
         let in_words = match self.parts() {
             _ if self.driver == Driver::Simulated => return None,
-            _ if self.total == 0 => "it is not known how much of the processor others took".to_owned(),
+            _ if self.total == 0 => "it is not known how much CPU other processes used".to_owned(),
             (Some(others), stolen) => format!(
-                "other processes took {} of the processor, and other guests of the host {}",
+                "other processes used {} of the CPU, and steal time was {}",
                 percent(others),
                 percent(stolen)
             ),
             (None, stolen) => format!(
-                "other guests of the host took {} of the processor. How much other processes took is not known, because \
-                 they cannot be told from containers",
+                "CPU steal time was {}. The CPU use of other processes is unknown, because it cannot be separated from that of the containers",
                 percent(stolen)
             ),
         };
@@ -142,8 +141,7 @@ pub(super) fn ensure_calm(limit: f64) -> anyhow::Result<()> {
     let in_words = disturbance.in_words().unwrap_or_default();
     anyhow::ensure!(
         disturbance.beyond(limit).is_none() && queued <= limit,
-        "{in_words}; processes queued for it in {queued:.0} % of the time. The limit is {limit} %. Wait until the machine \
-         is calm, or raise --others"
+        "{in_words}; CPU pressure was {queued:.0} %. The limit is {limit} %. Wait until the machine is idle, or raise --others"
     );
     Ok(())
 }
@@ -169,7 +167,7 @@ mod tests {
             Disturbance { driver: Driver::Process, total: 1000, others: 200, stolen: 100 }
         );
         let message = disturbance.in_words().unwrap();
-        assert_eq!(message, "other processes took 20 % of the processor, and other guests of the host 10 %");
+        assert_eq!(message, "other processes used 20 % of the CPU, and steal time was 10 %");
         assert_eq!(Times::parse("nothing", "7 (a) S"), None);
     }
 
@@ -188,10 +186,7 @@ mod tests {
         assert_eq!([29.0, 31.0].map(|limit| of(Driver::Process).beyond(limit).is_some()), [true, false]);
         assert_eq!([9.0, 11.0].map(|limit| of(Driver::Docker).beyond(limit).is_some()), [true, false]);
         let in_words = of(Driver::Docker).in_words().unwrap();
-        assert!(
-            in_words.starts_with("other guests of the host took 10 % of the processor. How much"),
-            "{in_words}"
-        );
+        assert!(in_words.starts_with("CPU steal time was 10 %. The CPU use"), "{in_words}");
         assert_eq!((of(Driver::Simulated).in_words(), of(Driver::Simulated).beyond(1.0)), (None, None));
     }
 

@@ -59,9 +59,9 @@ impl RegressArgs {
 
 #[derive(Debug, Subcommand)]
 enum RegressCommand {
-    /// Run one version against itself, and write how small a change this machine can see.
+    /// Run one version against itself, to measure the smallest detectable change.
     ///
-    /// `regress --calibration FILE` then refuses limits below it, and allows as much where no limit is given.
+    /// `regress --calibration FILE` then refuses limits below it, and raises the default limits to it.
     Calibrate(CalibrateArgs),
     /// Build a commit into target/regress as a comparison does, and print the executable.
     ///
@@ -70,7 +70,7 @@ enum RegressCommand {
         /// The commit.
         #[arg(value_name = "REF")]
         commit: String,
-        /// Build what a comparison with the simulated driver takes.
+        /// Build the executable for the simulated driver.
         #[arg(long)]
         simulated: bool,
     },
@@ -82,7 +82,7 @@ struct GateArgs {
     /// recorded runs.
     #[arg(long, value_name = "REF|DIR", required = true)]
     base: Option<String>,
-    /// The version to judge; the same choices.
+    /// The version to test, given like --base.
     #[arg(long, value_name = "REF|DIR", required = true)]
     head: Option<String>,
     /// The scenarios to run. Not needed for recorded runs.
@@ -91,8 +91,8 @@ struct GateArgs {
     /// The tolerated differences, and where the results go.
     #[command(flatten)]
     judging: JudgingArgs,
-    /// Smallest changes that this machine can see, from `regress calibrate`. By default, reports/calibration.json is used if
-    /// it is about this scenario and machine.
+    /// The smallest detectable changes on this machine, from `regress calibrate`. By default,
+    /// reports/calibration.json is used if it is about this scenario and machine.
     #[arg(long, value_name = "FILE")]
     calibration: Option<PathBuf>,
     #[command(flatten)]
@@ -102,8 +102,8 @@ struct GateArgs {
 /// How two sets of runs are compared, and how the result is reported.
 #[derive(Debug, Args)]
 pub struct JudgingArgs {
-    /// How much worse a metric may become, for instance view.p50=10%. At least 5 %, and 0.5 % for answered. Can be given
-    /// several times.
+    /// How much worse a metric may become, for instance view.p50=10%. The minimum is 5 %, or 0.5 % for the success
+    /// rate, `answered`. Can be given several times.
     #[arg(long = "limit", value_name = "METRIC=PERCENT", value_parser = Limits::parse)]
     limits: Vec<(Metric, f64)>,
     /// Write the results as JUnit XML.

@@ -53,7 +53,7 @@ impl Source {
                 let found = able.iter().map(|name| folder.join(name)).find(|file| file.is_file());
                 found.with_context(|| {
                     let missing = able.join("` or `");
-                    format!("{} has no executable `{missing}`, which this takes", folder.display())
+                    format!("{} has no executable `{missing}`, which this comparison needs", folder.display())
                 })
             }
             Self::Commit(commit) => build::build(commit, able[0]),

@@ -51,13 +51,13 @@ pub struct SimulateArgs {
     /// Run all seeds, and count those that break an invariant. No run directory is kept.
     #[arg(long)]
     all: bool,
-    /// Run each seed twice. One that does not give the same history both times counts as broken.
+    /// Check determinism: run each seed twice, and fail if the histories differ.
     #[arg(long)]
     twice: bool,
     /// Also check that, while a majority is connected, each operation is answered within a number of round trips.
     #[arg(long)]
     liveness: bool,
-    /// Let each seed draw an idle period of up to three minutes before one of the stages, and whether the load only reads.
+    /// Vary the load by seed: some seeds only read, and some idle for up to three minutes before a stage.
     #[arg(long)]
     vary_load: bool,
     /// The folder in which the run directory is created.

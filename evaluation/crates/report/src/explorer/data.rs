@@ -235,7 +235,7 @@ fn faults(assessment: &Assessment) -> Vec<Lasting> {
         to: fault.healed_s,
         label: format!("{} {}", fault.kind, node_list(&fault.nodes)),
         told: format!(
-            "{} at {:.1} s, unavailable: {}",
+            "{} at {:.1} s, downtime: {}",
             words::fault_name(fault),
             fault.injected_s,
             words::at_fault(fault)

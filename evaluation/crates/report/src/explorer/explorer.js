@@ -77,7 +77,7 @@
   /** Each has its keys, which are names, colours and the value at a time, and draws itself into a canvas. */
   const panels = [
     {
-      title: "Operations a second, when they ended",
+      title: "Throughput (requests/s)",
       height: 150,
       keys: OUTCOMES.filter((name) => operations[0][name].length > 0).map((name) => ({
         name,
@@ -87,7 +87,7 @@
       draw: drawRates,
     },
     {
-      title: "Latency, when operations were due: the more, the stronger the colour",
+      title: "Latency heatmap",
       height: 180,
       keys: ["p50", "p99"].map((name) => ({
         name,
@@ -97,9 +97,9 @@
       draw: drawLatency,
     },
     ...[
-      ["Processor time, in percent of one core", "cpu", " %"],
+      ["CPU (% of one core)", "cpu", " %"],
       ["Memory", "memory", " MiB"],
-      ["Log entries behind the furthest node", "behind", ""],
+      ["Replication lag (log entries)", "behind", ""],
     ]
       .filter(([, field]) => data.nodes.some((node) => node[field].some((value) => value > 0)))
       .map(([title, field, unit]) => ({

@@ -39,7 +39,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
             }
             p.quiet {
                 "Point at a panel for its values, and drag over a time to zoom into it. With the keyboard: arrows, + and −, "
-                "Home. A fault leads to its figures."
+                "Home. Click a fault for its metrics."
             }
             @if let Some(caveat) = assessment.caveat { p.quiet { "Measured in a " (caveat) "." } }
             p { output id="explore-range" {} " " b id="explore-at" {} }

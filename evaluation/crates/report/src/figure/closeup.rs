@@ -83,8 +83,8 @@ fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
     let mut drawing = Drawing::new();
     drawing.head(title(fault, which), (LEFT, 28.0), 15.0);
     let sampled = match every {
-        1 => "Every operation: when it was due, and how long it took".to_owned(),
-        n => format!("One operation in {n}: when it was due, and how long it took"),
+        1 => "Latency per request".to_owned(),
+        n => format!("Latency per request (1 in {n} sampled)"),
     };
     let legend = [OutcomeKind::Ok, OutcomeKind::Failed, OutcomeKind::Unknown]
         .map(|kind| (Mark::Dot, point_ink(kind), kind.name()));
@@ -114,7 +114,7 @@ fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
         name_panel(&mut drawing, top, format!("{name}, {}", thousands(operations.len() as u64)));
     }
     strip.draw(&mut drawing, 67.0, &all);
-    plot::time_axis(&mut drawing, &x, bottom, "milliseconds since the fault");
+    plot::time_axis(&mut drawing, &x, bottom, "time since the fault (ms)");
     drawing.height = bottom + 50.0;
     drawing
 }
@@ -172,7 +172,7 @@ fn title(fault: &Failover, which: &str) -> String {
     if fault.victim() != nodes {
         title.push_str(&format!(" ({nodes})"));
     }
-    title.push_str(", from near");
+    title.push_str(", close-up");
     title.push_str(which);
     let main = fault.main_stretch();
     title.push_str(&format!("; {}", effect(fault)));
@@ -186,9 +186,9 @@ fn title(fault: &Failover, which: &str) -> String {
 fn effect(fault: &Failover) -> String {
     let main = fault.main_stretch();
     match main.is_distinguishable() {
-        _ if main.nobody_waited() => "nobody waited".to_owned(),
-        Some(false) => "not distinguishable from no fault".to_owned(),
-        _ => format!("{} unavailable", words::unavailable(main)),
+        _ if main.nobody_waited() => "no request was waiting".to_owned(),
+        Some(false) => "within noise".to_owned(),
+        _ => format!("{} downtime", words::unavailable(main)),
     }
 }
 
@@ -212,13 +212,13 @@ fn notes(fault: &Failover, (from, to): (f64, f64)) -> Vec<Note> {
     if let Elect::After { ms, node, term } = fault.elect {
         notes.push(moment(
             start + ms / 1e3,
-            format!("n{node} leads term {term}, after {}", time(ms)),
+            format!("n{node} elected after {} (term {term})", time(ms)),
             palette::TEXT,
         ));
     }
     // 0 means that nothing was noticeable, and would be drawn before the election.
     if let Some(ms) = fault.recover.ms().filter(|ms| *ms > 0.0) {
-        notes.push(moment(start + ms / 1e3, format!("recovered, after {}", time(ms)), palette::AFTER));
+        notes.push(moment(start + ms / 1e3, format!("recovered after {}", time(ms)), palette::AFTER));
     }
     if let Some(healed) = fault.healed_s {
         notes.push(moment(healed, "healed".to_owned(), palette::AFTER));

@@ -62,7 +62,7 @@ fn draw(kinds: &[KindFigures]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = kinds.iter().filter(|kind| is_drawn(kind)).map(panel).collect();
     (!panels.is_empty()).then(|| {
         let mut drawing = Drawing::new();
-        drawing.head("How long it took, of all faults of a kind", (LEFT, 28.0), 15.0);
+        drawing.head("Failover time by fault type (CDF)", (LEFT, 28.0), 15.0);
         stack(&mut drawing, 58.0, &panels);
         drawing
     })
@@ -76,7 +76,7 @@ fn caption(kinds: &[KindFigures]) -> String {
     });
     format!(
         "The share of faults of one type whose outage was at most that long, and the share after which another node \
-         led within that time. Unavailable: {}.",
+         led within that time. Downtime: {}.",
         sentences.collect::<Vec<_>>().join("; ")
     )
 }
@@ -84,12 +84,12 @@ fn caption(kinds: &[KindFigures]) -> String {
 fn panel(kind: &KindFigures) -> Panel<'_> {
     let entry = |mark, ink, name: &str, values: &Distribution| {
         let text = match values.endless() {
-            0 => format!("{name}, of {}", values.count()),
-            n => format!("{name}, of {}; {n} did not end", values.count()),
+            0 => format!("{name} (n = {})", values.count()),
+            n => format!("{name} (n = {}; {n} did not end)", values.count()),
         };
         (mark, ink, text)
     };
-    let mut legend = vec![entry(Mark::Line, palette::DURING, "unavailable", &kind.unavailable)];
+    let mut legend = vec![entry(Mark::Line, palette::DURING, "downtime", &kind.unavailable)];
     let mut curves = vec![Curve {
         values: &kind.unavailable,
         ink: palette::DURING,
@@ -97,11 +97,11 @@ fn panel(kind: &KindFigures) -> Panel<'_> {
         marks: Some(String::new()),
     }];
     if kind.noise.count() > 0 {
-        legend.push(entry(Mark::Dashes, palette::QUIET, "noise", &kind.noise));
+        legend.push(entry(Mark::Dashes, palette::QUIET, "baseline", &kind.noise));
         curves.push(Curve { values: &kind.noise, ink: palette::QUIET, dashed: true, marks: None });
     }
     if kind.elect.count() > 0 {
-        legend.push(entry(Mark::Dashes, palette::P50, "elect", &kind.elect));
+        legend.push(entry(Mark::Dashes, palette::P50, "election", &kind.elect));
         curves.push(Curve { values: &kind.elect, ink: palette::P50, dashed: true, marks: None });
     }
     Panel { title: format!("{}: {} faults", kind.kind, kind.faults), legend, curves, medians: Vec::new() }
@@ -115,7 +115,7 @@ pub fn stack(drawing: &mut Drawing, top: f64, panels: &[Panel<'_>]) {
     let mut y = top;
     for panel in panels {
         let bottom = chart(drawing, y, panel, x);
-        plot::duration_axis(drawing, &x, bottom, "from the fault on, logarithmic");
+        plot::duration_axis(drawing, &x, bottom, "duration (log scale)");
         y = bottom + 80.0;
     }
     drawing.height = y - 30.0;

@@ -73,8 +73,7 @@ pub struct NodeTasks {
 pub(super) fn sketches(lines: &[Line]) -> Vec<Sketch> {
     let labels: Vec<String> = lines.iter().map(|line| format!("{}  {}", line.letter, line.label)).collect();
     let load = load(lines, &labels).map(|drawing| {
-        let caption =
-            "Answered operations a second, and their latency, against the offered load, with 95 % intervals.";
+        let caption = "Throughput and latency against the offered load, with 95 % intervals.";
         Sketch::new("experiment-load", caption, drawing)
     });
     let outages = outages(lines, &labels).map(|drawing| {
@@ -83,7 +82,7 @@ pub(super) fn sketches(lines: &[Line]) -> Vec<Sketch> {
         Sketch::new("experiment-ecdf", caption, drawing)
     });
     let tasks = tasks(lines, &labels).map(|drawing| {
-        let caption = "Sealing tasks at work and waiting on each node, second by second, in the first run of each combination.";
+        let caption = "Active and queued sealing tasks on each node, second by second, in the first run of each combination.";
         Sketch::new("experiment-tasks", caption, drawing)
     });
     [load, outages, tasks].into_iter().flatten().collect()
@@ -100,12 +99,7 @@ fn load(lines: &[Line], labels: &[String]) -> Option<Drawing> {
     let mut drawing = Drawing::new();
     let mut y = heading(&mut drawing, "Throughput and latency against offered load", labels) + 32.0;
 
-    plot::heading(
-        &mut drawing,
-        y,
-        "Answered operations a second",
-        &[(Mark::Dashes, palette::OFFERED, "all")],
-    );
+    plot::heading(&mut drawing, y, "Throughput (requests/s)", &[(Mark::Dashes, palette::OFFERED, "all")]);
     let top = y + 12.0;
     let plot = Plot { x, y: Scale::linear((0.0, most), (top + HEIGHT, top)) };
     plot.linear_grid(&mut drawing, 5, |value| thousands(value as u64));
@@ -115,7 +109,7 @@ fn load(lines: &[Line], labels: &[String]) -> Option<Drawing> {
     y = top + HEIGHT + 40.0;
 
     for (name, of) in LATENCIES {
-        plot::heading(&mut drawing, y, &format!("Latency of answered operations: {name}"), &[]);
+        plot::heading(&mut drawing, y, &format!("Latency ({name})"), &[]);
         let ends = points().filter_map(of).flat_map(|Interval { value, bounds }| {
             let (low, high) = bounds.unwrap_or((value, value));
             [low, value, high]
@@ -128,7 +122,7 @@ fn load(lines: &[Line], labels: &[String]) -> Option<Drawing> {
         plot.frame(&mut drawing);
         y = top + HEIGHT + 40.0;
     }
-    plot::time_axis(&mut drawing, &x, y - 40.0, "offered operations a second");
+    plot::time_axis(&mut drawing, &x, y - 40.0, "offered load (requests/s)");
     drawing.height = y + 10.0;
     Some(drawing)
 }
@@ -165,7 +159,7 @@ fn outages(lines: &[Line], labels: &[String]) -> Option<Drawing> {
         for (place, line) in lines.iter().enumerate() {
             let Some(values) = line.outages.get(kind).filter(|values| values.count() > 0) else { continue };
             let ink = palette::run(place);
-            panel.legend.push((Mark::Line, ink, format!("{}, of {}", line.letter, values.count())));
+            panel.legend.push((Mark::Line, ink, format!("{} (n = {})", line.letter, values.count())));
             let marks = Some(format!("{} ", line.letter));
             panel.curves.push(Curve { values, ink, dashed: false, marks });
             let median = line.medians.get(kind).and_then(|median| median.bounds);
@@ -176,7 +170,7 @@ fn outages(lines: &[Line], labels: &[String]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = kinds.into_iter().map(panel).collect();
     (!panels.is_empty()).then(|| {
         let mut drawing = Drawing::new();
-        let y = heading(&mut drawing, "How long nobody was served after a fault", labels);
+        let y = heading(&mut drawing, "Downtime per fault (CDF)", labels);
         ecdf::stack(&mut drawing, y + 32.0, &panels);
         drawing
     })
@@ -211,7 +205,7 @@ fn tasks(lines: &[Line], labels: &[String]) -> Option<Drawing> {
         plot.frame(&mut drawing);
         y = top + LOW + 30.0;
     }
-    plot::time_axis(&mut drawing, &x, y - 30.0, "seconds since the load began");
+    plot::time_axis(&mut drawing, &x, y - 30.0, "time (s)");
     drawing.height = y + 20.0;
     Some(drawing)
 }

@@ -77,12 +77,11 @@ fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
 fn draw(points: &[Point]) -> Drawing {
     let mut drawing = Drawing::new();
     drawing.head("Goodput against offered load", (LEFT, 28.0), 15.0);
-    let mut legend =
-        vec![(Mark::Dashes, palette::OFFERED, "all answered"), (Mark::Dot, palette::P50, "a second")];
+    let mut legend = vec![(Mark::Dashes, palette::OFFERED, "ideal"), (Mark::Dot, palette::P50, "a second")];
     if points.iter().any(|point| point.disturbed) {
-        legend.push((Mark::Dot, palette::FAULT, "a second that a fault disturbed"));
+        legend.push((Mark::Dot, palette::FAULT, "during a fault"));
     }
-    plot::heading(&mut drawing, 56.0, "Answered of what was due in each second", &legend);
+    plot::heading(&mut drawing, 56.0, "Successful requests/s", &legend);
     let top = 70.0;
     let highest = points.iter().map(|point| point.offered).fold(10.0, f64::max);
     let step = nice(highest / 5.0);
@@ -105,7 +104,7 @@ fn draw(points: &[Point]) -> Drawing {
         drawing.say(thousands(tick as u64), (at, bottom + 19.0), Anchor::Middle, palette::QUIET);
     }
     let middle = (LEFT + RIGHT) / 2.0;
-    drawing.say("operations offered a second", (middle, bottom + 38.0), Anchor::Middle, palette::QUIET);
+    drawing.say("offered load (requests/s)", (middle, bottom + 38.0), Anchor::Middle, palette::QUIET);
     drawing.height = bottom + 50.0;
     drawing
 }

@@ -29,7 +29,7 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
     let end_s = x.values().1;
     let lines = [("p99", 0.99, palette::P99), ("p50", 0.5, palette::MEDIAN)].map(|(name, q, ink)| {
         let line = QuantileLine::of(run.measured(), q, end_s);
-        let label = line.as_ref().map(|line| format!("{name} of each {}", duration(line.width_s * 1e3)));
+        let label = line.as_ref().map(|line| format!("{name} per {}", duration(line.width_s * 1e3)));
         (line, label, ink)
     });
     let map = map(run, end_s);
@@ -38,12 +38,7 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
         legend.push((Mark::Fill, palette::FAULT, "not answered"));
     }
     legend.extend(lines.iter().filter_map(|(_, label, ink)| Some((Mark::Line, *ink, label.as_deref()?))));
-    plot::heading(
-        drawing,
-        y,
-        "Latency, when operations were due: the more, the stronger the colour",
-        &legend,
-    );
+    plot::heading(drawing, y, "Latency heatmap", &legend);
 
     let top = y + 14.0 + MARKS;
     let (low, high) = map.used_rows().map_or((1.0, 10.0), |(low, high)| (edge_ms(low), edge_ms(high)));

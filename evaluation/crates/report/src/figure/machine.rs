@@ -24,8 +24,8 @@ const MIN_COLUMN_S: f64 = 0.25;
 const LOW_MS: f64 = 0.1;
 
 const PROBES: [(MachineMetric, Ink, &str); 2] = [
-    (MachineMetric::SyncMs, palette::P50, "longest sync"),
-    (MachineMetric::TimerLateMs, palette::P99, "latest timer"),
+    (MachineMetric::SyncMs, palette::P50, "max fsync latency"),
+    (MachineMetric::TimerLateMs, palette::P99, "max timer delay"),
 ];
 
 /// Draws the lane below `y`, if the machine was measured. Returns the lower edge of what is drawn by then.
@@ -50,7 +50,7 @@ pub fn lane(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, 
         legend.insert(0, (Mark::Fill, palette::QUIET, "stalled"));
     }
     let y = y + 44.0;
-    plot::heading(drawing, y, "The machine itself, measured beside the system", &legend);
+    plot::heading(drawing, y, "Host disk and scheduler latency", &legend);
     let top = y + 14.0 + MARKS;
     let high = longest.iter().flatten().flatten().fold(10.0, |high: f64, ms| high.max(*ms));
     let plot =

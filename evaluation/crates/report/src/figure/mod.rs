@@ -110,7 +110,7 @@ pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintEr
     let mut sketches = vec![
         Sketch::new(
             "overlay-timeline",
-            "Answers a second, latency and any faults of every run on one time axis.",
+            "Throughput, latency and any faults of every run on one time axis.",
             overlay::timeline(title, traces),
         ),
         Sketch::new(

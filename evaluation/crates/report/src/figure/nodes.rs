@@ -35,7 +35,7 @@ struct Panel {
 
 const PANELS: [Panel; 4] = [
     Panel {
-        title: "Processor time, in percent of one core",
+        title: "CPU (% of one core)",
         value: |sample, _| f64::from(sample.cpu_percent),
         least: 10.0,
         unit: " %",
@@ -46,14 +46,9 @@ const PANELS: [Panel; 4] = [
         least: 10.0,
         unit: " MiB",
     },
+    Panel { title: "Replication lag (log entries)", value: |_, behind| behind as f64, least: 10.0, unit: "" },
     Panel {
-        title: "Replication lag: log entries behind the furthest node",
-        value: |_, behind| behind as f64,
-        least: 10.0,
-        unit: "",
-    },
-    Panel {
-        title: "Sealing tasks, at work and waiting",
+        title: "Sealing tasks (active and queued)",
         value: |sample, _| f64::from(sample.tasks_active) + f64::from(sample.tasks_queued),
         least: 4.0,
         unit: "",
@@ -83,7 +78,7 @@ fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
     };
     let nodes: Vec<String> = run.node_ids().into_iter().filter_map(of_node).collect();
     let what = if has_log { ", memory and replication lag (log entries)" } else { " and memory" };
-    format!("Processor time{what} of every node. At most: {}.", nodes.join("; "))
+    format!("CPU{what} of every node. At most: {}.", nodes.join("; "))
 }
 
 fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failover]) -> Drawing {
@@ -131,7 +126,7 @@ fn draw(run: &RunDirectory, samples: &[(&NodeSample, u64)], failovers: &[Failove
         y = top + HEIGHT + 40.0;
     }
     let bottom = y - 40.0;
-    plot::time_axis(&mut drawing, &x, bottom, "seconds since the load began");
+    plot::time_axis(&mut drawing, &x, bottom, "time (s)");
     drawing.height = bottom + 50.0;
     drawing
 }

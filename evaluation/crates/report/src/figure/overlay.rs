@@ -62,7 +62,7 @@ pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
         y = latencies(&mut drawing, traces, x, y, quantile, name);
     }
     y = lanes(&mut drawing, traces, x, y);
-    plot::time_axis(&mut drawing, &x, y, "seconds since the load began");
+    plot::time_axis(&mut drawing, &x, y, "time (s)");
     drawing.height = y + 50.0;
     drawing
 }
@@ -75,7 +75,7 @@ pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
     let parts: Vec<Part> = traces.iter().enumerate().map(part).collect();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
     let mut drawing = Drawing::new();
-    let y = heading(&mut drawing, "Latency by percentile, from the due time, without warm-up", &labels);
+    let y = heading(&mut drawing, "Latency by percentile, without warm-up", &labels);
     let bottom = percentiles::chart(&mut drawing, y + 14.0, &parts);
     drawing.height = bottom + 50.0;
     drawing
@@ -96,13 +96,13 @@ pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
         return None;
     }
     let panel = |name| {
-        let title = format!("{name}, of all faults: unavailable; dashed: elect");
+        let title = format!("{name}: downtime (solid), election (dashed)");
         let mut panel = Panel { title, legend: Vec::new(), curves: Vec::new(), medians: Vec::new() };
         for (place, trace) in traces.iter().enumerate() {
             let Some(kind) = drawn(trace).find(|kind| kind.kind == name) else { continue };
             let ink = palette::run(place);
             let marks = Some(format!("{} ", trace.letter));
-            panel.legend.push((Mark::Line, ink, format!("{}, of {}", trace.letter, kind.faults)));
+            panel.legend.push((Mark::Line, ink, format!("{} (n = {})", trace.letter, kind.faults)));
             panel.curves.push(Curve { values: &kind.unavailable, ink, dashed: false, marks });
             panel.curves.push(Curve { values: &kind.elect, ink, dashed: true, marks: None });
         }
@@ -111,7 +111,7 @@ pub fn ecdf(traces: &[Trace<'_>]) -> Option<Drawing> {
     let panels: Vec<Panel<'_>> = names.into_iter().map(panel).collect();
     let labels: Vec<String> = traces.iter().map(|t| t.label.clone()).collect();
     let mut drawing = Drawing::new();
-    let y = heading(&mut drawing, "How long it took, of all faults of a kind", &labels);
+    let y = heading(&mut drawing, "Failover time by fault type (CDF)", &labels);
     ecdf::stack(&mut drawing, y + 32.0, &panels);
     Some(drawing)
 }
@@ -164,7 +164,7 @@ fn rates(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
         traces.iter().map(|trace| (trace, columns(&trace.assessment.series))).collect();
     let all = || series.iter().flat_map(|(_, columns)| columns);
     let widest = all().map(|column| column.width_s).fold(0.0, f64::max);
-    let heading = format!("Answers a second, in each {}", duration(widest * 1e3));
+    let heading = format!("Throughput (requests/s, per {})", duration(widest * 1e3));
     plot::heading(drawing, y, &heading, &legend);
     let corners = traces.first().map(|t| t.run.phases().rate_corners(x.values().1)).unwrap_or_default();
     let ceiling = timeline::ceiling(&corners, all().map(goodput));
@@ -210,7 +210,7 @@ fn latencies(
     let y = y + 40.0;
     let widest = lines.iter().flatten().map(|line| line.width_s).fold(0.0, f64::max);
     let stretch = duration(widest * 1e3);
-    let heading = format!("Latency of answered operations, when they were due: {name} of each {stretch}");
+    let heading = format!("Latency ({name} per {stretch})");
     plot::heading(drawing, y, &heading, &[]);
     let all = lines.iter().flatten().flat_map(|line| line.values.iter().flatten().copied());
     let bounds = logarithmic_bounds(all);
@@ -270,7 +270,7 @@ fn lanes(drawing: &mut Drawing, traces: &[Trace<'_>], x: Scale, y: f64) -> f64 {
         return y;
     }
     let y = y + 40.0;
-    plot::heading(drawing, y, "Faults of each run, until healed", &[]);
+    plot::heading(drawing, y, "Faults", &[]);
     let mut top = y + 12.0;
     for (place, trace) in traces.iter().enumerate() {
         let ink = palette::run(place);

@@ -69,7 +69,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
 fn caption(parts: &[Part]) -> String {
     let told = parts.iter().filter_map(|part| {
         let [half, most] = [0.5, 0.99].map(|q| part.latencies.quantile_ms(q).map(time));
-        Some(format!("{}: half within {}, 99 % within {}", part.name, half?, most?))
+        Some(format!("{}: p50 {}, p99 {}", part.name, half?, most?))
     });
     format!("Latency by percentile; {}.", told.collect::<Vec<_>>().join("; "))
 }
@@ -80,7 +80,7 @@ fn draw(parts: &[Part]) -> Drawing {
     let legend: Vec<(Mark, Ink, &str)> =
         parts.iter().zip(&labels).map(|(part, label)| (Mark::Line, part.ink, label.as_str())).collect();
     drawing.head("Latency by percentile, without warm-up", (LEFT, 28.0), 15.0);
-    plot::heading(&mut drawing, 56.0, "From the due time", &legend);
+    plot::heading(&mut drawing, 56.0, "Latency", &legend);
     let bottom = chart(&mut drawing, 72.0, parts);
     drawing.height = bottom + 50.0;
     drawing
@@ -115,12 +115,7 @@ pub fn chart(drawing: &mut Drawing, top: f64, parts: &[Part]) -> f64 {
         drawing.line(curve(&part.latencies, &plot), 2.0, part.ink);
     }
     plot.frame(drawing);
-    drawing.say(
-        "percentile of operations",
-        ((LEFT + RIGHT) / 2.0, top + HEIGHT + 38.0),
-        Anchor::Middle,
-        palette::QUIET,
-    );
+    drawing.say("percentile", ((LEFT + RIGHT) / 2.0, top + HEIGHT + 38.0), Anchor::Middle, palette::QUIET);
     top + HEIGHT
 }
 
@@ -142,9 +137,9 @@ fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
         begun > 0 && o.due_s() < lasted[begun - 1].1
     };
     let names = if failovers.len() == 1 {
-        ["before", "from the fault until healed", "after"]
+        ["before", "during the fault", "after"]
     } else {
-        ["before", "from each fault until healed", "between and after"]
+        ["before", "during faults", "between and after"]
     };
     let mut parts = vec![
         Part::of(names[0], palette::BEFORE, measured().filter(|o| o.due_s() < first && !disturbed(o))),

@@ -66,7 +66,7 @@ impl Grants {
 fn draw(grants: &Grants) -> Drawing {
     let mut drawing = Drawing::new();
     drawing.head("Views used against quota", (LEFT, 28.0), 15.0);
-    let title = "Number of grants with each quota, by how many of their views were used";
+    let title = "Grants by views granted and used";
     plot::heading(&mut drawing, 56.0, title, &[]);
     let top = 70.0;
     let columns = grants.counts.keys().map(|cell| cell.0).max().unwrap_or(0) + 1;
@@ -109,12 +109,9 @@ fn draw(grants: &Grants) -> Drawing {
         drawing.say(value, (LEFT - 8.0, y + 4.0), Anchor::End, palette::QUIET);
     }
     let label = match grants.step {
-        1 => "views granted; upwards, views used. The line is the quota".to_owned(),
+        1 => "views granted (x) and used (y); the line is the quota".to_owned(),
         step => {
-            format!(
-                "views granted, in steps of {}; upwards, views used. The line is the quota",
-                thousands(step)
-            )
+            format!("views granted, in steps of {} (x) and used (y); the line is the quota", thousands(step))
         }
     };
     drawing.say(label, ((LEFT + RIGHT) / 2.0, top + HEIGHT + 38.0), Anchor::Middle, palette::QUIET);

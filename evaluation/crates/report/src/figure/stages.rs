@@ -35,11 +35,11 @@ fn draw(run: &RunDirectory) -> Option<Drawing> {
     let ids = run.node_ids();
     let ink = |node: u64| palette::node(ids.iter().position(|id| *id == node).unwrap_or(0));
     let mut drawing = Drawing::new();
-    drawing.head("Where a write spends its time", (LEFT, 28.0), 15.0);
+    drawing.head("Write latency by stage", (LEFT, 28.0), 15.0);
     let names: Vec<String> = ids.iter().map(|id| format!("n{id}")).collect();
     let legend: Vec<_> =
         ids.iter().zip(&names).map(|(id, name)| (Mark::Fill, ink(*id), name.as_str())).collect();
-    let title = "Stages in order: full up to the median, pale up to p99, a tick at the longest";
+    let title = "p50 (solid), p99 (pale) and max (tick)";
     plot::heading(&mut drawing, 56.0, title, &legend);
 
     let top = 72.0;
@@ -72,7 +72,7 @@ fn draw(run: &RunDirectory) -> Option<Drawing> {
         drawing.line(vec![(max, at), (max, at + BAR)], 2.0, ink);
     }
     plot.frame(&mut drawing);
-    plot::duration_axis(&mut drawing, &plot.x, y, "from the beginning of the stage to its end, logarithmic");
+    plot::duration_axis(&mut drawing, &plot.x, y, "duration (log scale)");
     drawing.height = y + 50.0;
     Some(drawing)
 }

@@ -116,7 +116,7 @@ fn whoever_does_not_see_a_figure_is_told_its_numbers() {
     }
     let percentiles = figures.iter().find(|figure| figure.name == "percentiles").unwrap();
     let told = &percentiles.caption;
-    assert!(told.contains("; before: half within ") && told.contains("; after: half within "), "{told}");
+    assert!(told.contains("; before: p50 ") && told.contains("; after: p50 "), "{told}");
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn the_timeline_names_the_gap_the_fault_and_the_leaders() {
     for expected in ["n2 · term 1", "n3 · term 2", "kill · 8.2 s", "warm-up"] {
         assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
-    assert!(labels.iter().any(|t| t.ends_with("ms unavailable")));
+    assert!(labels.iter().any(|t| t.ends_with("ms downtime")));
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn of_very_many_faults_the_longest_outages_are_named() {
     let figures = figures(&plan.run());
     keep("very-many-faults", &figures);
     let timeline = figures.iter().find(|figure| figure.name == "timeline").unwrap();
-    let named = texts(timeline).iter().filter(|text| text.text.ends_with("ms unavailable")).count();
+    let named = texts(timeline).iter().filter(|text| text.text.ends_with("ms downtime")).count();
     assert_eq!(named, 8);
     assert_legible(&figures);
 }
@@ -172,7 +172,7 @@ fn a_hundred_faults_are_a_distribution_and_a_few_are_not() {
         let shown = labels.iter().find(|text| text.starts_with(mark)).unwrap();
         assert!(figures[0].caption.contains(shown), "{shown} in {}", figures[0].caption);
     }
-    assert!(labels.contains(&"unavailable, of 100") && labels.contains(&"elect, of 100"), "{labels:?}");
+    assert!(labels.contains(&"downtime (n = 100)") && labels.contains(&"election (n = 100)"), "{labels:?}");
     assert_legible(&figures);
 
     let has_ecdf = |count| {
@@ -193,8 +193,8 @@ fn faults_that_did_not_end_hold_their_curve_down() {
     let figures = figures(&plan.run());
     keep("endless", &figures);
     let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
-    assert!(labels.contains(&"unavailable, of 20; 1 did not end"), "{labels:?}");
-    assert!(labels.contains(&"elect, of 20; 1 did not end"), "{labels:?}");
+    assert!(labels.contains(&"downtime (n = 20; 1 did not end)"), "{labels:?}");
+    assert!(labels.contains(&"election (n = 20; 1 did not end)"), "{labels:?}");
     assert!(figures[0].caption.contains("worst no end"), "{}", figures[0].caption);
     assert!(!labels.iter().any(|text| text.starts_with("worst")), "it has no place: {labels:?}");
     assert_legible(&figures);
@@ -351,8 +351,8 @@ fn runs_are_laid_over_one_another_each_with_its_name_its_colour_and_its_faults()
     for expected in [
         "A  by process",
         "B  by docker",
-        "kill n2 · 8.2 s · 353 to 354 ms unavailable",
-        "kill n2 · 8.2 s · 899 ms unavailable",
+        "kill n2 · 8.2 s · 353 to 354 ms downtime",
+        "kill n2 · 8.2 s · 899 ms downtime",
     ] {
         assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
@@ -372,10 +372,10 @@ fn faults_have_lanes_and_a_legend_only_where_there_were_any() {
     (quiet.events, quiet.faults, quiet.outages) = (vec![leader(-3.0, 2, 1)], vec![], vec![]);
     let [quiet, killed] = [quiet, SyntheticRun::leader_kill()].map(SyntheticRun::run);
     let alone = figures(&quiet);
-    assert!(says(&alone[0], "Who led") && !says(&alone[0], "n1"));
+    assert!(says(&alone[0], "Leader") && !says(&alone[0], "n1"));
     for (folder, other, expected) in [("overlay-quiet", &quiet, false), ("overlay-mixed", &killed, true)] {
         let figures = overlaid(folder, &[&quiet, other].map(|run| ("A  run".to_owned(), run.clone())));
-        for words in ["fault", "healed", "Faults of each run, until healed"] {
+        for words in ["fault", "healed", "Faults"] {
             assert_eq!(says(&figures[0], words), expected, "{folder}: {words}");
         }
     }
@@ -391,7 +391,7 @@ fn a_quantile_of_too_few_operations_has_no_panels() {
     };
     let figures = overlaid("overlay-few", &["A  one", "B  other"].map(|name| (name.to_owned(), few())));
     let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
-    let has = |quantile: &str| labels.iter().any(|text| text.contains(&format!("they were due: {quantile}")));
+    let has = |quantile: &str| labels.iter().any(|text| text.contains(&format!("Latency ({quantile}")));
     assert_eq!(["p50", "p99"].map(has), [true, false], "{labels:?}");
 }
 
@@ -408,7 +408,7 @@ fn distributions_are_laid_over_one_another_where_two_runs_have_one() {
     let figures = overlaid("overlay-ecdf", &two);
     let ecdf = figures.iter().find(|figure| figure.name == "overlay-ecdf").unwrap();
     let labels: Vec<&str> = texts(ecdf).iter().map(|t| t.text.as_str()).collect();
-    for expected in ["A, of 100", "B, of 40"] {
+    for expected in ["A (n = 100)", "B (n = 40)"] {
         assert!(labels.contains(&expected), "{expected} in {labels:?}");
     }
     assert!(labels.iter().any(|text| text.starts_with("B worst ")), "{labels:?}");
@@ -462,9 +462,9 @@ fn a_close_up_shows_the_stretch_that_it_is_titled_with() {
     let mut nowhere = SyntheticRun::leader_kill();
     nowhere.outages.clear();
     let cases = [
-        ("late-gap", at_the_healing, "unavailable, 8.2 s later"),
-        ("two-gaps", at_the_fault, "unavailable"),
-        ("no-gap", nowhere, "not distinguishable from no fault"),
+        ("late-gap", at_the_healing, "downtime, 8.2 s later"),
+        ("two-gaps", at_the_fault, "downtime"),
+        ("no-gap", nowhere, "within noise"),
     ];
     for (name, plan, expected) in cases {
         let run = plan.run();
@@ -475,7 +475,7 @@ fn a_close_up_shows_the_stretch_that_it_is_titled_with() {
         assert!(labels[0].ends_with(expected), "{labels:?}");
         // The bracket over it is there, if it can be told from no fault, and all of it within the panel.
         let main = fault.main_stretch();
-        let bracket = format!("{} unavailable", evaluation_analysis::failover::words::unavailable(main));
+        let bracket = format!("{} downtime", evaluation_analysis::failover::words::unavailable(main));
         assert_eq!(labels.contains(&bracket.as_str()), name != "no-gap", "{bracket} in {labels:?}");
         let (from, to) = closeup::range(fault);
         assert!(from < main.stretch.from_s && main.stretch.to_s < to, "{name}: {from} {to} {main:?}");

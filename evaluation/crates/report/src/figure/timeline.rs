@@ -45,7 +45,7 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let latencies = &assessment.total.latencies;
     let told = |q| latencies.quantile_ms(q).map_or_else(|| "–".to_owned(), time);
     let caption = format!(
-        "Operations a second, latency, and any faults and leaders on one time axis. {} operations were offered and \
+        "Throughput, latency, and any faults and leaders on one time axis. {} operations were offered and \
          {} answered, half of them within {} and 99 % within {}.",
         thousands(assessment.total.offered),
         thousands(assessment.total.ok),
@@ -66,7 +66,7 @@ fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
     y = latency::panel(&mut drawing, run, assessment, x, y + 44.0);
     y = machine::lane(&mut drawing, run, assessment, x, y);
     y = lanes(&mut drawing, run, x, y, &assessment.failovers);
-    plot::time_axis(&mut drawing, &x, y, "seconds since the load began");
+    plot::time_axis(&mut drawing, &x, y, "time (s)");
     drawing.height = y + 50.0;
     drawing
 }
@@ -79,8 +79,8 @@ fn rates(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: 
     let named = longest(&assessment.failovers);
     let outage = |fault: &&Failover| outages(fault).next().is_some();
     let heading = match named.len() < assessment.failovers.iter().filter(outage).count() {
-        true => format!("Operations a second, when they ended, and the {BRACKETS} longest outages"),
-        false => "Operations a second, when they ended".to_owned(),
+        true => format!("Throughput (requests/s), and the {BRACKETS} longest outages"),
+        false => "Throughput (requests/s)".to_owned(),
     };
     plot::heading(drawing, y, &heading, &legend);
 
@@ -148,7 +148,7 @@ pub fn unavailable_note(unavailable: &Unavailable) -> Note {
     Note {
         from: unavailable.stretch.from_s,
         to: unavailable.stretch.to_s,
-        text: format!("{} unavailable", words::unavailable(unavailable)),
+        text: format!("{} downtime", words::unavailable(unavailable)),
         bracket: true,
         ink: palette::FAULT_TEXT,
     }
@@ -212,8 +212,8 @@ pub fn bursts(drawing: &mut Drawing, plot: &Plot, rates: impl Iterator<Item = (f
 fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers: &[Failover]) -> f64 {
     let is_led = run.events.iter().any(|event| event.event == EventKind::Leader && event.term.is_some());
     let title = match (failovers.is_empty(), is_led) {
-        (false, _) => "Nodes: faults until healed; who led",
-        (true, true) => "Who led",
+        (false, _) => "Faults and leader",
+        (true, true) => "Leader",
         (true, false) => return y,
     };
     let y = y + 44.0;

@@ -23,7 +23,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
         div.wide tabindex="0" role="group" aria-label="Checks" { table {
             thead { tr {
                 th scope="col" { "check" } th scope="col" { "result" } th.n scope="col" { "examined" }
-                th scope="col" { "what it promises" }
+                th scope="col" { "property" }
             } }
             tbody { @for report in &assessment.checks { tr {
                 th scope="row" { code { (report.check.name()) } @if !report.required { br; span.quiet { "not required" } } }

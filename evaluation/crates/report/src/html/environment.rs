@@ -21,8 +21,8 @@ fn nodes(run: &RunDirectory) -> Markup {
     html! {
         div.wide tabindex="0" role="group" aria-label="Nodes" { table {
             thead { tr {
-                th scope="col" { "node" } th scope="col" { "clients at" }
-                @if columns.peers { th scope="col" { "nodes at" } }
+                th scope="col" { "node" } th scope="col" { "client address" }
+                @if columns.peers { th scope="col" { "cluster address" } }
                 @if columns.containers { th scope="col" { "container" } }
                 @if columns.logs { th scope="col" { "log" } }
             } }

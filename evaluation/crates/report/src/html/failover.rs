@@ -30,28 +30,39 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
         } @else {
             (kinds(&assessment.kinds))
             (folded(failovers.len() > words::MANY_FAULTS, &each, &each_fault(run, failovers, near)))
-            p.quiet {
-                b { "elect" } ": from the fault to the first leader with a higher term. "
-                b { "unavailable" } ": the longest time in which users waited for one kind of operation and none of them got "
-                "an answer, from the fault until service was good and stayed so. It lasted at least from when the first of them had to wait, and at most from "
-                "one answer to the next. It is not an outage if nobody asked for anything. "
-                b { "healing" } ": the same from then on, until the fault was healed and service was good again. "
-                b { "noise" } ": the same in the last period before the fault that was as long and had as much load, and "
-                "the worst of all such periods without a fault. A time that is not much longer is "
-                b { "within noise" } ", that is, not distinguishable from no fault. It has to be 1.5 times as long if there "
-                "were 300 such periods, and 4.6 times if there were only nine. "
-                b { "recover" } ": from the fault to the first second that is about as good as before for every kind of "
-                "operation, in steps of 100 ms "
-                "and not before the end of the outage. In such a second, at most 5 % of the operations were not answered or "
-                "took more than twice the earlier p99 (binomial test), and all of them together did not take twice as long "
-                "(rank test), each with an error of 1 %. Undecided: the next fault came too early to tell. "
-                b { "unanswered" } ": operations due between the fault and the recovery from its healing that were not answered in time; "
-                code { "lost_work" } " in limits and files. Whether acknowledged writes were lost is up to the checks. "
-                "A fault begins when it has taken effect, not when it was requested."
-            }
+            dl.quiet { @for (term, meaning) in DEFINITIONS { dt { b { (term) } } dd { (meaning) } } }
         }
     }
 }
+
+/// The legend of the table of faults.
+const DEFINITIONS: [(&str, &str); 6] = [
+    ("election", "Time from when the fault took effect until there was a new leader. In limits: elect."),
+    (
+        "downtime",
+        "The longest period in which requests of one type were waiting and none succeeded. The lower bound counts \
+         from the first blocked request, the upper bound from the last response. In limits: unavailable.",
+    ),
+    (
+        "healing downtime",
+        "Any later downtime until the fault was healed, for instance while the node rejoined.",
+    ),
+    (
+        "baseline",
+        "The same measurement in windows of equal length and load before the fault. Downtime is within noise unless \
+         it clearly exceeds the worst window: by a factor of 1.5 with 300 windows, or 4.6 with nine.",
+    ),
+    (
+        "recovery",
+        "Time until error rate and latency were close to their earlier levels for one second, in steps of 100 ms. \
+         Undecided if the next fault or the end of the load came first. In limits: recover.",
+    ),
+    (
+        "unanswered",
+        "Requests that failed, timed out or were shed until the cluster had recovered. This is not data loss, which \
+         the checks look for. In limits: lost_work.",
+    ),
+];
 
 /// The distribution of the figures for each kind of fault that was injected several times.
 fn kinds(kinds: &[KindFigures]) -> Markup {
@@ -64,12 +75,12 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
                 } } }
                 tbody { @for cells in &rows { tr {
                     @for (place, cell) in cells.iter().enumerate() {
-                        td.n[place > 1] { @if cells[1].starts_with("unavailable") { b { (cell) } } @else { (cell) } }
+                        td.n[place > 1] { @if cells[1].starts_with("downtime") { b { (cell) } } @else { (cell) } }
                     }
                 } } }
             } }
             p.quiet {
-                "Quantiles are values of single faults. What did not end counts as worse than everything else. "
+                "Each fault is one sample. An outage that never ended ranks as the worst. "
                 @if kinds.iter().any(|kind| (2..LEAST_FOR_ECDF).contains(&kind.faults)) {
                     "No distribution is drawn of fewer than " (LEAST_FOR_ECDF) " faults of a kind: its 90th percentile "
                     "would be the worst of them."
@@ -81,7 +92,7 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
 
 /// The columns of the table of faults.
 const COLUMNS: [&str; 8] =
-    ["fault", "at", "healed at", "elect", "unavailable", "healing", "recover", "unanswered"];
+    ["fault", "at", "healed at", "election", "downtime", "healing downtime", "recovery", "unanswered"];
 
 fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> Markup {
     html! {
@@ -91,11 +102,11 @@ fn each_fault(run: &RunDirectory, failovers: &[Failover], near: &[&Figure]) -> M
                 } } }
                 @for (place, fault) in failovers.iter().enumerate() { tbody id={ "fault-" (place) } {
                     (figures_of(fault))
-                    (from_near(run, fault, near.iter().find(|figure| figure.name == format!("fault-{place}"))))
+                    (close_up(run, fault, near.iter().find(|figure| figure.name == format!("fault-{place}"))))
                 } }
             } }
-            h3 { "Unavailable at the fault, by operation" }
-            div.wide tabindex="0" role="group" aria-label="Unavailable, by operation" { table {
+            h3 { "Downtime by operation" }
+            div.wide tabindex="0" role="group" aria-label="Downtime by operation" { table {
                 thead { tr {
                     th scope="col" { "fault" }
                     @for kind in failovers[0].unavailable_by_operation.keys() { th.n scope="col" { (kind.name()) } }
@@ -135,7 +146,7 @@ fn figures_of(fault: &Failover) -> Markup {
 }
 
 /// The close-up of a fault, and what the nodes logged then. Nothing if there is neither.
-fn from_near(run: &RunDirectory, fault: &Failover, figure: Option<&&Figure>) -> Markup {
+fn close_up(run: &RunDirectory, fault: &Failover, figure: Option<&&Figure>) -> Markup {
     let quotes = quotes(run, fault);
     html! {
         @if figure.is_some() || !quotes.0.is_empty() {
@@ -156,7 +167,7 @@ fn quotes(run: &RunDirectory, fault: &Failover) -> Markup {
     html! {
         @if !lines.is_empty() {
             details open[lines.len() <= FEW_QUOTES] {
-                summary { "What the nodes logged around it, seconds since the fault" }
+                summary { "Node logs (seconds since the fault)" }
                 pre.wrapped { @for line in shown {
                     (format!("{:+9.3}  n{}  {}\n", line.at_s - fault.injected_s, line.node, line.text))
                 } }

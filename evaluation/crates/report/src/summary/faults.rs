@@ -22,11 +22,11 @@ pub struct Fault {
     /// Whether the leader was among them.
     #[serde(rename = "struck_leader")]
     pub affected_leader: bool,
-    /// When it had happened.
+    /// When it took effect.
     pub injected_at_s: f64,
     /// When it was healed.
     pub healed_at_s: Option<f64>,
-    /// To a leader of a higher term.
+    /// The time to elect a new leader.
     pub elect_ms: Option<f64>,
     /// The longest outage at the fault.
     pub unavailable: Outage,
@@ -42,7 +42,7 @@ pub struct Fault {
     pub longest_gap_open_ended: bool,
     /// The mean time between answers before the fault.
     pub mean_gap_ms: Option<f64>,
-    /// To the first good second.
+    /// The recovery time, until the first good second.
     pub recover_ms: Option<f64>,
     /// Whether there was no time to observe it.
     pub recover_undecided: bool,
@@ -65,7 +65,7 @@ pub struct Outage {
     pub last_answer_s: f64,
     /// When the first operation was due that had to wait.
     pub from_s: f64,
-    /// Until when somebody waited.
+    /// When the last blocked operation stopped waiting.
     pub to_s: f64,
     /// The next answer.
     pub next_answer_s: f64,
@@ -101,7 +101,7 @@ pub struct Kind {
     pub kind: String,
     /// How many there were.
     pub n: usize,
-    /// To a leader of a higher term, of those that affected the leader.
+    /// The time to elect a new leader, of those that affected the leader.
     pub elect_ms: OverFaults,
     /// For how many of them an outage is distinguishable from noise.
     pub distinguishable: usize,
@@ -117,7 +117,7 @@ pub struct Kind {
     pub healing_at_least_ms: OverFaults,
     /// The longest gap between two answers, with or without requests in it.
     pub longest_gap_ms: OverFaults,
-    /// To the first good second.
+    /// The recovery time, until the first good second.
     pub recover_ms: OverFaults,
     /// For how many of them that is undecided.
     pub recover_undecided: usize,

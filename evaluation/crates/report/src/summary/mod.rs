@@ -76,9 +76,9 @@ pub struct Summary<F = Fault, K = Kind> {
     pub started: String,
     /// How long the load lasted, s; less than was scheduled, if the run was ended early.
     pub duration_s: f64,
-    /// Operations a second, over the whole duration.
+    /// Requests per second, over the whole duration.
     pub rate_per_s: Rate,
-    /// What made the run, and what made this file.
+    /// The versions of the programs.
     pub versions: Versions,
     /// What the nodes ran, such as `veil`.
     pub system: &'static str,

@@ -75,7 +75,7 @@ impl Tunnel {
         match repeated {
             Ok(true) => Ok(Self { _ssh: ssh, folder }),
             Ok(false) => Err(failed(
-                last_words(&complaints).unwrap_or_else(|| "it has ended without a word".to_owned()),
+                last_words(&complaints).unwrap_or_else(|| "it exited without a message".to_owned()),
             )),
             Err(_) => Err(failed(format!("it has not logged in after {LOGIN_TIMEOUT:?}"))),
         }

@@ -55,7 +55,7 @@ impl Services {
             None => return Err(failed("its container is gone".to_owned())),
         };
         *is_wanted = false;
-        let late = format!("it has not ended {STOP_TIMEOUT:?} after {signal}");
+        let late = format!("it is still running {STOP_TIMEOUT:?} after {signal}");
         let noticed = tokio::spawn(async move {
             let ended = timeout(STOP_TIMEOUT, node.engine.end_with(&node.name, &signal)).await;
             drop(is_wanted);

@@ -127,7 +127,7 @@ impl Services {
         let has_gates = *links != LinkNeeds::None && !by_kernel;
         if has_gates && addresses.contains(&here) {
             return Err(DriverError::new(
-                "faults of links need the link proxy on a machine that is none of the hosts",
+                "network faults need the link proxy on a machine that is none of the hosts",
             ));
         }
         for ((id, direct), ports) in ids.clone().zip(addresses).zip(ports) {
@@ -262,7 +262,7 @@ async fn by_kernel(options: &ServiceOptions) -> Result<bool, DriverError> {
     let is_compose = matches!(origin, Origin::Compose { .. });
     let shares_hosts = !hosts.is_empty() && hosts.len() < ports.len();
     if shares_hosts && (*has_fixed_ports || *links != LinkNeeds::None) {
-        return Err(DriverError::new("numbered ports and faults of links need a host for each node"));
+        return Err(DriverError::new("numbered ports and network faults need a host for each node"));
     }
     let possible = match links {
         LinkNeeds::None => return Ok(false),
@@ -279,7 +279,7 @@ async fn by_kernel(options: &ServiceOptions) -> Result<bool, DriverError> {
              other faults"
         ))),
         Err(why) if *has_fixed_ports => Err(DriverError::new(format!(
-            "the kernel cannot inject these faults of links ({why}), and the link proxy has to choose the ports: list \
+            "the kernel cannot inject these network faults ({why}), and the link proxy has to choose the ports: list \
              only names in node.ports"
         ))),
         possible => Ok(possible.is_ok()),

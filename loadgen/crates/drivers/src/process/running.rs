@@ -104,7 +104,7 @@ pub(super) fn last_words(log: &Path) -> String {
     let text = fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<_> = text.lines().rev().take(5).collect();
     let message = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
-    let message = if message.is_empty() { "it has ended without a message" } else { &message };
+    let message = if message.is_empty() { "it exited without a message" } else { &message };
     format!("{message}\n(its log: {})", log.display())
 }
 
@@ -117,7 +117,7 @@ pub(super) fn signal(node: NodeId, running: Option<&Running>, signal: Signal) ->
     let group = group.ok_or_else(|| failed("it is not running".to_owned()))?;
     // Some of several processes may have ended meanwhile.
     let sent = group.pids().into_iter().map(|pid| kill_process(pid, signal)).reduce(Result::or);
-    sent.ok_or_else(|| failed("it has ended by itself".to_owned()))?.map_err(|e| failed(e.to_string()))?;
+    sent.ok_or_else(|| failed("it exited unexpectedly".to_owned()))?.map_err(|e| failed(e.to_string()))?;
     Ok(group)
 }
 

@@ -273,7 +273,7 @@ impl NodeControl for ServerProcesses {
                 Err(NotReady::Late(why)) => format!("{why}\n(its log: {})", process.log.display()),
             };
             if self.gates.is_some() && self.greeting.is_none() {
-                reason += "\nWith faults of links, a node has to listen at `{{ bind }}` alone.";
+                reason += "\nWith network faults, a node has to listen at `{{ bind }}` alone.";
             }
             Err(LocalError::Start { node, reason }.into())
         })
@@ -370,7 +370,7 @@ impl Cluster for ServerProcesses {
             for Node { process, .. } in &self.nodes {
                 // The built-in systems are read back, which shows a node that is gone.
                 if self.greeting.is_none() && process.has_crashed().await {
-                    let crash = format!("n{} has ended by itself: {}", process.id, last_words(&process.log));
+                    let crash = format!("n{} exited unexpectedly: {}", process.id, last_words(&process.log));
                     self.crash.lock().get_or_insert(crash);
                 }
                 process.end().await;

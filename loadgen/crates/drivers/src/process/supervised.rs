@@ -61,7 +61,7 @@ impl Supervised {
         // Before the process is reaped: afterwards, another process may get its id.
         running.release().await;
         match running.child.try_wait().map_err(|e| self.failed(e))? {
-            Some(status) => Err(self.failed(format_args!("it has ended by itself: {status}"))),
+            Some(status) => Err(self.failed(format_args!("it exited unexpectedly: {status}"))),
             None => running.kill().await.map_err(|e| self.failed(e)),
         }
     }
@@ -93,7 +93,7 @@ impl Supervised {
             Ok(ended) => ended.map_err(|e| self.failed(e))?,
             Err(_) => {
                 let name = if request == Signal::TERM { "SIGTERM" } else { "its stop signal" };
-                return Err(self.failed(format_args!("it has not ended {STOP_TIMEOUT:?} after {name}")));
+                return Err(self.failed(format_args!("it is still running {STOP_TIMEOUT:?} after {name}")));
             }
         };
         *slot = None;

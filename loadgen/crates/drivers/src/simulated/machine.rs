@@ -124,7 +124,7 @@ impl Machine {
         let process = self.process.take().ok_or("it is not running")?;
         // Nothing that the process does while it is dropped reaches the disk.
         self.files = self.files.lose_power(process.now());
-        if process.has_ended() { Err("it has ended by itself") } else { Ok(()) }
+        if process.has_ended() { Err("it exited unexpectedly") } else { Ok(()) }
     }
 
     /// Fails if the node is ending by itself, or has ended, and its disk gave it no reason. A fault that starts it again
@@ -132,7 +132,7 @@ impl Machine {
     pub(super) fn check_end(&self) -> Result<(), &'static str> {
         let by_itself = self.process.as_ref().is_some_and(Process::ends_by_itself);
         if by_itself && !self.files.has_failed() {
-            Err("it has ended by itself, with a healthy disk")
+            Err("it exited unexpectedly, with a healthy disk")
         } else {
             Ok(())
         }

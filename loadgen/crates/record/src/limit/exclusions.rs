@@ -63,7 +63,7 @@ impl Exclusions {
             matches!(limit.metric, Metric::Latency { .. }) && delays_can_break(limit, judged.value);
         if is_latency && !judged.holds && !judged.undecided && stalls.has_contention() && report(2).holds {
             judged.undecided = true;
-            judged.shown.push_str(", but other programs competed for the processors");
+            judged.shown.push_str(", but other programs competed for the CPU");
         }
         judged
     }

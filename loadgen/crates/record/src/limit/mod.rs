@@ -40,7 +40,7 @@ pub struct LimitReport {
     /// The condition, if it is implied.
     #[serde(serialize_with = "name")]
     pub implied: Option<Implied>,
-    /// Whether it holds. One without samples does not.
+    /// Whether the limit is met. A limit without samples is not.
     pub holds: bool,
     /// It could not be observed whether the limit holds: the run ended too early, or the limit is within the range of
     /// the measured value. The cluster is not to blame for this.
@@ -74,7 +74,7 @@ pub fn unstalled_elections(events: &[Event], stalls: &Stalls) -> Measured {
         .map(|(_, event)| event);
     let terms: BTreeSet<u64> = leaders.filter_map(|event| event.term).collect();
     match terms.len() {
-        0 => Measured::Nothing("nobody was seen to lead".to_owned()),
+        0 => Measured::Nothing("no leader was observed".to_owned()),
         seen => {
             let value = seen - 1;
             Measured::value(value as f64, value.to_string(), seen as u64)

@@ -83,7 +83,7 @@ pub struct Stalls {
     measured: Spans,
     /// The stalls with their backlogs.
     excluded: Spans,
-    /// When other programs competed for the processors. This slows everything down, without a stall.
+    /// When other programs competed for the CPU. This slows everything down, without a stall.
     contended: Spans,
     /// Whether latencies in those times are given the benefit of the doubt.
     doubts_contended: bool,
@@ -207,7 +207,7 @@ impl Stalls {
         })
     }
 
-    /// Whether other programs ever competed for the processors.
+    /// Whether other programs ever competed for the CPU.
     pub(super) fn has_contention(&self) -> bool {
         !self.contended.is_empty()
     }

@@ -47,10 +47,10 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     console::remark(summary);
     for LimitReport { text, holds, undecided, shown, .. } in &judged.limits {
         match (holds, undecided) {
-            (true, _) => console::remark(format_args!("limit {text:?} holds: {shown}")),
+            (true, _) => console::remark(format_args!("limit {text:?} is met: {shown}")),
             // These are results, which --quiet does not suppress.
             (false, true) => console::aside(format_args!("limit {text:?} could not be decided: {shown}")),
-            (false, false) => console::aside(format_args!("limit {text:?} does not hold: {shown}")),
+            (false, false) => console::aside(format_args!("limit {text:?} is not met: {shown}")),
         }
     }
     for text in &judged.not_judged {

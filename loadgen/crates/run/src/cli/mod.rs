@@ -70,9 +70,9 @@ enum Command {
     /// Run a scenario and record it in a run directory.
     ///
     /// Starts a cluster on this machine, or loads the one given by --nodes. Judges the limits on operations and
-    /// elections; `evaluation report` judges everything. Exits with 0 if the run is complete and these limits hold, 1 if one
-    /// does not, 3 if it was ended early, did not go as the scenario says or cannot decide a limit, and 2 if it could not
-    /// begin.
+    /// elections; `evaluation report` judges everything. Exits with 0 if the run is complete and these limits are
+    /// met, 1 if one is not met, 2 if it could not start, and 3 if it is inconclusive: it ended early, deviated
+    /// from the scenario, or could not decide a limit.
     Run {
         #[command(flatten)]
         run: Box<RunArgs>,
@@ -133,7 +133,7 @@ pub struct WatchArgs {
     /// Print a line every ten seconds instead of the live view.
     #[arg(long, help_heading = WATCH)]
     no_tui: bool,
-    /// End the run as soon as a limit can no longer hold, and name it.
+    /// Stop as soon as a limit can no longer be met.
     #[arg(long, help_heading = WATCH)]
     abort_on_fail: bool,
     /// Serve the load generator's own metrics to Prometheus during the run, at http://HOST:PORT/metrics.
@@ -229,7 +229,7 @@ pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, 
         let stopped = stop.clone();
         let interrupts = async {
             stops.next().await;
-            console::aside("stopping: no further operations; once more ends at once");
+            console::aside("stopping: waiting for requests in flight; press Ctrl-C again to exit at once");
             // The run notices this as long as its future is polled.
             let _ = sender.send(true);
             stops.next().await;
@@ -262,7 +262,7 @@ pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, 
 pub fn simulate(mut options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
     let reseed = reseed.context("only `evaluation run` can simulate a cluster")?;
     if options.watch.prometheus.is_some() {
-        anyhow::bail!("--prometheus: a simulated run is over before anybody could ask");
+        anyhow::bail!("--prometheus: a simulated run ends too quickly to be scraped; use another --driver");
     }
     // Ten simulated seconds pass in the blink of an eye.
     options.watch.shown = DisplayMode::Not;

@@ -19,14 +19,14 @@ const HEADING: &str = "Change the scenario";
 #[derive(Debug, Args)]
 pub struct ScenarioArgs {
     /// The scenario file, the name of a shipped scenario such as leader-kill, or - for standard input. Without one, three
-    /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, and nothing breaks.
+    /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, without faults.
     #[arg(value_name = "SCENARIO")]
     pub file: Option<PathBuf>,
-    /// Operations per second, or A..B to increase it evenly. All measured stages become one. The warm-up's
-    /// rate is capped at this one.
+    /// Requests per second, or A..B for a linear ramp. Replaces the stages after the warm-up with a single stage,
+    /// and caps the warm-up at this rate.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     rate: Option<String>,
-    /// How long to measure, for instance 30s. All measured stages become one.
+    /// How long to measure, for instance 30s. Replaces the stages after the warm-up with a single stage.
     #[arg(long, value_name = "TIME", help_heading = HEADING)]
     duration: Option<String>,
     /// How long to warm up first, without measuring; 0s for not at all.
@@ -38,8 +38,8 @@ pub struct ScenarioArgs {
     /// Relative weights of the operations, for instance view=60,seal=10; or everything.
     #[arg(long, value_name = "OPERATION=N,...", help_heading = HEADING)]
     mix: Option<String>,
-    /// How arrival times are drawn: constant or poisson. Or closed: without a rate, each client sends its next
-    /// operation when the last one has ended.
+    /// The arrival process: constant or poisson (open loop), or closed (no rate: each client waits for a response
+    /// before it sends again).
     #[arg(long, value_name = "KIND", help_heading = HEADING)]
     arrival: Option<String>,
     /// Have users send each request to all nodes at once and take the first valid answer, instead of asking the leader.
@@ -55,7 +55,8 @@ pub struct ScenarioArgs {
     /// Run the scenario once, without its `repeat` and `matrix`.
     #[arg(long, help_heading = HEADING)]
     once: bool,
-    /// What must hold, for instance 'view.p99 < 50ms'. Otherwise, the exit code is 1. Can be given several times.
+    /// A pass/fail threshold, for instance 'view.p99 < 50ms'. If it is not met, the exit code is 1. Can be given
+    /// several times.
     #[arg(long = "limit", value_name = "LIMIT", help_heading = HEADING)]
     limits: Vec<String>,
     /// Set any key of the scenario, for instance load.timeout=1s. Can be given several times.
@@ -69,7 +70,7 @@ pub struct ScenarioArgs {
         help_heading = HEADING
     )]
     pub seed: Option<u64>,
-    /// What the nodes run: veil, etcd, mariadb or galera.
+    /// The system under test: veil, etcd, mariadb or galera.
     #[arg(long, value_name = "SYSTEM", help_heading = HEADING)]
     system: Option<String>,
     /// How nodes are started.
@@ -402,7 +403,7 @@ mod tests {
         for (options, message) in [
             (
                 &["--rate", "fast"][..],
-                "--rate fast: load.stages[1].rate: is a string; expected operations a second",
+                "--rate fast: load.stages[1].rate: is a string; expected requests per second",
             ),
             (&["--duration", "10x"], "--duration 10x: load.stages[1].for: \"10x\" is not a duration"),
             (
@@ -411,7 +412,10 @@ mod tests {
             ),
             (&["--mix", "views=1"], "--mix views=1: load.mix.views: unknown key, perhaps view was meant"),
             (&["--fault", "kil:leader@5s"], "--fault kil:leader@5s: fault[0].do: \"kil\" is unknown"),
-            (&["--fault", "kill:leader"], "expected what, whom and when, for instance kill:leader@10s+5s"),
+            (
+                &["--fault", "kill:leader"],
+                "expected FAULT[:TARGET]@TIME[+HEAL], for instance kill:leader@10s+5s",
+            ),
             (&["--limit", "p99"], "--limit p99: pass.limits[0]: has no comparison"),
             (
                 &["--set", "load.tiemout=1s"],

@@ -81,7 +81,7 @@ async fn supervise(launch: &Launch) -> anyhow::Result<()> {
             Ok(Some((pid, status))) => {
                 let program = started.iter().find(|(own, _)| *own == Some(pid)).map(|(_, program)| program);
                 if let (Some(program), Some(how)) = (program, failure(status, launch.is_attached)) {
-                    anyhow::bail!("{program} has ended with {how}");
+                    anyhow::bail!("{program} exited with {how}");
                 }
             }
             Ok(None) => tokio::select! {

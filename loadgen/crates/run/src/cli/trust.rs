@@ -14,14 +14,14 @@ use super::EXISTING;
 /// How the nodes of `--nodes` are verified.
 #[derive(Debug, Clone, Default, Args)]
 pub struct TrustArgs {
-    /// The certificate of the cluster's authority, ca.pem.
+    /// The cluster's CA certificate, ca.pem.
     #[arg(long, env = "VEIL_CA", value_name = "FILE", conflicts_with_all = ["fingerprint", "plain"], help_heading = EXISTING)]
     ca: Option<PathBuf>,
     /// The fingerprint of that certificate, as printed by `veil cluster init`.
     #[arg(long, env = "VEIL_FINGERPRINT", value_name = "HEX", conflicts_with = "plain", help_heading = EXISTING)]
     fingerprint: Option<Fingerprint>,
-    /// The folder `operator` made by `veil cluster init`. With it, the run may register any number of users. The
-    /// ca.pem in it verifies the nodes, unless another option does.
+    /// The folder `operator` made by `veil cluster init`. With it, the run may register any number of users. Its
+    /// ca.pem verifies the nodes, unless --ca or --fingerprint is given.
     #[arg(long, env = "VEIL_OPERATOR", value_name = "DIR", conflicts_with = "plain", help_heading = EXISTING)]
     operator: Option<PathBuf>,
     /// Use plain TCP instead of TLS, for nodes with plain = true. Only possible on loopback.

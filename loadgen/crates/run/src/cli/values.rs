@@ -87,7 +87,7 @@ pub(super) fn parse_set(typed: &str) -> Result<(String, String), String> {
 
 /// A fault on the command line, as typed and as a `[[fault]]`.
 pub(super) fn parse_fault(typed: &str) -> Result<(String, Table), String> {
-    const EXPECTED: &str = "expected what, whom and when, for instance kill:leader@10s+5s";
+    const EXPECTED: &str = "expected FAULT[:TARGET]@TIME[+HEAL], for instance kill:leader@10s+5s";
     // A comma before a digit is part of a number.
     let commas = typed.match_indices(',').map(|(at, _)| at);
     let ends = commas.filter(|at| !typed[at + 1..].starts_with(|next: char| next.is_ascii_digit()));

@@ -85,7 +85,7 @@ impl Model {
         let lost: u64 = OutcomeKind::ALL.into_iter().skip(1).map(|outcome| counts.ended(outcome)).sum();
         let leader = match &self.now.leadership.leader {
             Some(leader) => format!("n{} leads term {}", leader.id, self.now.leadership.term),
-            None => "nobody leads".to_owned(),
+            None => "no leader".to_owned(),
         };
         format!(
             "{}: {answered}/s answered, p50 {p50}, p99 {p99}; {} in flight, {lost} not answered so far; {leader}",

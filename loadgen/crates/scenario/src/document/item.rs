@@ -16,7 +16,7 @@ pub const MAX_DURATION: Duration = Duration::from_secs(24 * 3600);
 const MAX_BYTES: u64 = 1 << 50;
 const DURATION: &str = "a duration with a unit such as \"2s\"";
 const SIZE: &str = "a size with a unit such as \"64MiB\"";
-const RATE: &str = "bytes a second with a unit such as \"1MB/s\"";
+const RATE: &str = "a transfer rate with a unit such as \"1MB/s\"";
 
 /// A value with its key and its place.
 pub struct Item<'a> {

@@ -208,7 +208,7 @@ impl Process {
                     Ok(()) => {
                         // Its log is complete once it has ended.
                         let _ = timeout(Duration::from_secs(1), child.0.wait()).await;
-                        Answered { has_crashed: true, ..Answered::error(Answer::Info, "the client has ended") }
+                        Answered { has_crashed: true, ..Answered::error(Answer::Info, "the client exited") }
                     }
                     Err(malformed) => defect.report(malformed),
                 },

@@ -66,7 +66,7 @@ fn a_fault_after_which_nobody_asked_is_none_to_be_recovered_from() {
         reports.into_iter().find(|r| r.implied == Some(Implied::Recovered)).unwrap()
     };
     let report = recovered(&failovers);
-    assert!(report.holds && report.shown.ends_with("nobody asked after 1 more"), "{report:?}");
+    assert!(report.holds && report.shown.ends_with("no requests followed 1 more"), "{report:?}");
     failovers[0].again = failover::Again::Answered;
     assert!(recovered(&failovers).holds);
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn what_can_only_be_seen_of_the_base_may_have_regressed() {
-    let reason = "check no_lost_ack could not be made";
+    let reason = "check no_lost_ack could not be completed";
     let blind_in = |base: usize, head: usize| {
         let mut pairs = pairs(12, |_, _| vec![(SEAL, 4.0)]);
         for (side, count) in [base, head].into_iter().enumerate() {
@@ -27,7 +27,7 @@ fn a_run_tells_what_it_does_not_show() {
     let mut run = SyntheticRun::leader_kill().run();
     assert_eq!(blind(&run), BTreeSet::new());
     run.readback = None;
-    assert!(blind(&run).contains("check no_lost_ack could not be made"), "{:?}", blind(&run));
+    assert!(blind(&run).contains("check no_lost_ack could not be completed"), "{:?}", blind(&run));
     let mut run = SyntheticRun::leader_kill().run();
     let operation = &mut run.history.operations[5_000];
     let [sent_ns, done_ns] = [2, 3].map(|later_s| Some(operation.due_ns + later_s * 1_000_000_000));

@@ -55,7 +55,10 @@ fn limits_are_read_and_those_that_cannot_be_seen_refused() {
     );
     let smallest = BTreeMap::from([(SEAL, 0.14)]);
     let refused = Limits::new([(SEAL, 0.1)], smallest.clone()).unwrap_err().to_string();
-    assert_eq!(refused, "seal.p50: the limit is 10 %, and this machine cannot see less than 14 %");
+    assert_eq!(
+        refused,
+        "seal.p50: the limit is 10 %, but the smallest detectable change on this machine is 14 %"
+    );
     let limits = Limits::new([], smallest).unwrap();
     assert_eq!((limits.of(&SEAL), limits.of(&Metric::Memory)), (0.14, 0.05));
 }

@@ -132,9 +132,9 @@ impl CustomSystem {
     pub(crate) fn explain(&self, node: usize, op: &Op, answered: &Answered) -> String {
         let what = match (answered.answer, op.f) {
             _ if answered.has_crashed => {
-                format!("the client has ended:\n{}", last_lines(&log_of(&self.folder.join("nodes"), node)))
+                format!("the client exited:\n{}", last_lines(&log_of(&self.folder.join("nodes"), node)))
             }
-            (Answer::Ok, "status") => "no node names a leader".to_owned(),
+            (Answer::Ok, "status") => "no node reports a leader".to_owned(),
             (Answer::Ok, _) if self.custom.workload.model == Model::Bank => format!(
                 "it has returned `{}`; expected the accounts of `setup`, such as {}",
                 shown(&answered.value.to_string()),

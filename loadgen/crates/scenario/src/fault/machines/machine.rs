@@ -12,6 +12,6 @@ pub(crate) fn machines(cluster: &dyn Cluster, node: NodeId) -> Result<&dyn Machi
 
 /// Why machines cannot be broken with that driver; `None` if they can.
 pub(crate) fn unavailable(driver: Driver) -> Option<&'static str> {
-    let reason = "it breaks a node's machine, and its nodes run on this one";
+    let reason = "it would affect this whole machine; use --driver simulated";
     (driver != Driver::Simulated).then_some(reason)
 }

@@ -17,7 +17,7 @@ impl Definition for PowerCut {
     }
 
     fn about(&self) -> &'static str {
-        "its machine loses power, and nobody is told; started again from its folder"
+        "its machine loses power, and connections stay half-open; started again from its folder"
     }
 
     fn participle(&self) -> &'static str {

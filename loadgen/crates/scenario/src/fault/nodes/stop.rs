@@ -15,7 +15,7 @@ impl Definition for Stop {
     }
 
     fn about(&self) -> &'static str {
-        "SIGTERM: it hands over and ends; started again from its folder"
+        "SIGTERM (graceful shutdown); started again from its folder"
     }
 
     fn participle(&self) -> &'static str {

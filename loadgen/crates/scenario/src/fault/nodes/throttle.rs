@@ -1,4 +1,4 @@
-//! `throttle`: limits the node to a share of one processor; healed by restoring its original limit.
+//! `throttle`: limits the node to a share of one CPU; healed by restoring its original limit.
 
 use futures_util::TryFutureExt as _;
 use loadgen_cluster::Cluster;
@@ -22,7 +22,7 @@ impl Definition for Throttle {
     }
 
     fn about(&self) -> &'static str {
-        "it gets a share of one processor"
+        "it gets a share of one CPU"
     }
 
     fn participle(&self) -> &'static str {
@@ -66,7 +66,7 @@ impl Default for Share {
 
 impl Setting for Share {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        let expected = format!("a share of one processor from {} to 1", Self::LEAST);
+        let expected = format!("a share of one CPU from {} to 1", Self::LEAST);
         match item.share(&expected)? {
             share if (Self::LEAST..=1.0).contains(&share) => *self = Self(share),
             share => return Err(item.invalid(format_args!("{share} is not possible"), expected)),

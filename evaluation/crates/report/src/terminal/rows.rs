@@ -1,0 +1,218 @@
+//! The labelled rows of the summary.
+
+use evaluation_analysis::{
+    assessment::{Assessment, Tally},
+    failover::{Elect, Failover, KindFigures, Recover, Unavailable, node_list, words::participle},
+    verdict::Verdict,
+};
+use evaluation_check::{CheckReport, CheckResult};
+use evaluation_run::RunDirectory;
+use loadgen_record::quantity::{counted, thousands, time};
+use loadgen_scenario::{HistoryCheck, OutcomeKind};
+
+use super::Detail;
+use crate::words;
+
+/// How many entries of a list a brief summary shows.
+const FEW: usize = 3;
+
+/// Each label with its entries. A label without entries is not printed.
+pub(super) fn all(
+    assessment: &Assessment,
+    rate: Option<f64>,
+    detail: Detail,
+) -> Vec<(&'static str, Vec<String>)> {
+    let hit_leader = assessment.failovers.iter().all(|fault| fault.elect != Elect::NotLeader);
+    vec![
+        ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
+        ("requests", vec![requests(&assessment.total, rate)]),
+        ("errors", errors(assessment, detail)),
+        ("latency", vec![latency(&assessment.total)]),
+        ("slowest", slowest(assessment, detail)),
+        (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail)),
+        ("checks", checks(&assessment.checks, detail)),
+        ("violation", violations(&assessment.checks, detail)),
+        ("limits", limits(assessment, detail)),
+        ("note", notes(assessment)),
+    ]
+}
+
+/// Requests sent per second after the warm-up; `None` if the run ended before that.
+pub(super) fn request_rate(run: &RunDirectory) -> Option<f64> {
+    let end_s = run.end_s();
+    let warmup_s: f64 =
+        run.phases().warmups().iter().map(|(from_s, to_s)| to_s.min(end_s) - from_s.min(end_s)).sum();
+    let sent = run.after_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
+    (sent > 0 && end_s > warmup_s).then(|| sent as f64 / (end_s - warmup_s))
+}
+
+fn shorten(entries: impl Iterator<Item = String>, detail: Detail) -> Vec<String> {
+    let mut entries: Vec<String> = entries.collect();
+    if detail == Detail::Brief && entries.len() > FEW {
+        let more = entries.split_off(FEW - 1).len();
+        entries.push(format!("and {more} more; -v lists them"));
+    }
+    entries
+}
+
+/// `7 passed`, `1 failed` and so on, without the counts that are zero.
+fn nonzero(counts: &[(u64, &str)]) -> Vec<String> {
+    let counts = counts.iter().filter(|(count, _)| *count > 0);
+    counts.map(|(count, what)| format!("{} {what}", thousands(*count))).collect()
+}
+
+fn requests(total: &Tally, rate: Option<f64>) -> String {
+    let sent = total.ok + total.failed + total.unknown;
+    let mut parts = vec![format!("{} sent, {} failed", thousands(sent), thousands(total.failed))];
+    parts.extend(nonzero(&[(total.unknown, "with unknown outcome"), (total.shed, "shed (not sent)")]));
+    parts.extend(rate.map(|rate| {
+        if rate < 10.0 { format!("{rate:.1}/s") } else { format!("{}/s", thousands(rate.round() as u64)) }
+    }));
+    parts.join(", ")
+}
+
+fn errors(assessment: &Assessment, detail: Detail) -> Vec<String> {
+    let entries = assessment.errors.iter().map(|error| {
+        format!(
+            "{} × {} ({}): {}",
+            thousands(error.count),
+            error.operation.name(),
+            error.outcome.name(),
+            error.example
+        )
+    });
+    shorten(entries, detail)
+}
+
+fn latency(total: &Tally) -> String {
+    let [Some(p50), Some(p99), Some(max)] =
+        [0.5, 0.99, 1.0].map(|q| total.latencies.quantile_ms(q).map(time))
+    else {
+        return "no request succeeded".to_owned();
+    };
+    let scope = if total.ok < total.offered { " (successful requests only)" } else { "" };
+    format!("p50 {p50}, p99 {p99}, max {max}{scope}")
+}
+
+/// The slowest requests and their causes. A brief summary has one only if it may explain a missed limit.
+fn slowest(assessment: &Assessment, detail: Detail) -> Vec<String> {
+    let count = match detail {
+        Detail::Brief => usize::from(assessment.limits.iter().any(|limit| !limit.holds)),
+        Detail::Full => FEW,
+    };
+    let entries = assessment.waits.iter().take(count).map(|wait| {
+        format!(
+            "{} ({}), {}: {}",
+            time(wait.longest_ms),
+            wait.operation.name(),
+            wait.cause.words(),
+            wait.evidence
+        )
+    });
+    entries.collect()
+}
+
+fn faults(assessment: &Assessment, detail: Detail) -> Vec<String> {
+    if detail == Detail::Full || assessment.failovers.len() <= FEW {
+        return assessment.failovers.iter().map(fault).collect();
+    }
+    let longest = |kind: &KindFigures| kind.unavailable.quantile(1.0).unwrap_or(0.0);
+    let mut kinds: Vec<&KindFigures> = assessment.kinds.iter().collect();
+    kinds.sort_by(|a, b| longest(b).total_cmp(&longest(a)));
+    let entries = kinds.into_iter().map(|kind| {
+        let [median, max] = [0.5, 1.0].map(|q| words::spread(&kind.unavailable, q));
+        let noise = if kind.distinguishable + kind.unknown == 0 { " (within noise)" } else { "" };
+        format!("{} × {}: downtime median {median}, max {max}{noise}", kind.faults, kind.kind)
+    });
+    shorten(entries, detail)
+}
+
+fn fault(fault: &Failover) -> String {
+    let mut parts =
+        vec![format!("{} {} at {:.1} s", node_list(&fault.nodes), participle(fault), fault.injected_s)];
+    match fault.elect {
+        Elect::After { ms, node, .. } => parts.push(format!("n{node} elected after {}", time(ms))),
+        Elect::Never => parts.push("no new leader".to_owned()),
+        Elect::NotLeader => {}
+    }
+    parts.push(downtime(&fault.unavailable));
+    parts.extend(words::healing_outage(fault).map(|outage| format!("during healing, {}", downtime(outage))));
+    if fault.recover == Recover::Never {
+        parts.push("not recovered".to_owned());
+    }
+    parts.join("; ")
+}
+
+fn downtime(outage: &Unavailable) -> String {
+    match outage.is_distinguishable() {
+        _ if outage.nobody_waited() => words::unavailable(outage),
+        Some(false) => format!("downtime {} (within noise)", words::unavailable(outage)),
+        _ => format!("downtime {}", words::with_operation(outage)),
+    }
+}
+
+fn checks(checks: &[CheckReport], detail: Detail) -> Vec<String> {
+    if checks.is_empty() {
+        return vec!["none: the responses were not checked".to_owned()];
+    }
+    let count = |status: &str| checks.iter().filter(|check| check.status() == status).count() as u64;
+    let counts = nonzero(&[
+        (count("fail"), "failed"),
+        (count("inconclusive"), "inconclusive"),
+        (count("pass"), "passed"),
+        (count("not exercised"), "not exercised"),
+    ]);
+    let entries = checks.iter().filter_map(|check| match detail {
+        Detail::Full => Some(statistics(check)),
+        // A custom system has only this check, so say which model it applied.
+        Detail::Brief if check.check == HistoryCheck::Consistency && check.operations > 0 => {
+            check.effort.as_ref().map(|result| format!("workload {result}"))
+        }
+        Detail::Brief => None,
+    });
+    std::iter::once(counts.join(", ")).chain(entries).collect()
+}
+
+fn statistics(check: &CheckReport) -> String {
+    let examined = check.effort.clone().unwrap_or_else(|| counted(check.operations, "record"));
+    let why = match &check.result {
+        CheckResult::Inconclusive { reason } => format!(" ({reason})"),
+        _ => String::new(),
+    };
+    format!("{}: {}{why}; examined {examined}", check.check.name(), check.status())
+}
+
+/// The first counter-example of each failed check, without its drawing.
+fn violations(checks: &[CheckReport], detail: Detail) -> Vec<String> {
+    let examples = checks.iter().filter_map(|check| match &check.result {
+        CheckResult::Fail { examples, .. } => examples.first()?.lines().next().map(str::to_owned),
+        _ => None,
+    });
+    examples.take(if detail == Detail::Full { checks.len() } else { 1 }).collect()
+}
+
+fn limits(assessment: &Assessment, detail: Detail) -> Vec<String> {
+    let limits = &assessment.limits;
+    if limits.is_empty() {
+        return Vec::new();
+    }
+    let count = |result: &str| limits.iter().filter(|limit| words::holds(limit).0 == result).count() as u64;
+    let mut counts = vec![format!("{} of {} met", count("pass"), limits.len())];
+    counts.extend(nonzero(&[(count("fail"), "not met"), (count("inconclusive"), "undecided")]));
+    let mut entries = vec![counts.join(", ")];
+    if detail == Detail::Full {
+        entries.extend(
+            limits.iter().map(|limit| format!("{}: {}: {}", words::holds(limit).1, limit.text, limit.shown)),
+        );
+    }
+    entries
+}
+
+fn notes(assessment: &Assessment) -> Vec<String> {
+    let inconclusive = (assessment.judgement.verdict == Verdict::Inconclusive)
+        .then(|| "no check or limit failed, but there is too little evidence for a pass".to_owned());
+    [inconclusive, words::stalls(assessment), assessment.caveat.map(str::to_owned)]
+        .into_iter()
+        .flatten()
+        .collect()
+}

@@ -1,0 +1,60 @@
+use evaluation_analysis::assessment::assess;
+use evaluation_run::synthetic::SyntheticRun;
+
+use super::*;
+
+#[track_caller]
+fn assert_summary(run: &RunDirectory, start: &str, parts: &[&str]) {
+    let text = render_run(run, &assess(run), Path::new("report.html"), Detail::Brief);
+    assert!(text.starts_with(start) && text.ends_with("\n\nreport: report.html\n"), "{text}");
+    assert!(text.lines().count() <= 24 && text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+    assert!(!text.contains("examined"), "{text}");
+    for part in parts {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
+}
+
+#[test]
+fn a_pass_names_the_fault_and_its_downtime() {
+    assert_summary(
+        &SyntheticRun::leader_kill().run(),
+        "pass: leader killed, 353 to 354 ms of downtime, no data lost\n\n  requests   ",
+        &["  failover   n2 killed at 15.0 s; ", "elected after 298 ms", " not exercised\n"],
+    );
+}
+
+#[test]
+fn a_failure_says_what_went_wrong_and_gives_an_example() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.readback.as_mut().unwrap().nodes[0].images.clear();
+    run.scenario.pass.limits[0].value = 1.0;
+    assert_summary(
+        &run,
+        "fail: stored data differs from acknowledged writes (check no_lost_ack: ",
+        &["  violation  n1 does not hold image", ", 1 not met\n"],
+    );
+}
+
+#[test]
+fn an_inconclusive_run_is_not_mistaken_for_a_failure() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.manifest.complete = false;
+    run.manifest.interrupted = Some("Ctrl-C".into());
+    assert_summary(&run, "inconclusive: the run is not complete: Ctrl-C\n", &["no check or limit failed"]);
+}
+
+#[test]
+fn the_full_summary_lists_every_fault_check_and_limit() {
+    let run = SyntheticRun::many_kills(5).run();
+    let assessment = assess(&run);
+    let text = render_run(&run, &assessment, Path::new("report.html"), Detail::Full);
+    assert_eq!(text.matches(" killed at ").count(), 5, "{text}");
+    assert_eq!(text.matches("examined").count(), assessment.checks.len(), "{text}");
+    assert!(assessment.limits.iter().all(|limit| text.contains(&limit.text)), "{text}");
+}
+
+#[test]
+fn lines_break_after_clauses_and_never_inside_words() {
+    assert_eq!(wrap("5 µs late; it gave up", 16), ["5 µs late;", "  it gave up"]);
+    assert_eq!(wrap("see /a/very/long/path now", 8), ["see", "  /a/very/long/path", "  now"]);
+}
