@@ -63,7 +63,7 @@ const RETRY: Duration = Duration::from_secs(2);
 /// How often the peer determines the address at which others reach it. It changes when a laptop changes networks.
 const FIND_ADDRESS: Duration = Duration::from_secs(10);
 /// How often the session is checked, and whether a paired device has changed the key.
-const RENEW: Duration = Duration::from_secs(5);
+const RENEW: Duration = Duration::from_secs(10);
 /// The same after a file could not be written.
 const RENEW_AFTER_ERROR: Duration = Duration::from_secs(600);
 /// How often the journal is compared with the cluster.

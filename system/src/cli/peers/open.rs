@@ -28,7 +28,10 @@ use super::peer::keep;
 use crate::cli::{
     args::session::UserArgs,
     complain,
-    users::{account::log_in, join::Joining},
+    users::{
+        account::{KeyRefused, log_in},
+        join::Joining,
+    },
 };
 
 /// How long to wait for the cluster to confirm the session.
@@ -63,7 +66,18 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
     };
     let is_newcomer =
         || anyhow::Ok(!print && who.user.is_none() && who.cluster.device()?.home.last_user()?.is_none());
-    if join || is_newcomer()? {
+    let me = match join || is_newcomer()? {
+        true => None,
+        false => match session(&who).await {
+            // The page asks for a pairing code or a recovery code.
+            Err(error) if !print && error.is::<KeyRefused>() => {
+                complain(error);
+                None
+            }
+            me => Some(me?),
+        },
+    };
+    let Some(me) = me else {
         let (welcome, home) = (Welcome::serve().await?, who.cluster.home.home()?);
         DirBuilder::new()
             .recursive(true)
@@ -72,8 +86,7 @@ pub(crate) async fn run(args: OpenArgs) -> anyhow::Result<()> {
             .with_context(|| shown(home.folder()))?;
         open(welcome.address(), &home)?;
         return join_on_page(welcome, &who).await;
-    }
-    let me = session(&who).await?;
+    };
     let home = me.home.clone();
     if let Some(place) = PageAddress::of(&home, &me.user).await? {
         return open(&place, &home);

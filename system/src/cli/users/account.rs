@@ -54,6 +54,25 @@ pub(crate) async fn login(args: LoginArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// This device is locked out, or has missed a change of the user's key.
+#[derive(Debug)]
+pub(crate) struct KeyRefused(UserName);
+
+impl std::error::Error for KeyRefused {}
+
+impl std::fmt::Display for KeyRefused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self(user) = self;
+        write!(
+            f,
+            "{}: the cluster does not accept this device's key for {user}. Use your password (`veil login {user} \
+             --password`), or give `veil join` or `veil open --join` a code: that of `veil pair` on another device, or a \
+             recovery code, which an operator can make for you",
+            ClientError::NotProven
+        )
+    }
+}
+
 /// Logs in with the password, or else the key. Returns the session's file.
 pub(crate) async fn log_in(
     device: &Device,
@@ -65,11 +84,7 @@ pub(crate) async fn log_in(
         return Ok(device.log_in(user, &Credential::Password(password)).await?);
     }
     match device.log_in(user, &Credential::Key(device.home.own_key(user)?)).await {
-        Err(UserError::Client(error @ ClientError::NotProven)) => anyhow::bail!(
-            "{error}: the cluster does not accept this device's key for {user}. Log in on another device and pair this one \
-             again (`veil pair`), use your password (`veil login {user} --password`), or use a recovery code \
-             (`veil join CODE`), which an operator can make for you"
-        ),
+        Err(UserError::Client(ClientError::NotProven)) => Err(KeyRefused(user.clone()).into()),
         done => Ok(done?),
     }
 }

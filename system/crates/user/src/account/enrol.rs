@@ -39,17 +39,16 @@ impl LoggedIn {
     }
 
     /// Continues in a new session.
-    pub(crate) async fn log_in_again(&mut self, device: &Device) -> Result<(), UserError> {
+    pub(crate) async fn log_in_again(&mut self) -> Result<(), UserError> {
         self.session =
-            device.start_session(&self.user, &Credential::Key(self.home.own_key(&self.user)?)).await?;
+            self.device().start_session(&self.user, &Credential::Key(self.home.own_key(&self.user)?)).await?;
         self.client = self.client.in_session(self.session.token.clone());
         Ok(())
     }
 
     /// Gives a copied home folder a session of its own, if the cluster answers.
     async fn leave_shared_session(&mut self) -> Result<(), UserError> {
-        let device = self.impatient_device().await;
-        match self.log_in_again(&device).await {
+        match self.log_in_again().await {
             // The key was replaced, so the copy has no right to the original's session either.
             Err(UserError::Client(ClientError::NotProven)) => {
                 Err(UserError::NotLoggedIn { user: self.user.clone() })
@@ -83,7 +82,9 @@ impl LoggedIn {
     /// Makes sure that no other device uses this session, even if an earlier release has started it.
     #[doc(hidden)]
     pub async fn enrolled(mut self) -> Result<Self, UserError> {
-        if !self.impatient_device().await.enrol(&self.user, &self.session.token).await? {
+        let is_first = self.home.identity(&self.user)?.is_none();
+        let device = if is_first { self.device() } else { self.impatient_device().await };
+        if !device.enrol(&self.user, &self.session.token).await? {
             self.leave_shared_session().await?;
         }
         Ok(self)

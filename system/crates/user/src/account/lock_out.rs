@@ -42,7 +42,14 @@ impl DeviceList {
 
     /// Plans to lock out one of the others.
     pub fn without(&self, lost: DeviceId) -> LockOutPlan {
-        let linked = self.account.linked(self.own, Some(lost));
+        let mut trusted = self.account.clone();
+        // An entry without a link may be an old session of a linked device with the same name.
+        if !trusted.linked(self.own, None).contains(&lost)
+            && let Some(entry) = self.others().find(|device| device.id == lost)
+        {
+            trusted.devices.retain(|device| device.id == self.own || device.record.name != entry.record.name);
+        }
+        let linked = trusted.linked(self.own, Some(lost));
         let rest = self.others().filter(|device| device.id != lost).cloned();
         let (kept, unpaired) = rest.partition(|device| linked.contains(&device.id));
         LockOutPlan { own: self.own, kept, unpaired }
@@ -103,8 +110,16 @@ impl LoggedIn {
     /// Replaces the key, and removes the password, the recovery code, and the devices that the plan does not keep.
     #[doc(hidden)]
     pub async fn lock_out(&self, plan: &LockOutPlan) -> Result<(), UserError> {
+        self.device().fetch_key(&self.user).await?;
+        // The key of an interrupted change may still take effect, so it is used. But a copy of this folder may have it.
+        if self.home.next_key_path(&self.user).exists() {
+            self.change_to_next_key(plan).await?;
+        }
+        self.change_to_next_key(plan).await
+    }
+
+    async fn change_to_next_key(&self, plan: &LockOutPlan) -> Result<(), UserError> {
         let Self { user, home, .. } = self;
-        self.follow_key().await?;
         let old = home.own_key(user)?;
         let new = home.draw_next_key(user)?;
         let keep: Vec<_> = [plan.own].into_iter().chain(plan.kept.iter().map(|device| device.id)).collect();
@@ -118,7 +133,7 @@ impl LoggedIn {
     #[doc(hidden)]
     pub async fn lock_out_others(&mut self) -> Result<(), UserError> {
         self.home.renew_identity(&self.user)?;
-        self.log_in_again(&self.device()).await?;
+        self.log_in_again().await?;
         let own = self.devices().await?.own;
         self.lock_out(&LockOutPlan { own, kept: Vec::new(), unpaired: Vec::new() }).await
     }

@@ -199,7 +199,11 @@ impl Device {
             Ok(()) | Err(ClientError::NotProven) => {}
             Err(error) => return Err(error.into()),
         }
-        let session = self.log_in(user, &Credential::Key(key.clone())).await?;
+        let session = self.log_in(user, &Credential::Key(key.clone())).await;
+        if matches!(session, Err(UserError::Client(ClientError::NotProven))) {
+            super::close::removed(&self.home.next_key_path(user), |path| std::fs::remove_file(path))?;
+        }
+        let session = session?;
         // A restored backup may accept the code again.
         self.home.update_identity(user, |identity| identity.retire(&code.recovery_key(), true))?;
         self.home.adopt_key(user, &key, true)?;

@@ -153,6 +153,9 @@ fn a_recovery_code_works_once_and_an_operator_can_make_another() {
 fn both_peers_of_a_copied_home_folder_deliver_and_copies_can_be_locked_out() {
     let scene = Scene::new();
     let desktop = Device::first(&scene);
+    fs::write(scene.at("password"), "a wrong password").unwrap();
+    // The copies get that key too.
+    desktop.refused("rekey --password --password-file password", "the new key is kept");
     let laptop = desktop.copy("laptop");
     let unused = desktop.copy("unused");
     // Like a folder of an earlier release, it does not know that it is a copy.
