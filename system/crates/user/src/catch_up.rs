@@ -248,7 +248,8 @@ impl LoggedIn {
             let grants: BTreeMap<_, _> = photo.grants().collect();
             for (whom, &views) in &intent.views[&image] {
                 let set = |steps: &[u32]| {
-                    let share = |&views| Share { grantee: whom.clone().grantee(), views, images: vec![image] };
+                    let share =
+                        |&views| Share { grantee: whom.clone().grantee(), views, images: vec![image] };
                     let command = SetGrants {
                         owner: self.user.clone(),
                         shares: steps.iter().map(share).collect(),

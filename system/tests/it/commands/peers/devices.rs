@@ -1,11 +1,11 @@
 //! Several devices of one user, of which one is lost.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use serde_json::Value;
 
 use super::Peer;
-use crate::commands::scene::{Scene, until};
+use crate::commands::scene::{Ended, Scene, until};
 
 /// A home folder of anna.
 struct Device<'a> {
@@ -33,13 +33,28 @@ impl<'a> Device<'a> {
         self.other(home)
     }
 
+    fn has_joined(&self) -> bool {
+        self.scene.at(&self.home).join("clusters.toml").exists()
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command =
+            self.scene.veil(line.split(' ').chain(["--json", "--timeout", "90s", "--home", &self.home]));
+        if self.has_joined() {
+            command.env_remove("VEIL_NODES").env_remove("VEIL_CA");
+        }
+        command
+    }
+
     fn done(&self, line: &str) -> Value {
-        serde_json::from_str(&self.scene.done(line.split(' ').chain(["--json", "--home", &self.home])))
-            .unwrap()
+        let ended = Ended::of(self.command(line).output().unwrap());
+        assert_eq!(ended.code, Some(0), "{line}: {ended:?}");
+        serde_json::from_str(&ended.out).unwrap()
     }
 
     fn refused(&self, line: &str, words: &str) {
-        self.scene.refused(line.split(' ').chain(["--home", &self.home]), words);
+        let ended = Ended::of(self.command(line).output().unwrap());
+        assert!(ended.code == Some(1) && ended.err.contains(words), "{line}: {ended:?}");
     }
 
     fn code(&self, line: &str) -> String {
@@ -62,11 +77,14 @@ impl<'a> Device<'a> {
     }
 
     fn peer(&self) -> Peer {
-        Peer::start(self.scene, "anna", &["--home", &self.home]).0
+        let peer = Peer::of(self.command("peer"));
+        peer.wait_for("online");
+        peer
     }
 
     fn key(&self) -> Vec<u8> {
-        fs::read(self.scene.at(&self.home).join("users/anna.key")).unwrap()
+        let cluster = if self.has_joined() { "clusters/127.0.0.1" } else { "." };
+        fs::read(self.scene.at(&self.home).join(cluster).join("users/anna.key")).unwrap()
     }
 }
 

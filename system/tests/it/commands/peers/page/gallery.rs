@@ -253,7 +253,11 @@ async fn a_newcomer_joins_and_a_second_device_is_paired_without_a_terminal() {
     click(&browser, "#sure [value=yes]").await;
     text(&browser, "#said", |text| text.contains("is locked out")).await;
     until("the laptop's peer ends", || laptop.child.try_wait().unwrap().is_some());
-    scene.refused(["open", "--print", "--home", "laptop"], "does not accept this device's key");
+    let again = scene.bash("env -u VEIL_NODES -u VEIL_CA veil login anna --home laptop");
+    assert!(
+        String::from_utf8_lossy(&again.stderr).contains("does not accept this device's key"),
+        "{again:?}"
+    );
 
     let _carl = device("carl").await;
     fill(&browser, "[name=invitation]", &invitation).await;
