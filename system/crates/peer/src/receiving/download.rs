@@ -236,7 +236,11 @@ impl Downloads {
         let mut dialled: Vec<_> = holders.iter().map(dial).collect();
         let mut wanted = Wanted { image, owner: owner_key, permit: ticket.into(), block };
         let manifest = library.map(|library| library.manifest_file(image));
-        let options = Fetching { manifest, ..Fetching::default() };
+        let mut options = Fetching { manifest, ..Fetching::default() };
+        if self.reversal.is_some() {
+            // A callback may begin only when the direct attempt has timed out.
+            options.timeout *= 3;
+        }
         let sources = |dialled: &[Arc<Dialled>]| -> Vec<Arc<dyn Source>> {
             dialled.iter().map(|one| one.clone() as Arc<dyn Source>).collect()
         };

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::{
     sync::{OnceCell, watch},
     task::JoinSet,
-    time::timeout,
+    time::{Instant, timeout, timeout_at},
 };
 use veil_client::ClientError;
 use veil_crypto::identity::{KeyPair, PublicKey};
@@ -25,7 +25,7 @@ use crate::{
     transfer::{Connection, connect},
 };
 
-/// How long a callback may take, with its handshakes.
+/// How long a holder may take to connect, and then for TLS.
 const CALLBACK: Duration = Duration::from_secs(8);
 /// How long the holder may then take for an answer, without the measured round trips.
 const ANSWER: Duration = Duration::from_secs(5);
@@ -92,8 +92,7 @@ impl Reversal {
         if !self.me.client.call_back(call).timeout(self.me.timeout).await? {
             return Err(NoCallback::Declined);
         }
-        let connected = timeout(CALLBACK, authenticate(&expected, own, &holder.key)).await;
-        Ok(connected.map_err(|_| NoCallback::Unreachable)??)
+        authenticate(&expected, own, &holder.key).await
     }
 
     /// Where this device accepts callbacks.
@@ -137,15 +136,18 @@ async fn authenticate(
     expected: &Expected,
     own: &KeyPair,
     holder: &PublicKey,
-) -> io::Result<(Connection, String)> {
-    loop {
-        let (stream, from) = expected.next().await?;
-        if let Ok(stream) = connect(stream, own, holder).await
+) -> Result<(Connection, String), NoCallback> {
+    let deadline = Instant::now() + CALLBACK;
+    for _ in 0..=MAX_ADDRESSES {
+        let (stream, from) =
+            timeout_at(deadline, expected.next()).await.map_err(|_| NoCallback::Unreachable)??;
+        if let Ok(Ok(stream)) = timeout(CALLBACK, connect(stream, own, holder)).await
             && let Ok(connection) = Connection::open(stream, ANSWER).await
         {
             return Ok((connection, from));
         }
     }
+    Err(NoCallback::Unreachable)
 }
 
 #[cfg(test)]

@@ -128,12 +128,12 @@ impl Internet {
                 "iptables -t nat -A PREROUTING -i eth0 -p tcp --dport {PORT} -j DNAT --to 192.168.1.2"
             ));
         }
-        Host { outer, inner, public, folder: self.folder.path().to_owned() }
+        Host { outer, inner, public, folder: self.folder.path().to_owned(), joins: true }
     }
 
     /// The device of a new user.
     pub fn user(&self, name: &str, access: Access) -> Host {
-        let host = self.host(access);
+        let host = Host { joins: false, ..self.host(access) };
         until("the node serves", || host.veil("leader").output().unwrap().status.success());
         host.done(&format!("register {name} --no-password"));
         host
@@ -155,13 +155,17 @@ pub struct Host {
     /// The address from which others see it connect.
     pub public: String,
     folder: PathBuf,
+    /// Whether it learns of the cluster by `veil join`.
+    joins: bool,
 }
 
 impl Host {
     pub fn veil(&self, line: &str) -> Command {
         let mut command = self.inner.as_ref().unwrap_or(&self.outer).command(VEIL);
         command.args(line.split_whitespace()).current_dir(&self.folder);
-        command.env("VEIL_NODES", "203.0.113.1:7101").env("VEIL_CA", self.folder.join("cluster/ca.pem"));
+        if !self.joins {
+            command.env("VEIL_NODES", "203.0.113.1:7101").env("VEIL_CA", self.folder.join("cluster/ca.pem"));
+        }
         command.env("VEIL_HOME", self.folder.join(&self.public));
         command
     }
