@@ -41,6 +41,8 @@ pub(crate) struct Offer<'a> {
     pub(crate) address: &'a str,
     /// Whether the peer offers the image.
     pub(crate) offers: bool,
+    /// Whether it may have more images than it can offer.
+    pub(crate) is_full: bool,
 }
 
 #[derive(Debug)]
@@ -248,7 +250,12 @@ impl Presence {
     pub(crate) fn peers_with(&self, image: ImageId, user: &UserName) -> impl Iterator<Item = Offer<'_>> {
         self.sessions_of(user).filter_map(move |session| {
             let Entry { address, offers, .. } = self.entries.get(&session)?;
-            Some(Offer { session, address, offers: offers.binary_search(&image).is_ok() })
+            Some(Offer {
+                session,
+                address,
+                offers: offers.binary_search(&image).is_ok(),
+                is_full: offers.len() >= MAX_OFFERS,
+            })
         })
     }
 

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use veil::{
     client::{Client, ClientError},
-    directory::Refusal,
+    directory::{Refusal, SetKeepers},
     node::RaftConfig,
     types::ImageId,
+    wire::client::MAX_OFFERS,
 };
 
 use super::harness::{Cluster, join, leader, name, soon, steady, until_risen};
@@ -73,4 +74,24 @@ async fn a_new_leader_is_told_who_is_online() {
     cluster.stop_node(first).await;
     wait_until_at("anna", &ben, &["10.0.0.1:5000"]).await;
     assert_ne!(leader(&client).await, first);
+}
+
+#[test_support::simulated]
+async fn a_keeper_is_asked_for_images_beyond_those_that_it_can_announce() {
+    let cluster = Cluster::start(3, steady()).await;
+    let client = cluster.client();
+    let anna = join(&client, "anna").await;
+    let ben = join(&client, "ben").await;
+    let carl = join(&client, "carl").await;
+    anna.set_keepers(SetKeepers { user: name("anna"), keepers: vec![name("carl")] })
+        .deadline(soon())
+        .await
+        .unwrap();
+    let grants = std::collections::BTreeMap::from([(name("ben"), 1)]);
+    let image = anna.seal(name("anna"), grants, super::photo()).deadline(soon()).await.unwrap().image;
+    for (count, listed) in [(MAX_OFFERS - 1, 0), (MAX_OFFERS, 1)] {
+        let others = (0..count as u128).map(ImageId).collect();
+        let _online = carl.go_online("carl:1".to_owned(), others).deadline(soon()).await.unwrap();
+        assert_eq!(ben.holders(image).deadline(soon()).await.unwrap().0.len(), listed);
+    }
 }

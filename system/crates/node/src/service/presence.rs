@@ -103,14 +103,18 @@ impl ClientService {
             }
             (owner, users)
         };
+        let keepers =
+            owner.as_ref().map(|owner| self.consensus.directory().keepers(owner)).unwrap_or_default();
         let lives = self.living();
         let (mut presence, now) = (self.presence.lock(), self.began.elapsed());
         presence.enter(epoch, now);
         let (mut holders, mut viewers) = (Vec::new(), Vec::new());
         for (user, key) in users {
             let owns = owner.as_ref() == Some(&user);
+            let keeps = keepers.contains(&user);
             let peers = presence.peers_with(image, &user).filter(|peer| peer.session != session);
-            let peers = peers.filter(|peer| (peer.offers || owns) && lives(peer.session));
+            let peers =
+                peers.filter(|peer| (peer.offers || owns || keeps && peer.is_full) && lives(peer.session));
             let peers = peers.map(|Offer { address, offers, .. }| {
                 let (user, address) = (user.clone(), address.to_owned());
                 Holder { user, key, address, offers }

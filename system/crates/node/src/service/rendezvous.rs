@@ -8,7 +8,10 @@ use veil_types::{ImageId, UserName};
 use veil_wire::client::{
     Answer, MAX_OFFERS, Reply, ServiceError,
     extension::pack,
-    rendezvous::{CallBack, CopyState, Obstacle, Poll, Recipient, RendezvousRequest, Signal, SignalKind},
+    rendezvous::{
+        CallBack, CopyState, MAX_OBSTACLES_OF_OWNER, Obstacle, Poll, Recipient, RendezvousRequest, Signal,
+        SignalKind,
+    },
     with_seen,
 };
 
@@ -114,7 +117,7 @@ impl ClientService {
                 is_kept |= theirs.offers.contains(&image) && keeps(user);
             }
             let recipient = |(user, _): (UserName, _)| {
-                let state = devices.get(&user)?.state(image, is_kept)?;
+                let state = devices.get(&user)?.state(image, is_kept);
                 let is_viewer = directory.awaits_first_view(&user, image);
                 let counts = is_viewer
                     || named_keepers.contains(&user)
@@ -143,9 +146,10 @@ impl ClientService {
                 !offers.contains(image) && directory.owner_for_holder(user, *image) == Some(owner)
             });
         }
+        let full = peers.iter().filter(|peer| peer.offers.len() >= MAX_OFFERS);
         Devices {
             is_online: !peers.is_empty(),
-            offers_all: peers.iter().all(|peer| peer.offers.len() < MAX_OFFERS),
+            oldest_offer: full.filter_map(|peer| peer.offers.first().copied()).max(),
             has_blocked: directory.has_blocked(user, owner),
             offers,
             obstacles,
@@ -162,27 +166,50 @@ fn completed(address: &str, principal: &Principal) -> Result<String, ServiceErro
 /// What the peers of one user say about the images of one owner.
 struct Devices {
     is_online: bool,
-    /// Whether they have no more images than they can announce.
-    offers_all: bool,
+    /// Where their offers end, if they have more images than they can announce.
+    oldest_offer: Option<ImageId>,
     has_blocked: bool,
     offers: BTreeSet<ImageId>,
     obstacles: Option<Vec<(ImageId, Obstacle)>>,
 }
 
 impl Devices {
-    /// `None` if nothing is known.
-    fn state(&self, image: ImageId, is_kept: bool) -> Option<CopyState> {
+    fn state(&self, image: ImageId, is_kept: bool) -> CopyState {
         let obstacles = self.obstacles.as_deref().unwrap_or_default();
         let exact = obstacles.iter().find(|(other, _)| *other == image);
-        Some(match exact.or(obstacles.first().filter(|_| self.offers_all)) {
+        let is_known = self.oldest_offer.is_none_or(|oldest| image > oldest);
+        let general = obstacles.first().filter(|_| is_known && obstacles.len() >= MAX_OBSTACLES_OF_OWNER);
+        match exact.or(general) {
             _ if self.offers.contains(&image) => CopyState::Held,
             _ if !self.is_online && is_kept => CopyState::Kept,
             _ if !self.is_online => CopyState::Offline,
             _ if self.has_blocked => CopyState::Obstructed(Obstacle::NotAccepted),
             Some((_, obstacle)) => CopyState::Obstructed(*obstacle),
-            None if !self.offers_all => return None,
+            None if !is_known => CopyState::Unknown,
             None if self.obstacles.is_none() => CopyState::OldPeer,
             None => CopyState::Pending,
-        })
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_full_report_explains_other_images_and_only_those_that_would_be_offered() {
+        let states = |reported: u128| {
+            let devices = Devices {
+                is_online: true,
+                oldest_offer: Some(ImageId(5)),
+                has_blocked: false,
+                offers: [ImageId(5)].into(),
+                obstacles: Some((0..reported).map(|number| (ImageId(7 + number), Obstacle::Quota)).collect()),
+            };
+            [4, 5, 6, 7].map(|image| devices.state(ImageId(image), false))
+        };
+        let quota = CopyState::Obstructed(Obstacle::Quota);
+        assert_eq!(states(3), [CopyState::Unknown, CopyState::Held, CopyState::Pending, quota]);
+        assert_eq!(states(4), [CopyState::Unknown, CopyState::Held, quota, quota]);
     }
 }

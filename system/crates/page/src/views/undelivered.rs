@@ -18,6 +18,8 @@ pub fn notes(all: &[Undelivered]) -> Markup {
 fn advice(reason: Reason) -> &'static str {
     text(match reason {
         Reason::Unreachable => "undelivered.unreachable",
+        Reason::Connection => "undelivered.connection",
+        Reason::Unknown => "undelivered.unknown",
         Reason::NoSource => "undelivered.no_source",
         Reason::NotAccepted => "undelivered.not_accepted",
         Reason::Quota => "undelivered.quota",

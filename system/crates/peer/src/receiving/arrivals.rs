@@ -247,7 +247,10 @@ impl Arrivals {
             // Without the cluster, it is not known who is online.
             if !matches!(fetched, Ok(Err(DownloadError::User(_)))) {
                 let is_offline = matches!(fetched, Ok(Err(DownloadError::NobodyOnline { .. })));
-                self.awaited.note(image, is_offline || obstacle == Some(Obstacle::Unreachable));
+                self.awaited.note(
+                    image,
+                    is_offline || matches!(obstacle, Some(Obstacle::Unreachable | Obstacle::Connection)),
+                );
             }
             match fetched {
                 Ok(Ok(Downloaded { path, bytes, from })) => {

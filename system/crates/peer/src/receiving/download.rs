@@ -32,7 +32,7 @@ use veil_wire::{client::Holder, round_trip::RoundTrip};
 
 use super::{
     quota::Quota,
-    reversal::Reversal,
+    reversal::{NoCallback, Reversal},
     spare::{Ends, Spare},
 };
 use crate::{
@@ -43,8 +43,8 @@ use crate::{
     live_library::off_thread,
     own_key::OwnKey,
     transfer::{
-        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, LinkError, Source,
-        SourceError, Wanted, connect_by_name, fetch,
+        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, Source, SourceError,
+        TransferRefusal, Wanted, connect_by_name, fetch,
     },
 };
 
@@ -252,6 +252,13 @@ impl Downloads {
             dialled = holders.iter().map(dial).collect();
             fetched = fetch(&wanted, &path, &sources(&dialled), &options, progress).await;
         }
+        // Keepers with many images are listed whether they have this one or not.
+        if let Err(FetchError::NoSource { failures, .. }) = &fetched
+            && holders.iter().all(|holder| !holder.offers && holder.user != permit.owner)
+            && failures.iter().all(|one| matches!(one.error, SourceError::Refused(TransferRefusal::NotHeld)))
+        {
+            return Err(DownloadError::NobodyOnline { image });
+        }
         let Fetched { manifest, delivered, .. } = fetched.map_err(|error| match error {
             FetchError::File(reason) => DownloadError::File { path: path.clone(), reason },
             error => error.into(),
@@ -310,10 +317,10 @@ impl Downloads {
         };
         reversal.note(holder, connected.is_ok());
         connected.map_err(|(error, why)| {
-            let kind = match &error {
-                SourceError::Link(LinkError::Io(error)) => error.kind(),
-                SourceError::Silent(_) => io::ErrorKind::TimedOut,
-                _ => return error,
+            let kind = match why {
+                _ if matches!(error, SourceError::Wire(_)) => return error,
+                NoCallback::Unreachable => io::ErrorKind::HostUnreachable,
+                _ => io::ErrorKind::NotConnected,
             };
             let cause = with_causes(&error);
             io::Error::new(kind, format!("{}'s peer cannot be reached ({cause}), and {why}", holder.user))
@@ -398,9 +405,11 @@ impl Source for Dialled {
     }
 
     fn admits(&self, length: u64) -> bool {
-        let Ticket { image, owner, fetcher, .. } = &self.ticket;
+        let Ticket { image, owner, fetcher, may_view, .. } = &self.ticket;
         owner == fetcher
-            || self.downloads.quota.as_ref().is_none_or(|quota| quota.admit(*image, owner, length))
+            || self.downloads.quota.as_ref().is_none_or(|quota| {
+                (*may_view || quota.has_spare_disk(length)) && quota.admit(*image, owner, length)
+            })
     }
 
     fn keep(&self, connection: Connection) {

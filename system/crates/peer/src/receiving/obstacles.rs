@@ -1,21 +1,19 @@
 //! Why images do not arrive here. Their owners learn it through the leader.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, io::ErrorKind};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use veil_types::{ImageId, UserName};
-use veil_wire::client::rendezvous::{MAX_OBSTACLES, Obstacle};
+use veil_wire::client::rendezvous::{MAX_OBSTACLES, MAX_OBSTACLES_OF_OWNER, Obstacle};
 
 use crate::{
     DownloadError, Subject,
-    transfer::{Failure, FetchError, PartialError, SourceError},
+    transfer::{Failure, FetchError, LinkError, PartialError, SourceError},
 };
 
 /// How many images are remembered: the newest.
 const REMEMBERED: usize = 10_000;
-/// How many of one owner are reported. They stand for the rest.
-const OF_OWNER: usize = 4;
 
 /// The obstacle of each image, with its owner.
 #[derive(Default)]
@@ -57,7 +55,7 @@ impl Obstacles {
         let newest = all.iter().rev().filter(|(_, (owner, _))| {
             let count = counts.entry(owner.clone()).or_default();
             *count += 1;
-            *count <= OF_OWNER
+            *count <= MAX_OBSTACLES_OF_OWNER
         });
         newest.take(MAX_OBSTACLES).map(|(image, (_, obstacle))| (*image, *obstacle)).collect()
     }
@@ -65,8 +63,11 @@ impl Obstacles {
 
 /// The obstacle that a failed download shows, if any.
 pub fn obstacle_in(error: &DownloadError) -> Option<Obstacle> {
-    let is_unreached =
-        |failure: &Failure| matches!(failure.error, SourceError::Link(_) | SourceError::Silent(_));
+    let is_unreached = |failure: &Failure| match &failure.error {
+        SourceError::Link(LinkError::Io(error)) => error.kind() == ErrorKind::HostUnreachable,
+        _ => false,
+    };
+    let is_broken = |failure: &Failure| failure.error.is_break();
     match error {
         DownloadError::User(_)
         | DownloadError::Ticket(_)
@@ -75,6 +76,9 @@ pub fn obstacle_in(error: &DownloadError) -> Option<Obstacle> {
             if failures.iter().any(is_unreached) =>
         {
             Some(Obstacle::Unreachable)
+        }
+        DownloadError::Transfer(FetchError::NoSource { failures, .. }) if failures.iter().any(is_broken) => {
+            Some(Obstacle::Connection)
         }
         DownloadError::NobodyOnline { .. }
         | DownloadError::AllBanned { .. }

@@ -33,6 +33,7 @@ const LONGEST_REST: Duration = Duration::from_secs(20);
 #[expect(missing_docs, reason = "`words` explains them")]
 pub enum Reason {
     Unreachable,
+    Connection,
     NoSource,
     NotAccepted,
     Quota,
@@ -42,6 +43,7 @@ pub enum Reason {
     Pending,
     Offline,
     Kept,
+    Unknown,
 }
 
 impl Reason {
@@ -53,6 +55,8 @@ impl Reason {
             CopyState::Kept => Self::Kept,
             CopyState::Pending if recipient.is_viewer => Self::Pending,
             CopyState::Pending => Self::NotKeeping,
+            CopyState::Unknown => Self::Unknown,
+            CopyState::Obstructed(Obstacle::Connection) => Self::Connection,
             CopyState::OldPeer => Self::OldPeer,
             CopyState::Obstructed(Obstacle::Unreachable) => Self::Unreachable,
             CopyState::Obstructed(Obstacle::NoSource) => Self::NoSource,
@@ -64,7 +68,7 @@ impl Reason {
 
     /// Whether somebody has to act, because waiting may not help.
     pub fn needs_action(self) -> bool {
-        !matches!(self, Self::NotKeeping | Self::Pending | Self::Offline | Self::Kept)
+        !matches!(self, Self::NotKeeping | Self::Pending | Self::Offline | Self::Kept | Self::Unknown)
     }
 
     /// Its name in JSON, and the cause with the next step.
@@ -75,6 +79,13 @@ impl Reason {
                 "neither peer can reach the other. Forward a port on one router (`veil peer --listen`), or add a keeper \
                  that both can reach (`veil keepers add`)",
             ),
+            Self::Connection => (
+                "connection",
+                "the connection has failed. Their peer tries again: keep yours running, and check `veil blocked`",
+            ),
+            Self::Unknown => {
+                ("unknown", "their peer announces only newer images, so it may have these. Ask them")
+            }
             Self::NoSource => {
                 ("no_source", "no peer with the file is online. Run `veil peer` on the device that has it")
             }
@@ -100,7 +111,9 @@ impl Reason {
             Self::Offline => {
                 ("offline", "their peer is offline. Keep yours running until they or a keeper are online")
             }
-            Self::Kept => ("kept", "their peer is offline, and a keeper has the file. You can go offline"),
+            Self::Kept => {
+                ("kept", "their peer is offline, and gets the file from a keeper if one can reach the other")
+            }
         }
     }
 }
@@ -166,7 +179,13 @@ fn compare(
     for (image, recipients) in recipients {
         for recipient in recipients {
             let line = format!("{image} {}\n", recipient.user);
-            let had_it = before.contains(&line) && !matches!(recipient.state, CopyState::Obstructed(_));
+            let is_needed_again = match recipient.state {
+                CopyState::Obstructed(_) => true,
+                // Viewers may delete what they have got.
+                CopyState::Pending | CopyState::OldPeer => !recipient.is_viewer,
+                _ => false,
+            };
+            let had_it = before.contains(&line) && !is_needed_again;
             match Reason::of(&recipient).filter(|_| !had_it) {
                 Some(reason) => lacking.entry((reason, recipient.user)).or_default().insert(image),
                 None => delivered.insert(line),
@@ -213,7 +232,8 @@ pub async fn follow(
                 }
                 let mut all = found.clone();
                 all.retain(|one| {
-                    one.reason != Reason::Pending && previous.iter().any(|old| old.overlaps(one))
+                    !matches!(one.reason, Reason::Pending | Reason::Unknown)
+                        && previous.iter().any(|old| old.overlaps(one))
                 });
                 previous = found;
                 if all != reported {

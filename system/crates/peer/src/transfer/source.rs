@@ -110,7 +110,7 @@ impl SourceError {
     }
 
     /// Whether another connection to the same source may help.
-    pub(super) fn is_break(&self) -> bool {
+    pub(crate) fn is_break(&self) -> bool {
         match self {
             Self::Link(_) | Self::Wire(_) | Self::Silent(_) => !self.is_misbehaviour(),
             _ => false,

@@ -6,6 +6,8 @@ use veil_types::{ImageId, UserName, codec::untrusted};
 
 /// Maximum number of obstacles that a peer reports.
 pub const MAX_OBSTACLES: usize = 128;
+/// The same for one owner. If there are so many, they also stand for the other missing images of that owner.
+pub const MAX_OBSTACLES_OF_OWNER: usize = 4;
 /// Maximum number of signals in a reply.
 pub const MAX_SIGNALS: usize = 8;
 
@@ -30,7 +32,7 @@ pub struct Poll {
     /// The ids of the signals in the last reply. Signals are repeated until they are acknowledged.
     #[serde(deserialize_with = "untrusted::list::<_, _, MAX_SIGNALS>")]
     pub acknowledged: Vec<u128>,
-    /// Why the peer lacks some images. Each also stands for the other missing images of its owner.
+    /// Why the peer lacks some images.
     #[serde(deserialize_with = "untrusted::list::<_, _, MAX_OBSTACLES>")]
     pub obstacles: Vec<(ImageId, Obstacle)>,
 }
@@ -81,6 +83,8 @@ pub enum Obstacle {
     Quota,
     /// It cannot write the file.
     Storage,
+    /// A connection broke, or a holder could not be asked to call back.
+    Connection,
 }
 
 /// A user who should have the file of an image.
@@ -109,6 +113,8 @@ pub enum CopyState {
     OldPeer,
     /// The user's peer reports this.
     Obstructed(Obstacle),
+    /// The user's peer has too many newer images to announce this one.
+    Unknown,
 }
 
 #[cfg(test)]
