@@ -40,13 +40,6 @@ impl DeviceList {
         self.account.devices.iter().filter(|device| device.id != self.own)
     }
 
-    /// Whether a restore at this time, which this device has lived through, may have brought back a password or recovery code.
-    pub(crate) fn may_have_old_secrets(&self, restored_ms: u64) -> bool {
-        let Account { devices, has_password, has_recovery_code, .. } = &self.account;
-        [*has_password, *has_recovery_code].contains(&Some(true))
-            && devices.iter().any(|device| device.id == self.own && device.record.added_ms < restored_ms)
-    }
-
     /// Plans to lock out one of the others.
     pub fn without(&self, lost: DeviceId) -> LockOutPlan {
         let mut trusted = self.account.clone();
