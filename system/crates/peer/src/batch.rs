@@ -167,7 +167,9 @@ impl Batch {
     /// Looks up what has happened to a photo before.
     #[doc(hidden)]
     pub async fn plan(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Plan, ClientError> {
-        let PhotoHistory { images: earlier, taken_back } = me.photo_history(photo, title).await?;
+        let users = self.grants.keys().cloned().map(UserOrGroup::User);
+        let viewers = users.chain(self.group_grants.keys().cloned().map(UserOrGroup::Group)).collect();
+        let PhotoHistory { images: earlier, taken_back } = me.photo_history(photo, title, viewers).await?;
         let mut batch = self.clone();
         let mut withheld = Vec::from_iter(taken_back);
         withheld.retain(|whom| match whom {

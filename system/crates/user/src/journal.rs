@@ -108,6 +108,11 @@ impl Journal {
             )) => Noted::Extension(command.clone()),
             _ => return,
         };
+        self.record(change);
+    }
+
+    /// Appends a change that the cluster has made.
+    pub(crate) fn record(&self, change: Noted) {
         if let Err(error) = self.append(&Entry { at_ms: system_clock()(), change }) {
             veil_env::warn!("this change would not be repeated after a restore: {}", with_causes(&error));
         }

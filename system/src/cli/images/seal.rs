@@ -21,7 +21,7 @@ use veil_directory::{MAX_VIEWS, check_title};
 use veil_env::{files::Readers, os_error::with_causes};
 use veil_peer::{Batch, BatchError, Library, Locations};
 use veil_types::{GroupName, ImageId, UserName};
-use veil_user::{LoggedIn, Photo, Sealer};
+use veil_user::{LoggedIn, Photo, Sealer, UserOrGroup};
 
 use crate::cli::{
     args::session::UserArgs,
@@ -165,6 +165,8 @@ pub(crate) struct Done {
     report: (Stream, String, Value),
     /// Why it has no thumbnail, or what else is not in the library.
     stored: Result<Option<String>, BatchError>,
+    /// The viewers who were named, and get no views.
+    pub(crate) withheld: Vec<UserOrGroup>,
 }
 
 impl Sealing {
@@ -244,7 +246,15 @@ impl Prepared<'_> {
         output.write(&sealed.answer.png)?;
         let stored = batch.store(me, &sealed.answer, &photo, &title).await;
         let (image, has_location) = (sealed.settle()?.image, photo.has_location());
-        Ok(Done { path: path.to_owned(), image, is_new: true, has_location, report, stored })
+        Ok(Done {
+            path: path.to_owned(),
+            image,
+            is_new: true,
+            has_location,
+            report,
+            stored,
+            withheld: Vec::new(),
+        })
     }
 }
 

@@ -22,7 +22,7 @@ use veil_peer::{
     undelivered::{self, Reason, Report},
 };
 use veil_types::{ImageId, UserName};
-use veil_user::{LoggedIn, Photo, PhotoError};
+use veil_user::{LoggedIn, Photo, PhotoError, UserOrGroup};
 
 use self::stage::{Reached, SendStage};
 use crate::cli::{
@@ -83,6 +83,7 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
         anyhow::Ok(())
     });
     let failed = prepared.await?;
+    viewers.retain(|_, viewers| !viewers.is_empty());
     if viewers.is_empty() {
         return failed.settle();
     }
@@ -192,8 +193,9 @@ async fn prepare(
                 }
                 false => sealing.prepare(photo)?.seal(me).await?,
             };
-            let image = done.tell(&sealing, true)?;
-            return Ok((image, grants.keys().cloned().collect()));
+            let mut viewers: BTreeSet<UserName> = grants.keys().cloned().collect();
+            viewers.retain(|viewer| !done.withheld.contains(&UserOrGroup::User(viewer.clone())));
+            return Ok((done.tell(&sealing, true)?, viewers));
         }
         Kind::Sealed { file, image } => offer(me, image, Some(file.as_slice())).await,
         Kind::Named => {

@@ -1,5 +1,7 @@
 //! Questions that tell every device of an owner the same: who can open a photo, and whether it was sealed before.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use veil_types::{GroupName, ImageId, UserName, codec::untrusted};
 
@@ -14,8 +16,8 @@ use crate::{
 
 /// The maximum number of images in [`GrantStates`].
 pub const MAX_IMAGES_ASKED: usize = 100;
-/// The maximum number of images in the reply to [`SealedFrom`].
-const MAX_COPIES: usize = 500;
+/// The maximum number of images of one original in a reply.
+const MAX_COPIES: usize = 250;
 
 /// A grant, and why it has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,5 +138,36 @@ impl Question for SealedFrom {
             Some(SealedAs { image, title, first_name: directory.first_names.get(&image).cloned() })
         };
         Ok(images.rev().take(MAX_COPIES).filter_map(describe).collect())
+    }
+}
+
+/// Asks for a user's other images that were sealed from the same originals as these.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Duplicates {
+    /// The user who asks.
+    pub owner: UserName,
+    /// Unknown images and those of others are ignored.
+    #[serde(deserialize_with = "untrusted::list::<_, _, MAX_IMAGES_ASKED>")]
+    pub images: Vec<ImageId>,
+}
+
+impl UserRequest for Duplicates {
+    const NAME: &'static str = "duplicates";
+    type Reply = Vec<ImageId>;
+}
+
+impl Question for Duplicates {
+    fn permission(&self) -> Permission<'_> {
+        Permission::User(&self.owner)
+    }
+
+    fn answer(self, directory: &Directory, _: &Context) -> Result<Self::Reply, QuestionError> {
+        let mut found = BTreeSet::new();
+        for &id in &self.images {
+            let Some(image) = directory.image(id).filter(|image| image.owner == self.owner) else { continue };
+            let same = Index::images_with(&directory.index.by_digest, key_of(&self.owner, image.digest));
+            found.extend(same.rev().take(MAX_COPIES).filter(|other| *other != id));
+        }
+        Ok(Vec::from_iter(found))
     }
 }

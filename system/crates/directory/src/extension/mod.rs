@@ -185,4 +185,5 @@ questions! {
     access::GrantStates since 3,
     access::GroupViewers since 3,
     access::SealedFrom since 3,
+    access::Duplicates since 3,
 }

@@ -58,9 +58,8 @@ impl Directory {
         if image.owner == *user || self.index.views_left(image, user) != Some(0) {
             return current;
         }
-        let theirs = image.all_grants().filter(|(grantee, _)| self.covers(grantee, user));
-        let earlier = theirs.map(|(grantee, _)| self.earlier_about(id, grantee));
-        // One grant that has lasted until the last change is enough to know it.
-        earlier.reduce(|first, next| next.and(first)).flatten().or(current)
+        let mut theirs = image.all_grants().filter(|(grantee, _)| self.covers(grantee, user));
+        // The user's own grant comes first: they may have joined a group after its views ended.
+        theirs.find_map(|(grantee, _)| self.earlier_about(id, grantee)).or(current)
     }
 }

@@ -279,7 +279,10 @@ impl WatchedFolder {
         let plan =
             self.batch().plan(&self.me, &photo, &title).await.map_err(|error| not_now(error.into()))?;
         for whom in &plan.withheld {
-            veil_env::warn!("{}: {whom} gets no new views, because you took it back", shown(&found.path));
+            veil_env::warn!(
+                "{}: {whom} gets no new views, because that would undo a revocation",
+                shown(&found.path)
+            );
         }
         if begun.is_none()
             && let Some(Sealed { image, .. }) = plan.reuse(&self.me, &photo, &title).await.map_err(not_now)?

@@ -10,7 +10,7 @@ use veil_client::ClientError;
 use veil_directory::{
     AnswerRequest, Refusal,
     extension::{
-        access::{GrantState, GrantStates, GroupViewers, MAX_IMAGES_ASKED},
+        access::{Duplicates, GrantState, GrantStates, GroupViewers, MAX_IMAGES_ASKED},
         album::Ending,
     },
 };
@@ -91,6 +91,8 @@ pub struct Remaining {
     /// The change was made, so it is confirmed even if the cluster stops answering.
     access: Result<Access, ClientError>,
     focus: Focus,
+    /// The access to other images of the photos that were taken back.
+    duplicates: Access,
 }
 
 impl Remaining {
@@ -153,7 +155,17 @@ impl fmt::Display for Remaining {
                 }
             })
         });
-        f.write_str(&clauses.collect::<Vec<_>>().join("; "))
+        let mut clauses: Vec<String> = clauses.collect();
+        if let Focus::Everybody(revoked) = &self.focus {
+            for whom in revoked {
+                let count = u32::try_from(self.duplicates.photos_of(whom)).unwrap_or(u32::MAX);
+                if count > 0 {
+                    let copies = count_of(count, "duplicate");
+                    clauses.push(format!("{whom} can still open {copies} that you sealed separately"));
+                }
+            }
+        }
+        f.write_str(&clauses.join("; "))
     }
 }
 
@@ -244,7 +256,28 @@ impl LoggedIn {
     /// The access to these images of the user, after a change.
     #[doc(hidden)]
     pub async fn remaining(&self, images: &[ImageId], focus: Focus) -> Remaining {
-        Remaining { access: self.access(images).await, focus }
+        let mut duplicates = Access::default();
+        let mut access = self.access(images).await;
+        if access.is_ok() && matches!(&focus, Focus::Everybody(revoked) if !revoked.is_empty()) {
+            match self.access_to_duplicates(images).await {
+                Ok(found) => duplicates = found,
+                Err(error) if error.needs_upgrade() => {}
+                Err(error) => access = Err(error),
+            }
+        }
+        Remaining { access, focus, duplicates }
+    }
+
+    async fn access_to_duplicates(&self, images: &[ImageId]) -> Result<Access, ClientError> {
+        let mut others = BTreeSet::<ImageId>::new();
+        for some in images.chunks(MAX_IMAGES_ASKED) {
+            let question = Duplicates { owner: self.user.clone(), images: some.to_vec() };
+            others.extend(self.client.query(question).timeout(self.timeout).await?);
+        }
+        for image in images {
+            others.remove(image);
+        }
+        self.access(&Vec::from_iter(others)).await
     }
 
     /// The same for the user's images of which a group has views left, or else for all of them.
@@ -263,7 +296,7 @@ impl LoggedIn {
             }
             Ok(Access(routes))
         };
-        Remaining { access: access.await, focus }
+        Remaining { access: access.await, focus, duplicates: Access::default() }
     }
 
     /// The same for the images of changes that were made, and `others` that the user meant. `None` if no own image is

@@ -14,7 +14,7 @@ use veil_directory::{
 use veil_types::{ImageId, UserName};
 
 use super::{Album, AlbumName, Sharing, access::PhotoGrant, split_note, split_title};
-use crate::{LoggedIn, QueuedChange, UserOrGroup, queue::AT_A_TIME};
+use crate::{LoggedIn, QueuedChange, UserOrGroup, journal::Noted, queue::AT_A_TIME};
 
 /// What approving a request does.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -199,7 +199,15 @@ impl LoggedIn {
     pub async fn rename_album(&self, album: &Album, name: &AlbumName) -> Result<(), ClientError> {
         if let Some(id) = self.album_id(album).await? {
             let command = RenameAlbum { owner: self.user.clone(), album: id, name: name.to_string() };
-            return self.client.execute(command).timeout(self.timeout).await;
+            self.client.execute(command).timeout(self.timeout).await?;
+            // A backup may not know the id, so a rename is repeated as a move.
+            let moved = MovePhotos {
+                owner: self.user.clone(),
+                images: album.images(),
+                album: Some(name.to_string()),
+            };
+            self.journal().record(Noted::Extension(moved.into()));
+            return Ok(());
         }
         let albums = Album::all(self.own_images().await?);
         if albums.iter().any(|other| other.name == name.as_str() && other.name != album.name) {

@@ -4,27 +4,39 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join;
 use veil_client::ClientError;
-use veil_directory::extension::{
-    access::{SealedAs, SealedFrom},
-    album::Ending,
+use veil_directory::{
+    Refusal,
+    extension::{
+        access::{SealedAs, SealedFrom},
+        album::Ending,
+    },
 };
 use veil_types::ImageId;
 
-use crate::{LoggedIn, Photo, UserOrGroup, seal::device_sealer::on_a_thread, split_title};
+use crate::{
+    LoggedIn, Photo, UserOrGroup, album::access::PhotoGrant, seal::device_sealer::on_a_thread, split_title,
+};
 
 /// What has happened to a photo that is about to be sealed.
 #[derive(Debug)]
 pub struct PhotoHistory {
     /// Its images under the same name, those in the same album first.
     pub images: Vec<ImageId>,
-    /// From whom it was taken back: under any name, with or without metadata, and not shared again since.
+    /// The viewers through whom it would return to somebody from whom it was taken back, under any name, with or
+    /// without metadata.
     pub taken_back: BTreeSet<UserOrGroup>,
 }
 
 impl LoggedIn {
-    /// The history of a photo that is to have this title. Before cluster version 3, only what this device has sealed.
+    /// The history of a photo that is to have this title and these viewers. Before cluster version 3, it has
+    /// only what this device has sealed.
     #[doc(hidden)]
-    pub async fn photo_history(&self, photo: &Photo, title: &str) -> Result<PhotoHistory, ClientError> {
+    pub async fn photo_history(
+        &self,
+        photo: &Photo,
+        title: &str,
+        viewers: Vec<UserOrGroup>,
+    ) -> Result<PhotoHistory, ClientError> {
         let copy = photo.clone();
         let other = on_a_thread(move || copy.other_digest()).await;
         let (mut same, similar) =
@@ -33,12 +45,7 @@ impl LoggedIn {
         let hint = noted.filter(|_| same.is_empty());
         let all: Vec<_> = same.iter().chain(&similar).map(|sealed| sealed.image).chain(hint).collect();
         let grants = self.photo_grants(&all).await?;
-        let shared: BTreeSet<_> =
-            grants.iter().filter(|grant| grant.left > 0).map(|grant| &grant.whom).collect();
-        let revoked = grants.iter().filter(|grant| grant.ending == Some(Ending::Revoked));
-        let taken_back =
-            revoked.map(|grant| &grant.whom).filter(|whom| !shared.contains(whom)).cloned().collect();
-
+        let taken_back = self.taken_back(&grants, viewers).await?;
         let (album, name) = split_title(title);
         // Whether a file's name becomes the title is a setting, so no name matches any.
         let is_alike = |known: &str| known == name || known.is_empty() || name.is_empty();
@@ -50,6 +57,45 @@ impl LoggedIn {
         });
         same.sort_by_key(|sealed| (split_title(&sealed.title).0 != album, sealed.title != title));
         Ok(PhotoHistory { images: same.iter().map(|sealed| sealed.image).chain(hint).collect(), taken_back })
+    }
+
+    async fn taken_back(
+        &self,
+        grants: &[PhotoGrant],
+        viewers: Vec<UserOrGroup>,
+    ) -> Result<BTreeSet<UserOrGroup>, ClientError> {
+        let mut lost = BTreeSet::new();
+        for grant in grants {
+            if grant.ending == Some(Ending::Revoked) {
+                lost.extend(self.with_members(&grant.whom).await?);
+            }
+        }
+        let mut taken_back = BTreeSet::new();
+        for whom in viewers {
+            let is_shared =
+                grants.iter().any(|grant| grant.whom == whom && grant.ending != Some(Ending::Revoked));
+            let is_revoked =
+                grants.iter().any(|grant| grant.whom == whom && grant.ending == Some(Ending::Revoked));
+            if is_revoked
+                || (!is_shared && !lost.is_empty() && !self.with_members(&whom).await?.is_disjoint(&lost))
+            {
+                taken_back.insert(whom);
+            }
+        }
+        Ok(taken_back)
+    }
+
+    /// A user, or a group and those of its other members that the owner can see.
+    async fn with_members(&self, whom: &UserOrGroup) -> Result<BTreeSet<UserOrGroup>, ClientError> {
+        let mut all = BTreeSet::from([whom.clone()]);
+        if let UserOrGroup::Group(group) = whom {
+            match self.group_members(group).await {
+                Err(ClientError::Refused(Refusal::NotMember { .. } | Refusal::UnknownGroup { .. })) => {}
+                members => all.extend(members?.into_iter().map(|(user, _)| UserOrGroup::User(user))),
+            }
+        }
+        all.remove(&UserOrGroup::User(self.user.clone()));
+        Ok(all)
     }
 
     async fn sealed_from(&self, digest: Option<[u8; 32]>) -> Result<Vec<SealedAs>, ClientError> {

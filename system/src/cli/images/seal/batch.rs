@@ -178,10 +178,11 @@ impl Sealing {
         let plan = self.batch.plan(me, &photo, &title).await.context(shown(path))?;
         for whom in &plan.withheld {
             complain(format_args!(
-                "{}: {whom} gets no new views, because you took it back: `veil grant` shares it again",
+                "{}: {whom} gets no new views, because that would undo a revocation: `veil grant` shares it again",
                 shown(path)
             ));
         }
+        let finish = |done: Done| Done { withheld: plan.withheld.clone(), ..done };
         for candidate in outputs {
             output = candidate;
             let bytes =
@@ -203,7 +204,7 @@ impl Sealing {
             let withdrawn = || skipped(path, "its image was withdrawn, and --force makes a new one");
             let sealed = completed.ok_or_else(withdrawn)?;
             self.move_to_album(me, image).await.context(shown(path))?;
-            return done_before(path, &photo, &sealed, &title, output);
+            return done_before(path, &photo, &sealed, &title, output).map(finish);
         }
         let prepared = self.prepare_output(path, photo.clone(), output)?;
         // Its sealed file may have been moved or deleted, or be on another device.
@@ -211,9 +212,9 @@ impl Sealing {
             let image = sealed.image;
             prepared.output.write(&sealed.png)?;
             self.move_to_album(me, image).await.context(shown(path))?;
-            return done_before(path, &photo, &sealed, &title, output);
+            return done_before(path, &photo, &sealed, &title, output).map(finish);
         }
-        prepared.seal_as(me, &plan.batch).await
+        prepared.seal_as(me, &plan.batch).await.map(finish)
     }
 
     /// Whether an album is named, and the image is in another one.
@@ -247,5 +248,13 @@ fn done_before(
 ) -> anyhow::Result<Done> {
     let (image, has_location) = (sealed.image, photo.has_location());
     let report = report(sealed, title, output, false, has_location)?;
-    Ok(Done { path: path.to_owned(), image, is_new: false, has_location, report, stored: Ok(None) })
+    Ok(Done {
+        path: path.to_owned(),
+        image,
+        is_new: false,
+        has_location,
+        report,
+        stored: Ok(None),
+        withheld: Vec::new(),
+    })
 }

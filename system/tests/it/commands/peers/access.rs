@@ -126,3 +126,15 @@ fn another_device_makes_no_second_image_and_gives_nothing_back() {
     assert!(laptop("seal clean --strip-metadata --for ben=2").err.contains("1 sealed"));
     assert_eq!(scene.images("ben"), [Some(3), Some(0)]);
 }
+
+#[test]
+fn neither_a_duplicate_nor_a_group_undoes_a_revocation_in_silence() {
+    let scene = trip();
+    done(&scene, "seal trip/a.jpg -o twice.png --for ben=1 --user anna");
+    let told = done(&scene, "album revoke Trip ben --user anna");
+    assert!(told.contains("ben can still open 1 duplicate"), "{told}");
+    done(&scene, "seal trip --album Trip --for-group family=5 --user anna");
+    // There is no delivery to wait for.
+    done(&scene, "send trip --to ben=5 --user anna");
+    assert_eq!(scene.images("ben"), [Some(0), Some(0), Some(1)]);
+}
