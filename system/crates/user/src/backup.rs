@@ -46,6 +46,11 @@ pub async fn dump_directory(
     out: &mut impl Write,
     timeout: Duration,
 ) -> Result<Dumped, DumpError> {
+    // First, because it may raise the cluster version, which would count as a change during the dump.
+    let has_extensions = match client.query(DumpExtensions { after: None }).timeout(timeout).await {
+        Err(error) if error.needs_upgrade() => false,
+        page => page.map(|_| true)?,
+    };
     let (first, once) = client.operator().dump(DumpCursor::Settings).timeout(timeout).await?;
     let [Record::Settings(settings), others @ ..] = &once[..] else { return Err(DumpError::NoSettings) };
     writeln!(out, "{{\"version\":{DUMP_VERSION},\"taken_ms\":{},", system_clock()())?;
@@ -77,18 +82,27 @@ pub async fn dump_directory(
         }
         write!(out, "]")?;
     }
+    match has_extensions {
+        true => dump_extensions(client, out, timeout, first, &mut dumped).await?,
+        false => {
+            veil_env::warn!("keepers and open invitations are not backed up until the cluster is upgraded")
+        }
+    }
+    writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;
+    Ok(dumped)
+}
+
+/// Writes the field `extensions`, unless it is empty. The dump began at the log index `first`.
+async fn dump_extensions(
+    client: &Client,
+    out: &mut impl Write,
+    timeout: Duration,
+    first: u64,
+    dumped: &mut Dumped,
+) -> Result<(), DumpError> {
     let mut after = None;
     loop {
-        let (applied, page) =
-            match client.query(DumpExtensions { after: after.clone() }).timeout(timeout).await {
-                Err(error) if error.needs_upgrade() => {
-                    veil_env::warn!(
-                        "keepers and open invitations are not backed up until the cluster is upgraded"
-                    );
-                    break;
-                }
-                page => page?,
-            };
+        let (applied, page) = client.query(DumpExtensions { after: after.clone() }).timeout(timeout).await?;
         dumped.consistent &= applied == first;
         if page.is_empty() {
             break;
@@ -103,8 +117,7 @@ pub async fn dump_directory(
     if after.is_some() {
         write!(out, "]")?;
     }
-    writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;
-    Ok(dumped)
+    Ok(())
 }
 
 /// Formats a record for the list of its kind.

@@ -175,7 +175,10 @@ impl LoggedIn {
                 }
             };
             // A device that has no journal may be newer than the restore.
-            let is_news = !before.session.is_empty() || system_clock()().abs_diff(last.at_ms) < NEWS_MS;
+            let is_news = match before.session.is_empty() {
+                true => system_clock()().abs_diff(last.at_ms) < NEWS_MS,
+                false => before.created_ms <= last.at_ms,
+            };
             if !lines.is_empty() || (!new.is_empty() && is_news) {
                 lines.insert(
                     0,
@@ -391,9 +394,19 @@ impl LoggedIn {
         // Before the list, or an image that is being sealed would seem to be withdrawn.
         let receipts = journal.receipts()?;
         let mut own = self.own_titles().await?;
-        let refused = journal.state()?.refused;
-        for image in receipts.keys().filter(|image| !own.contains_key(image) && !refused.contains(image)) {
-            journal.forget_receipt(*image)?;
+        let mut state = journal.state()?;
+        let gone = receipts.keys().filter(|image| !own.contains_key(image) && !state.refused.contains(image));
+        let gone: Vec<ImageId> = gone.copied().collect();
+        if !gone.is_empty() {
+            match self.client.query(Restores).timeout(self.timeout).await {
+                Ok(_) => gone.into_iter().try_for_each(|image| journal.forget_receipt(image))?,
+                // The cluster that issued them was newer, so this one was restored, and could not record it.
+                Err(error) if error.needs_upgrade() => {
+                    state.refused.extend(gone);
+                    journal.store_state(&state)?;
+                }
+                Err(error) => return Err(error.into()),
+            }
         }
         own.retain(|image, title| receipts.get(image).is_none_or(|receipt| receipt.title != *title));
         self.fetch_receipts(&Vec::from_iter(own.into_keys()), self.timeout).await

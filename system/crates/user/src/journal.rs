@@ -55,6 +55,8 @@ pub(crate) enum Noted {
 pub struct State {
     /// The session in which the cluster was last asked. A restore ends all sessions.
     pub(crate) session: String,
+    /// When the journal began, if that was before the cluster was first asked.
+    pub(crate) created_ms: u64,
     pub(crate) restores: BTreeSet<Restored>,
     /// Images that the cluster has refused to register again.
     pub(crate) refused: BTreeSet<ImageId>,
@@ -151,7 +153,11 @@ impl Journal {
     fn create(&self) -> Result<(), FileError> {
         match self.folder.exists() {
             true => Ok(()),
-            false => self.store_state(&State { session: self.session.clone(), ..State::default() }),
+            false => self.store_state(&State {
+                session: self.session.clone(),
+                created_ms: system_clock()(),
+                ..State::default()
+            }),
         }
     }
 
@@ -180,7 +186,8 @@ impl Journal {
     /// issued a receipt also records its `restores`, which are `None` if it did not tell them.
     pub fn is_withdrawn(&self, image: ImageId, restores: Option<&[Restored]>) -> bool {
         let is_lost = |restored: &Restored| restored.may_have_lost(RequestId(image.0).unix_ms());
-        let has_survived = restores.is_some_and(|restores| !restores.iter().any(is_lost));
+        let has_survived = restores.is_some_and(|restores| !restores.iter().any(is_lost))
+            && self.state().is_ok_and(|state| !state.refused.contains(&image));
         fs::metadata(self.receipt(image)).is_ok_and(|receipt| receipt.len() == 0 || has_survived)
     }
 
