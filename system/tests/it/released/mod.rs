@@ -169,10 +169,9 @@ impl Cluster {
         }
     }
 
-    /// The hash of the directory, which is the same on all running nodes once they have applied all that is committed.
-    async fn hash(&self) -> [u8; 32] {
+    /// The cluster version is part of the directory, and rises by itself if all members run.
+    async fn until_upgraded(&self) {
         let first = self.client.node(&self.client.nodes()[0]);
-        // The cluster version is part of it, and rises by itself if all members run.
         while self.nodes.len() == self.client.nodes().len()
             && !first
                 .versions(TIMEOUT)
@@ -181,6 +180,11 @@ impl Cluster {
         {
             sleep(Duration::from_millis(20)).await;
         }
+    }
+
+    /// The hash of the directory, which is the same on all running nodes once they have applied all that is committed.
+    async fn hash(&self) -> [u8; 32] {
+        self.until_upgraded().await;
         let (committed, _) =
             self.client.operator().dump(DumpCursor::Settings).timeout(TIMEOUT).await.unwrap();
         let mut hashes = Vec::new();
@@ -203,6 +207,7 @@ impl Cluster {
     }
 
     async fn assert_as_dumped(&self) {
+        self.until_upgraded().await;
         let (mut now, released) = (Vec::new(), self.released_dump());
         dump_directory(&self.client, &mut now, TIMEOUT).await.unwrap();
         let Backup { version, taken_ms, .. } = released;

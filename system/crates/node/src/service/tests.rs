@@ -21,15 +21,13 @@ use veil_env::{
 };
 use veil_types::{ImageId, RequestId, UserName};
 use veil_wire::{
-    client::{Consistency, NewImage},
+    client::{Asked, Consistency, NewImage},
     connection::Connection,
     connections::Connections,
     frame::Link,
     links::Links,
     server::serve,
 };
-
-use veil_wire::client::Asked;
 
 use super::*;
 use crate::{

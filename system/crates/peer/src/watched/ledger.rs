@@ -238,7 +238,8 @@ mod tests {
             let ledger = Ledger::open(&folder.path().join("home/library/anna/.veil")).unwrap();
             let watched = Path::new("/tmp/veil-fixture/watched");
             let entries = ledger.entries(watched).unwrap().unwrap();
-            assert_eq!(ledger.root(watched).unwrap(), (None, HashSet::new()));
+            let (root, gone) = ledger.root(watched).unwrap();
+            assert_eq!((root.is_some(), gone), (release != "facbc0a", HashSet::new()));
             let fates = ["before.png", "party.png"].map(|name| entries[&watched.join(name)].fate);
             assert_eq!(fates, [Fate::Before, Fate::Sealed]);
             let begun = ledger.photo(blake3::hash(&read("party.png")).as_bytes()).unwrap().unwrap();

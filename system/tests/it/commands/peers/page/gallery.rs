@@ -85,7 +85,7 @@ async fn twenty_photos_are_shared_opened_asked_for_and_taken_back_with_a_few_cli
     let requests = text(&annas, "section .requests", |text| text.contains("each photo")).await;
     assert_eq!(requests.matches("ben asks").count(), 1, "{requests}");
     click(&annas, "form[data-to=answer] button").await;
-    text(&annas, "#said", |text| text.starts_with("ben has more views of 20 photos. This includes")).await;
+    text(&annas, "#said", |text| text == "ben has more views of 20 photos.").await;
     assert_eq!(scene.images("ben"), [Some(1); 20]);
     text(&bens, ".gallery li", |text| text.ends_with("1 view left")).await;
 
