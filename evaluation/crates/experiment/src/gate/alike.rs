@@ -24,7 +24,8 @@ pub fn facts(scenario: &Scenario, manifest: &Manifest) -> Facts {
 pub fn expected(scenario: &Scenario, machine: &Machine) -> Facts {
     let others = [
         (DRIVER, scenario.cluster.driver.name().to_owned()),
-        ("the CPU", format!("{}, {} cores", machine.cpu, machine.cores)),
+        // The names of stored history files contain a hash of these labels.
+        ("the processor", format!("{}, {} cores", machine.cpu, machine.cores)),
         ("the kernel", machine.kernel.clone()),
     ];
     settings(scenario).into_iter().chain(others.map(|(name, value)| (name.to_owned(), value))).collect()
