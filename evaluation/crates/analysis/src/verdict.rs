@@ -116,10 +116,10 @@ pub(crate) fn judge_with_restarts(
         match (limit.implied, limit.undecided) {
             // The reasons why checks could not be made, and limits not be decided.
             (Some(Implied::WholeHistory), _) => {
-                doubts.insert(0, format!("the history is incomplete: {shown}"))
+                doubts.insert(0, format!("the history is incomplete: {shown}"));
             }
             (Some(Implied::InTime), _) => {
-                doubts.insert(0, format!("the load generator fell behind: {shown}"))
+                doubts.insert(0, format!("the load generator fell behind: {shown}"));
             }
             (_, true) => doubts.push(format!("limit {text:?} could not be decided: {shown}")),
             (_, false) => failures.push(format!("limit {text:?} is not met: {shown}")),

@@ -85,7 +85,7 @@ pub async fn dump_directory(
     match has_extensions {
         true => dump_extensions(client, out, timeout, first, &mut dumped).await?,
         false => {
-            veil_env::warn!("keepers and open invitations are not backed up until the cluster is upgraded")
+            veil_env::warn!("keepers and open invitations are not backed up until the cluster is upgraded");
         }
     }
     writeln!(out, ",\n\"consistent\":{}}}", dumped.consistent)?;

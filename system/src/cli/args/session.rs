@@ -64,7 +64,7 @@ pub(crate) async fn catch_up(me: &LoggedIn) {
         // The command's own request will say so.
         Err(UserError::Client(ClientError::Refused(Refusal::NoSession))) => {}
         Err(error) => {
-            complain(format_args!("cannot check for changes lost in a restore: {}", with_causes(&error)))
+            complain(format_args!("cannot check for changes lost in a restore: {}", with_causes(&error)));
         }
     }
 }

@@ -46,7 +46,6 @@ proptest! {
     #[test]
     fn all_durable_state_survives_a_dump(steps in steps()) {
         let mut fixture = Fixture { directory: everything(), number: 2_000, work: 0 };
-        fixture.add_user("dora");
         let mut images: Vec<ImageId> = fixture.directory.images.keys().copied().collect();
         for step in steps {
             let _ = take_step(&mut fixture, &mut images, step);

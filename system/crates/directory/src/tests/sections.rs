@@ -68,7 +68,7 @@ pub(super) fn everything() -> Directory {
 
 /// A directory with records in every section that a cluster version has.
 fn everything_at(version: u16) -> Directory {
-    let mut fixture = Fixture::of(&["anna", "ben", "carl"]);
+    let mut fixture = Fixture::of(&["anna", "ben", "carl", "dora"]);
     raise(&mut fixture.directory, Actor::Node, version).unwrap();
     let image = fixture.image("anna", &[("ben", 2)]);
     fixture.does(open("ben", image)).unwrap();

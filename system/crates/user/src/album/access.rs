@@ -113,7 +113,7 @@ impl Remaining {
         let mut users: Vec<&UserName> = route.users.iter().flatten().collect();
         match &self.focus {
             Focus::Everybody(first) => {
-                users.sort_by_key(|user| !first.contains(&UserOrGroup::User((*user).clone())))
+                users.sort_by_key(|user| !first.contains(&UserOrGroup::User((*user).clone())));
             }
             Focus::User(one) | Focus::Member(one) => users.retain(|user| *user == one),
             Focus::Granted(granted) if granted.contains(through) => return None,
