@@ -185,7 +185,10 @@ mod tests {
             let tables = add(folder.path(), name, |run| run.manifest.started = started.to_owned());
             let [table] = &tables[..] else { panic!("{tables:?}") };
             let name = table.file_name().unwrap().to_str().unwrap();
-            assert!(name.starts_with("history-leader-kill-") && name.len() == 32, "{name}");
+            assert_eq!(
+                name, "history-leader-kill-8b992e6f.csv",
+                "users' tables would no longer be continued"
+            );
             std::fs::read_to_string(table).unwrap()
         };
         let one = add("one", "2026-11-21T01:55:36Z");
