@@ -133,8 +133,9 @@ enum Promise {
 
 struct Trial {
     folder: tempfile::TempDir,
-    address: String,
-    node: Option<Child>,
+    /// The first client port.
+    port: u16,
+    nodes: Vec<Child>,
     model: Model,
     backup: Option<Model>,
     /// The id of each photo that was ever sealed.
@@ -158,8 +159,8 @@ impl Trial {
     fn new() -> Self {
         let mut trial = Self {
             folder: tempfile::tempdir().unwrap(),
-            address: format!("127.0.0.1:{}", test_support::ports::reserve()),
-            node: None,
+            port: test_support::ports::reserve().parse().unwrap(),
+            nodes: Vec::new(),
             model: Model::default(),
             backup: None,
             ids: Vec::new(),
@@ -167,10 +168,16 @@ impl Trial {
             locked_out: Vec::new(),
             promises: BTreeMap::new(),
         };
-        trial.done("", "cluster init cluster --size 1");
-        let config = trial.folder.path().join("cluster/n1/node.toml");
-        let text = fs::read_to_string(&config).unwrap().replace("127.0.0.1:7101", &trial.address);
-        fs::write(config, text.replace(":7201", &format!(":{}", test_support::ports::reserve()))).unwrap();
+        // Three nodes, because a single one raises its cluster version at once, which hides races in a restore.
+        trial.done("", "cluster init cluster");
+        for id in 1..=3 {
+            let config = trial.folder.path().join(format!("cluster/n{id}/node.toml"));
+            let mut text = fs::read_to_string(&config).unwrap();
+            for offset in [0, 1, 2, 100, 101, 102] {
+                text = text.replace(&format!(":{}", 7101 + offset), &format!(":{}", trial.port + offset));
+            }
+            fs::write(config, text).unwrap();
+        }
         RgbImage::new(256, 128).save(trial.folder.path().join("cover.png")).unwrap();
         trial.start();
         for (home, user) in [(DESKTOP, "anna"), ("ben", "ben"), ("carl", "carl")] {
@@ -188,7 +195,7 @@ impl Trial {
         }
         // A laptop has joined by a code.
         if !home.is_empty() && !home.starts_with("laptop") {
-            command.env("VEIL_NODES", &self.address).env("VEIL_CA", "cluster/ca.pem");
+            command.env("VEIL_NODES", format!("127.0.0.1:{}", self.port)).env("VEIL_CA", "cluster/ca.pem");
         }
         command
     }
@@ -208,12 +215,14 @@ impl Trial {
     }
 
     fn start(&mut self) {
-        let mut node = self.command("", "node --config cluster/n1/node.toml");
-        self.node = Some(node.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        for id in 1..=3 {
+            let mut node = self.command("", &format!("node --config cluster/n{id}/node.toml"));
+            self.nodes.push(node.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        }
     }
 
     fn stop(&mut self) {
-        if let Some(mut node) = self.node.take() {
+        for mut node in self.nodes.drain(..) {
             node.kill().unwrap();
             node.wait().unwrap();
         }
@@ -480,6 +489,10 @@ fn who_can_open_a_photo_is_what_its_owner_was_told() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         if seed == 0 {
             OPENING.into_iter().for_each(|action| trial.step(action));
+            // Whether a backup restores must not depend on a race.
+            for number in 0..8 {
+                trial.done("", &format!("cluster restore backup.tar again{number}"));
+            }
         }
         for _ in 0..steps {
             trial.step(Action::random(&mut rng, &trial.model));
