@@ -85,9 +85,24 @@ function markOf(element) {
 /** The elements of the page as the peer has drawn them, before the script or the user has changed them. */
 const drawn = new WeakMap();
 
+/** An element stays the same when its preview arrives. Replacing it would lose a click on it. */
+const htmlOf = (element) => element.outerHTML.replace(/(<img src="thumbnail\/\w+)\?pending"/g, '$1"');
+
+/** Loads the previews that a new version of the element has, and returns the element. */
+function withPreviews(element, version) {
+  const pending = element.querySelectorAll('img[src$="?pending"]');
+  if (!pending.length) return element;
+  const ready = new Set([...version.querySelectorAll("img")].map((image) => image.getAttribute("src")));
+  for (const image of pending) {
+    const address = image.getAttribute("src").replace("?pending", "");
+    if (ready.has(address)) image.setAttribute("src", address);
+  }
+  return element;
+}
+
 function remember(element) {
   if ("parts" in element.dataset) [...element.children].forEach(remember);
-  drawn.set(element, element.outerHTML);
+  drawn.set(element, htmlOf(element));
   return element;
 }
 
@@ -99,9 +114,9 @@ function update(element, version) {
     if ("parts" in child.dataset) parts.set(child.dataset.parts, child);
   }
   const children = [...version.children].map((child) => {
-    const [html, part] = [child.outerHTML, parts.get(child.dataset.parts)];
+    const [html, part] = [htmlOf(child), parts.get(child.dataset.parts)];
     const kept = same.get(html);
-    if (same.delete(html)) return kept;
+    if (same.delete(html)) return withPreviews(kept, child);
     if (!part) return remember(child);
     if (child.dataset.version && child.dataset.version === part.dataset.version) return part;
     Object.assign(part.dataset, child.dataset);
