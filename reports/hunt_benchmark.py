@@ -24,9 +24,7 @@ EXAMPLE = ROOT / "loadgen/examples/buggy-store"
 BUGS = list(runpy.run_path(str(EXAMPLE / "bugs.py"))["BUGS"])
 METHODS = {
     "hunt": [],
-    "no-aiming": ["--without=aiming"],
-    "no-feedback": ["--without=feedback"],
-    "random": ["--without=aiming,feedback"],
+    "random": ["--random"],
     "chaos": [
         "--duration=30s",
         "--no-tui",

@@ -1,11 +1,6 @@
 //! One run of a hunt, in a child process. It is judged, but gets no report.
 
-use std::{
-    collections::BTreeSet,
-    hash::{DefaultHasher, Hash as _, Hasher as _},
-    path::PathBuf,
-    process::ExitCode,
-};
+use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use evaluation_analysis::{
@@ -72,8 +67,6 @@ pub(super) struct Outcome {
     /// Whether a fifth of the operations were answered at once.
     pub(super) is_fast: bool,
     pub(super) pace: Pace,
-    /// Hashes of the kinds of errors and log lines.
-    pub(super) behaviour: BTreeSet<u64>,
 }
 
 /// Makes the run, and prints its outcome as JSON.
@@ -143,7 +136,6 @@ fn examine(mut run: RunDirectory) -> Outcome {
         outage_s,
         is_fast: 5 * fast.count() as u64 > assessment.total.offered,
         pace: pace(&run),
-        behaviour: behaviour(&run),
         ..Outcome::default()
     };
     let evidence = &run.extras().evidence;
@@ -227,19 +219,4 @@ fn pace(run: &RunDirectory) -> Pace {
         pace.elections.extend((until_s > from_s && !is_disturbed).then_some(until_s - from_s));
     }
     pace
-}
-
-fn behaviour(run: &RunDirectory) -> BTreeSet<u64> {
-    let lines = run.logs.values().filter_map(|log| log.tail.as_ref().ok()).flat_map(|tail| &tail.lines);
-    let shape = |line: &String| {
-        let mut hasher = DefaultHasher::new();
-        let words = line.split(|c: char| !c.is_alphanumeric());
-        // Words with digits are times, IDs and values.
-        words
-            .filter(|word| word.len() > 2 && word.chars().all(char::is_alphabetic))
-            .take(8)
-            .for_each(|word| word.hash(&mut hasher));
-        hasher.finish()
-    };
-    run.history.errors.iter().map(|error| &error.message).chain(lines).map(shape).collect()
 }

@@ -39,7 +39,7 @@ use self::{
     faults::FaultArgs,
     isolation::Isolation,
     jobs::Jobs,
-    plan::{Heuristic, Planner, Settings},
+    plan::{Planner, Settings},
     reduce::Reducer,
     runner::{Judged, Runner},
     summary::{Smallest, Summary},
@@ -67,9 +67,9 @@ pub struct HuntArgs {
     /// Write the verdict as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Switch heuristics off, to measure what they are worth.
-    #[arg(long, hide = true, value_delimiter = ',')]
-    without: Vec<Heuristic>,
+    /// Draw every fault at random, to measure what aiming is worth.
+    #[arg(long, hide = true)]
+    random: bool,
     #[command(flatten)]
     faults: FaultArgs,
     #[command(flatten)]
@@ -154,7 +154,7 @@ async fn hunt(args: &HuntArgs, base: Scenario, runner: &Runner) -> anyhow::Resul
     let settings = Settings {
         length: args.run.scenario.has_duration().then_some(measured),
         one_node: args.faults.one_node,
-        without: args.without.clone(),
+        is_random: args.random,
     };
     let mut search = Search {
         summary: Summary::new(base.seed, not_tried),

@@ -1,16 +1,13 @@
 //! Chooses the next run from what the earlier ones have shown.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use loadgen_scenario::{
     Arrival, Edit, Fault, Implied, OperationKind, Scenario, ScenarioChange, ScenarioError, Selector, Stage,
     custom::{Model, Route, Source},
     fault::AnyKind,
 };
-use rand::{
-    RngExt as _, SeedableRng as _,
-    seq::{IndexedRandom as _, SliceRandom as _},
-};
+use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use super::{
@@ -20,7 +17,6 @@ use super::{
     isolation::Isolation,
     pace::{Pace, restarts},
 };
-use crate::search::shrink::episodes;
 
 /// The length of the runs in which nodes stay up, so that leaks show.
 const SOAK: Duration = Duration::from_secs(20);
@@ -30,20 +26,14 @@ const ROUND: u64 = 30;
 /// overwritten.
 const CONTENTION: [(u32, u32); 4] = [(1, 40), (2, 16), (8, 8), (16, 30)];
 
-/// A heuristic, which a benchmark can switch off.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Heuristic {
-    Aiming,
-    Feedback,
-}
-
 /// What the user has fixed.
 #[derive(Debug, Default)]
 pub(super) struct Settings {
     /// The length of each run.
     pub(super) length: Option<Duration>,
     pub(super) one_node: bool,
-    pub(super) without: Vec<Heuristic>,
+    /// Whether no episode is aimed.
+    pub(super) is_random: bool,
 }
 
 /// Draws the scenarios of a hunt.
@@ -58,10 +48,6 @@ pub(super) struct Planner {
     has_headroom: bool,
     /// Patterns are drawn without replacement, so that a short hunt tries all.
     deck: Vec<Pattern>,
-    /// The behaviour of all runs so far.
-    seen: BTreeSet<u64>,
-    /// The last schedule that showed new behaviour.
-    novel: Vec<Fault>,
     /// A run that ended in an outage, and is to be repeated with time to recover.
     suspect: Option<Scenario>,
     /// No run is a suspect before this count. On a busy machine, repetitions would otherwise take all the time.
@@ -76,17 +62,11 @@ impl Planner {
             isolation: if is_set(&base, "node.network") { Isolation::Off } else { Isolation::Untested },
             base,
             kinds,
-            deck: AIMED
-                .into_iter()
-                .rev()
-                .filter(|_| !settings.without.contains(&Heuristic::Aiming))
-                .collect(),
+            deck: AIMED.into_iter().rev().filter(|_| !settings.is_random).collect(),
             settings,
             pace: Pace::default(),
             count: 0,
             has_headroom: false,
-            seen: BTreeSet::new(),
-            novel: Vec::new(),
             suspect: None,
             next_suspect: 0,
         }
@@ -98,11 +78,6 @@ impl Planner {
         let Some(outcome) = outcome else { return };
         self.pace.add(&outcome.pace);
         self.has_headroom = outcome.is_fast;
-        if !self.seen.is_empty() && !outcome.behaviour.is_subset(&self.seen) && self.uses(Heuristic::Feedback)
-        {
-            self.novel.clone_from(&scenario.faults);
-        }
-        self.seen.extend(&outcome.behaviour);
         let is_stuck =
             outcome.outage_s > (scenario.load.length() / 2).max(6 * self.pace.election()).as_secs_f64();
         if is_stuck && self.count >= self.next_suspect && !scenario.pass.implied.contains(&Implied::Recovered)
@@ -146,57 +121,52 @@ impl Planner {
         Scenario::parse_changed(&scenario.to_toml(), "the drawn scenario", &changes)
     }
 
-    fn uses(&self, heuristic: Heuristic) -> bool {
-        !self.settings.without.contains(&heuristic)
-    }
-
     fn schedule(&mut self, left: Duration) -> Vec<Fault> {
         let (destructive, mut kinds): (Vec<_>, Vec<_>) = self.kinds.iter().cloned().partition(destroys_data);
         if kinds.is_empty() || (self.count % ROUND == 7 && !destructive.is_empty()) {
-            return self.fill(&destructive, Duration::ZERO, Vec::new());
+            return self.fill(&destructive, Duration::ZERO);
         }
         if self.count == 1 {
             // It runs alone, and measures the pace.
             self.deck.push(episode::blackout);
-            return self.fill(&kinds, Duration::ZERO, Vec::new());
+            return self.fill(&kinds, Duration::ZERO);
         }
         let may_soak = left > SOAK && self.settings.length.is_none();
         match self.count % ROUND {
             // It has a run of its own, because a later restart would cure a node that is stuck.
-            4 if self.uses(Heuristic::Aiming) => {
+            4 if !self.settings.is_random => {
                 self.deck.push(episode::repair_disks);
-                return self.fill(&kinds, Duration::ZERO, Vec::new());
+                return self.fill(&kinds, Duration::ZERO);
             }
             8 if may_soak => return Vec::new(),
             10 if may_soak => {
                 self.deck.push(episode::long_absence);
-                return self.fill(&kinds, Duration::ZERO, Vec::new());
+                return self.fill(&kinds, Duration::ZERO);
             }
             14 if may_soak => {
                 kinds.retain(|kind| !restarts(kind));
-                return self.fill(&kinds, SOAK, Vec::new());
+                return self.fill(&kinds, SOAK);
             }
             _ => {}
         }
         // Swarm testing: one fault can hide the bug that another would show.
         kinds.shuffle(&mut self.rng);
         kinds.truncate(self.rng.random_range(kinds.len().div_ceil(2)..=kinds.len()));
-        let novel = if self.rng.random() { std::mem::take(&mut self.novel) } else { Vec::new() };
-        let kept = Vec::from_iter(episodes(&novel)).choose(&mut self.rng).map(|episode| episode.to_vec());
         let length = self
             .settings
             .length
             .unwrap_or(Duration::from_secs(5) + 4 * (self.pace.election() + self.pace.restart()));
-        self.fill(&kinds, length.min(left / 2), kept.unwrap_or_default())
+        self.fill(&kinds, length.min(left / 2))
     }
 
     /// Adds episodes until there is one, and they last for `length`.
-    fn fill(&mut self, kinds: &[AnyKind], length: Duration, mut faults: Vec<Fault>) -> Vec<Fault> {
+    fn fill(&mut self, kinds: &[AnyKind], length: Duration) -> Vec<Fault> {
         /// This keeps a schedule within the limits of a scenario.
         const MAX_DRAWS: usize = 150;
         let election = self.pace.election();
         let gap = if self.rng.random_ratio(1, 4) { 0.2..1.5 } else { 1.5..3.0 };
         let mut guess = self.rng.random_range(0..u64::from(self.base.cluster.nodes));
+        let mut faults = Vec::new();
         let mut postponed = Vec::new();
         for _ in 0..MAX_DRAWS {
             if !faults.is_empty() && self.pace.end(&faults) >= length {
@@ -228,7 +198,7 @@ impl Planner {
     }
 
     fn pattern(&mut self) -> Pattern {
-        if self.deck.is_empty() && self.uses(Heuristic::Aiming) {
+        if self.deck.is_empty() && !self.settings.is_random {
             self.deck.extend(AIMED);
             self.deck.extend([episode::random as Pattern; 6]);
             self.deck.shuffle(&mut self.rng);
