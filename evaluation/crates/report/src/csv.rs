@@ -30,7 +30,7 @@ const OUTAGE: [&str; 12] = [
 ];
 
 /// One row a fault.
-pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
+pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) -> String {
     let mut header: Vec<String> = [
         "fault",
         "kind",
@@ -56,11 +56,17 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
     }
     // The steps of an album are recorded as other operations.
     let recorded = || OperationKind::ALL.into_iter().filter(|kind| *kind != OperationKind::Album);
-    header.extend(columns_of(recorded()));
+    header.extend(columns_of(recorded().map(OperationKind::name)));
     header.extend(["unavailable_operation", "healing_operation"].map(str::to_owned));
     header.extend(deprecated::header());
     let standard = || OperationKind::KNOWN.into_iter().skip(OperationKind::ALL.len());
-    header.extend(columns_of(standard()));
+    header.extend(columns_of(standard().map(OperationKind::name)));
+    // Named requests have columns of their own, and leave those of the kinds under which they are recorded empty.
+    let names = names.only_own();
+    let fixed = |kind: OperationKind| names.kind(kind.name()).filter(|own| names.of(*own) == kind.name());
+    let is_new =
+        |(_, name): &(OperationKind, &str)| OperationKind::KNOWN.iter().all(|kind| kind.name() != *name);
+    header.extend(columns_of(names.own().filter(is_new).map(|(_, name)| name)));
     let mut rows = vec![header];
     for (fault, gaps) in failovers.iter().zip(gaps) {
         let mut row = vec![
@@ -83,25 +89,26 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps]) -> String {
         ];
         row.extend(outage(Some(&fault.unavailable)));
         row.extend(outage(fault.healing.as_ref()));
-        row.extend(cells_of(recorded(), fault));
+        row.extend(cells_of(recorded().map(fixed), fault));
         let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
-        row.extend(kinds.map(|kind| kind.map_or("", OperationKind::name).to_owned()));
+        row.extend(kinds.map(|kind| kind.map_or("", |kind| names.of(kind)).to_owned()));
         row.extend(deprecated::cells(gaps));
-        row.extend(cells_of(standard(), fault));
+        row.extend(cells_of(standard().map(fixed), fault));
+        row.extend(cells_of(names.own().filter(is_new).map(|(kind, _)| Some(kind)), fault));
         rows.push(row);
     }
     text(rows)
 }
 
-/// The columns with the bounds of *unavailable* for these kinds: first all lower ones.
-fn columns_of(kinds: impl Iterator<Item = OperationKind> + Clone) -> impl Iterator<Item = String> {
-    let of_each = move |side| kinds.clone().map(move |kind| format!("unavailable_{}_{side}_ms", kind.name()));
+/// The columns with the bounds of *unavailable* for these operations: first all lower ones.
+fn columns_of(names: impl Iterator<Item = &'static str> + Clone) -> impl Iterator<Item = String> {
+    let of_each = move |side| names.clone().map(move |name| format!("unavailable_{name}_{side}_ms"));
     ["at_least", "at_most"].into_iter().flat_map(of_each)
 }
 
 /// Their cells.
-fn cells_of(kinds: impl Iterator<Item = OperationKind> + Clone, fault: &Failover) -> Vec<String> {
-    let outages = kinds.map(|kind| fault.unavailable_by_operation.get(&kind));
+fn cells_of(kinds: impl Iterator<Item = Option<OperationKind>> + Clone, fault: &Failover) -> Vec<String> {
+    let outages = kinds.map(|kind| fault.unavailable_by_operation.get(&kind?));
     let at_least = outages.clone().map(|outage| outage.map(Unavailable::at_least_ms));
     at_least.chain(outages.map(|outage| outage?.at_most_ms())).map(number).collect()
 }

@@ -12,7 +12,7 @@ use evaluation_run::RunDirectory;
 use loadgen_scenario::OperationKind::{self, Discover, Grant, Register, Seal, View};
 use serde::Serialize;
 
-use crate::summary::{ExtendedFault, Fault, Kind, OverFaults, Summary, rounded};
+use crate::summary::{ExtendedFault, ExtendedSummary, Fault, Kind, OverFaults, Summary, rounded};
 
 /// The operations of the first release.
 const OPERATIONS: [OperationKind; 5] = [Register, Seal, Discover, View, Grant];
@@ -84,5 +84,6 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
                 .map(rounded),
         }
     });
-    Summary::with(run, assessment, faults.collect(), kinds.collect()).to_json()
+    let summary = Summary::with(run, assessment, faults.collect(), kinds.collect());
+    crate::summary::to_json(&ExtendedSummary { summary, statuses: &run.extras().statuses })
 }

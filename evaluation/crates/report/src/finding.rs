@@ -26,7 +26,7 @@ pub(crate) fn incidents(run: &RunDirectory, assessment: &Assessment) -> Vec<(Fin
 /// The command that repeats a run, whose copy of the scenario is at this path.
 pub(crate) fn command(run: &RunDirectory, scenario: &str) -> String {
     let mut command = format!("evaluation run {}", quoted(scenario));
-    if run.manifest.driver == Manifest::EXISTING {
+    if run.manifest.driver == Manifest::EXISTING && !run.scenario.cluster.is_running() {
         let nodes: Vec<_> = run.manifest.nodes.iter().map(|node| node.client_address.as_str()).collect();
         command += &format!(" --nodes {}", quoted(&nodes.join(",")));
     }

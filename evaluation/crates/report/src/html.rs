@@ -52,7 +52,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], l
             ),
         ),
         ("Checks", checks(run, assessment)),
-        ("Operations", operations(assessment, run.scenario.operation_names())),
+        ("Operations", operations(run, assessment)),
         ("Write latency by stage", stages(run)),
         ("Plots", html! { @for figure in others { (inline(figure)) } }),
         ("Events", events(run)),
@@ -205,8 +205,11 @@ fn limit_mark(limit: &LimitReport) -> Markup {
     mark(class, word)
 }
 
-fn operations(assessment: &Assessment, names: OperationNames) -> Markup {
+fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
+    let names = run.scenario.operation_names();
+    let statuses = &run.extras().statuses;
     let row = |name: &str, tally: &Tally, class: &str| {
+        let own = statuses.iter().filter(|count| class == "all" || count.operation == name);
         html! {
             tr class=(class) {
                 th scope="row" { (name) }
@@ -216,6 +219,7 @@ fn operations(assessment: &Assessment, names: OperationNames) -> Markup {
                 @for (_, quantile) in words::QUANTILES {
                     td.n { (words::latency(tally.latencies.quantile_ms(quantile))) }
                 }
+                @if !statuses.is_empty() { td { (words::statuses(own).unwrap_or_default()) } }
             }
         }
     };
@@ -225,6 +229,7 @@ fn operations(assessment: &Assessment, names: OperationNames) -> Markup {
                 th scope="col" { "operation" }
                 @for name in ["offered", "ok", "failed", "unknown", "shed"] { th.n scope="col" { (name) } }
                 @for (name, _) in words::QUANTILES { th.n scope="col" { (name) ", ms" } }
+                @if !statuses.is_empty() { th scope="col" { "HTTP status" } }
             } }
             tbody {
                 (row("all", &assessment.total, "all"))

@@ -11,6 +11,7 @@ use evaluation_analysis::{
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 pub use loadgen_record::quantity::{bytes, latency, time};
+use loadgen_record::statuses::StatusCount;
 use loadgen_record::{
     quantity::{percent, thousands},
     statistics::Distribution,
@@ -37,10 +38,21 @@ pub fn sentence(assessment: &Assessment) -> String {
 pub fn subject(run: &RunDirectory) -> String {
     let m = &run.manifest;
     let cluster = &run.scenario.cluster;
+    if cluster.is_running() {
+        let addresses: Vec<_> = m.nodes.iter().map(|node| node.client_address.as_str()).collect();
+        return format!("service at {}, scenario {}", addresses.join(", "), m.scenario);
+    }
     let program = m.server_version.as_deref().or(m.containers.as_ref().map(|containers| &*containers.image));
     let system = program.filter(|_| cluster.custom.is_some()).unwrap_or(cluster.system.name());
     let nodes = if m.nodes.len() == 1 { "node" } else { "nodes" };
     format!("system {system}, {} {nodes}, driver {}, scenario {}", m.nodes.len(), m.driver, m.scenario)
+}
+
+/// `1,480 × 200, 20 × 503`; `None` without HTTP responses.
+pub(crate) fn statuses<'a>(counts: impl IntoIterator<Item = &'a StatusCount>) -> Option<String> {
+    let totals = loadgen_record::statuses::totals(counts).into_iter();
+    let each: Vec<_> = totals.map(|(status, count)| format!("{} × {status}", thousands(count))).collect();
+    (!each.is_empty()).then(|| each.join(", "))
 }
 
 /// How much the machine stalled, and whether limits left that out; `None` if it did not.
@@ -68,11 +80,9 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
     let total = &assessment.total;
     let faults = &assessment.failovers;
     let mut parts = vec![match faults.as_slice() {
-        [] => format!(
-            "no faults, {} of {} operations were answered",
-            thousands(total.ok),
-            thousands(total.offered)
-        ),
+        [] => {
+            format!("no faults, {} of {} requests succeeded", thousands(total.ok), thousands(total.offered))
+        }
         [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader => {
             format!("leader {}", participle(fault))
         }

@@ -7,6 +7,7 @@ use loadgen_record::{
     evidence::Evidence,
     problems::NodeProblem,
     resources::{self, ResourceSample},
+    statuses::{self, StatusCount},
 };
 
 /// Newer recordings. Each is empty if the run does not have its file.
@@ -23,6 +24,8 @@ pub struct Extras {
     pub has_earlier_rules: bool,
     /// The nodes that crashed, or were not back after the last heal.
     pub problems: Vec<NodeProblem>,
+    /// The HTTP responses by operation and status.
+    pub statuses: Vec<StatusCount>,
 }
 
 impl Extras {
@@ -31,6 +34,7 @@ impl Extras {
             evidence: Evidence::read(run)?,
             kept: kept(run),
             resources: resources::read(run)?,
+            statuses: statuses::read(run)?,
             problems: NodeProblem::read(run)?,
             has_earlier_rules: Manifest::has_earlier_rules(run),
         })

@@ -138,11 +138,18 @@ impl StandardHistory {
 
     /// Replaces the kinds under which operations are recorded by their own names.
     pub(crate) fn rename(&mut self, names: OperationNames) {
+        // In two steps, because one operation may have the name of another's kind.
+        let interim = |kind: OperationKind| format!(" {}", kind.name());
         for kind in OperationKind::KNOWN {
-            self.history.rename(kind.name(), names.of(kind));
-            let counts = self.functions.remove(kind.name());
-            self.functions.extend(counts.map(|counts| (names.of(kind).to_owned(), counts)));
+            self.history.rename(kind.name(), &interim(kind));
         }
+        let mut functions = BTreeMap::new();
+        for kind in OperationKind::KNOWN {
+            self.history.rename(&interim(kind), names.of(kind));
+            functions
+                .extend(self.functions.remove(kind.name()).map(|counts| (names.of(kind).to_owned(), counts)));
+        }
+        self.functions.append(&mut functions);
     }
 
     /// Appends the final reads in this file.

@@ -18,7 +18,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogWriterBuilder, IntervalLogWriterError, Tag},
     },
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
 
 use crate::{
     LatencyLine, RecordError,
@@ -37,6 +37,7 @@ pub struct LatencyLog {
     interval: u64,
     /// One histogram for each operation and outcome, created when it is first needed, and then reused.
     histograms: [Option<Histogram<u32>>; TAGS],
+    names: OperationNames,
 }
 
 impl LatencyLog {
@@ -52,6 +53,7 @@ impl LatencyLog {
             serializer: V2DeflateSerializer::new(),
             interval: 0,
             histograms: [const { None }; TAGS],
+            names: OperationNames::default(),
         };
         IntervalLogWriterBuilder::new()
             .add_comment("[Histogram log format version 1.3]")
@@ -63,6 +65,13 @@ impl LatencyLog {
         // The process may be killed at any time. The file is then still a valid log.
         log.out.flush().map_err(io)?;
         Ok(log)
+    }
+
+    /// Has the tags use the user's own names of requests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn named(self, names: OperationNames) -> Self {
+        Self { names: names.only_own(), ..self }
     }
 
     /// Records that an operation ended `at_ns` after the start of the first stage, and `latency_ns` after it was due.
@@ -137,7 +146,7 @@ impl LatencyLog {
                 if histogram.is_empty() {
                     continue;
                 }
-                let tag = format!("{}.{}", kind.name(), outcome.name());
+                let tag = format!("{}.{}", self.names.of(kind), outcome.name());
                 log.write_histogram(histogram, start, Duration::from_nanos(INTERVAL_NS), Tag::new(&tag))
                     .map_err(|e| match e {
                         IntervalLogWriterError::IoError(e) => RecordError::io(&self.path, e),

@@ -10,7 +10,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogHistogram, IntervalLogIterator, LogEntry},
     },
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
 
 use crate::{
     RecordError,
@@ -44,6 +44,7 @@ pub struct LatencyLines<'a> {
     path: PathBuf,
     entries: IntervalLogIterator<'a>,
     deserializer: Deserializer,
+    names: OperationNames,
 }
 
 impl<'a> LatencyLines<'a> {
@@ -51,7 +52,19 @@ impl<'a> LatencyLines<'a> {
     pub fn of(path: &Path, bytes: &'a [u8]) -> Self {
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         let entries = IntervalLogIterator::new(&bytes[..whole]);
-        Self { path: path.to_owned(), entries, deserializer: Deserializer::new() }
+        Self {
+            path: path.to_owned(),
+            entries,
+            deserializer: Deserializer::new(),
+            names: OperationNames::default(),
+        }
+    }
+
+    /// For a log whose tags have the user's own names of requests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn named(self, names: OperationNames) -> Self {
+        Self { names, ..self }
     }
 
     fn line(&mut self, line: &IntervalLogHistogram<'_>) -> Result<LatencyLine, RecordError> {
@@ -59,7 +72,7 @@ impl<'a> LatencyLines<'a> {
         let tag = line.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let unknown = || malformed(format!("the tag {tag:?} is not an operation and its outcome"));
         let (kind, outcome) = tag.split_once('.').ok_or_else(unknown)?;
-        let kind = OperationKind::KNOWN.into_iter().find(|known| known.name() == kind);
+        let kind = self.names.kind(kind);
         let outcome = OutcomeKind::ALL.into_iter().find(|known| known.name() == outcome);
         let (kind, outcome) = kind.zip(outcome).ok_or_else(unknown)?;
         let bytes = unpack(line.encoded_histogram()).map_err(malformed)?;

@@ -33,6 +33,8 @@ pub mod resources;
 mod rows;
 mod stages;
 pub mod statistics;
+#[doc(hidden)]
+pub mod statuses;
 pub mod untrusted;
 
 use bounds::Bounds;
@@ -47,6 +49,8 @@ pub use loadgen_cluster::{Containers, FIRST_PEER, FIRST_SERVICE, NodeLimits, pro
 pub use machine::{MachineMetric, MachineSample, read_machine_samples, write_machine_samples};
 pub use manifest::{Machine, Manifest, NodeManifest};
 pub use merge::merge;
+#[doc(hidden)]
+pub use merge::merge_named;
 pub use nodes::{NodeSample, read_node_samples, write_node_samples};
 pub use operation::{Operation, Operations};
 pub use outcome::{Listing, Outcome, Reply};
@@ -87,6 +91,9 @@ pub mod file {
     /// The open files and disk use of each node per second: [`super::resources::ResourceSample`].
     #[doc(hidden)]
     pub const RESOURCES: &str = "resources.csv";
+    /// The HTTP responses by operation and status: [`super::statuses::StatusCount`].
+    #[doc(hidden)]
+    pub const STATUSES: &str = "statuses.csv";
     /// How long writes spent in each stage: [`super::StageSample`].
     pub const STAGES: &str = "stages.csv";
     /// The directory of each node at the end: [`super::Readback`].

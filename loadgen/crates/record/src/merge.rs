@@ -9,7 +9,11 @@ use std::{
     time::SystemTime,
 };
 
-use crate::{Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, untrusted};
+use loadgen_scenario::custom::OperationNames;
+
+use crate::{
+    Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses, untrusted,
+};
 
 /// The maximum size of a log of latencies, bytes: one line for each second and tag, for a day.
 const MAX_LATENCIES: u64 = 4 << 30;
@@ -21,8 +25,23 @@ const MAX_LATENCIES: u64 = 4 << 30;
 /// # Errors
 /// If a file cannot be read or written.
 pub fn merge(parts: &[PathBuf], run: &Path, started: SystemTime) -> Result<Counted, RecordError> {
+    merge_named(parts, run, started, OperationNames::default())
+}
+
+/// The same for operations with these names.
+///
+/// # Errors
+/// If a file cannot be read or written.
+pub fn merge_named(
+    parts: &[PathBuf],
+    run: &Path,
+    started: SystemTime,
+    names: OperationNames,
+) -> Result<Counted, RecordError> {
+    let counts = parts.iter().map(|part| statuses::read(part)).collect::<Result<Vec<_>, _>>()?;
+    statuses::write(run, counts.concat())?;
     let whole = merge_histories(&there(parts, file::HISTORY)?, &run.join(file::HISTORY))?;
-    merge_latencies(&there(parts, file::LATENCY)?, &run.join(file::LATENCY), started)?;
+    merge_latencies(&there(parts, file::LATENCY)?, &run.join(file::LATENCY), started, names)?;
     Ok(whole)
 }
 
@@ -63,17 +82,22 @@ fn merge_histories(parts: &[PathBuf], into: &Path) -> Result<Counted, RecordErro
     out.finish()
 }
 
-fn merge_latencies(parts: &[PathBuf], into: &Path, started: SystemTime) -> Result<(), RecordError> {
+fn merge_latencies(
+    parts: &[PathBuf],
+    into: &Path,
+    started: SystemTime,
+    names: OperationNames,
+) -> Result<(), RecordError> {
     let read = |path: &PathBuf| untrusted::read(path, MAX_LATENCIES);
     let texts = parts.iter().map(read).collect::<Result<Vec<_>, _>>()?;
     let mut sources = Vec::new();
     for (path, text) in parts.iter().zip(&texts) {
-        let mut rest = LatencyLines::of(path, text);
+        let mut rest = LatencyLines::of(path, text).named(names);
         if let Some(next) = rest.next().transpose()? {
             sources.push((next, rest));
         }
     }
-    let mut log = LatencyLog::create(into, started)?;
+    let mut log = LatencyLog::create(into, started)?.named(names);
     while let Some(first) = (0..sources.len()).min_by_key(|index| sources[*index].0.interval) {
         let (next, rest) = &mut sources[first];
         log.add(next)?;

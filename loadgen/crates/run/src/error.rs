@@ -56,8 +56,10 @@ pub enum RunError {
     /// The load cannot come from inside an existing cluster.
     #[error("the load cannot come from inside an existing cluster: leave out --nodes")]
     NoInside,
-    /// Other systems can only be used if the run has started them.
-    #[error("an existing cluster can only be loaded if it runs Veil: leave out --nodes")]
+    /// Built-in systems can only be used if the run has started them.
+    #[error(
+        "a built-in system is always started by the run: leave out --nodes, or use a scenario with [client]"
+    )]
     NotVeil,
     /// The run neither keeps nor removes the data of an existing cluster.
     #[error(

@@ -6,7 +6,8 @@ use std::{
 };
 
 use loadgen_cluster::pool::Part;
-use loadgen_record::{Counted, HistoryCount, file, merge};
+use loadgen_record::{Counted, HistoryCount, file, merge_named};
+use loadgen_scenario::custom::OperationNames;
 
 use crate::{RunError, folder, progress::Step};
 
@@ -27,6 +28,7 @@ pub(crate) fn gather(
     parts: &[PathBuf],
     counted: Vec<Option<Counted>>,
     started: SystemTime,
+    names: OperationNames,
 ) -> Result<Gathered, RunError> {
     let here = [run.to_owned()];
     let folders = if parts.is_empty() { &here[..] } else { parts };
@@ -47,7 +49,7 @@ pub(crate) fn gather(
         history.parts.first().cloned().unwrap_or_default()
     } else {
         let _step = Step::begin("merging what the generators recorded");
-        let whole = merge(parts, run, started)?;
+        let whole = merge_named(parts, run, started, names)?;
         folder::remove_parts(run)?;
         whole
     };
@@ -82,7 +84,8 @@ mod tests {
     fn what_is_all_there_is_whole() {
         let run = tempfile::tempdir().unwrap();
         let (parts, counted) = recorded(run.path());
-        let gathered = gather(run.path(), &parts, counted, SystemTime::now()).unwrap();
+        let gathered =
+            gather(run.path(), &parts, counted, SystemTime::now(), OperationNames::default()).unwrap();
         assert_eq!(gathered.flaws, [""; 0]);
         assert_eq!(gathered.history.whole, Counted::of(&run.path().join(file::HISTORY)).unwrap());
         assert_eq!((gathered.history.missing(2), gathered.history.cut_off), (None, Some(false)));
@@ -95,7 +98,8 @@ mod tests {
         let history = parts[1].join(file::HISTORY);
         let bytes = fs::read(&history).unwrap();
         fs::write(&history, &bytes[..bytes.len() - 3]).unwrap();
-        let gathered = gather(run.path(), &parts, counted, SystemTime::now()).unwrap();
+        let gathered =
+            gather(run.path(), &parts, counted, SystemTime::now(), OperationNames::default()).unwrap();
         assert!(
             gathered.flaws[0].starts_with("load generator g2 has recorded 3 records"),
             "{:?}",
@@ -112,7 +116,8 @@ mod tests {
         let mut bytes = fs::read(&history).unwrap();
         *bytes.last_mut().unwrap() ^= 1;
         fs::write(&history, bytes).unwrap();
-        let gathered = gather(run.path(), &parts, counted, SystemTime::now()).unwrap();
+        let gathered =
+            gather(run.path(), &parts, counted, SystemTime::now(), OperationNames::default()).unwrap();
         assert_eq!(gathered.flaws.len(), 1, "{:?}", gathered.flaws);
     }
 
@@ -121,7 +126,8 @@ mod tests {
         let run = tempfile::tempdir().unwrap();
         let (parts, mut counted) = recorded(run.path());
         counted[1] = None;
-        let gathered = gather(run.path(), &parts, counted, SystemTime::now()).unwrap();
+        let gathered =
+            gather(run.path(), &parts, counted, SystemTime::now(), OperationNames::default()).unwrap();
         assert_eq!((gathered.flaws.len(), gathered.history.missing(2)), (0, None));
         assert_eq!(gathered.history.cut_off, Some(true));
     }

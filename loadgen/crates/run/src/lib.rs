@@ -25,6 +25,7 @@ mod pool;
 mod probe;
 mod progress;
 mod readback;
+mod redaction;
 mod social;
 mod stages;
 mod start;
@@ -115,6 +116,10 @@ pub struct RunOptions {
 /// If the scenario cannot be carried out, or the run cannot be recorded. All nodes and generators that were started are
 /// then ended.
 pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result<PathBuf, RunError> {
+    if let Some((addresses, _)) = options.nodes.take_if(|_| options.scenario.cluster.custom.is_some()) {
+        let changes = cli::http::to_running("--nodes", addresses);
+        options.scenario = Scenario::parse_changed(&options.scenario.to_toml(), "the scenario", &changes)?;
+    }
     options.scenario = options.scenario.settle()?;
     if options.nodes.is_some() && !options.scenario.faults.is_empty() {
         return Err(RunError::NotOurs);
@@ -126,7 +131,8 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         return Err(RunError::NotVeil);
     }
     // The run always starts the peers of simulated users itself, and they have data, too.
-    if options.nodes.is_some() && options.keep_data && !options.scenario.load.has_peers() {
+    let is_existing = options.nodes.is_some() || options.scenario.cluster.is_running();
+    if is_existing && options.keep_data && !options.scenario.load.has_peers() {
         return Err(RunError::NothingToKeep);
     }
     available::check(&options.scenario)?;
@@ -134,7 +140,9 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let (began, began_at) = (SystemTime::now(), Instant::now());
     let folder = folder::make(&options.out, &options.name, began)?;
     let scenario = &options.scenario;
-    let _running = folder::begin(&folder, &scenario.to_toml()).inspect_err(|_| folder::discard(&folder))?;
+    let _running =
+        folder::begin(&folder, &scenario.to_redacted_toml()).inspect_err(|_| folder::discard(&folder))?;
+    let redaction = redaction::Redaction::new(scenario, &folder);
     let mut interrupted = stop.clone();
     let ready = tokio::select! {
         ready = get_ready(&options, &folder) => ready,
@@ -200,9 +208,13 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     if !*stop.borrow() {
         problems.splice(..0, NodeProblem::crashes(&crashes, &ended.failures));
     }
-    NodeProblem::write(&folder, &problems)?;
     // They come first, as they are the likely cause of other failures.
     ended.failures.splice(..0, crashes);
+    // These quote logs.
+    for text in problems.iter_mut().map(|problem| &mut problem.detail).chain(&mut ended.failures) {
+        *text = redaction.secrets.redact(text);
+    }
+    NodeProblem::write(&folder, &problems)?;
 
     readback.write(&folder.join(file::READBACK))?;
     write_stage_samples(&folder.join(file::STAGES), &stages)?;
@@ -210,7 +222,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let mut events: Vec<Event> = ended.events.into_iter().chain(observed.leaders).collect();
     events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
     write_events(&folder.join(file::EVENTS), &events)?;
-    let gathered = gather::gather(&folder, &parts, ended.counted, started)?;
+    let gathered = gather::gather(&folder, &parts, ended.counted, started, scenario.operation_names())?;
     ended.failures.extend(gathered.flaws);
     let clock_error = ended.clock_error.unwrap_or_default();
     let audit = audit::Audit { scenario, events: &events, samples: &observed.samples, clock_error };
@@ -259,12 +271,18 @@ struct Ready {
 /// Starts cluster and generators, and waits until the users are registered.
 async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunError> {
     let RunOptions { scenario, nodes, .. } = options;
-    let step = Step::begin(if nodes.is_some() { "connecting" } else { "starting the cluster" });
+    let step = Step::begin(if nodes.is_some() || scenario.cluster.is_running() {
+        "connecting"
+    } else {
+        "starting the cluster"
+    });
     let system = system::start(options, folder).await?;
     let Nodes { cluster, addresses, access, transport, .. } = system.nodes().clone();
     drop(step);
     if let Some(cluster) = &cluster {
         injection::check_names(&scenario.faults, &loadgen_scenario::fault::Topology::of(&**cluster))?;
+    }
+    if cluster.is_some() && !scenario.cluster.is_running() {
         let _step = Step::begin("waiting for the disk to be idle");
         machine::flush(folder).await;
     }

@@ -40,16 +40,13 @@ pub(crate) fn in_short(failures: &[String]) -> String {
 /// The manifest of a run whose load is about to begin. The run itself began at `began`.
 pub(crate) fn unfinished(options: &RunOptions, folder: &Path, began: SystemTime, users: u32) -> Manifest {
     let RunOptions { scenario, name, .. } = options;
+    let is_existing = options.nodes.is_some() || scenario.cluster.is_running();
     Manifest {
         format: loadgen_record::formats::MANIFEST.written.into(),
         name: folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(),
         scenario: name.clone(),
         seed: scenario.seed,
-        driver: options
-            .nodes
-            .as_ref()
-            .map_or(scenario.cluster.driver.name(), |_| Manifest::EXISTING)
-            .to_owned(),
+        driver: if is_existing { Manifest::EXISTING } else { scenario.cluster.driver.name() }.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: commit::of_this_build(),
         build: if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned(),
@@ -83,7 +80,7 @@ pub(crate) fn first_request_s(history: &Path, start: Duration) -> Option<f64> {
 
 /// Adds the nodes, and what the cluster says of itself.
 pub(crate) fn add_nodes(manifest: &mut Manifest, Nodes { addresses, cluster, .. }: &Nodes, ids: &NodeIds) {
-    let cluster = cluster.as_deref();
+    let cluster = cluster.as_deref().filter(|_| manifest.driver != Manifest::EXISTING);
     let members = cluster.map(Cluster::members).unwrap_or_default();
     let describe = |address: &String| NodeManifest {
         id: ids.get(address).copied().unwrap_or_default(),

@@ -145,12 +145,12 @@ impl Summary {
                 HistoryRecord::Complete { op, at_ns, outcome } => {
                     if let Some((kind, due_ns)) = open.remove(&op) {
                         end(kind, outcome.kind(), at_ns - due_ns);
-                        errors.end(kind, &outcome);
+                        errors.end_named(scenario.operation_name(kind), &outcome);
                     }
                 }
                 HistoryRecord::Shed { due_ns, kind, .. } if is_measured(due_ns) => {
                     end(kind, OutcomeKind::Shed, 0);
-                    errors.shed(kind);
+                    errors.shed_named(scenario.operation_name(kind));
                 }
                 HistoryRecord::Invoke { .. } | HistoryRecord::Shed { .. } => {}
             }

@@ -62,6 +62,22 @@ impl ScenarioText {
         Ok(Self { name: name.to_owned(), text: (*text).to_owned(), folder: PathBuf::new() })
     }
 
+    /// A scenario that a command line stands for.
+    #[doc(hidden)]
+    pub fn generated(name: &str, text: String) -> Self {
+        Self { name: name.to_owned(), text, folder: PathBuf::new() }
+    }
+
+    /// Adds a node if there is none, for a command that says where the nodes are.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_default_node(mut self) -> Self {
+        if self.text.parse::<toml::Table>().is_ok_and(|table| !table.contains_key("node")) {
+            self.text += "\n[node]\naddress = \"127.0.0.1:1\"\n";
+        }
+        self
+    }
+
     /// Adds a stage if there is none, for a command that chooses the stages itself.
     #[doc(hidden)]
     #[must_use]

@@ -4,8 +4,8 @@ use serde_json::{Map, Value, json};
 use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
-    Arrival, Driver, EtcdRead, HistoryCheck, Implied, MariaDbFlush, MariaDbUpdate, OperationKind, Origin,
-    System, document::Keys, fault::AnyKind,
+    Arrival, Driver, EtcdRead, HistoryCheck, Implied, MariaDbFlush, MariaDbUpdate, Origin, System,
+    document::Keys, fault::AnyKind,
 };
 
 /// The values of `workload.name`.
@@ -36,8 +36,6 @@ pub(crate) const ISOLATIONS: [&str; 11] = [
     "strong-snapshot-isolation",
     "strong-serializable",
 ];
-/// The operations that have no [`OperationKind`] of their own.
-const FUNCTIONS: [&str; 5] = ["enqueue", "dequeue", "generate", "acquire", "release"];
 
 /// The default of a key that must be given.
 const REQUIRED: &str = "required";
@@ -158,7 +156,7 @@ tables! {
         "max_in_flight": number(), "4096", "further operations are `shed`; up to 1,000,000";
         "timeout": text(), "\"2s\"", "how long after its due time an operation may be answered";
         "stages": list(table("STAGE")), REQUIRED, "1 to 1000 [stages](scenarios.md#stages); at most 24 h and 50,000,000 operations";
-        "mix": either(choice(["everything"]), fields(OperationKind::KNOWN.map(OperationKind::name).into_iter().chain(FUNCTIONS), &number())), "", "a weight of 0 to 1,000,000 for each [operation](scenarios.md#operations), or `\"everything\"`";
+        "mix": either(choice(["everything"]), map(number())), "", "a weight of 0 to 1,000,000 for each [operation](scenarios.md#operations), or `\"everything\"`";
         "images": text(), "\"photos\"", "twelve generated photos, or the PNG and JPEG files in a folder and its subfolders: 16 MiB each, 1 GiB in all";
         "multicast": flag(), "false", "ask [all nodes at once](../internals/protocol.md#retries)";
     }
@@ -213,6 +211,7 @@ tables! {
     }
     NODE "`[node]`" {
         "command": commands(), "", "a program and its arguments; [Nodes](../testing/your-own-system.md#nodes) explains this table";
+        "address": either(text(), list(text())), "", "the URL or `HOST:PORT` of each node that is [already running](../testing/load-testing.md#running-nodes); nothing is started then";
         "init": commands(), "", "what runs before a node's first start";
         "env": map(text()), "", "environment variables";
         "files": map(text()), "", "templates of files, by name";
@@ -285,7 +284,18 @@ tables! {
         "in_flight": number(), "1", "concurrent requests per client process";
         "setup": flag(), "false", "whether it takes the operation `setup`";
         "status": flag(), "false", "whether it takes the operation `status`";
-        "http": map(table("REQUEST")), "", "instead of a program, a request for each operation";
+        "http": map(table("REQUEST")), "", "instead of a program, a request for each operation, or [requests with your own names](../testing/load-testing.md#several-requests)";
+        "headers": map(text()), "", "the headers of all requests";
+        "data": map(either(text(), table("DATA"))), "", "[CSV files](../testing/load-testing.md#values), by the name of their placeholder";
+        "http_version": number(), "negotiated", "1.1 or 2";
+        "redirects": flag(), "false", "follow up to 10 redirects";
+        "compressed": flag(), "false", "ask for compressed responses";
+        "tls": flag(), "with one of the next keys", "use HTTPS for nodes whose address has no scheme";
+        "ca": text(), "the system's", "a PEM file with the certificates to trust";
+        "cert": text(), "", "a PEM file with the client certificate";
+        "key": text(), "in `cert`", "a PEM file with its private key";
+        "insecure": flag(), "false", "accept any certificate";
+        "server_name": text(), "the node's host", "the name that certificates must have";
         "route": choice(["any", "fixed", "leader"]), "\"fixed\"", "which node is asked";
         "failover": flag(), "false", "whether a client turns to other nodes by itself, so that it may succeed [while its node is down](run-directory.md#fault-evidence)";
         "timeouts": table("TIMEOUTS"), "", "[time limits](time-limits.md) outside the load";
@@ -296,11 +306,19 @@ tables! {
         "final_read": text(), "\"2m\"", "for one final read";
         "convergence": text(), "\"1m\"", "how long final reads that fail or differ are repeated";
     }
+    DATA "`client.data.NAME`" {
+        "file": text(), REQUIRED, "a CSV file with a header";
+        "order": choice(["random", "sequential", "client"]), "\"random\"", "a request gets any row, the next one, or that of its client";
+    }
     REQUEST "`[client.http.read]`" {
         "request": text(), REQUIRED, "method and path";
         "port": text(), "the first", "the name of its port";
         "headers": map(text()), "", "its headers";
         "body": text(), "", "its body";
+        "body_file": text(), "", "instead, a file that is sent as it is";
+        "gzip": flag(), "false", "compress the body";
+        "weight": number(), "1", "its relative frequency in the workload `load`";
+        "save": map(text()), "", "expressions for [values that its client keeps](../testing/load-testing.md#logins)";
         "responses": list(table("RESPONSE")), "", "response rules; the first match applies";
     }
     RESPONSE "`client.http.read.responses[]`" {
@@ -310,7 +328,7 @@ tables! {
         "value": text(), "\"body\"", "an expression for its result";
     }
     WORKLOAD "`[workload]`" {
-        "name": choice(MODELS), REQUIRED, "the [workload](../testing/your-own-system.md#workloads)";
+        "name": choice(MODELS), "`load` for named requests", "the [workload](../testing/your-own-system.md#workloads)";
         "keys": number(), "", "the number of keys in use at a time";
         "operations_per_key": number(), "", "operations after which a key is replaced by a new one";
         "isolation": choice(ISOLATIONS), "\"strict-serializable\"", "`list-append`, `rw-register`: the [level](../testing/checkers.md#isolation-levels) that must hold";

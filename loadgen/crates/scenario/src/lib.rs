@@ -82,7 +82,7 @@ impl Scenario {
     /// What its operations are called.
     #[doc(hidden)]
     pub fn operation_names(&self) -> custom::OperationNames {
-        custom::OperationNames(self.cluster.custom.as_ref().map(|custom| custom.workload.model))
+        self.cluster.operation_names()
     }
 
     /// The name of its operation that is recorded under this kind.
@@ -128,6 +128,16 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    pub(crate) fn operation_names(&self) -> custom::OperationNames {
+        self.custom.as_ref().map(|custom| custom.operation_names()).unwrap_or_default()
+    }
+
+    /// Whether the scenario names nodes that are already running.
+    #[doc(hidden)]
+    pub fn is_running(&self) -> bool {
+        self.custom.as_ref().is_some_and(|custom| custom.node.is_running())
+    }
+
     /// Whether a run can tell which node leads.
     #[doc(hidden)]
     pub fn names_leader(&self) -> bool {

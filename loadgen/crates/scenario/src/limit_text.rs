@@ -4,7 +4,7 @@ use veil_types::text::{folded, normal, quantity};
 
 use crate::{
     Comparison, FailoverFigure, Limit, Load, Metric, OperationKind, OutcomeKind, ResourceMetric, Window,
-    custom::{OperationNames, RENAMED},
+    custom::OperationNames,
     document::{duration, one_of},
 };
 
@@ -50,11 +50,20 @@ fn find<T: Copy>(table: &[(&str, T)], name: &str) -> Option<T> {
 }
 
 /// All metrics, for error messages.
-fn metrics() -> String {
+fn metrics(names: OperationNames) -> String {
     let figures = FIGURES.map(|(name, _)| name).join("|");
     let quantiles = QUANTILES.map(|(name, _)| name).join("|");
     let resources = ResourceMetric::SYNTAX;
     let outcomes = OutcomeKind::ALL.map(OutcomeKind::name).join(", ");
+    let own: Vec<_> = names.own().map(|(_, name)| name).collect();
+    if !own.is_empty() {
+        return format!(
+            "({quantiles}), ok_ratio or {outcomes}, alone or after the name of a request, as in {}.p99; the requests \
+             are {}",
+            own[0],
+            own.join(", ")
+        );
+    }
     let operations = OperationKind::ALL.map(OperationKind::name).join("|");
     format!(
         "fault[*].({figures}), fault[*].({figures}).({quantiles}), elections, distinguishable, ok_ratio, \
@@ -68,6 +77,10 @@ impl Limit {
     /// # Errors
     /// If the text is not a limit, or names a fault that does not exist.
     pub fn parse(text: &str, faults: usize) -> Result<Self, LimitError> {
+        Self::parse_named(text, faults, OperationNames::default())
+    }
+
+    pub(crate) fn parse_named(text: &str, faults: usize, names: OperationNames) -> Result<Self, LimitError> {
         let relation = relation(text);
         let Some(sign) = relation.find(['<', '=', '>', '!']) else {
             return Err(error("has no comparison", SHAPE));
@@ -90,7 +103,7 @@ impl Limit {
             let metric = Metric::Count(OutcomeKind::Shed);
             return Ok(Self { text: text.to_owned(), metric, comparison, value, window: Window::Measured });
         }
-        let metric = metric(&metric_name(name), faults)?;
+        let metric = metric(&metric_name(name), faults, names)?;
         let value = value_of(metric, value.trim())?;
         let mut window = Window::Measured;
         for scope in scopes(text).filter(|scope| scope != UNSTALLED) {
@@ -103,6 +116,18 @@ impl Limit {
     #[doc(hidden)]
     pub fn resource(&self) -> Option<ResourceMetric> {
         ResourceMetric::named(&metric_name(relation(&self.text).split(['<', '=', '>']).next()?))
+    }
+
+    /// The operation to which a count, a ratio or a latency is restricted. [`Self::metric`] only has that of a latency.
+    #[doc(hidden)]
+    pub fn operation(&self, names: OperationNames) -> Option<OperationKind> {
+        match self.metric {
+            Metric::Latency { operation, .. } => operation,
+            Metric::OkRatio | Metric::Count(_) if self.resource().is_none() => {
+                names.kind(relation(&self.text).split(['<', '=', '>']).next()?.split_once('.')?.0)
+            }
+            _ => None,
+        }
     }
 
     /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
@@ -155,9 +180,10 @@ impl Limit {
                 refuse(format!("{name} is a count, and {typed} is a share"), meant)
             }
             // The steps of a story are recorded as other operations.
-            Metric::Latency { operation: Some(kind), .. }
-                if folded(names.of(kind)) != folded(operation)
-                    || (!is_in_mix(&kind) && !OperationKind::WITH_STEPS.iter().any(is_in_mix)) =>
+            _ if self.operation(names).is_some_and(|kind| {
+                folded(names.of(kind)) != folded(operation)
+                    || (!is_in_mix(&kind) && !OperationKind::WITH_STEPS.iter().any(is_in_mix))
+            }) =>
             {
                 let mix: Vec<&str> =
                     load.mix.keys().filter(|kind| is_in_mix(kind)).map(|kind| names.of(*kind)).collect();
@@ -203,8 +229,15 @@ fn relation(text: &str) -> String {
 
 /// The name of a metric, which may be typed as other tools have it: `View.p(99.9)` is `view.p999`.
 fn metric_name(typed: &str) -> String {
-    let name = folded(typed).replace(['(', ')'], "").replace("ok-", "ok_").replace("lost-", "lost_");
-    let aliases = [("p99.9", "p999"), ("p99,9", "p999"), ("p100", "max"), ("median", "p50"), ("med", "p50")];
+    let name = folded(typed).replace(['(', ')'], "");
+    let aliases = [
+        ("p99.9", "p999"),
+        ("p99,9", "p999"),
+        ("p100", "max"),
+        ("median", "p50"),
+        ("med", "p50"),
+        ("ok-ratio", "ok_ratio"),
+    ];
     let alias = aliases.iter().find_map(|(alias, known)| {
         let before = name.strip_suffix(alias).filter(|before| before.is_empty() || before.ends_with('.'))?;
         Some(format!("{before}{known}"))
@@ -226,15 +259,15 @@ pub fn is_time(metric: Metric) -> bool {
     }
 }
 
-fn metric(name: &str, faults: usize) -> Result<Metric, LimitError> {
-    let unknown = || error(format!("\"{name}\" is not a metric"), metrics());
+fn metric(name: &str, faults: usize, names: OperationNames) -> Result<Metric, LimitError> {
+    let unknown = || error(format!("\"{name}\" is not a metric"), metrics(names));
     if let Some(rest) = name.strip_prefix("fault[") {
         let (index, figure) = rest.split_once("].").ok_or_else(unknown)?;
         let (figure, quantile) = match figure.split_once('.') {
             None => (figure, None),
             Some((figure, quantile)) => (figure, Some(find(&QUANTILES, quantile).ok_or_else(unknown)?)),
         };
-        let figure = find(&FIGURES, figure).ok_or_else(unknown)?;
+        let figure = find(&FIGURES, &figure.replace('-', "_")).ok_or_else(unknown)?;
         return match (fault_index(index, faults)?, quantile) {
             (index, None) => Ok(Metric::Fault { index, figure }),
             (None, Some(quantile)) => Ok(Metric::Faults { figure, quantile }),
@@ -253,21 +286,17 @@ fn metric(name: &str, faults: usize) -> Result<Metric, LimitError> {
             _ => Ok(Metric::Distinguishable),
         };
     }
+    let (operation, name) = match name.split_once('.') {
+        None => (None, name),
+        Some((operation, rest)) => (Some(names.kind(operation).ok_or_else(unknown)?), rest),
+    };
     if name == "ok_ratio" {
         return Ok(Metric::OkRatio);
     }
     if let Some(outcome) = OutcomeKind::ALL.into_iter().find(|kind| kind.name() == name) {
         return Ok(Metric::Count(outcome));
     }
-    let (operation, quantile) = match name.split_once('.') {
-        None => (None, name),
-        Some((operation, quantile)) => {
-            let known = OperationKind::KNOWN.into_iter().find(|kind| kind.name() == operation);
-            let renamed = RENAMED.iter().find(|(.., name)| *name == operation).map(|(_, kind, _)| *kind);
-            (Some(known.or(renamed).ok_or_else(unknown)?), quantile)
-        }
-    };
-    let quantile = find(&QUANTILES, quantile).ok_or_else(unknown)?;
+    let quantile = find(&QUANTILES, name).ok_or_else(unknown)?;
     Ok(Metric::Latency { operation, quantile })
 }
 

@@ -72,7 +72,12 @@ impl Scenario {
 fn cluster(section: &Section, custom: Option<Box<Custom>>) -> Result<Cluster, Invalid> {
     let system = system::system(section, custom.is_some())?;
     let source = custom.as_ref().map(|custom| &custom.node.source);
+    let running = custom.as_ref().map_or(0, |custom| custom.node.running());
     let nodes = match (section.get("nodes"), source) {
+        (None, _) if running > 0 => running,
+        (Some(item), _) if running > 0 => {
+            item.integer_among(&[running], "the number of addresses in node.address")?
+        }
         (None, Some(NodeSource::Compose { services, .. })) => services.len() as u32,
         (Some(item), Some(NodeSource::Compose { services, .. })) => {
             item.integer_among(&[services.len() as u32], "the number of node.services")?
@@ -224,8 +229,7 @@ fn load(section: &Section, custom: Option<&Custom>) -> Result<Load, Invalid> {
         timeout: (section.get("timeout"))
             .map_or(Ok(Duration::from_secs(2)), |item| item.duration_above_zero())?,
         stages: stages(section, arrival)?,
-        mix: custom
-            .map_or_else(|| mix::mix(section), |custom| mix::standard(section, custom.workload.model))?,
+        mix: custom.map_or_else(|| mix::mix(section), |custom| mix::custom(section, custom))?,
         images: section.get("images").map_or(Ok(Images::Photos), images)?,
         multicast: section.get("multicast").map_or(Ok(false), |item| item.boolean())?,
     };
@@ -350,11 +354,21 @@ fn pass(section: &Section, faults: Option<usize>, cluster: &Cluster) -> Result<P
             return Err(item.invalid(wrong, format!("at most {MAX_LIMITS}")));
         }
         for item in texts {
-            let limit = Limit::parse(item.string(EXPECTED)?, faults.unwrap_or(usize::MAX));
+            let limit = Limit::parse_named(
+                item.string(EXPECTED)?,
+                faults.unwrap_or(usize::MAX),
+                cluster.operation_names(),
+            );
             let limit = limit.map_err(|e| item.invalid(e.wrong, e.expected))?;
             if let (Metric::Fault { index: Some(index), .. }, None) = (limit.metric, faults) {
                 let wrong = format!("which fault is fault[{index}] is not known before it is drawn");
                 return Err(item.invalid(wrong, "fault[*]"));
+            }
+            if limit.resource().is_some() && cluster.is_running() {
+                return Err(item.invalid(
+                    "the resources of running nodes are not measured",
+                    "nodes that the run starts",
+                ));
             }
             let last = u64::from(cluster.nodes) + u64::from(cluster.workers);
             let named = limit.resource().and_then(|metric| metric.node);

@@ -119,6 +119,7 @@ impl Cluster {
 
     pub(crate) fn node_kind(&self) -> NodeKind {
         match self.source() {
+            _ if self.is_running() => NodeKind::Running,
             None if self.system == System::Veil => NodeKind::Veil,
             None => NodeKind::BuiltIn,
             Some(Source::Commands) => NodeKind::Commands,

@@ -1,6 +1,6 @@
 //! Writes a resolved scenario, including all defaults.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
@@ -20,6 +20,20 @@ impl Scenario {
         // Writing to a string cannot fail.
         let _ = self.write(&mut out);
         out
+    }
+
+    /// The same for a file that others may see. It takes its secrets from the [environment](Self::secret_variables).
+    #[doc(hidden)]
+    pub fn to_redacted_toml(&self) -> String {
+        let mut redacted = self.clone();
+        redacted.cluster.custom = self.cluster.custom.as_ref().map(|custom| Box::new(custom.redacted()));
+        redacted.to_toml()
+    }
+
+    /// The environment variables that [`Self::to_redacted_toml`] names in the place of secrets.
+    #[doc(hidden)]
+    pub fn secret_variables(&self) -> BTreeMap<String, String> {
+        self.cluster.custom.as_ref().map(|custom| custom.secret_variables()).unwrap_or_default()
     }
 
     fn write(&self, out: &mut String) -> std::fmt::Result {
@@ -72,8 +86,10 @@ impl Scenario {
             writeln!(out, "    {},", stage_text(stage, load.arrival))?;
         }
         writeln!(out, "]")?;
-        let weights =
-            load.mix.iter().map(|(kind, weight)| format!("{} = {weight}", self.operation_name(*kind)));
+        let weights = load.mix.iter().map(|(kind, weight)| match self.operation_name(*kind) {
+            name if name.is_ascii() => format!("{name} = {weight}"),
+            name => format!("{} = {weight}", quoted(name)),
+        });
         writeln!(out, "mix = {{ {} }}", weights.collect::<Vec<_>>().join(", "))?;
         let images = match &load.images {
             Images::Photos => "photos".into(),

@@ -6,7 +6,7 @@ use loadgen_scenario::{
     custom::{Model, Workload},
 };
 use loadgen_systems::custom::Op;
-use rand::{Rng, RngExt as _};
+use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
 use serde_json::{Map, Value, json};
 
 use crate::Planned;
@@ -51,6 +51,18 @@ pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: 
         _ => Value::Null,
     };
     Op { f: model.function(kind), key: has_keys(model).then(|| first + rng.random_range(0..keys)), value }
+}
+
+/// Draws one of the named requests that are recorded under a kind. Each has a key, and the number of its operation as its
+/// value.
+pub(crate) fn draw_named(
+    workload: &Workload,
+    requests: &[(&'static str, u32)],
+    op: u64,
+    rng: &mut impl Rng,
+) -> Op {
+    let drawn = requests.choose_weighted(rng, |(_, weight)| *weight).unwrap_or(&requests[0]);
+    Op { f: drawn.0, key: Some(rng.random_range(0..workload.keys)), value: json!(op) }
 }
 
 /// Turns ever more reads of a growing set into adds. All reads together then grow with the square root of the number of

@@ -67,7 +67,7 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
             Metric::Distinguishable => distinguishable(failovers, stalls),
             Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => {
                 let operations = || windows.select(run, limit.window).copied();
-                let count = || Population::of(operations(), Some(run.scenario.load.timeout), stalls);
+                let count = || Population::of_scenario(operations(), &run.scenario, stalls);
                 let population = &populations[usize::from(limit.window == Window::Steady)][place];
                 population.get_or_init(count).measure(limit)
             }

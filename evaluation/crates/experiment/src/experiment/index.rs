@@ -46,8 +46,11 @@ pub(super) struct PlannedRun {
     pub(super) combination: usize,
     /// The keys of the matrix with their values.
     pub(super) settings: BTreeMap<String, String>,
-    /// The scenario, as TOML.
+    /// The scenario, as TOML, without its secrets.
     scenario: String,
+    /// The same with them, in the process that has planned it. A later one takes them from its environment.
+    #[serde(skip)]
+    with_secrets: Option<String>,
     /// The name of the run directory, once it is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     folder: Option<String>,
@@ -65,10 +68,12 @@ impl Index {
             round.shuffle(&mut random);
             runs.extend(round.into_iter().map(|(combination, one)| {
                 let seed = one.scenario.seed.wrapping_add(repetition as u64);
+                let scenario = Scenario { seed, ..one.scenario.clone() };
                 PlannedRun {
                     combination,
                     settings: one.settings.clone(),
-                    scenario: Scenario { seed, ..one.scenario.clone() }.to_toml(),
+                    scenario: scenario.to_redacted_toml(),
+                    with_secrets: (!scenario.secret_variables().is_empty()).then(|| scenario.to_toml()),
                     folder: None,
                 }
             }));
@@ -131,7 +136,7 @@ impl PlannedRun {
 
     /// The scenario of the run.
     pub(super) fn scenario(&self) -> anyhow::Result<Scenario> {
-        Ok(Scenario::parse(&self.scenario, FILE)?)
+        Ok(Scenario::parse(self.with_secrets.as_ref().unwrap_or(&self.scenario), FILE)?)
     }
 
     /// Notes where the run is recorded.

@@ -67,7 +67,7 @@ fn may_share_state(scenario: &Scenario) -> bool {
         Some(Source::Commands) => !scenario.to_toml().replace(' ', "").contains("{{data"),
         Some(Source::Image(_)) | None => false,
     };
-    is_shared || cluster.driver == Driver::Hosts || cluster.store.is_some()
+    is_shared || cluster.is_running() || cluster.driver == Driver::Hosts || cluster.store.is_some()
 }
 
 fn cpu_ticks() -> Option<[u64; 2]> {

@@ -86,7 +86,7 @@ impl HuntArgs {
     fn base(&self) -> anyhow::Result<Scenario> {
         anyhow::ensure!(
             self.run.nodes.is_none(),
-            "--nodes: faults are only injected into a cluster that the hunt starts"
+            "--nodes: a hunt only takes running nodes from node.address or --url"
         );
         if self.run.watch.clone().options().prometheus.is_some() {
             console::aside(
@@ -177,7 +177,7 @@ async fn hunt(args: &HuntArgs, base: Scenario, runner: &Runner) -> anyhow::Resul
         0 => "was not repeated".to_owned(),
         runs => format!("failed again in {} of {runs} runs", reproduction.failed),
     };
-    let text = format!("# Found by `evaluation hunt`. It {rate}.\n{}", reducer.scenario.to_toml());
+    let text = format!("# Found by `evaluation hunt`. It {rate}.\n{}", reducer.scenario.to_redacted_toml());
     fs::write(&path, text).with_context(|| path.display().to_string())?;
     let faults = reducer.scenario.faults.iter().map(describe).collect();
     summary.smallest = Some(Smallest { scenario: path, faults, shrunk_from, reproduction });

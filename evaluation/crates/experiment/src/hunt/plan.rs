@@ -59,7 +59,11 @@ impl Planner {
     pub(super) fn new(base: Scenario, kinds: Vec<AnyKind>, settings: Settings) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(base.seed),
-            isolation: if is_set(&base, "node.network") { Isolation::Off } else { Isolation::Untested },
+            isolation: if is_set(&base, "node.network") || base.cluster.is_running() {
+                Isolation::Off
+            } else {
+                Isolation::Untested
+            },
             base,
             kinds,
             deck: AIMED.into_iter().rev().filter(|_| !settings.is_random).collect(),
@@ -267,7 +271,7 @@ impl Planner {
         if custom.workload.model != Model::Queue {
             keys.push(("client.timeouts.convergence", time));
         }
-        if custom.node.source == Source::Commands {
+        if custom.node.source == Source::Commands && !custom.node.is_running() {
             keys.extend(
                 ["node.ready.timeout", "node.stop_timeout", "client.timeouts.setup"].map(|key| (key, time)),
             );

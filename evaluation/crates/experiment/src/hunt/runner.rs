@@ -97,9 +97,9 @@ impl Runner {
         let scratch =
             TempDir::with_prefix_in(".hunt", &self.out).with_context(|| self.out.display().to_string())?;
         let file = scratch.path().join(format!("{}.toml", self.name));
-        fs::write(&file, scenario.to_toml()).with_context(|| file.display().to_string())?;
+        fs::write(&file, scenario.to_redacted_toml()).with_context(|| file.display().to_string())?;
         let mut command = this_program()?;
-        command.args(["--quiet", "attempt"]).arg(&file);
+        command.args(["--quiet", "attempt"]).arg(&file).envs(scenario.secret_variables());
         command
             .args(self.is_prepared.get().then_some("--prepared"))
             .args(self.keep_data.then_some("--keep-data"));

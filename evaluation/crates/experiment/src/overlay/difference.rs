@@ -74,7 +74,7 @@ fn listed(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<Strin
 /// come from its text with all defaults, so that no key is forgotten.
 pub fn settings(scenario: &Scenario) -> Facts {
     let mut facts = Facts::new();
-    let mut scenario: toml::Table = scenario.to_toml().parse().unwrap_or_default();
+    let mut scenario: toml::Table = scenario.to_redacted_toml().parse().unwrap_or_default();
     scenario.remove("pass");
     if let Some(Value::Table(cluster)) = scenario.get_mut("cluster") {
         cluster.remove("driver");

@@ -62,7 +62,32 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     if parts.iter().all(|part| part.latencies.count() == 0) {
         return Vec::new();
     }
-    vec![Sketch::new("percentiles", caption(&parts), draw(&parts))]
+    let all = Sketch::new("percentiles", caption(&parts), draw(&parts));
+    std::iter::once(all).chain(by_name(run, assessment)).collect()
+}
+
+/// A line for each named request, in panels of as many as have their own colours.
+fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
+    const IN_A_PANEL: usize = 5;
+    let named = run.scenario.operation_names().own();
+    let tallies = named.filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?)));
+    let parts = tallies.filter(|(_, tally)| tally.ok > 0).enumerate().map(|(place, (name, tally))| Part {
+        name: name.to_owned(),
+        ink: palette::run(place % IN_A_PANEL),
+        latencies: tally.latencies.clone(),
+        unanswered: tally.offered - tally.ok,
+    });
+    let parts: Vec<Part> = parts.collect();
+    let mut drawing = Drawing::new();
+    drawing.head("Latency by percentile, for each request", (LEFT, 28.0), 15.0);
+    let mut top = 0.0;
+    for panel in parts.chunks(IN_A_PANEL) {
+        let legend: Vec<_> = panel.iter().map(|part| (Mark::Line, part.ink, part.name.as_str())).collect();
+        plot::heading(&mut drawing, top + 56.0, "Latency", &legend);
+        top = chart(&mut drawing, top + 72.0, panel) + 10.0;
+    }
+    drawing.height = top + 40.0;
+    (parts.len() > 1).then(|| Sketch::new("requests", caption(&parts), drawing))
 }
 
 /// The quantiles of each part, for those who do not see the figure.

@@ -288,10 +288,24 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
 
     /// The summary as JSON, for people to read too.
     pub fn to_json(&self) -> String {
-        // Strings, finite numbers and maps with text keys can always be serialized.
-        let text = serde_json::to_string_pretty(self).unwrap_or_default();
-        escape::json(&text) + "\n"
+        to_json(self)
     }
+}
+
+/// The summary with the fields that its released type has no room for.
+#[derive(Serialize)]
+pub(crate) struct ExtendedSummary<'a, F, K> {
+    #[serde(flatten)]
+    pub(crate) summary: Summary<F, K>,
+    /// The HTTP responses by operation and status; only with HTTP templates.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    pub(crate) statuses: &'a [loadgen_record::statuses::StatusCount],
+}
+
+pub(crate) fn to_json(summary: &impl Serialize) -> String {
+    // Strings, finite numbers and maps with text keys can always be serialized.
+    let text = serde_json::to_string_pretty(summary).unwrap_or_default();
+    escape::json(&text) + "\n"
 }
 
 impl Environment {

@@ -28,8 +28,9 @@ pub(super) fn all(
     vec![
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
         ("requests", vec![requests(&assessment.total, run.and_then(request_rate))]),
+        ("status", run.and_then(|run| words::statuses(&run.extras().statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
-        ("latency", vec![latency(&assessment.total)]),
+        ("latency", latencies(assessment, names)),
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
         ("evidence", run.map(|run| evidence(run, detail)).unwrap_or_default()),
@@ -89,14 +90,28 @@ fn errors(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     shorten(entries, detail)
 }
 
-fn latency(total: &Tally) -> String {
+/// That of all requests, and of each named one if there are several.
+fn latencies(assessment: &Assessment, names: OperationNames) -> Vec<String> {
+    let named: Vec<_> =
+        names.own().filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?))).collect();
+    let each = named.iter().filter(|_| named.len() > 1).map(|(name, tally)| {
+        format!("{name} ({} of {} ok): {}", thousands(tally.ok), thousands(tally.offered), quantiles(tally))
+    });
+    let scope = if (1..assessment.total.offered).contains(&assessment.total.ok) {
+        " (successful requests only)"
+    } else {
+        ""
+    };
+    std::iter::once(quantiles(&assessment.total) + scope).chain(each).collect()
+}
+
+fn quantiles(total: &Tally) -> String {
     let [Some(p50), Some(p99), Some(max)] =
         [0.5, 0.99, 1.0].map(|q| total.latencies.quantile_ms(q).map(time))
     else {
         return "no request succeeded".to_owned();
     };
-    let scope = if total.ok < total.offered { " (successful requests only)" } else { "" };
-    format!("p50 {p50}, p99 {p99}, max {max}{scope}")
+    format!("p50 {p50}, p99 {p99}, max {max}")
 }
 
 /// The slowest requests and their causes. A brief summary has one only if it may explain a missed limit.

@@ -23,14 +23,26 @@ pub struct Reasons(BTreeMap<String, u64>);
 impl Reasons {
     /// Counts an operation that ended, if it was not answered.
     pub fn end(&mut self, kind: OperationKind, outcome: &Outcome) {
+        self.end_named(kind.name(), outcome);
+    }
+
+    /// The same for an operation of this name.
+    #[doc(hidden)]
+    pub fn end_named(&mut self, name: &str, outcome: &Outcome) {
         if let Some(reason) = reason(outcome) {
-            self.count(format!("{}: {reason}", kind.name()), 1);
+            self.count(format!("{name}: {reason}"), 1);
         }
     }
 
     /// Counts an operation that was not sent.
     pub fn shed(&mut self, kind: OperationKind) {
-        self.count(format!("{}: too many operations were in flight", kind.name()), 1);
+        self.shed_named(kind.name());
+    }
+
+    /// The same for an operation of this name.
+    #[doc(hidden)]
+    pub fn shed_named(&mut self, name: &str) {
+        self.count(format!("{name}: too many operations were in flight"), 1);
     }
 
     /// Adds this many operations with this reason.
@@ -70,7 +82,13 @@ pub fn reason(outcome: &Outcome) -> Option<String> {
     {
         text = format!("{before}{after}");
     }
-    let words: Vec<String> = text.split_whitespace().map(alike).collect();
+    // An HTTP status at the start tells errors apart.
+    let is_status = |word: &str| word.len() == 3 && word.parse::<u16>().is_ok();
+    let word = |(index, word): (usize, &str)| match index == 0 && is_status(word.trim_end_matches(':')) {
+        true => word.to_owned(),
+        false => alike(word),
+    };
+    let words: Vec<String> = text.split_whitespace().enumerate().map(word).collect();
     let told = words.join(" ").replace("within some time", "in time").replace(" after some time", "");
     Some(told.chars().filter(|c| !veil_types::is_unprintable(*c)).take(200).collect())
 }

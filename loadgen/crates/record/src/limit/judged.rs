@@ -66,7 +66,7 @@ impl Judged {
             && scenario.pass.implied.contains(&Implied::InTime);
         let judge = |limit: &Limit| {
             let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
-                let count = || Population::of(measured(), Some(scenario.load.timeout), stalls);
+                let count = || Population::of_scenario(measured(), scenario, stalls);
                 match limit.metric {
                     Metric::Elections => unstalled_elections(&events, stalls),
                     _ => populations[place].get_or_init(count).measure(limit),

@@ -16,7 +16,7 @@ use crate::{RunOptions, available::available_faults};
 pub(super) async fn print(options: &RunOptions, node: &Node) -> anyhow::Result<()> {
     let faults = available_faults(&options.scenario, &options.program).await;
     console::print(&list(&faults))?;
-    if node.source != Source::Commands {
+    if node.source != Source::Commands || node.is_running() {
         return Ok(());
     }
     let isolation = isolated::check(&options.program).await;
@@ -41,6 +41,7 @@ fn list(faults: &[Availability]) -> String {
         }
     }
     let line = |(obstacle, names): (Option<&str>, Vec<&str>)| match obstacle {
+        None if names.is_empty() => String::new(),
         None => format!("faults that can be injected here: {}\n", names.join(", ")),
         Some(why) => format!("  cannot inject {}: {why}\n", names.join(", ")),
     };

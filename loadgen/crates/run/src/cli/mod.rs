@@ -4,6 +4,7 @@ mod end;
 #[doc(hidden)]
 pub mod examples;
 mod faults;
+pub(crate) mod http;
 pub mod node;
 mod scenario;
 mod shell;
@@ -30,6 +31,7 @@ use veil_env::network::address::AddressList;
 
 use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
+use loadgen_cluster::access::NodeAccess;
 use loadgen_console::{self as console, Verbosity, signals::Stops};
 use loadgen_drivers::{first_panic, in_simulation};
 use loadgen_record::{Manifest, file};
@@ -55,7 +57,7 @@ pub static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
 /// and a time and a number follow.
 const MAX_RUN_NAME: usize = 200;
 
-/// Load a Veil cluster at a fixed rate while faults are injected on a schedule, and record what happens.
+/// Load a cluster or a URL at a fixed rate while faults are injected on a schedule, and record what happens.
 #[derive(Debug, Parser)]
 #[command(name = "loadgen", version, long_version = LONG_VERSION.as_str(), max_term_width = 100)]
 pub struct Cli {
@@ -70,7 +72,7 @@ pub struct Cli {
 enum Command {
     /// Run a scenario and record it in a run directory.
     ///
-    /// Starts a cluster on this machine, or loads the one given by --nodes. Judges the limits on operations and
+    /// Starts a cluster on this machine, or loads the service given by --url or --nodes. Judges the limits on operations and
     /// elections; `evaluation report` judges everything. Exits with 0 if the run is complete and these limits are
     /// met, 1 if one is not met, 2 if it could not start, and 3 if it is inconclusive: it ended early, deviated
     /// from the scenario, or could not decide a limit.
@@ -112,9 +114,9 @@ pub struct RunArgs {
     /// Whether and where the run is watched.
     #[command(flatten)]
     pub watch: WatchArgs,
-    /// Load the cluster of these nodes instead of starting one. Separate addresses by commas. The scenario must not have
-    /// faults: --no-faults leaves them out.
-    #[arg(long, value_name = "HOST:PORT", conflicts_with = "driver", help_heading = EXISTING)]
+    /// Load the cluster of these nodes instead of starting one. Separate addresses by commas. The only possible faults are
+    /// the commands of [node.faults]; --no-faults leaves the others out.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["driver", "url"], help_heading = EXISTING)]
     pub nodes: Option<AddressList>,
     /// How the nodes of --nodes are verified.
     #[command(flatten)]
@@ -177,7 +179,7 @@ impl RunArgs {
     /// The base name of run folders: that of the scenario file or, if this is the copy in a run directory, of the
     /// original file.
     pub fn name(&self) -> String {
-        let Some(path) = self.file() else { return "run".to_owned() };
+        let Some(path) = self.file() else { return self.scenario.host().unwrap_or_else(|| "run".to_owned()) };
         let is_copy = path.file_name().is_some_and(|name| name == file::SCENARIO);
         let first = is_copy.then(|| Manifest::read(&path.with_file_name(file::MANIFEST)).ok()).flatten();
         first.map_or_else(|| run_name(path), |run| run_name(Path::new(&format!("{}.toml", run.scenario))))
@@ -202,7 +204,11 @@ pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -
     let RunArgs { scenario: _, output: out, watch, nodes, trust, keep_data } = args;
     let unusable = |error: anyhow::Error| Failure::Unusable(error);
     let nodes = nodes.map(AddressList::into_vec);
-    let nodes = nodes.map(|nodes| Ok((trust.access(&nodes)?, nodes))).transpose().map_err(unusable)?;
+    // The client of a custom system has settings of its own.
+    let access = |nodes: &[String]| {
+        if scenario.cluster.custom.is_some() { Ok(NodeAccess::plain()) } else { trust.access(nodes) }
+    };
+    let nodes = nodes.map(|nodes| Ok((access(&nodes)?, nodes))).transpose().map_err(unusable)?;
     let nodes = nodes.map(|(access, nodes)| (nodes, access));
     let program = std::env::current_exe().context("cannot find this executable").map_err(unusable)?;
     let watch = watch.options();

@@ -6,11 +6,12 @@ use clap::Args;
 use loadgen_console as console;
 use loadgen_scenario::{
     Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    Stage,
+    Stage, custom::OperationNames,
 };
 use toml::{Table, Value};
 use veil_types::text::folded;
 
+use super::http::HttpArgs;
 use super::values::{highest, is_zero, length, mix, parse_fault, parse_set, range, time, value, weights};
 
 const HEADING: &str = "Change the scenario";
@@ -82,6 +83,8 @@ pub struct ScenarioArgs {
     /// Whether load generators run on this machine, or in containers in the nodes' network.
     #[arg(long, value_name = "ORIGIN", help_heading = HEADING)]
     load_from: Option<Origin>,
+    #[command(flatten)]
+    http: HttpArgs,
 }
 
 impl ScenarioArgs {
@@ -114,12 +117,28 @@ impl ScenarioArgs {
     }
 
     fn text(&self) -> Result<ScenarioText, ScenarioError> {
-        self.file.as_deref().map_or_else(|| Ok(ScenarioText::default()), ScenarioText::open)
+        match (&self.file, &self.http.url) {
+            (Some(file), Some(_)) => Ok(ScenarioText::open(file)?.with_default_node().with_default_stages()),
+            (Some(file), None) => ScenarioText::open(file),
+            (None, Some(url)) => self.http.scenario(url),
+            (None, None) => Ok(ScenarioText::default()),
+        }
+    }
+
+    /// The host of `--url`, as the name of a run.
+    pub(super) fn host(&self) -> Option<String> {
+        let host = self.http.url.as_ref()?.host_str()?.trim_matches(['[', ']']);
+        Some(
+            host.chars()
+                .take(100)
+                .map(|c| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' })
+                .collect(),
+        )
     }
 
     fn experiment_of(&self, text: &ScenarioText) -> Result<Experiment, ScenarioError> {
         let written = text.scenario(&[])?;
-        let changes = self.changes(&written);
+        let changes = [self.http.changes(&written, self.file.is_some())?, self.changes(&written)].concat();
         let experiment = text.experiment(&changes)?;
         let mut warnings = self.overridden(&changes);
         warnings.extend(text.overridden_axes(&changes));
@@ -148,7 +167,7 @@ impl ScenarioArgs {
         let twice = self
             .mix
             .iter()
-            .flat_map(|typed| weights(typed).flatten())
+            .flat_map(|typed| weights(typed, OperationNames::default()).flatten())
             .filter(|(name, _)| !seen.insert(*name));
         found.extend(twice.map(|(name, _)| format!("--mix has {name} twice: only the last weight counts")));
         found
@@ -186,7 +205,7 @@ impl ScenarioArgs {
             }
         }
         if let Some(typed) = &self.mix {
-            change("mix", typed, "load.mix", Edit::Set(mix(typed)));
+            change("mix", typed, "load.mix", Edit::Set(mix(typed, written.operation_names())));
         }
         if self.multicast {
             change("multicast", "", "load.multicast", Edit::Set(true.into()));
@@ -207,7 +226,14 @@ impl ScenarioArgs {
             change("limit", typed, "pass.limits", Edit::Add(typed.as_str().into()));
         }
         for (key, typed) in others {
-            change("set", &format!("{key}={typed}"), key, Edit::Set(value(typed)));
+            // Errors and warnings name the option, and end up in the logs of CI.
+            let is_secret = key.rsplit('.').next().is_some_and(loadgen_scenario::custom::is_secret_name);
+            change(
+                "set",
+                &format!("{key}={}", if is_secret { "…" } else { typed }),
+                key,
+                Edit::Set(value(typed)),
+            );
         }
         changes
     }

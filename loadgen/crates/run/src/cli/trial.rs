@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_scenario::{
     Scenario, ScenarioText,
-    custom::{Answer, Custom, Model, Workload},
+    custom::{Answer, Custom, Driving, Model, NamedRequests, Workload},
 };
 use loadgen_systems::custom::{Answered, Op, shown};
 use loadgen_workload::standard;
@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 use super::values::{parse_set, set};
 use crate::{
     RunOptions, WatchOptions,
+    redaction::Redaction,
     system::{SystemUnderTest as _, custom::CustomSystem},
 };
 
@@ -69,10 +70,13 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         }
         Some(Err(error)) => {
             console::error(console::sentence(&error));
-            console::aside(format_args!(
-                "the files and logs of the nodes are in {}",
-                folder.keep().display()
-            ));
+            drop(Redaction::new(&options.scenario, folder.path()));
+            if !custom.node.is_running() || !matches!(custom.client.driving, Driving::Http(_)) {
+                console::aside(format_args!(
+                    "the files and logs of the nodes are in {}",
+                    folder.keep().display()
+                ));
+            }
             Ok(ExitCode::FAILURE)
         }
     }
@@ -88,6 +92,9 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
         }
         system.set_up_with(&mut show).await?;
         let node = system.asked().first().copied().unwrap_or_default();
+        if let Some(named) = &custom.client.named {
+            return try_named(&system, node, named).await;
+        }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
             let is_in_mix =
@@ -149,6 +156,18 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
     drop(system);
     cluster.end().await;
     performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))
+}
+
+/// Sends each request of the load once, after those whose values it needs.
+async fn try_named(system: &CustomSystem, node: usize, named: &NamedRequests) -> anyhow::Result<()> {
+    for (f, _) in named.by_kind.values().flatten().filter(|(_, weight)| *weight > 0) {
+        let op = Op { f, key: Some(0), value: json!(0) };
+        let answered = system.ask(node, &op).await;
+        show((node, &answered));
+        system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
+        anyhow::ensure!(answered.answer == Answer::Ok, "{}", system.explain(node, &op, &answered));
+    }
+    Ok(())
 }
 
 fn result(answer: Answer, value: Option<&Value>) -> String {

@@ -1,6 +1,6 @@
 //! Reads what is typed after an option as a value of a scenario file, which is checked later, with the scenario.
 
-use loadgen_scenario::{Edit, OperationKind, ScenarioChange};
+use loadgen_scenario::{Edit, OperationKind, ScenarioChange, custom::OperationNames};
 use toml::{Table, Value};
 use veil_types::text::{folded, keyword, quantity};
 
@@ -53,19 +53,21 @@ pub(super) fn highest(range: &Value) -> f64 {
 }
 
 /// `view=60,seal=10`, or the name of a mix.
-pub(super) fn mix(typed: &str) -> Value {
-    let table =
-        weights(typed).map(|part| part.map(|(operation, weight)| (operation.to_owned(), value(weight))));
+pub(super) fn mix(typed: &str, names: OperationNames) -> Value {
+    let table = weights(typed, names)
+        .map(|part| part.map(|(operation, weight)| (operation.to_owned(), value(weight))));
     table.collect::<Option<Table>>().map_or_else(|| typed.into(), Value::Table)
 }
 
 /// The operations of a mix with their weights; `None` for a part that has no weight.
-pub(super) fn weights(typed: &str) -> impl Iterator<Item = Option<(&str, &str)>> {
-    typed.trim_end_matches([',', ' ']).split(',').map(|part| {
+pub(super) fn weights(typed: &str, names: OperationNames) -> impl Iterator<Item = Option<(&str, &str)>> {
+    typed.trim_end_matches([',', ' ']).split(',').map(move |part| {
         let (typed, weight) = part.split_once('=')?;
         let typed = typed.trim();
-        let mut known = ALIASES.into_iter().chain(OperationKind::NAMES.map(|name| (name, name)));
-        let operation = known.find(|(alias, _)| *alias == keyword(typed)).map_or(typed, |(_, name)| name);
+        let own = names.own().map(|(_, name)| (name, name));
+        let mut known = own.chain(ALIASES).chain(OperationKind::NAMES.map(|name| (name, name)));
+        let operation =
+            known.find(|(alias, _)| keyword(alias) == keyword(typed)).map_or(typed, |(_, name)| name);
         // Weights are relative, so percentages are weights.
         Some((operation, weight.trim().trim_end_matches('%')))
     })

@@ -29,8 +29,11 @@ impl Outlook {
     /// The limits of a scenario, and its planned load. Limits on faults are only judged after the run. So are limits on
     /// the time without faults, if the scenario has faults.
     pub fn of(scenario: &Scenario) -> Self {
-        let is_seen =
-            |limit: &&Limit| limit.is_about_load(scenario.faults.len()) && limit.resource().is_none();
+        let is_seen = |limit: &&Limit| {
+            let counts_all = matches!(limit.metric, Metric::Latency { .. })
+                || limit.operation(scenario.operation_names()).is_none();
+            limit.is_about_load(scenario.faults.len()) && limit.resource().is_none() && counts_all
+        };
         let limits = scenario.pass.limits.iter().filter(is_seen).cloned().collect();
         let load = &scenario.load;
         let due = (load.arrival != Arrival::Closed).then(|| {

@@ -1,10 +1,6 @@
 //! The commands of an operator: `[node.faults]`, and the membership change of `[node.replace]`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_cluster::{
     operator::Action,
@@ -13,7 +9,7 @@ use loadgen_cluster::{
 use serde_json::Value as Json;
 use veil_types::{NodeId, text::keyword};
 
-use super::{Custom, Template};
+use super::{Address, Custom, Template, named::intern};
 use crate::{
     document::{Invalid, Item, Section},
     fault::AnyKind,
@@ -81,15 +77,6 @@ fn fault_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'static str, I
     }
 }
 
-/// The names of faults are static in the released API. Each is allocated once.
-fn intern(name: &str) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
-    names.insert(name);
-    name
-}
-
 impl Custom {
     /// The commands of its own faults, and of membership changes.
     #[doc(hidden)]
@@ -97,15 +84,13 @@ impl Custom {
         &self.node.actions
     }
 
-    /// The placeholders of such a command. `target` and `leader` are indexes of `placements`.
+    /// What such a command knows of each node that the run has started.
     #[doc(hidden)]
-    pub fn action_context(
+    pub fn describe_placed(
         &self,
         placements: &[Placement],
         containers: &BTreeMap<NodeId, String>,
-        target: usize,
-        leader: Option<usize>,
-    ) -> Json {
+    ) -> Vec<Json> {
         let describe = |(index, placement): (usize, &Placement)| {
             let mut node = self.describe(index, &(placement.outside.to_string(), placement.ports.clone()));
             node["peer_host"] = placement.host.to_string().into();
@@ -116,9 +101,21 @@ impl Custom {
             }
             node
         };
-        let mut context = self.context_among(placements.iter().enumerate().map(describe).collect(), target);
+        placements.iter().enumerate().map(describe).collect()
+    }
+
+    /// The same of nodes of which only the addresses are known.
+    #[doc(hidden)]
+    pub fn describe_all(&self, addresses: &[Address]) -> Vec<Json> {
+        addresses.iter().enumerate().map(|(index, address)| self.describe(index, address)).collect()
+    }
+
+    /// The placeholders of such a command. `target` and `leader` are indexes of `nodes`.
+    #[doc(hidden)]
+    pub fn action_context(&self, nodes: &[Json], target: usize, leader: Option<usize>) -> Json {
+        let mut context = self.context_among(nodes.to_vec(), target);
         if let Some(leader) = leader {
-            context["leader"] = context["nodes"][leader].clone();
+            context["leader"] = nodes[leader].clone();
         }
         context
     }

@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::{Template, Timeouts};
+use super::{HttpSettings, Model, NamedRequests, Request, Template, Timeouts, named::check_name};
 use crate::document::{Invalid, Item, Keys, Section, one_of};
-use crate::keys::{CLIENT, REQUEST, RESPONSE, TIMEOUTS};
+use crate::keys::{CLIENT, TIMEOUTS};
 
-const FUNCTIONS: Keys<'static> = Keys {
-    known: &[
-        "read", "write", "cas", "get", "put", "append", "add", "transfer", "txn", "enqueue", "dequeue",
-        "generate", "acquire", "release", "setup", "status",
-    ],
-    later: &[],
-};
+/// The operations of the standard workloads, and those of the run itself.
+const FUNCTIONS: [&str; 16] = [
+    "read", "write", "cas", "get", "put", "append", "add", "transfer", "txn", "enqueue", "dequeue",
+    "generate", "acquire", "release", "setup", "status",
+];
+const MAX_REQUESTS: usize = 1000;
 
 /// How operations reach the nodes.
 #[derive(Debug, Clone, PartialEq)]
@@ -32,6 +31,12 @@ pub struct Client {
     /// The time limits outside the load.
     #[doc(hidden)]
     pub timeouts: Timeouts,
+    /// The settings of HTTP templates.
+    #[doc(hidden)]
+    pub http: HttpSettings,
+    /// The requests of the load, if they have the user's own names.
+    #[doc(hidden)]
+    pub named: Option<NamedRequests>,
 }
 
 /// What carries out operations.
@@ -63,38 +68,6 @@ pub enum Route {
     Leader,
 }
 
-/// The template of an HTTP request.
-#[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
-pub struct Request {
-    /// Its method.
-    pub method: String,
-    /// Its path and query.
-    pub path: Template,
-    /// The name of the port to which it goes.
-    pub port: String,
-    /// Its headers.
-    pub headers: Vec<(String, Template)>,
-    /// Its body.
-    pub body: Option<Template>,
-    /// What responses mean. The first rule that fits applies.
-    pub responses: Vec<Response>,
-}
-
-/// A rule for responses.
-#[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
-pub struct Response {
-    /// The status codes that it fits; all of 2xx if there are none.
-    pub status: Vec<u32>,
-    /// A further condition, which renders as JSON.
-    pub when: Option<Template>,
-    /// How the operation has ended.
-    pub answer: Answer,
-    /// Its result, which renders as JSON.
-    pub value: Option<Template>,
-}
-
 /// How an operation has ended, in Jepsen's words.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -108,20 +81,27 @@ pub enum Answer {
 }
 
 impl Client {
-    pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)]) -> Result<Self, Invalid> {
+    pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)], model: Model) -> Result<Self, Invalid> {
         let section = item.section(&CLIENT)?;
+        let settings = HttpSettings::read(&section)?;
+        let mut named = None;
         let (driving, has_setup, has_status) = match section.get("http") {
             Some(http) => {
                 if let Some(item) = CLIENT.known[..6].iter().find_map(|key| section.get(key)) {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
-                let all = http.section(&FUNCTIONS)?;
-                let given = FUNCTIONS.known.iter().filter_map(|f| Some((*f, all.get(f)?)));
-                let requests = given.map(|(f, item)| Ok((f, Request::read(&item, ports)?)));
-                let requests = requests.collect::<Result<_, Invalid>>()?;
-                (Driving::Http(requests), all.get("setup").is_some(), all.get("status").is_some())
+                let (requests, is_named) = requests(&http, ports, &settings, model)?;
+                let has = |name: &str| requests.get(name).is_some_and(|request| is_of_the_run(name, request));
+                named = is_named.then(|| NamedRequests::new(&requests, |name| !has(name)));
+                let [has_setup, has_status] = ["setup", "status"].map(has);
+                (Driving::Http(requests), has_setup, has_status)
             }
             None => {
+                if let Some(item) = HttpSettings::KEYS.iter().find_map(|key| section.get(key)) {
+                    return Err(
+                        item.invalid("is a setting of client.http", "no such key with a client program")
+                    );
+                }
                 let count = |key, default, most| {
                     section.get(key).map_or(Ok(default), |item| item.integer_u32(1..=most))
                 };
@@ -144,8 +124,66 @@ impl Client {
         }
         let timeouts = Timeouts::read(&section.section("timeouts", &TIMEOUTS)?)?;
         let fails_over = section.get("failover").map_or(Ok(false), |item| item.boolean())?;
-        Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts })
+        Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named })
     }
+
+    /// Whether a template of this name is an operation of the workload or of the run, and not only there for the values
+    /// that it saves.
+    #[doc(hidden)]
+    pub fn is_standard(&self, name: &str) -> bool {
+        self.named.is_none() && FUNCTIONS.contains(&name)
+    }
+}
+
+/// Whether the run itself sends this request. A weight makes it part of the load instead.
+fn is_of_the_run(name: &str, request: &Request) -> bool {
+    matches!(name, "setup" | "status") && request.weight.is_none()
+}
+
+/// Reads `[client.http]`, and tells whether its requests have the user's own names.
+fn requests(
+    table: &Item,
+    ports: &[(String, Option<u16>)],
+    settings: &HttpSettings,
+    model: Model,
+) -> Result<(BTreeMap<&'static str, Request>, bool), Invalid> {
+    let entries = table.entries("a table for each request, such as [client.http.search]")?;
+    if entries.len() > MAX_REQUESTS {
+        return Err(
+            table.invalid(format!("has {} requests", entries.len()), format!("at most {MAX_REQUESTS}"))
+        );
+    }
+    let mut requests = BTreeMap::new();
+    let mut names = Vec::new();
+    for item in &entries {
+        let name = check_name(item, item.name_in(table), &names)?;
+        let request = Request::read(item, ports, settings)?;
+        if is_of_the_run(name, &request) && !request.save.is_empty() {
+            let expected = "another name for a request that saves values, such as login";
+            return Err(item.invalid("cannot save values, because the clients do not send it", expected));
+        }
+        if model != Model::Load && request.weight.is_some() {
+            return Err(
+                item.invalid(format!("has a weight, and the workload is {}", model.name()), "load.mix")
+            );
+        }
+        names.push(name);
+        requests.insert(name, request);
+    }
+    if model != Model::Load {
+        // Any other request is a misspelt operation.
+        names.retain(|name| !requests[name].save.is_empty());
+        table.section(&Keys { known: &[&FUNCTIONS[..], &names].concat(), later: &[] })?;
+        return Ok((requests, false));
+    }
+    let is_standard =
+        requests.iter().all(|(name, request)| FUNCTIONS.contains(name) && request.weight.is_none())
+            && (requests.contains_key("read") || requests.contains_key("write"));
+    let mut load = requests.iter().filter(|(name, request)| !is_of_the_run(name, request));
+    if load.all(|(_, request)| request.weight == Some(0)) {
+        return Err(table.invalid("has no request for the load", "one with a weight above 0"));
+    }
+    Ok((requests, !is_standard))
 }
 
 /// The name of the port that a table names; by default, the first one.
@@ -155,56 +193,5 @@ pub(super) fn port(section: &Section, ports: &[(String, Option<u16>)]) -> Result
     match item.string(one_of(&names))? {
         name if names.contains(&name) => Ok(name.to_owned()),
         name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),
-    }
-}
-
-impl Request {
-    fn read(item: &Item, ports: &[(String, Option<u16>)]) -> Result<Self, Invalid> {
-        const EXPECTED: &str = "a method and a path, such as \"GET /keys/{{ key }}\"";
-        let section = item.section(&REQUEST)?;
-        let line = section.need("request", EXPECTED)?;
-        let parts =
-            line.string(EXPECTED)?.trim().split_once(' ').filter(|(_, path)| path.trim().starts_with('/'));
-        let (method, path) = parts.ok_or_else(|| line.invalid("is not possible", EXPECTED))?;
-        let responses = section
-            .get("responses")
-            .map(|item| item.array("a list such as [{ status = 409, type = \"fail\" }]"));
-        Ok(Self {
-            method: method.to_ascii_uppercase(),
-            path: Template::of(&line, path.trim())?,
-            port: port(&section, ports)?,
-            headers: Template::table(section.get("headers"), "a table of headers")?,
-            body: section.get("body").map(|item| Template::read(&item, "a string")).transpose()?,
-            responses: responses
-                .transpose()?
-                .iter()
-                .flatten()
-                .map(Response::read)
-                .collect::<Result<_, _>>()?,
-        })
-    }
-}
-
-impl Response {
-    fn read(item: &Item) -> Result<Self, Invalid> {
-        let section = item.section(&RESPONSE)?;
-        let codes = match section.get("status") {
-            Some(item) if item.is_array() => item.array("status codes")?,
-            one => one.into_iter().collect(),
-        };
-        let answers = [("ok", Answer::Ok), ("fail", Answer::Fail), ("info", Answer::Info)];
-        let expression = |key, filters, expected| {
-            section.get(key).map(|item| Template::expression(&item, filters, expected)).transpose()
-        };
-        Ok(Self {
-            status: codes.iter().map(|code| code.integer_u32(100..=599)).collect::<Result<_, _>>()?,
-            when: expression(
-                "when",
-                " | default(false) | bool",
-                "an expression such as \"not body.succeeded\"",
-            )?,
-            answer: section.get("type").map_or(Ok(Answer::Ok), |item| item.choice(&answers, &[]))?,
-            value: expression("value", "", "an expression such as \"body.value\" or \"none\"")?,
-        })
     }
 }

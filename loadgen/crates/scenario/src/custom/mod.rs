@@ -3,8 +3,14 @@
 mod actions;
 mod client;
 mod compose;
+mod encoding;
+mod jinja;
+mod named;
 mod node;
 mod render;
+mod request;
+mod running;
+mod secrets;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -13,22 +19,29 @@ mod workload;
 
 use std::path::PathBuf;
 
-use toml::Table;
+use toml::{Table, Value};
 
-#[doc(hidden)]
-pub use self::workload::OperationNames;
 pub(crate) use self::workload::RENAMED;
 #[doc(hidden)]
-pub use self::{actions::ActionCommand, timeouts::Timeouts};
 pub use self::{
-    client::{Answer, Client, Driving, Request, Response, Route},
+    actions::ActionCommand,
+    named::{NamedRequests, OperationNames},
+    request::{HttpSettings, HttpVersion, RowOrder},
+    running::{AddressError, Endpoint},
+    secrets::{Secrets, is_secret_name},
+    timeouts::Timeouts,
+};
+pub use self::{
+    client::{Answer, Client, Driving, Route},
     node::{Address, Node, Source},
+    request::{Request, Response},
     template::{Template, TemplateError, render_command},
     workload::{Model, Workload},
 };
 use crate::{
     Cluster, HistoryCheck, Images, Load, OperationKind, Origin,
     document::{Invalid, Section},
+    keys::WORKLOAD,
 };
 
 /// What it takes to know the leader.
@@ -52,9 +65,24 @@ pub struct Custom {
 }
 
 impl Custom {
-    /// The values of `[vars]`.
+    /// The values of `[vars]`, with the environment variables that they name.
     pub fn vars(&self) -> Table {
-        self.verbatim.get("vars").and_then(|vars| vars.as_table()).cloned().unwrap_or_default()
+        self.verbatim.get("vars").and_then(Value::as_table).map(resolved).unwrap_or_default()
+    }
+
+    /// Checks that the environment has what `[vars]` takes from it.
+    ///
+    /// # Errors
+    /// If a variable is not set.
+    #[doc(hidden)]
+    pub fn check_vars(&self) -> Result<(), TemplateError> {
+        self.verbatim.get("vars").map_or(Ok(()), |vars| resolve("vars", vars).map(drop))
+    }
+
+    /// What its operations are called.
+    #[doc(hidden)]
+    pub fn operation_names(&self) -> OperationNames {
+        OperationNames::new(self.workload.model, self.client.named.as_ref())
     }
 
     /// The default checks, and all that are possible.
@@ -74,13 +102,37 @@ impl Custom {
     }
 }
 
+/// A value of `[vars]` with the environment variables that it names.
+fn resolve(key: &str, value: &Value) -> Result<Value, TemplateError> {
+    Ok(match value {
+        Value::String(text) if secrets::uses_environment(text) => {
+            Template::render_variable(key, text)?.into()
+        }
+        Value::Array(list) => {
+            Value::Array(list.iter().map(|one| resolve(key, one)).collect::<Result<_, _>>()?)
+        }
+        Value::Table(table) => {
+            let entry =
+                |(name, one): (&String, _)| Ok((name.clone(), resolve(&format!("{key}.{name}"), one)?));
+            Value::Table(table.iter().map(entry).collect::<Result<_, TemplateError>>()?)
+        }
+        other => other.clone(),
+    })
+}
+
+/// The same for a table. A value whose environment variable is not set is undefined.
+fn resolved(vars: &Table) -> Table {
+    vars.iter().filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?))).collect()
+}
+
 /// Reads the custom system of the scenario with this `text`, if it has one.
 pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, Invalid> {
     let Some(node) = root.get("node") else {
         return match ["client", "workload", "vars"].into_iter().find_map(|key| root.get(key)) {
-            Some(item) => {
-                Err(item.invalid("given without [node]", "[node], which describes your own system"))
-            }
+            Some(item) => Err(item.invalid(
+                "given without [node]",
+                "[node], which describes your own system; or the option --url",
+            )),
             None => Ok(None),
         };
     };
@@ -96,22 +148,31 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     if let Some(node) = table {
         node.remove("folder");
     }
-    let client = Client::read(&root.need("client", "[client] with command or http")?, &node.ports)?;
-    let workload =
-        Workload::read(&root.need("workload", "[workload] with a name, such as \"cas-register\"")?)?;
+    let client = root.need("client", "[client] with command or http")?;
+    let mut workload = Workload::read(&root.section("workload", &WORKLOAD)?, Some(Model::Load))?;
+    let client = Client::read(&client, &node.ports, workload.model)?;
+    // Standard operations that nothing checks would look like a pass, so that has to be asked for.
+    if client.named.is_none() {
+        let item = root.need("workload", "[workload] with a name, such as \"cas-register\"")?;
+        workload = Workload::read(&item.section(&WORKLOAD)?, None)?;
+    }
     Ok(Some(Box::new(Custom { folder, node, client, workload, verbatim })))
 }
 
 /// Checks that a custom system fits the rest of its scenario.
 pub(crate) fn check(root: &Section, cluster: &Cluster, load: &Load) -> Result<(), Invalid> {
     let Some(custom) = &cluster.custom else { return Ok(()) };
-    if let Some(id) = custom.node.overridden().find(|id| *id > u64::from(cluster.nodes)) {
+    if let Some(id) =
+        custom.node.overridden().find(|id| *id > u64::from(cluster.nodes) && !custom.node.is_running())
+    {
         return Err(root.invalid("node", format!("there is no n{id}"), format!("n1 to n{}", cluster.nodes)));
     }
     if load.from == Origin::Inside || load.images != Images::Photos {
         return Err(root.invalid("load", "from and images cannot be combined with [node]", "no such key"));
     }
-    let Driving::Http(requests) = &custom.client.driving else { return Ok(()) };
+    let (Driving::Http(requests), None) = (&custom.client.driving, &custom.client.named) else {
+        return Ok(());
+    };
     if custom.workload.isolation.starts_with("strong-session") {
         let wrong = format!("HTTP templates have no sessions, which {} needs", custom.workload.isolation);
         return Err(root.invalid("client", wrong, "a client program, or another workload.isolation"));

@@ -29,6 +29,8 @@ pub struct Node {
     /// The account of their processes, if the run has root's.
     pub user: Option<String>,
     is_isolated: bool,
+    /// Where they are, if they are already running.
+    pub(super) addresses: Vec<Template>,
     pub(super) compose: Option<ComposeOptions>,
     pub(super) prepare: Option<Vec<Template>>,
     pub(super) all: Settings,
@@ -48,7 +50,7 @@ pub struct Node {
 /// Where the programs of nodes come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
-    /// They are installed on this machine.
+    /// They are installed on this machine, or the nodes are already running.
     Commands,
     /// The image with this name.
     Image(String),
@@ -94,7 +96,9 @@ impl Source {
         }
         match section.get("image") {
             Some(image) => Ok(Self::Image(image.string("the name of an image")?.to_owned())),
-            None => section.need("command", "command, image or compose").map(|_| Self::Commands),
+            None => section
+                .need("command", "command, image, compose, or the address of a running node")
+                .map(|_| Self::Commands),
         }
     }
 
@@ -163,12 +167,19 @@ impl Node {
     /// Reads the table, which is `verbatim` as plain values. Also returns the folder that it names.
     pub(super) fn read(item: &Item, verbatim: Option<&Table>) -> Result<(Self, PathBuf), Invalid> {
         let section = item.section(&NODE)?;
+        // With an address nothing is started, so the keys that say how are only checked.
+        let address = section.get("address");
         let compose = super::compose::read(&section)?;
-        let source = Source::read(&section, compose.as_ref())?;
+        let source = match Source::read(&section, compose.as_ref()) {
+            Err(_) if address.is_some() => Source::Commands,
+            source => source?,
+        };
         let all = Settings::read(&section, &source)?;
         let networks = [("shared", false), ("isolated", true)];
         let is_isolated = section.get("network").map_or(Ok(false), |item| item.choice(&networks, &[]))?;
-        let ports = ports(&section, &source, is_isolated)?;
+        let ports = ports(&section, &source, is_isolated || address.is_some())?;
+        let addresses = address.map_or(Ok(Vec::new()), |item| super::running::read(&item, &ports))?;
+        let is_running = !addresses.is_empty();
         let overrides = |name: &str, keys: &Keys| -> Result<_, Invalid> {
             let Some(item) = section.get(name) else { return Ok(None) };
             let own = item.section(keys)?;
@@ -208,11 +219,12 @@ impl Node {
         };
         let signals = ["TERM", "INT", "QUIT"].map(|name| (name, name));
         let node = Self {
-            source,
-            compose,
+            source: if is_running { Source::Commands } else { source },
+            compose: compose.filter(|_| !is_running),
+            addresses,
             ports,
             user: text(&section, "user")?,
-            is_isolated,
+            is_isolated: is_isolated && !is_running,
             prepare: section.get("prepare").map(|item| Template::command(&item)).transpose()?,
             all,
             single,
@@ -222,7 +234,9 @@ impl Node {
             ready,
             ready_timeout: probe
                 .get("timeout")
-                .map_or(Ok(NodeSpec::TIMEOUT), |item| item.duration_above_zero())?,
+                .map_or(Ok(if is_running { Duration::ZERO } else { NodeSpec::TIMEOUT }), |item| {
+                    item.duration_above_zero()
+                })?,
             stop_signal: section.get("stop_signal").map_or(Ok("TERM"), |item| item.choice(&signals, &[]))?,
             stop_timeout: section
                 .get("stop_timeout")
@@ -235,6 +249,23 @@ impl Node {
     #[doc(hidden)]
     pub fn is_isolated(&self) -> bool {
         self.is_isolated && self.source == Source::Commands
+    }
+
+    /// Whether the nodes are already running, so that the run neither starts nor ends them.
+    #[doc(hidden)]
+    pub fn is_running(&self) -> bool {
+        !self.addresses.is_empty()
+    }
+
+    /// How many nodes are already running.
+    pub(crate) fn running(&self) -> u32 {
+        self.addresses.len() as u32
+    }
+
+    /// How long a node may take to get ready.
+    #[doc(hidden)]
+    pub fn ready_timeout(&self) -> Duration {
+        self.ready_timeout
     }
 
     /// Leaves out `prepare`, which an earlier run has done. The scenario is still written with it.
@@ -263,7 +294,7 @@ impl Node {
 fn ports(
     section: &Section,
     source: &Source,
-    is_isolated: bool,
+    may_be_numbered: bool,
 ) -> Result<Vec<(String, Option<u16>)>, Invalid> {
     const NAMED: &str = "names such as [\"client\", \"peer\"], for which the run chooses numbers; \
                          your own numbers need node.network = \"isolated\", or containers";
@@ -272,7 +303,7 @@ fn ports(
     let (item, expected) = match section.get("ports") {
         None if is_compose => return Err(section.invalid("ports", "missing", NUMBERED)),
         None => return Ok(vec![("client".to_owned(), None)]),
-        Some(item) if *source == Source::Commands && !is_isolated => (item, NAMED),
+        Some(item) if *source == Source::Commands && !may_be_numbered => (item, NAMED),
         Some(item) if item.is_array() && !is_compose => (item, NAMED),
         Some(item) => (item, NUMBERED),
     };

@@ -12,15 +12,14 @@ use serde_json::{Map, Value as Json, json};
 use super::{
     Address, Custom, Source, Template, TemplateError,
     node::{NAMES, Probe, Settings},
-    render_command,
+    render_command, resolved,
 };
 
 impl Custom {
     /// The placeholders for the node with this index. `addresses` has the host and the ports of each node.
     #[doc(hidden)]
     pub fn context(&self, addresses: &[Address], index: usize) -> Json {
-        let nodes = addresses.iter().enumerate().map(|(at, address)| self.describe(at, address));
-        self.context_among(nodes.collect(), index)
+        self.context_among(self.describe_all(addresses), index)
     }
 
     /// An element of the placeholder `nodes`.
@@ -28,7 +27,7 @@ impl Custom {
         let ports: Map<_, _> = ports.iter().map(|(name, port)| (name.clone(), json!(port))).collect();
         let mut vars = self.vars();
         vars.extend(
-            self.node.single.get(&(index as u64 + 1)).map(|own| own.vars.clone()).unwrap_or_default(),
+            self.node.single.get(&(index as u64 + 1)).into_iter().flat_map(|own| resolved(&own.vars)),
         );
         json!({ "id": index + 1, "name": NAMES[index], "host": host, "port": ports, "vars": vars })
     }
@@ -99,7 +98,7 @@ impl Custom {
             let addresses: Vec<_> =
                 placements.iter().map(|placement| (host(placement), placement.ports.clone())).collect();
             let mut context = self.context(&addresses, index);
-            for (name, value) in layers().flat_map(|layer| &layer.vars) {
+            for (name, value) in layers().flat_map(|layer| resolved(&layer.vars)) {
                 context["vars"][name] = json!(value);
             }
             context

@@ -2,12 +2,13 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use minijinja::{
-    Environment, Error, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig, value::Serde,
-};
+use minijinja::{Environment, Error, Value, value::Serde};
 use serde_json::Value as Json;
 
+use super::{
+    encoding::{Encoder, Place},
+    jinja::{self, RANDOM, VARYING},
+};
 use crate::document::{Invalid, Item};
 
 /// A template that could be parsed.
@@ -15,17 +16,20 @@ use crate::document::{Invalid, Item};
 pub struct Template {
     key: String,
     source: String,
+    place: Place,
     compiled: Arc<Environment<'static>>,
+    /// The placeholders that it uses, sorted.
+    placeholders: Vec<String>,
+    /// The same with their fields, such as `vars.port`.
+    fields: Vec<String>,
 }
 
 /// A template cannot be filled in.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("{key}: {reason}, in {line:?}; there are the placeholders {known}")]
+#[error("{key}: {reason}")]
 pub struct TemplateError {
     key: String,
     reason: String,
-    line: String,
-    known: String,
 }
 
 impl Template {
@@ -63,13 +67,73 @@ impl Template {
     }
 
     pub(crate) fn of(item: &Item, source: &str) -> Result<Self, Invalid> {
-        let compile = || {
-            let mut compiled = environment()?;
-            compiled.add_template_owned("", source.to_owned()).map(|()| compiled)
-        };
-        let compiled =
-            compile().map_err(|error| item.invalid(reason(&error), "a template in Jinja's syntax"))?;
-        Ok(Self { key: item.key().to_owned(), source: source.to_owned(), compiled: Arc::new(compiled) })
+        Self::at(Place::Text, item, source)
+    }
+
+    /// One whose values are encoded for a place.
+    pub(super) fn at(place: Place, item: &Item, source: &str) -> Result<Self, Invalid> {
+        let compiled = Self::compile(place, item.key(), source);
+        compiled.map_err(|error| item.invalid(reason(&error), "a template in Jinja's syntax"))
+    }
+
+    fn compile(place: Place, key: &str, source: &str) -> Result<Self, Error> {
+        let mut compiled = jinja::environment(place)?;
+        compiled.add_template_owned("", source.to_owned())?;
+        let template = compiled.get_template("")?;
+        let [placeholders, fields] = [false, true].map(|nested| {
+            let mut names = Vec::from_iter(template.undeclared_variables(nested));
+            names.sort_unstable();
+            names
+        });
+        let compiled = Arc::new(compiled);
+        Ok(Self { key: key.to_owned(), source: source.to_owned(), place, compiled, placeholders, fields })
+    }
+
+    /// Fills in a value of `[vars]`, which may only use the environment.
+    pub(super) fn render_variable(key: &str, source: &str) -> Result<String, TemplateError> {
+        let compiled = Self::compile(Place::Text, key, source);
+        compiled
+            .map_err(|error| TemplateError { key: key.to_owned(), reason: reason(&error) })?
+            .render(&Json::Null)
+    }
+
+    /// A template that renders as exactly this text.
+    #[doc(hidden)]
+    pub fn escape(text: &str) -> String {
+        let mut escaped = String::new();
+        for (at, c) in text.char_indices() {
+            match c == '{' && ["{", "%", "##"].iter().any(|next| text[at + 1..].starts_with(next)) {
+                true => escaped += "{{ '{' | safe }}",
+                false => escaped.push(c),
+            }
+        }
+        escaped
+    }
+
+    /// Its text.
+    #[doc(hidden)]
+    pub fn source(&self) -> &str {
+        &self.source
+    }
+
+    /// Whether it uses this placeholder.
+    #[doc(hidden)]
+    pub fn uses(&self, placeholder: &str) -> bool {
+        self.placeholders.iter().any(|name| name == placeholder)
+    }
+
+    /// The fields of a placeholder that it names with a dot.
+    #[doc(hidden)]
+    pub fn fields_of<'a>(&'a self, placeholder: &'a str) -> impl Iterator<Item = &'a str> {
+        self.fields
+            .iter()
+            .filter_map(move |path| path.strip_prefix(placeholder)?.strip_prefix('.')?.split('.').next())
+    }
+
+    /// Whether it may render differently with the same placeholders.
+    #[doc(hidden)]
+    pub fn varies(&self) -> bool {
+        VARYING.iter().any(|name| self.uses(name)) || self.source.replace(' ', "").contains("|random")
     }
 
     /// Fills it in with the fields of `context`.
@@ -77,24 +141,50 @@ impl Template {
     /// # Errors
     /// If it uses a value that does not exist, or a filter fails.
     pub fn render(&self, context: &Json) -> Result<String, TemplateError> {
-        let rendered = self.compiled.get_template("").and_then(|template| template.render(Serde(context)));
-        rendered.map_err(|error| {
-            let line =
-                self.source.lines().nth(error.line().unwrap_or(1).saturating_sub(1)).unwrap_or_default();
-            let names = context.as_object().into_iter().flatten().flat_map(|(name, value)| match value {
-                Json::Object(fields) if !fields.is_empty() => {
-                    fields.keys().map(|field| format!("{name}.{field}")).collect()
-                }
-                _ => vec![name.clone()],
-            });
-            let known = names.take(40).collect::<Vec<_>>().join(", ");
-            TemplateError {
-                key: self.key.clone(),
-                reason: reason(&error),
-                line: line.trim().to_owned(),
-                known,
+        self.render_in(&[context], &mut rand::random())
+    }
+
+    /// Fills it in with the fields of several contexts. The first that has a field counts. `random` is the state of the
+    /// function of that name.
+    ///
+    /// # Errors
+    /// As for [`Self::render`].
+    #[doc(hidden)]
+    pub fn render_in(&self, contexts: &[&Json], random: &mut u64) -> Result<String, TemplateError> {
+        let values = self.placeholders.iter().filter_map(|name| {
+            let value = contexts.iter().find_map(|context| context.get(name))?;
+            let value = Value::from(Serde(value));
+            Some((name.as_str(), if name == "headers" { jinja::ignoring_case(value) } else { value }))
+        });
+        let mut encoder = Encoder::new(self.place);
+        RANDOM.set(*random);
+        let rendered = self.compiled.get_template("").and_then(|template| {
+            template.render_captured_to(Value::from_pairs(values), &mut encoder).map(drop)
+        });
+        *random = RANDOM.get();
+        match rendered {
+            Ok(()) => Ok(encoder.finish()),
+            Err(error) => {
+                Err(TemplateError { key: self.key.clone(), reason: self.explain(&error, contexts) })
             }
-        })
+        }
+    }
+
+    fn explain(&self, error: &Error, contexts: &[&Json]) -> String {
+        let is_undefined = error.kind() == minijinja::ErrorKind::UndefinedError;
+        if let Some(name) = self.fields_of("env").find(|name| is_undefined && std::env::var(name).is_err()) {
+            return format!("the environment variable {name} is not set");
+        }
+        let line = self.source.lines().nth(error.line().unwrap_or(1).saturating_sub(1)).unwrap_or_default();
+        let entries = contexts.iter().filter_map(|context| context.as_object()).flatten();
+        let names = entries.flat_map(|(name, value)| match value {
+            Json::Object(fields) if !fields.is_empty() => {
+                fields.keys().map(|field| format!("{name}.{field}")).collect()
+            }
+            _ => vec![name.clone()],
+        });
+        let known = names.take(40).collect::<Vec<_>>().join(", ");
+        format!("{}, in {:?}; there are the placeholders {known}", reason(error), line.trim())
     }
 }
 
@@ -120,41 +210,6 @@ pub fn render_command(
         *program = folder.join(&*program).to_string_lossy().into_owned();
     }
     Ok(command)
-}
-
-fn environment() -> Result<Environment<'static>, Error> {
-    fn invalid(error: impl ToString) -> Error {
-        Error::new(ErrorKind::InvalidOperation, error.to_string())
-    }
-    let mut environment = Environment::new();
-    environment.set_undefined_behavior(UndefinedBehavior::SemiStrict);
-    // `${#name}` of a shell script is no comment.
-    let mut syntax = SyntaxConfig::builder();
-    environment.set_syntax(syntax.keep_trailing_newline(true).comment_delimiters("{##", "##}").build()?);
-    // Configuration files and JSON spell these in lower case.
-    environment.set_formatter(|out, state, value| match value.kind() {
-        minijinja::value::ValueKind::Bool => Ok(write!(out, "{}", value.is_true())?),
-        _ if value.is_none() => Ok(write!(out, "null")?),
-        _ => minijinja::escape_formatter(out, state, value),
-    });
-    environment.add_filter("tojson", |value: Value| match value.is_undefined() {
-        true => Err(Error::from(ErrorKind::UndefinedError)),
-        false => serde_json::to_string(&value).map_err(invalid),
-    });
-    environment.add_filter("fromjson", |text: &str| {
-        serde_json::from_str::<Json>(text).map(|json| Value::from(Serde(json))).map_err(invalid)
-    });
-    environment.add_filter("b64encode", |text: String| BASE64_STANDARD.encode(text));
-    environment.add_filter("b64decode", |text: &str| {
-        String::from_utf8(BASE64_STANDARD.decode(text).map_err(invalid)?).map_err(invalid)
-    });
-    environment.add_filter("urlencode", |text: String| -> String {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-        text.bytes()
-            .map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") })
-            .collect()
-    });
-    Ok(environment)
 }
 
 fn reason(error: &Error) -> String {

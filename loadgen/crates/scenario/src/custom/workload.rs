@@ -4,7 +4,7 @@ use toml::Table;
 
 use crate::{
     OperationKind::{self, Add, Append, Cas, Get, Put, Read, Transfer, Txn, Write},
-    document::{Invalid, Item},
+    document::{Invalid, Section},
     keys::{ISOLATIONS, MODELS, WORKLOAD},
 };
 
@@ -48,18 +48,6 @@ pub(crate) const RENAMED: [(Model, OperationKind, &str); 5] = [
     (Model::Mutex, Cas, "acquire"),
     (Model::Mutex, Put, "release"),
 ];
-
-/// What the operations of a scenario are called.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct OperationNames(pub(crate) Option<Model>);
-
-impl OperationNames {
-    /// The name of the operation that is recorded under this kind.
-    pub fn of(self, kind: OperationKind) -> &'static str {
-        self.0.map_or(kind.name(), |model| model.function(kind))
-    }
-}
 
 impl Model {
     /// In the order of their names.
@@ -173,10 +161,12 @@ impl Workload {
     #[doc(hidden)]
     pub const ISOLATIONS: &[&str] = &ISOLATIONS;
 
-    pub(super) fn read(item: &Item) -> Result<Self, Invalid> {
-        let section = item.section(&WORKLOAD)?;
-        let name = section.need("name", "a workload, such as name = \"cas-register\"")?;
-        let model = name.choice(&Model::ALL.map(|model| (model.name(), model)), &[])?;
+    /// Reads `[workload]`. Without a name, it is `default`, if there is one.
+    pub(super) fn read(section: &Section, default: Option<Model>) -> Result<Self, Invalid> {
+        let model = match (section.need("name", "a workload, such as name = \"cas-register\""), default) {
+            (Err(_), Some(model)) => model,
+            (name, _) => name?.choice(&Model::ALL.map(|model| (model.name(), model)), &[])?,
+        };
         let mut unused = WORKLOAD.known[1..].iter().filter(|key| !model.settings().contains(key));
         if let Some(item) = unused.find_map(|key| section.get(key)) {
             return Err(item.invalid(format!("cannot be combined with {}", model.name()), "no such key"));

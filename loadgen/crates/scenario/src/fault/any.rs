@@ -114,7 +114,7 @@ impl AnyKind {
             2 if cluster.custom.is_none() && self.has_one_target() => 3,
             least => least,
         };
-        if cluster.nodes < least {
+        if cluster.nodes < least && !cluster.is_running() {
             return Some(("needs other nodes", format!("cluster.nodes to be at least {least}")));
         }
         if cluster.workers > 0 && (self.has_one_target() || self.own_targets(cluster.nodes).is_some()) {
@@ -122,6 +122,9 @@ impl AnyKind {
         }
         let missing = |kind: &Self| kind.capability().missing_for(cluster.node_kind());
         if let Some(reason) = missing(self) {
+            if cluster.is_running() {
+                return Some((reason, "a fault that [node.faults] defines as a command".to_owned()));
+            }
             return Some((
                 reason,
                 format!("one of {}", Self::names(|kind| missing(kind).is_none()).join(", ")),

@@ -5,7 +5,7 @@ use loadgen_cluster::{
     NodeLimits,
 };
 
-use self::NodeKind::{BuiltIn, Commands, Compose, Image, Veil};
+use self::NodeKind::{BuiltIn, Commands, Compose, Image, Running, Veil};
 use crate::Cluster;
 
 /// What a fault needs to control.
@@ -44,6 +44,8 @@ pub(crate) enum NodeKind {
     Commands,
     Image,
     Compose,
+    /// Nodes that the run has not started.
+    Running,
 }
 
 /// Capabilities that these drivers do not offer for these nodes.
@@ -55,10 +57,27 @@ struct Gap {
     reason: &'static str,
 }
 
+/// The nodes that a run can start.
 const ANY_NODES: &[NodeKind] = &[Veil, BuiltIn, Commands, Image, Compose];
 
 /// A cluster offers every capability that is not listed for it.
 const GAPS: &[Gap] = &[
+    Gap {
+        capabilities: &[
+            Capability::Process,
+            Capability::Cpu,
+            Capability::Network,
+            Capability::DiskSpace,
+            Capability::Disk,
+            Capability::Power,
+            Capability::Clock,
+            Capability::Membership,
+            Capability::Programs,
+        ],
+        drivers: &Driver::ALL,
+        nodes: &[Running],
+        reason: "needs nodes that the run starts",
+    },
     Gap {
         capabilities: &[Capability::Disk, Capability::Power, Capability::Clock],
         drivers: &[Hosts],

@@ -19,6 +19,13 @@ const RECOVERY: Duration = Duration::from_secs(3);
 
 /// Reads how faults are drawn, for stages with a total duration of `end`.
 pub(crate) fn chaos(section: &Section, end: Duration, cluster: &Cluster) -> Result<Chaos, Invalid> {
+    if cluster.is_running() && cluster.own_faults().is_empty() {
+        return Err(section.invalid(
+            "faults",
+            "there is none for running nodes",
+            "commands in [node.faults]",
+        ));
+    }
     Ok(Chaos {
         between: between(&section.need("between", BETWEEN)?, end)?,
         every: section.get("every").map_or(Ok(EVERY), |item| item.duration_above_zero())?,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     OperationKind,
-    custom::Model,
+    custom::Custom,
     document::{Invalid, Item, Keys, Section, one_of},
 };
 
@@ -24,11 +24,14 @@ pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
     }
 }
 
-/// The mix of a standard workload.
-pub(crate) fn standard(load: &Section, model: Model) -> Result<Mix, Invalid> {
-    let usual: Mix = model.mix().iter().copied().collect();
+/// The mix of a standard workload, or of named requests.
+pub(crate) fn custom(load: &Section, custom: &Custom) -> Result<Mix, Invalid> {
+    let usual: Mix = match &custom.client.named {
+        Some(named) => named.mix(),
+        None => custom.workload.model.mix().iter().copied().collect(),
+    };
     let kinds: Vec<_> = usual.keys().copied().collect();
-    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, |kind| model.function(kind)))
+    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, |kind| custom.operation_names().of(kind)))
 }
 
 fn named(item: &Item) -> Result<Mix, Invalid> {

@@ -153,7 +153,7 @@ pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Resu
         return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
     }
     let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).map(|(kind, _)| *kind);
-    match asked.find(|kind| !system.offers(*kind)) {
+    match asked.find(|kind| system != System::Custom && !system.offers(*kind)) {
         Some(kind) => {
             let wrong = format!("{} cannot be combined with system = \"{}\"", kind.name(), system.name());
             let offered = System::OPERATIONS.map(|kind| kind.name()).join(", ");

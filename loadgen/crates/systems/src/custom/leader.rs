@@ -125,7 +125,8 @@ async fn ask(client: Arc<CustomClient>, node: usize, services: Vec<String>, clai
             (Answer::Ok, _) => {
                 client.defect.report(format!(
                     "status has returned `{}`; expected true, false, null, a node's name or address, or one of these \
-                     in {{\"leader\": \"n2\", \"term\": 7}}",
+                     in {{\"leader\": \"n2\", \"term\": 7}}. A request of that name is only part of the load if it has a \
+                     weight",
                     shown(&answered.value.to_string())
                 ));
             }

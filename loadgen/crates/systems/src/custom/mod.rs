@@ -13,9 +13,12 @@ use std::{
     time::Duration,
 };
 
+use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use loadgen_cluster::spec::Placement;
 use loadgen_record::{Outcome, Reply};
-use loadgen_scenario::custom::{Address, Answer, Custom, Driving, TemplateError, Timeouts};
+use loadgen_scenario::custom::{
+    Address, AddressError, Answer, Custom, Driving, Endpoint, Secrets, TemplateError, Timeouts,
+};
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 
@@ -25,6 +28,58 @@ pub use self::leader::Leaders;
 const MAX_ANSWER: usize = 48 << 20;
 /// How much of an answer a message shows, characters.
 const MAX_SHOWN: usize = 300;
+/// How many clients log in at a time.
+const LOGINS_IN_FLIGHT: usize = 8;
+
+/// The client that a scenario describes cannot be made.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// A template cannot be filled in.
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+    /// The address of a node cannot be used.
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    /// A file cannot be used.
+    #[error("{key}: {}: {reason}", path.display())]
+    File {
+        /// The key of the scenario that names it.
+        key: &'static str,
+        /// Its path.
+        path: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// Another setting cannot be used.
+    #[error("{0}")]
+    Setting(String),
+}
+
+impl ClientError {
+    fn file(key: &'static str, path: &Path, reason: impl ToString) -> Self {
+        Self::File { key, path: path.to_owned(), reason: reason.to_string() }
+    }
+}
+
+/// Who sends an operation. The default is the run itself.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Turn {
+    /// The number of the simulated client.
+    pub client: u32,
+    /// The number of the operation.
+    pub number: u64,
+    /// The seed of its random choices.
+    pub seed: u64,
+}
+
+impl Turn {
+    /// That of a client's requests before the load.
+    fn first_of(client: u32) -> Self {
+        let hash = blake3::hash(&client.to_le_bytes());
+        let seed = u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
+        Self { client, number: client.into(), seed }
+    }
+}
 
 /// An operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,11 +119,13 @@ pub struct Answered {
     pub has_crashed: bool,
     /// Identifies the client process that was given the operation, among those of all generators.
     pub client: Option<u64>,
+    /// The status of its HTTP response.
+    pub status: Option<u16>,
 }
 
 impl Answered {
     fn new(answer: Answer, value: Value, error: Option<String>) -> Self {
-        Self { answer, value, error, transcript: Vec::new(), has_crashed: false, client: None }
+        Self { answer, value, error, transcript: Vec::new(), has_crashed: false, client: None, status: None }
     }
 
     fn error(answer: Answer, error: impl ToString) -> Self {
@@ -140,19 +197,20 @@ impl ClientOptions {
 
 /// A client of all nodes.
 pub struct CustomClient {
-    nodes: Vec<Transport>,
+    transport: Transport,
     /// The host and the ports of each node.
     addresses: Vec<Address>,
     /// The folder with the logs.
     folder: PathBuf,
     timeouts: Timeouts,
+    secrets: Secrets,
     defect: Defect,
 }
 
-#[expect(clippy::large_enum_variant, reason = "there is one for each node")]
 enum Transport {
-    Program(program::Pool),
-    Http(http::Http),
+    /// For each node.
+    Programs(Vec<program::Pool>),
+    Http(Box<http::Http>),
 }
 
 /// The first answer that could not be understood. That is the fault of the scenario or its client, not of the system.
@@ -170,57 +228,80 @@ impl CustomClient {
     /// A client of this number of nodes. Must be called on a tokio runtime.
     ///
     /// # Errors
-    /// If the command of the client cannot be filled in.
-    pub fn new(custom: &Custom, nodes: u32, options: &ClientOptions) -> Result<Self, TemplateError> {
+    /// If a template cannot be filled in, or a file that the client needs cannot be read.
+    pub fn new(custom: &Custom, nodes: u32, options: &ClientOptions) -> Result<Self, ClientError> {
         let of_node = |id: u32| {
             let address =
                 |name: &str| options.routes.get(&format!("n{id}:{name}"))?.parse::<SocketAddr>().ok();
             let all: Vec<_> =
                 custom.node.ports.iter().filter_map(|(name, _)| Some((name, address(name)?))).collect();
             let host = all.first().map(|(_, address)| address.ip().to_string()).unwrap_or_default();
-            (host, all.into_iter().map(|(name, address)| (name.clone(), address.port())).collect())
+            let ports = all.into_iter().map(|(name, address)| (name.clone(), address.port())).collect();
+            Endpoint { address: (host, ports), tls: None, prefix: String::new() }
         };
-        let (addresses, defect): (Vec<_>, _) = ((1..=nodes).map(of_node).collect(), Defect::default());
+        let endpoints = match custom.node.is_running() {
+            true => custom.endpoints()?,
+            false => (1..=nodes).map(of_node).collect(),
+        };
+        let addresses: Vec<_> = endpoints.iter().map(|endpoint| endpoint.address.clone()).collect();
+        let run = blake3::hash(options.folder.as_os_str().as_encoded_bytes()).to_hex();
+        let contexts = (0..addresses.len()).map(|index| {
+            let mut context = custom.context(&addresses, index);
+            context["run"] = run[..10].into();
+            context
+        });
+        let defect = Defect::default();
         let timeouts = custom.client.timeouts;
-        let mut nodes = Vec::new();
-        for (index, address) in addresses.iter().enumerate() {
-            let context = custom.context(&addresses, index);
-            nodes.push(match &custom.client.driving {
-                Driving::Program { command, env, processes, in_flight } => {
+        let transport = match &custom.client.driving {
+            Driving::Program { command, env, processes, in_flight } => {
+                let size = if options.is_for_load { (*processes, *in_flight) } else { (1, 1) };
+                let start = |(index, context)| {
                     let mut launch = custom.launch(command, env, &context)?;
                     launch.namespace = options.namespace();
-                    let size = if options.is_for_load { (*processes, *in_flight) } else { (1, 1) };
-                    Transport::Program(program::Pool::start(
-                        index,
-                        launch,
-                        size,
-                        timeouts.setup,
-                        options,
-                        defect.clone(),
-                    ))
-                }
-                Driving::Http(requests) => Transport::Http(http::Http::new(
-                    requests.clone(),
-                    address,
-                    context,
-                    options,
-                    defect.clone(),
-                )),
-            });
-        }
-        Ok(Self { nodes, addresses, folder: options.folder.clone(), timeouts, defect })
+                    Ok(program::Pool::start(index, launch, size, timeouts.setup, options, defect.clone()))
+                };
+                Transport::Programs(contexts.enumerate().map(start).collect::<Result<_, ClientError>>()?)
+            }
+            Driving::Http(requests) => {
+                let nodes = endpoints.iter().zip(contexts).collect();
+                Transport::Http(Box::new(http::Http::new(custom, requests, nodes, options, defect.clone())?))
+            }
+        };
+        let folder = options.folder.clone();
+        Ok(Self { transport, addresses, folder, timeouts, secrets: custom.secrets(), defect })
     }
 
     /// The number of nodes.
     pub fn nodes(&self) -> usize {
-        self.nodes.len()
+        self.addresses.len()
+    }
+
+    fn http(&self) -> Option<&http::Http> {
+        let Transport::Http(http) = &self.transport else { return None };
+        Some(http)
+    }
+
+    /// What the user should know about the files that it has read.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.http().into_iter().flat_map(http::Http::warnings)
+    }
+
+    /// Asks the node with this index, for the run itself.
+    pub async fn ask(&self, node: usize, op: &Op, deadline: Instant) -> Answered {
+        self.ask_as(Turn::default(), node, op, deadline).await
     }
 
     /// Asks the node with this index. An operation that was sent and is not answered by the deadline is `info`.
-    pub async fn ask(&self, node: usize, op: &Op, deadline: Instant) -> Answered {
-        match &self.nodes[node] {
-            Transport::Program(pool) => pool.ask(op, deadline).await,
-            Transport::Http(http) => http.ask(op, deadline).await,
+    pub async fn ask_as(&self, turn: Turn, node: usize, op: &Op, deadline: Instant) -> Answered {
+        match &self.transport {
+            Transport::Programs(pools) => {
+                let mut answered = pools[node].ask(op, deadline).await;
+                for text in answered.error.iter_mut().chain(&mut answered.transcript) {
+                    *text = self.secrets.redact(text);
+                }
+                answered
+            }
+            Transport::Http(http) => http.ask(turn, node, op, deadline).await,
         }
     }
 
@@ -228,14 +309,52 @@ impl CustomClient {
     /// does each process that later replaces one. Returns whether all of them ended within the set-up timeout.
     pub async fn warm_up(&self, op: &Op) -> bool {
         let deadline = Instant::now() + self.timeouts.setup;
-        let nodes = self.nodes.iter().map(|node| async move {
-            match node {
-                Transport::Program(pool) => pool.warm_up(op, deadline).await,
-                Transport::Http(http) => drop(http.ask(op, deadline).await),
+        let nodes = (0..self.nodes()).map(|node| async move {
+            match &self.transport {
+                Transport::Programs(pools) => pools[node].warm_up(op, deadline).await,
+                Transport::Http(_) => drop(self.ask(node, op, deadline).await),
             }
         });
-        futures_util::future::join_all(nodes).await;
+        join_all(nodes).await;
         Instant::now() < deadline
+    }
+
+    /// Opens a connection to each node for HTTP templates, without sending a request.
+    ///
+    /// # Errors
+    /// Why a node cannot be reached.
+    pub async fn connect(&self) -> Result<(), String> {
+        let Some(http) = self.http() else { return Ok(()) };
+        let limit = self.timeouts.setup;
+        for node in 0..self.nodes() {
+            let connected = tokio::time::timeout(limit, http.connect(node)).await;
+            let late =
+                || Err(format!("no connection after {limit:?}; raise client.timeouts.setup to wait longer"));
+            connected.unwrap_or_else(|_| late()).map_err(|error| format!("n{}: {error}", node + 1))?;
+        }
+        Ok(())
+    }
+
+    /// Has these clients send the requests whose values they need, each to the node that is given with it.
+    ///
+    /// # Errors
+    /// The first request that has failed.
+    pub async fn log_in(&self, clients: impl Iterator<Item = (u32, usize)> + Send) -> Result<(), String> {
+        let Some(http) = self.http().filter(|http| http.has_logins()) else { return Ok(()) };
+        let log_in = |(client, node)| async move {
+            let answered =
+                http.log_in(Turn::first_of(client), node, Instant::now() + self.timeouts.setup).await;
+            answered.error.map_or(Ok(()), |error| Err(format!("client {client} at n{}: {error}", node + 1)))
+        };
+        stream::iter(Vec::from_iter(clients)).map(Ok).try_for_each_concurrent(LOGINS_IN_FLIGHT, log_in).await
+    }
+
+    /// Fills in every HTTP template for a client that has logged in, with the key and the value of `op`.
+    ///
+    /// # Errors
+    /// If one cannot be filled in.
+    pub fn check(&self, client: u32, op: &Op) -> Result<(), String> {
+        self.http().map_or(Ok(()), |http| http.check(Turn::first_of(client), op))
     }
 
     /// Describes the first answer that could not be understood, as soon as there is one.

@@ -377,8 +377,10 @@ impl Process {
         let Response { id, r#type, value, error } =
             serde_json::from_str(line).map_err(|error| error.to_string())?;
         let error = match error {
-            Value::Null => None,
-            Value::String(text) => Some(text),
+            // Typed languages write the zero value of a field that is not set.
+            Value::Null | Value::Bool(false) => None,
+            Value::String(text) => Some(text).filter(|text| !text.trim().is_empty()),
+            zero if ["0", "[]", "{}"].contains(&zero.to_string().as_str()) => None,
             other => Some(other.to_string()),
         };
         let mut answered = Answered::new(r#type, value, error);

@@ -1,17 +1,21 @@
 //! Sends the operations of a standard workload to a custom system.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
-use loadgen_record::{Call, Outcome, RecordError, file};
+use loadgen_record::{
+    Call, Outcome, RecordError, file,
+    statuses::{self, StatusCount},
+};
 use loadgen_scenario::{
     Load,
-    custom::{Custom, Model, Route, Workload},
+    custom::{Custom, Model, NamedRequests, Route, Workload},
 };
-use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op};
+use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op, Turn};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -27,6 +31,7 @@ use crate::{Planned, standard};
 pub(super) struct Clients {
     client: CustomClient,
     workload: Workload,
+    named: Option<NamedRequests>,
     route: Route,
     /// Only if operations go to the leader.
     leaders: Option<Leaders>,
@@ -40,6 +45,16 @@ pub(super) struct Clients {
     run: PathBuf,
     /// The number of each operation, with the client process that got it.
     assigned: Mutex<Vec<[u64; 2]>>,
+    /// The number of HTTP responses, by operation and status.
+    statuses: Mutex<BTreeMap<(&'static str, u16), u64>>,
+}
+
+/// An operation that is about to be sent.
+pub(super) struct Prepared {
+    turn: Turn,
+    /// The index of its node.
+    node: usize,
+    op: Op,
 }
 
 impl Clients {
@@ -67,7 +82,10 @@ impl Clients {
         let timeout = custom.client.timeouts.setup;
         let late =
             |what| failed(format!("{what} after {timeout:?}; raise client.timeouts.setup to wait longer"));
-        if !client.warm_up(&standard::warm_up(custom.workload.model, load)).await {
+        // A named request may change something, and would not be counted.
+        if custom.client.named.is_some() {
+            client.connect().await.map_err(failed)?;
+        } else if !client.warm_up(&standard::warm_up(custom.workload.model, load)).await {
             return Err(late("its first operation has no answer").into());
         }
         let deadline = Instant::now() + timeout;
@@ -76,6 +94,13 @@ impl Clients {
                 return Err(late("no node reports a leader").into());
             }
             sleep(Duration::from_millis(10)).await;
+        }
+        let leader = leaders.as_ref().and_then(Leaders::leader);
+        let users = || task.part.users(load.clients);
+        let logins = users().map(|user| (user, leader.unwrap_or(user as usize % client.nodes())));
+        client.log_in(logins).await.map_err(|reason| SetUpError::NotDone { kind: "login", reason })?;
+        if let (Some(_), Some(user)) = (&custom.client.named, users().next()) {
+            client.check(user, &Op { key: Some(0), value: 0.into(), ..Op::plain("") }).map_err(failed)?;
         }
         let Workload { model, keys, .. } = custom.workload;
         let steering =
@@ -86,6 +111,8 @@ impl Clients {
             tokens,
             run: run.to_owned(),
             assigned: Mutex::default(),
+            statuses: Mutex::default(),
+            named: custom.client.named.clone(),
             steering,
             thins_reads,
             client,
@@ -95,11 +122,16 @@ impl Clients {
         })
     }
 
-    /// Draws an operation. Returns it with the index of its node, and as it is recorded.
-    pub(super) fn prepare(&self, planned: Planned) -> (usize, Op, Call) {
+    /// Draws an operation. Also returns it as it is recorded.
+    pub(super) fn prepare(&self, planned: Planned) -> (Prepared, Call) {
         let mut rng = ChaCha8Rng::seed_from_u64(planned.draw);
         let planned = if self.thins_reads { standard::thin_reads(planned, &mut rng) } else { planned };
-        let mut op = standard::draw(&self.workload, planned, &mut rng);
+        let mut op = match &self.named {
+            Some(named) => {
+                standard::draw_named(&self.workload, &named.by_kind[&planned.kind], planned.op, &mut rng)
+            }
+            None => standard::draw(&self.workload, planned, &mut rng),
+        };
         if let Some(steering) = &self.steering {
             steering.lock().steer(&mut op, &mut rng);
         }
@@ -111,14 +143,21 @@ impl Clients {
             Route::Fixed => planned.user as usize % self.client.nodes(),
             Route::Leader => self.leaders.as_ref().and_then(Leaders::leader).unwrap_or_default(),
         };
-        let (name, value) = (format!("n{}", node + 1), op.value.to_string());
-        let call = Call::Standard { node: name, kind: planned.kind, key: op.key, value };
-        (node, op, call)
+        let value = op.value.to_string();
+        let call = Call::Standard { node: format!("n{}", node + 1), kind: planned.kind, key: op.key, value };
+        let turn = Turn { client: planned.user, number: planned.op, seed: rng.random() };
+        (Prepared { turn, node, op }, call)
     }
 
-    pub(super) async fn perform(&self, number: u64, node: usize, op: &Op, deadline: Instant) -> Outcome {
-        let answered = self.client.ask(node, op, deadline).await;
-        self.assigned.lock().extend(answered.client.map(|client| [number, client]));
+    pub(super) async fn perform(&self, Prepared { turn, node, op }: &Prepared, deadline: Instant) -> Outcome {
+        let answered = self.client.ask_as(*turn, *node, op, deadline).await;
+        if let Some(status) = answered.status {
+            *self.statuses.lock().entry((op.f, status)).or_default() += 1;
+        }
+        // Only a checker needs them.
+        if let Some(client) = answered.client.filter(|_| self.workload.model != Model::Load) {
+            self.assigned.lock().push([turn.number, client]);
+        }
         let outcome = answered.outcome(op);
         if let Some(steering) = &self.steering {
             steering.lock().learn(op, &outcome);
@@ -129,8 +168,15 @@ impl Clients {
         outcome
     }
 
-    /// Records which client process got each operation. This is done after the load, because the disk may stall.
-    pub(super) fn finish(&self) -> Result<(), RecordError> {
+    /// Records the statuses in the folder of the generator, and which client process got each operation. This is done
+    /// after the load, because the disk may stall.
+    pub(super) fn finish(&self, out: &Path) -> Result<(), RecordError> {
+        let count = |((name, status), count): ((&str, u16), u64)| StatusCount {
+            operation: name.to_owned(),
+            status,
+            count,
+        };
+        statuses::write(out, std::mem::take(&mut *self.statuses.lock()).into_iter().map(count))?;
         match &self.assigned.lock()[..] {
             [] => Ok(()),
             assigned => loadgen_record::clients::Clients::append(&self.run, assigned),

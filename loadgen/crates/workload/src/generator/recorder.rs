@@ -15,7 +15,7 @@ use std::{
 use loadgen_record::{
     Call, Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, file, interval::Interval,
 };
-use loadgen_scenario::{Load, OperationKind, OutcomeKind};
+use loadgen_scenario::{Load, OperationKind, OutcomeKind, custom::OperationNames};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use veil_env::executor;
@@ -88,6 +88,7 @@ impl Recorder {
     pub fn create(
         folder: &Path,
         load: Load,
+        names: OperationNames,
         mut latencies: Option<LatencyLog>,
         before: impl FnOnce() -> Vec<HistoryRecord> + Send + 'static,
         counters: Arc<Counters>,
@@ -103,7 +104,7 @@ impl Recorder {
                     history.append(&record)?;
                 }
                 write_lines(&mut incoming, &mut history, &mut latencies, |line| {
-                    note(&load, line, &mut counted.recent.lock());
+                    note(&load, names, line, &mut counted.recent.lock());
                 })
                 .await?;
                 latencies.map_or(Ok(()), LatencyLog::finish)?;
@@ -148,20 +149,20 @@ impl Recorder {
 }
 
 /// Updates the recent counts for the live view.
-fn note(load: &Load, line: &Line, recent: &mut Interval) {
+fn note(load: &Load, names: OperationNames, line: &Line, recent: &mut Interval) {
     match &line.record {
         HistoryRecord::Invoke { due_ns, at_ns, .. } => {
             recent.late.add(u64::try_from(at_ns - due_ns).unwrap_or(0));
         }
         HistoryRecord::Shed { due_ns, kind, .. } => {
             recent.end(*kind, OutcomeKind::Shed, load.is_measured(*due_ns), 0);
-            recent.errors.shed(*kind);
+            recent.errors.shed_named(names.of(*kind));
         }
         HistoryRecord::Complete { outcome, .. } => {
             let Some((kind, ended, at_ns, latency_ns)) = line.latency else { return };
             let due_ns = at_ns - i64::try_from(latency_ns).unwrap_or(0);
             recent.end(kind, ended, load.is_measured(due_ns), latency_ns);
-            recent.errors.end(kind, outcome);
+            recent.errors.end_named(names.of(kind), outcome);
         }
     }
 }

@@ -57,6 +57,7 @@ pub(super) async fn generate(
     let (part, latencies) = (task.part, task.latencies);
     let scenario = Scenario::parse(&task.scenario, "scenario")?;
     let load = scenario.load.clone();
+    let names = scenario.operation_names();
     let custom = scenario.cluster.custom.as_ref();
     let drain_timeout = custom.map_or(Load::MIN_SETTLE_TIMEOUT, |custom| custom.client.timeouts.convergence);
     let (users, operations, before) = match custom {
@@ -75,9 +76,9 @@ pub(super) async fn generate(
         tell(Report::Late { by_ms: late.as_secs_f64() * 1e3 });
     }
     let start = Instant::from_std(start);
-    let latencies = if latencies { Some(latency_log(&out, start)?) } else { None };
+    let latencies = if latencies { Some(latency_log(&out, start)?.named(names)) } else { None };
     let before = move || setup::records(before, |at| since(start, at));
-    let (recorder, writing) = Recorder::create(&out, load.clone(), latencies, before, counters)?;
+    let (recorder, writing) = Recorder::create(&out, load.clone(), names, latencies, before, counters)?;
     let timer = Timer::new().map_err(GenerateError::Timer)?;
     let defect = match &users {
         Users::Standard(clients) => clients.defect(),
@@ -108,7 +109,7 @@ pub(super) async fn generate(
     }
     let counted = writing.finish().await?;
     if let Users::Standard(clients) = &*users {
-        clients.finish()?;
+        clients.finish(&out)?;
     }
     let defect = defect.borrow().clone();
     defect.map_or(Ok(counted), |what| Err(GenerateError::Defect(what)))
@@ -248,9 +249,9 @@ impl Generator {
                 (invoke(operation.call()), target.perform(planned.op, operation, state, deadline).await)
             }
             Users::Standard(clients) => {
-                let (node, op, call) = clients.prepare(planned);
+                let (prepared, call) = clients.prepare(planned);
                 // Boxed, so that Veil's operations do not carry its size.
-                (invoke(call), Done::now(Box::pin(clients.perform(planned.op, node, &op, deadline)).await))
+                (invoke(call), Done::now(Box::pin(clients.perform(&prepared, deadline)).await))
             }
         };
         let outcome = done.outcome.kind();

@@ -88,6 +88,10 @@ impl CustomSystem {
     /// Learns whether all nodes answer the probe while all is well, unless the set-up has shown that.
     pub(super) async fn probe_nodes(&self) {
         let nodes = self.client.nodes();
+        // Without a request that is safe to send, only the load shows whether a node serves.
+        if self.probe.f.is_empty() {
+            return;
+        }
         if self.asked().len() < nodes || (nodes > 1 && self.custom.workload.model == Model::Load) {
             let ask = |node| Read::ask(&self.client, node, self.probe.clone(), OPTIONAL_READ);
             let reads = join_all((0..nodes).map(ask)).await;

@@ -5,6 +5,7 @@ mod final_reads;
 mod operator;
 mod provenance;
 mod replicas;
+mod running;
 mod start;
 
 use std::{
@@ -82,9 +83,12 @@ impl CustomSystem {
                 |value: &Value| workload.model != Model::Bank || standard::is_initial(workload, value);
             let value = self.until(&[node], &read, witness, is_there).await?;
             if !standard::is_initial(workload, &value) {
+                let is_running = self.custom.node.is_running();
+                let hint =
+                    if is_running { ". With {{ run }} in its keys, each run has new ones" } else { "" };
                 return Err(DriverError::new(format!(
                     "before any write, {} at n{} has returned `{}`: the system must start empty, and the client must \
-                     answer null for what does not exist",
+                     answer null for what does not exist{hint}",
                     read.f,
                     node + 1,
                     shown(&value.to_string())

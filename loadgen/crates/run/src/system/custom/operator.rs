@@ -1,7 +1,6 @@
 //! Runs the commands of a scenario's own faults and membership changes, where its clients run.
 
 use std::{
-    collections::BTreeMap,
     fs::{self, File},
     io::{self, Read as _, Seek as _, SeekFrom},
     path::{Path, PathBuf},
@@ -16,9 +15,8 @@ use loadgen_cluster::{
     evidence::Observation,
     launch::{Launch, Supervisor},
     operator::{Action, Operator},
-    spec::Placement,
 };
-use loadgen_scenario::custom::{ActionCommand, Custom};
+use loadgen_scenario::custom::{ActionCommand, Custom, Secrets};
 use loadgen_systems::custom::Leaders;
 use parking_lot::Mutex;
 use tokio::{
@@ -30,14 +28,16 @@ use veil_types::NodeId;
 /// Prints the exit code of its arguments. A supervisor would wait for their background processes too.
 const WRAPPER: [&str; 4] = ["/bin/sh", "-c", r#"(exec "$@") >&2; echo $?"#, "sh"];
 /// How much of the end of a command's output is evidence, bytes. The log has all of it.
-const MAX_OUTPUT: u64 = 300;
+const MAX_OUTPUT: usize = 300;
 const LEADER_POLL: Duration = Duration::from_millis(50);
 
 /// The operator of a custom system. It only knows where the nodes are, not who has started them.
 pub(super) struct CommandOperator {
     pub(super) custom: Custom,
-    pub(super) placements: Vec<Placement>,
-    pub(super) containers: BTreeMap<NodeId, String>,
+    /// The placeholders of each node.
+    pub(super) nodes: Vec<serde_json::Value>,
+    /// The network namespace of the clients, if the nodes are isolated.
+    pub(super) namespace: Option<String>,
     pub(super) leaders: Option<Arc<Leaders>>,
     /// The executable that supervises the commands.
     pub(super) program: PathBuf,
@@ -51,10 +51,10 @@ pub(super) struct CommandOperator {
 impl CommandOperator {
     /// Fills in every command, so that a wrong placeholder is found before the load starts.
     pub(super) fn check(&self) -> Result<(), DriverError> {
-        let leader = (self.leaders.is_some() || self.placements.len() == 1).then_some(0);
+        let leader = (self.leaders.is_some() || self.nodes.len() == 1).then_some(0);
         for command in self.custom.actions() {
             // One may use the variables of a single node.
-            let launches = (0..self.placements.len()).map(|target| self.launch(command, target, leader));
+            let launches = (0..self.nodes.len()).map(|target| self.launch(command, target, leader));
             launches.reduce(Result::or).transpose()?;
         }
         Ok(())
@@ -66,16 +66,16 @@ impl CommandOperator {
         target: usize,
         leader: Option<usize>,
     ) -> Result<Launch, DriverError> {
-        let context = self.custom.action_context(&self.placements, &self.containers, target, leader);
+        let context = self.custom.action_context(&self.nodes, target, leader);
         let mut launch = self.custom.launch(&command.words, &[], &context).map_err(DriverError::new)?;
         launch.commands[0].splice(..0, WRAPPER.map(str::to_owned));
-        Ok(Launch { namespace: self.placements[target].client_namespace.clone(), ..launch })
+        Ok(Launch { namespace: self.namespace.clone(), ..launch })
     }
 
     /// Fills in a command. If it names the leader, this waits for one.
     async fn prepare(&self, command: &ActionCommand, target: usize) -> Result<Launch, DriverError> {
         let Some(leaders) = &self.leaders else {
-            return self.launch(command, target, (self.placements.len() == 1).then_some(0));
+            return self.launch(command, target, (self.nodes.len() == 1).then_some(0));
         };
         let began = Instant::now();
         // A node that is being replaced may still be the last known leader.
@@ -100,7 +100,7 @@ impl CommandOperator {
     async fn run(&self, command: &ActionCommand, node: NodeId) -> Result<(), DriverError> {
         let ActionCommand { action, table, timeout: limit, .. } = command;
         let key = action.key();
-        let target = self.placements.iter().position(|placement| placement.id == node);
+        let target = self.nodes.iter().position(|own| own["id"] == node);
         let launch = self.prepare(command, target.ok_or(LocalError::UnknownNode { node })?).await?;
 
         let path = self.logs.join(format!("{}-n{node}.txt", action.fault().unwrap_or("replace")));
@@ -110,7 +110,7 @@ impl CommandOperator {
         let streams = [Stdio::null(), Stdio::piped(), log.into()];
         let mut supervisor = launch.spawn(&self.program, streams).map_err(at_path(&self.program))?;
         let ended = timeout(*limit, exit_code(&mut supervisor)).await;
-        let output = tail(&path, start).map_err(at_path(&path))?;
+        let output = tail(&path, start, &self.custom.secrets()).map_err(at_path(&path))?;
 
         let record = |observation| self.effects.lock().push((*action, node, observation));
         if let Ok(Some(code)) = ended {
@@ -175,13 +175,16 @@ async fn exit_code(supervisor: &mut Supervisor) -> Option<u8> {
 }
 
 /// The end of what a log has after `start`, as one printable line.
-fn tail(log: &Path, start: u64) -> io::Result<String> {
+fn tail(log: &Path, start: u64, secrets: &Secrets) -> io::Result<String> {
+    /// More is read than is kept, so that no secret is cut in two before it is found.
+    const READ: u64 = 16 << 10;
     let mut file = File::open(log)?;
-    let from = start.max(file.metadata()?.len().saturating_sub(MAX_OUTPUT));
-    file.seek(SeekFrom::Start(from))?;
+    file.seek(SeekFrom::Start(start.max(file.metadata()?.len().saturating_sub(READ))))?;
     let mut bytes = Vec::new();
-    file.take(MAX_OUTPUT).read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes).replace(veil_types::is_unprintable, " ");
-    let words = (from > start).then_some("…").into_iter().chain(text.split_whitespace());
+    file.take(READ).read_to_end(&mut bytes)?;
+    let text = secrets.redact(&String::from_utf8_lossy(&bytes));
+    let from = text.ceil_char_boundary(text.len().saturating_sub(MAX_OUTPUT));
+    let text = text[from..].replace(veil_types::is_unprintable, " ");
+    let words = (from > 0).then_some("…").into_iter().chain(text.split_whitespace());
     Ok(words.collect::<Vec<_>>().join(" "))
 }

@@ -7,18 +7,25 @@ use std::{
 };
 
 use loadgen_cluster::{
-    DriverError, NodeStates, ProgramStage,
+    Cluster, DriverError, NodeStates, ProgramStage,
     access::NodeAccess,
     error::at_path,
     operator::Operator,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
 use loadgen_docker::Origin;
-use loadgen_scenario::custom::{Custom, Source};
-use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders};
+use loadgen_scenario::{
+    Scenario,
+    custom::{Custom, Driving, Source},
+};
+use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op};
 use parking_lot::Mutex;
 
-use super::{CustomSystem, Nodes, last_lines, operator::CommandOperator};
+use super::{
+    CustomSystem, Nodes, last_lines,
+    operator::CommandOperator,
+    running::{Attached, RunningNodes},
+};
 use crate::{
     RunError, RunOptions,
     progress::Step,
@@ -28,18 +35,15 @@ use crate::{
 struct CustomNodes {
     custom: Custom,
     layout: Layout,
-    /// Set once there is a client that asks for the leader.
-    leaders: OnceLock<Arc<Leaders>>,
+    attached: Arc<Attached>,
     /// Where the nodes were when the driver last said how to reach them.
     placements: Mutex<Vec<Placement>>,
-    /// Set once the nodes are ready.
-    operator: OnceLock<Arc<CommandOperator>>,
     /// The name and version of the system, once the nodes are ready.
     version: Mutex<Option<String>>,
 }
 
 impl CustomNodes {
-    fn new(custom: &Custom, count: u32) -> Result<Self, RunError> {
+    fn new(custom: &Custom, count: u32, attached: Arc<Attached>) -> Result<Self, RunError> {
         let node = &custom.node;
         let mut free = loadgen_systems::ports::free(count as usize * node.ports.len())?.into_iter();
         let mut number = |(name, fixed): &(String, Option<u16>)| Some((name.clone(), fixed.or(free.next())?));
@@ -54,9 +58,8 @@ impl CustomNodes {
         Ok(Self {
             custom: custom.clone(),
             layout,
-            leaders: OnceLock::new(),
+            attached,
             placements: Mutex::default(),
-            operator: OnceLock::new(),
             version: Mutex::default(),
         })
     }
@@ -89,7 +92,7 @@ impl Blueprint for CustomNodes {
     }
 
     fn operator(&self) -> Option<Arc<dyn Operator>> {
-        Some(self.operator.get()?.clone())
+        Some(self.attached.operator.get()?.clone())
     }
 
     fn version(&self) -> Option<String> {
@@ -97,23 +100,69 @@ impl Blueprint for CustomNodes {
     }
 
     fn states(&self) -> Option<Arc<dyn NodeStates>> {
-        Some(self.leaders.get()?.clone())
+        Some(self.attached.leaders.get()?.clone())
     }
 }
 
-/// Starts the nodes for a run in this directory.
-pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSystem, RunError> {
-    let wanted = &options.scenario.cluster;
-    let custom = wanted.custom.as_deref().ok_or_else(|| DriverError::new("there is no [node]"))?;
-    prepare(custom, &options.program, run).await?;
+/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults.
+async fn launch_nodes(
+    custom: &Custom,
+    options: &RunOptions,
+    run: &Path,
+    attached: Arc<Attached>,
+) -> Result<(Arc<dyn Cluster>, Vec<serde_json::Value>), RunError> {
+    if custom.node.is_running() {
+        let endpoints = custom.endpoints().map_err(DriverError::new)?;
+        let cluster = RunningNodes::find(&endpoints, custom.node.ready_timeout(), attached).await?;
+        if let Driving::Program { .. } = custom.client.driving {
+            // For the logs of the client programs.
+            for folder in cluster.members().iter().map(|member| run.join(format!("nodes/n{}", member.id))) {
+                std::fs::create_dir_all(&folder).map_err(at_path(&folder)).map_err(DriverError::from)?;
+            }
+        }
+        let addresses: Vec<_> = endpoints.into_iter().map(|endpoint| endpoint.address).collect();
+        return Ok((Arc::new(cluster), custom.describe_all(&addresses)));
+    }
     let origin = match &custom.node.source {
         Source::Commands => None,
         Source::Image(name) => Some(Origin::Image(name.clone())),
         Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(Origin::Compose),
     };
-    let blueprint = Arc::new(CustomNodes::new(custom, wanted.nodes)?);
+    let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
     let cluster = launch(driver_options(options, run), origin, blueprint.clone()).await?;
-    let probe = loadgen_workload::standard::warm_up(custom.workload.model, &options.scenario.load);
+    // This tells the blueprint where the nodes are.
+    cluster.access();
+    let placements = blueprint.placements.lock().clone();
+    let version = super::provenance::record(custom, &placements, &options.program, run).await;
+    *blueprint.version.lock() = version;
+    let nodes = custom.describe_placed(&placements, &cluster.describe().container_names);
+    Ok((cluster, nodes))
+}
+
+/// An operation that shows whether a node serves. Of named requests, it is the most frequent GET; it has no name if there
+/// is none, or no fault from which a node would have to come back.
+fn probe(custom: &Custom, scenario: &Scenario) -> Op {
+    let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
+        return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
+    };
+    let all = named.by_kind.values().flatten().filter(|_| !scenario.faults.is_empty());
+    let safe = all.filter(|(name, weight)| *weight > 0 && requests[name].method == "GET");
+    Op {
+        f: safe.max_by_key(|(_, weight)| *weight).map_or("", |(name, _)| name),
+        key: Some(0),
+        value: 0.into(),
+    }
+}
+
+/// Starts the nodes for a run in this directory, or finds those that are running.
+pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSystem, RunError> {
+    let wanted = &options.scenario.cluster;
+    let custom = wanted.custom.as_deref().ok_or_else(|| DriverError::new("there is no [node]"))?;
+    custom.check_vars().map_err(DriverError::new)?;
+    prepare(custom, &options.program, run).await?;
+    let attached = Arc::new(Attached::default());
+    let (cluster, nodes) = launch_nodes(custom, options, run, attached.clone()).await?;
+    let probe = probe(custom, &options.scenario);
     let options = ClientOptions {
         program: options.program.clone(),
         folder: run.join("nodes"),
@@ -123,27 +172,26 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
     };
     let connect = || CustomClient::new(custom, wanted.nodes, &options).map_err(DriverError::new);
     let leaders = custom.client.has_status.then(connect).transpose()?.map(Arc::new).map(|client| {
-        (blueprint.leaders.get_or_init(|| Arc::new(Leaders::follow(&client, custom))).clone(), client)
+        (attached.leaders.get_or_init(|| Arc::new(Leaders::follow(&client, custom))).clone(), client)
     });
-    let placements = blueprint.placements.lock().clone();
-    let version = super::provenance::record(custom, &placements, &options.program, run).await;
-    *blueprint.version.lock() = version;
     let operator = CommandOperator {
         custom: custom.clone(),
-        placements,
-        containers: cluster.describe().container_names,
-        leaders: blueprint.leaders.get().cloned(),
+        nodes,
+        namespace: options.routes.get(Placement::CLIENT_NAMESPACE).cloned(),
+        leaders: attached.leaders.get().cloned(),
         program: options.program.clone(),
         logs: run.join("commands"),
         effects: Mutex::default(),
         background: Mutex::default(),
     };
-    blueprint.operator.get_or_init(|| Arc::new(operator)).check()?;
+    attached.operator.get_or_init(|| Arc::new(operator)).check()?;
+    let client = connect()?;
+    client.warnings().for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
     Ok(CustomSystem {
         nodes: Nodes::of(cluster),
         custom: custom.clone(),
         folder: run.to_owned(),
-        client: connect()?,
+        client,
         options,
         leaders,
         start: OnceLock::new(),

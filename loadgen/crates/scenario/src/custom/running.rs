@@ -1,0 +1,100 @@
+//! `node.address`: nodes that are already running.
+
+use serde_json::json;
+use url::Url;
+
+use super::{Address, Custom, Template, TemplateError, node::NAMES};
+use crate::document::{Invalid, Item};
+
+const EXPECTED: &str = "a URL or HOST:PORT, such as \"https://127.0.0.1:8443\"";
+
+/// Where a node serves its clients.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Endpoint {
+    /// Its host, without brackets, and its ports.
+    pub address: Address,
+    /// Whether it speaks TLS; `None` if its address has no scheme.
+    pub tls: Option<bool>,
+    /// What precedes the path of each request; empty, or with a slash at the start and none at the end.
+    pub prefix: String,
+}
+
+/// The address of a node cannot be used.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+pub enum AddressError {
+    /// It cannot be filled in.
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+    /// The result is no address.
+    #[error("node.address: {0}; expected {EXPECTED}")]
+    Invalid(String),
+}
+
+impl Endpoint {
+    /// `ports` are those of `[node]`. The address replaces the number of the first.
+    fn parse(text: &str, ports: &[(String, Option<u16>)]) -> Result<Self, String> {
+        let text = text.trim();
+        let has_scheme = text.contains("://");
+        let url = Url::parse(&if has_scheme { text.to_owned() } else { format!("tcp://{text}") });
+        let url = url.map_err(|error| error.to_string())?;
+        if url.password().is_some() || !url.username().is_empty() {
+            return Err("has a user's name, which belongs into a header or the client's settings".to_owned());
+        }
+        if url.query().is_some() {
+            return Err("has a query, which belongs into each request".to_owned());
+        }
+        let tls = match url.scheme() {
+            "tcp" => None,
+            "http" => Some(false),
+            "https" => Some(true),
+            other => return Err(format!("the scheme {other} is not supported")),
+        };
+        let host = url.host_str().filter(|host| !host.is_empty()).ok_or("has no host")?;
+        let mut ports = ports.to_vec();
+        let first = &mut ports[0].1;
+        *first = Some(url.port_or_known_default().or(*first).ok_or("has no port")?);
+        let ports = ports.into_iter().filter_map(|(name, port)| Some((name, port?))).collect();
+        let prefix = url.path().trim_end_matches('/').to_owned();
+        Ok(Self { address: (host.trim_matches(['[', ']']).to_owned(), ports), tls, prefix })
+    }
+
+    /// `host:port` for the port with this name; by default, the first.
+    pub fn authority(&self, port: Option<&str>) -> Option<String> {
+        let (host, ports) = &self.address;
+        let (_, port) = ports.iter().find(|(name, _)| port.is_none_or(|port| port == name))?;
+        Some(if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
+    }
+}
+
+pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)]) -> Result<Vec<Template>, Invalid> {
+    let list = if item.is_array() { item.array(EXPECTED)? } else { Vec::new() };
+    let items: Vec<&Item> = if item.is_array() { list.iter().collect() } else { vec![item] };
+    if !(1..=NAMES.len()).contains(&items.len()) {
+        return Err(item.invalid(format!("has {} addresses", items.len()), format!("1 to {}", NAMES.len())));
+    }
+    let address = |item: &Item| {
+        let template = Template::read(item, EXPECTED)?;
+        if !template.source().contains('{') {
+            Endpoint::parse(template.source(), ports).map_err(|wrong| item.invalid(wrong, EXPECTED))?;
+        }
+        Ok(template)
+    };
+    items.into_iter().map(address).collect()
+}
+
+impl Custom {
+    /// Where its nodes are, if they are already running. Otherwise there are none.
+    ///
+    /// # Errors
+    /// If the template of an address does not give one.
+    #[doc(hidden)]
+    pub fn endpoints(&self) -> Result<Vec<Endpoint>, AddressError> {
+        let context = json!({ "vars": self.vars() });
+        let endpoint = |address: &Template| {
+            Endpoint::parse(&address.render(&context)?, &self.node.ports).map_err(AddressError::Invalid)
+        };
+        self.node.addresses.iter().map(endpoint).collect()
+    }
+}
