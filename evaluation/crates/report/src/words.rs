@@ -80,9 +80,18 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
     let total = &assessment.total;
     let faults = &assessment.failovers;
     let mut parts = vec![match faults.as_slice() {
-        [] => {
-            format!("no faults, {} of {} requests succeeded", thousands(total.ok), thousands(total.offered))
+        [] if total.ok < total.offered => {
+            format!(
+                "no faults, {} of {} requests did not succeed",
+                thousands(total.offered - total.ok),
+                thousands(total.offered)
+            )
         }
+        [] => format!(
+            "no faults, {} of {} operations were answered",
+            thousands(total.ok),
+            thousands(total.offered)
+        ),
         [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader => {
             format!("leader {}", participle(fault))
         }

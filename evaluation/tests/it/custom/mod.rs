@@ -11,11 +11,13 @@ mod examples;
 mod findings;
 mod hunt;
 mod isolated;
+mod load_testing;
 mod models;
 mod operator;
 mod overlaps;
 mod recovery;
 mod resources;
+mod server;
 mod services;
 mod time_limits;
 

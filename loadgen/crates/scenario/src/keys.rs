@@ -403,11 +403,6 @@ fn map(values: Value) -> Value {
     json!({ "type": "object", "additionalProperties": values })
 }
 
-fn fields<'a>(names: impl IntoIterator<Item = &'a str>, value: &Value) -> Value {
-    let properties: Map<_, _> = names.into_iter().map(|name| (name.to_owned(), value.clone())).collect();
-    json!({ "type": "object", "properties": properties, "additionalProperties": false })
-}
-
 fn either(one: Value, other: Value) -> Value {
     json!({ "anyOf": [one, other] })
 }

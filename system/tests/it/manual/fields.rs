@@ -48,6 +48,7 @@ pub fn run_fields(root: &Path) -> String {
         ("problems.csv", "NodeProblem"),
         ("nodes.csv", "NodeSample"),
         ("resources.csv", "ResourceSample"),
+        ("statuses.csv", "StatusCount"),
         ("machine.csv", "MachineSample"),
         ("stages.csv", "StageSample"),
     ] {

@@ -17,8 +17,9 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 11] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 12] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
+    "http-load": "scenario.toml" "users.csv" "service.py";
     "redis-sentinel": "scenario.toml" "single.toml" "power-cut.toml" "client.py";
     "postgres": "scenario.toml" "power-cut.toml" "client.py";
     "etcd": "scenario.toml" "admin.sh";

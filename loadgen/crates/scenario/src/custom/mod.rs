@@ -4,6 +4,8 @@ mod actions;
 mod client;
 mod compose;
 mod encoding;
+#[cfg(test)]
+mod http_tests;
 mod jinja;
 mod named;
 mod node;

@@ -10,7 +10,7 @@ use std::{
 
 use veil_types::text::folded;
 
-use super::{Model, Request};
+use super::Model;
 use crate::{
     OperationKind::{self, *},
     document::{Invalid, Item},
@@ -18,26 +18,8 @@ use crate::{
 
 /// The kinds that mean nothing special to a run or its analysis, in their order.
 const KINDS: [OperationKind; 20] = [
-    Register,
-    Seal,
-    Discover,
-    View,
-    Grant,
-    OperationKind::Request,
-    Group,
-    Inbox,
-    Session,
-    Approve,
-    Revoke,
-    Read,
-    Write,
-    Cas,
-    Get,
-    Put,
-    Append,
-    Add,
-    Transfer,
-    Txn,
+    Register, Seal, Discover, View, Grant, Request, Group, Inbox, Session, Approve, Revoke, Read, Write, Cas,
+    Get, Put, Append, Add, Transfer, Txn,
 ];
 /// The name under which the rarest requests are reported together, if there are more names than kinds.
 const OTHER: &str = "other";
@@ -102,7 +84,7 @@ pub struct NamedRequests {
 
 impl NamedRequests {
     pub(super) fn new(
-        requests: &BTreeMap<&'static str, Request>,
+        requests: &BTreeMap<&'static str, super::Request>,
         is_operation: impl Fn(&str) -> bool,
     ) -> Self {
         let all = requests.iter().filter(|(name, _)| is_operation(name));

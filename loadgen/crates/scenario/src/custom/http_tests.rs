@@ -1,0 +1,123 @@
+use serde_json::{Value, json};
+
+use super::{Driving, Request, Template};
+use crate::Scenario;
+
+fn parse(tables: &str) -> Result<Scenario, String> {
+    let text =
+        format!("version = 1\nload.stages = [{{ for = '9s', rate = 9 }}]\nnode.address = 'h:1'\n{tables}");
+    let scenario = Scenario::parse(&text, "s").map_err(|error| error.to_string())?;
+    assert_eq!(Scenario::parse(&scenario.to_toml(), "copy").unwrap(), scenario);
+    Ok(scenario)
+}
+
+fn request(keys: &str) -> Request {
+    let custom = parse(&format!("[client.http.a]\n{keys}")).unwrap().cluster.custom.unwrap();
+    let Driving::Http(requests) = custom.client.driving else { unreachable!() };
+    requests["a"].clone()
+}
+
+fn body(source: &str, context: &Value) -> String {
+    request(&format!("request = 'POST /'\nbody = '''{source}'''")).body.unwrap().render(context).unwrap()
+}
+
+#[test]
+fn a_value_is_encoded_for_its_place() {
+    let context =
+        json!({ "v": "a/\"b\" &\né", "n": "42", "e": "", "list": [1, "x"], "vars": { "base": "v1/keys" } });
+    let sent = request(
+        r#"request = "POST /{{ vars.base }}/{{ v }}/ü?q={{ v }}&{{ v | urlencode }}&{{ 'x=/' | safe }}"
+           headers = { A = "{{ v }}", Content-Type = "application/x-www-form-urlencoded" }
+           body = "q={{ v }}""#,
+    );
+    let v = "a%2F%22b%22%20%26%0A%C3%A9";
+    assert_eq!(sent.path.render(&context).unwrap(), format!("/v1/keys/{v}/%C3%BC?q={v}&{v}&x=/"));
+    assert_eq!(sent.headers[0].1.render(&context).unwrap(), "a/\"b\" &%0Aé");
+    assert_eq!(sent.body.unwrap().render(&context).unwrap(), format!("q={v}"));
+    let json = body(
+        r#" ["\"{{ v }}", {{ v }}, {{ v | tojson }}, {{ n }}, "{{ n }}", {{ e }}, {{ list }}]"#,
+        &context,
+    );
+    let v = context["v"].as_str().unwrap();
+    assert_eq!(
+        serde_json::from_str::<Value>(&json).unwrap(),
+        json!([format!("\"{v}"), v, v, 42, "42", "", [1, "x"]])
+    );
+    assert_eq!(body("{{ v }}", &context), v);
+}
+
+#[test]
+fn the_documented_syntax_works_and_encodes_once() {
+    let source = r#"{% macro twice(x) %}{{ x }}{{ x }}{% endmacro -%}
+        [{% for n in range(9) %}{% if n == 2 %}{% break %}{% endif %}"{{ twice(v) }}{{ loop.nextitem }}",{% endfor %}0]"#;
+    assert_eq!(body(source, &json!({ "v": "\"" })), r#"["\"\"1","\"\"2",0]"#);
+    for text in ["{{ a }}", "{{{%#}", "[\"{## {%\"]"] {
+        assert_eq!(body(&Template::escape(text), &Value::Null), text);
+    }
+}
+
+#[test]
+fn random_values_follow_the_seed_and_cover_their_range() {
+    let path = request("request = \"GET /{{ random(1, 3) }}{{ ['a', 'b'] | random }}\"").path;
+    let drawn = |mut seed| path.render_in(&[], &mut seed).unwrap();
+    assert_eq!(drawn(7), drawn(7));
+    let all: std::collections::BTreeSet<_> = (0..200).map(drawn).collect();
+    assert_eq!(Vec::from_iter(all), ["/1a", "/1b", "/2a", "/2b", "/3a", "/3b"]);
+}
+
+#[test]
+fn the_rarest_of_many_names_are_reported_together() {
+    let tables: String =
+        (1..=30).map(|n| format!("client.http.'é{n}' = {{ request = 'GET /', weight = {n} }}\n")).collect();
+    let scenario = parse(&tables).unwrap();
+    let weight = |name| scenario.operation_names().kind(name).map(|kind| scenario.load.mix[&kind]);
+    assert_eq!(["é30", "É12", "é11", "other"].map(weight), [Some(30), Some(12), None, Some(66)]);
+}
+
+#[test]
+fn mistakes_in_requests_are_named() {
+    for (tables, why) in [
+        ("client.http.'a b'.request = 'GET /'", "is not a possible name"),
+        ("client.http.max.request = 'GET /'", "is the name of a metric"),
+        ("client.http.a = { request = 'GET /', weight = 0 }", "has no request for the load"),
+        ("client.http.a = { request = 'GET /', headers = { a = '', A = '' } }", "is the same header as a"),
+        ("client.http.a = { request = 'GET /', save.env = 'body' }", "there already is a placeholder env"),
+        ("client.http.read.request = 'GET /'", "workload: missing"),
+        ("workload.name = 'set'\nclient.http.raed.request = 'GET /'", "perhaps read was meant"),
+    ] {
+        let error = parse(tables).unwrap_err();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn a_copy_of_a_scenario_has_no_secrets_and_keeps_all_else() {
+    let scenario = parse(
+        r#"
+        [vars]
+        db = "postgres://anna:hush1@h/db"
+        t = "hush2"
+        api-key = 123456789
+        max_tokens = 100
+        token_url = "/stays"
+        [client]
+        headers = { Authorization = "Bearer {{ vars.t }}", Cookie = "a=hush3", Accept = "stays" }
+        [client.http.a]
+        request = "POST /?x=stays&access_token=hush4&y={{ range(3) | join(d='pass=') }}"
+        body = '{"user": "stays", "password" : "hush5\"hush6", "token": "{{ token }}"}'
+        save.token = "body.token"
+        "#,
+    );
+    let scenario = scenario.unwrap();
+    let copy = scenario.to_redacted_toml();
+    assert!(!copy.contains("hush") && !copy.contains("123456789"), "{copy}");
+    assert_eq!(copy.matches("stays").count(), 4, "{copy}");
+    assert!(
+        ["max_tokens = 100", "body.token", "{{ token }}", "d='pass='"].iter().all(|kept| copy.contains(kept)),
+        "{copy}"
+    );
+    assert_eq!(scenario.secret_variables().len(), 6);
+    assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
+    let secrets = scenario.cluster.custom.unwrap().secrets();
+    assert_eq!(secrets.redact("anna hush1 hush2 hush4"), "anna [redacted] [redacted] [redacted]");
+}
