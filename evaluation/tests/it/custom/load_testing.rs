@@ -13,7 +13,7 @@ use super::{
 };
 
 /// Fifty requests. How fast they are answered is not tested.
-const SHORT: [&str; 6] = ["--rate", "50", "--duration", "1s", "--set", "pass.implied=[]"];
+const SHORT: [&str; 4] = ["--rate=50", "--duration=1s", "--arrival=constant", "--set=pass.implied=[]"];
 
 fn load(project: &Project, url: &str, options: &[&str]) -> Run {
     project.run_file(&format!("--url={url}"), &[&SHORT, options].concat())
@@ -226,7 +226,7 @@ fn secrets_are_sent_and_not_written_even_if_the_service_quotes_them() {
 #[test]
 fn what_cannot_work_with_running_nodes_is_refused() {
     let project = Project::empty();
-    let url = format!("--url={}", test_support::ports::reserve());
+    let url = format!("--url=127.0.0.1:{}", test_support::ports::reserve());
     refuses(&project, &[&url], "cannot connect to 127.0.0.1:");
     refuses(&project, &[&url, "--fault=kill:n1@1s"], "needs nodes that the run starts");
     refuses(&project, &[&url, "--limit=memory < 1GB"], "are not measured");

@@ -4,7 +4,10 @@ use std::{fs::File, io, path::Path};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::Args;
-use loadgen_scenario::{Edit, Scenario, ScenarioChange, ScenarioError, ScenarioText, custom::Template};
+use loadgen_scenario::{
+    Edit, Scenario, ScenarioChange, ScenarioError, ScenarioText,
+    custom::{self, Template},
+};
 use percent_encoding::percent_decode_str;
 use toml::{Table, Value};
 use url::{Position, Url};
@@ -39,8 +42,8 @@ pub(super) struct HttpArgs {
     /// A header, such as 'Accept: text/html', or @FILE with one on each line. Can be given several times.
     #[arg(short = 'H', long, value_name = "'NAME: VALUE'", help_heading = HEADING)]
     header: Vec<String>,
-    /// The body, or @FILE without its line breaks. Several are joined by &. The default content type is JSON if it
-    /// begins with a bracket, and otherwise a form.
+    /// The body, or @FILE without its line breaks. Several are joined by &. The default content type is JSON for a
+    /// JSON object or array, and otherwise a form.
     #[arg(short, long, aliases = ["body", "data-ascii"], value_name = "DATA", allow_hyphen_values = true, requires = "url", conflicts_with = "file", help_heading = HEADING)]
     data: Vec<String>,
     /// The body, even if it begins with @.
@@ -88,11 +91,7 @@ pub(super) struct HttpArgs {
 }
 
 fn parse_url(typed: &str) -> Result<Url, String> {
-    let typed = typed.trim();
-    let has_scheme =
-        typed.split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(char::is_alphanumeric));
-    let url = Url::parse(&if has_scheme { typed.to_owned() } else { format!("http://{typed}") });
-    match url.map_err(|error| error.to_string())? {
+    match custom::parse_url(typed, "http")? {
         url if matches!(url.scheme(), "http" | "https") => Ok(url),
         url => Err(format!("the scheme {} is not supported; expected http or https", url.scheme())),
     }
@@ -120,10 +119,10 @@ impl HttpArgs {
         if method.is_empty() || !method.chars().all(|c| c.is_ascii_alphabetic() || c == '-') {
             return Err(invalid("--request", "is not a method", "one such as PUT"));
         }
-        let is_json = request
-            .get("body")
-            .and_then(Value::as_str)
-            .is_some_and(|body| body.trim_start().starts_with(['{', '[']));
+        let is_json = request.get("body").and_then(Value::as_str).is_some_and(|body| {
+            serde_json::from_str(body)
+                .is_ok_and(|json: serde_json::Value| json.is_object() || json.is_array())
+        });
         let is_json_file =
             request.get("body_file").and_then(Value::as_str).is_some_and(|file| file.ends_with(".json"));
         let has_type = self.headers()?.keys().any(|name| name == "content-type");

@@ -83,11 +83,19 @@ fn mistakes_in_requests_are_named() {
         ("client.http.a = { request = 'GET /', headers = { a = '', A = '' } }", "is the same header as a"),
         ("client.http.a = { request = 'GET /', save.env = 'body' }", "there already is a placeholder env"),
         ("client.http.read.request = 'GET /'", "workload: missing"),
-        ("workload.name = 'set'\nclient.http.raed.request = 'GET /'", "perhaps read was meant"),
+        ("workload.name = 'set'\nclient.http.reed.request = 'GET /'", "perhaps read was meant"),
     ] {
         let error = parse(tables).unwrap_err();
         assert!(error.contains(why), "{error}");
     }
+}
+
+#[test]
+fn a_number_is_not_taken_for_an_ip_address() {
+    for text in ["8080", "http://8080/a", "8080:80", "http://127.1"] {
+        assert!(super::parse_url(text, "http").is_err() && super::parse_url(text, "tcp").is_err(), "{text}");
+    }
+    assert_eq!(super::parse_url("127.0.0.1:81/?a=b://c", "http").unwrap().port(), Some(81));
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub use self::{
     actions::ActionCommand,
     named::{NamedRequests, OperationNames},
     request::{HttpSettings, HttpVersion, RowOrder},
-    running::{AddressError, Endpoint},
+    running::{AddressError, Endpoint, parse_url},
     secrets::{Secrets, is_secret_name},
     timeouts::Timeouts,
 };

@@ -1,7 +1,7 @@
 //! `node.address`: nodes that are already running.
 
 use serde_json::json;
-use url::Url;
+use url::{Host, Url};
 
 use super::{Address, Custom, Template, TemplateError, node::NAMES};
 use crate::document::{Invalid, Item};
@@ -32,13 +32,32 @@ pub enum AddressError {
     Invalid(String),
 }
 
+/// Reads a URL, which may lack its scheme.
+///
+/// # Errors
+/// If it is none, or its host is a number. The standard reads `8080` as the address 0.0.31.144, which nobody means.
+#[doc(hidden)]
+pub fn parse_url(text: &str, default_scheme: &str) -> Result<Url, String> {
+    let text = text.trim();
+    let has_scheme =
+        text.split_once("://").is_some_and(|(scheme, _)| scheme.chars().all(char::is_alphanumeric));
+    let url = Url::parse(&if has_scheme { text.to_owned() } else { format!("{default_scheme}://{text}") });
+    let url = url.map_err(|error| error.to_string())?;
+    let is_number = match url.host() {
+        Some(Host::Ipv4(address)) => !text.contains(&address.to_string()),
+        Some(Host::Domain(name)) => name.chars().all(|c| c.is_ascii_digit()),
+        _ => false,
+    };
+    match is_number {
+        true => Err("the host is neither a name nor a whole IP address, such as 127.0.0.1".to_owned()),
+        false => Ok(url),
+    }
+}
+
 impl Endpoint {
     /// `ports` are those of `[node]`. The address replaces the number of the first.
     fn parse(text: &str, ports: &[(String, Option<u16>)]) -> Result<Self, String> {
-        let text = text.trim();
-        let has_scheme = text.contains("://");
-        let url = Url::parse(&if has_scheme { text.to_owned() } else { format!("tcp://{text}") });
-        let url = url.map_err(|error| error.to_string())?;
+        let url = parse_url(text, "tcp")?;
         if url.password().is_some() || !url.username().is_empty() {
             return Err("has a user's name, which belongs into a header or the client's settings".to_owned());
         }
