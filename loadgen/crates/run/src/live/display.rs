@@ -85,12 +85,15 @@ impl Model {
         let lost: u64 = OutcomeKind::ALL.into_iter().skip(1).map(|outcome| counts.ended(outcome)).sum();
         let leader = match &self.now.leadership.leader {
             // The samples of other systems than Veil have no term, and the one here may only count their leaders.
-            Some(leader) if self.nodes.values().all(|node| node.term == 0) => format!("n{} leads", leader.id),
-            Some(leader) => format!("n{} leads term {}", leader.id, self.now.leadership.term),
-            None => "no leader".to_owned(),
+            Some(leader) if self.nodes.values().all(|node| node.term == 0) => {
+                format!("; n{} leads", leader.id)
+            }
+            Some(leader) => format!("; n{} leads term {}", leader.id, self.now.leadership.term),
+            None if self.names_leader => "; no leader".to_owned(),
+            None => String::new(),
         };
         format!(
-            "{}: {answered}/s answered, p50 {p50}, p99 {p99}; {} in flight, {lost} not answered so far; {leader}",
+            "{}: {answered}/s ok, p50 {p50}, p99 {p99}; {} in flight, {lost} errors so far{leader}",
             self.phase(),
             counts.in_flight,
         )

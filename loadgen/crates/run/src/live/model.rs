@@ -59,6 +59,8 @@ pub struct Model {
     pub(super) name: String,
     pub(super) load: Load,
     pub(super) names: loadgen_scenario::custom::OperationNames,
+    /// Whether the run can tell which node leads.
+    pub(super) names_leader: bool,
     /// The faults of the scenario, in order of time.
     pub(super) planned: Vec<Fault>,
     pub(super) now: Observation,
@@ -90,6 +92,7 @@ impl Model {
             name: name.into(),
             load: scenario.load.clone(),
             names: scenario.operation_names(),
+            names_leader: scenario.cluster.names_leader(),
             planned: scenario.faults.clone(),
             now: Observation::default(),
             total: Interval::default(),
@@ -168,7 +171,7 @@ impl Model {
             _ if self.now.stopping => "stopping",
             Some((stage, _)) if stage.warmup => "warm-up",
             Some(_) => "load",
-            None => "last answers",
+            None => "draining",
         };
         let rate = match self.load.arrival {
             Arrival::Closed => ", closed loop".to_owned(),

@@ -148,11 +148,11 @@ fn a_healed_fault_affects_nobody_and_the_end_has_no_next_one() {
 
 #[test]
 fn a_line_tells_the_last_second() {
-    let message = "load 7 s of 20 s at 100/s: 4/s answered, p50 2.0 ms, p99 46 ms; 3 in flight, 12 not answered so \
+    let message = "load 7 s of 20 s at 100/s: 4/s ok, p50 2.0 ms, p99 46 ms; 3 in flight, 12 errors so \
                 far; n2 leads term 3";
     assert_eq!(killed().line(), message);
     let silent = Model::new("leader-kill", &scenario("")).line();
-    assert!(silent.contains("0/s answered, p50 -, p99 -;"), "{silent}");
+    assert!(silent.contains("0/s ok, p50 -, p99 -;"), "{silent}");
 }
 
 #[test]

@@ -26,21 +26,23 @@ pub(super) fn config(settings: &HttpSettings, folder: &Path) -> Result<ClientCon
     let provider = Arc::new(default_provider());
     let failed =
         |error: &dyn std::error::Error| ClientError::Setting(format!("TLS cannot be set up: {error}"));
-    let pinned = settings.ca.as_ref().map(|file| certificates("client.ca", folder, file)).transpose()?;
+    let trusted = match &settings.ca {
+        Some(file) => certificates("client.ca", folder, file)?,
+        None if settings.insecure => Vec::new(),
+        None => rustls_native_certs::load_native_certs().certs,
+    };
     let mut roots = RootCertStore::empty();
     let verifier = if settings.insecure {
         None
     } else {
-        roots.add_parsable_certificates(
-            pinned.clone().unwrap_or_else(|| rustls_native_certs::load_native_certs().certs),
-        );
+        roots.add_parsable_certificates(trusted.clone());
         // Without any authority, no certificate is trusted. That only matters once there is one.
         WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build().ok()
     };
     let verifier = Verifier {
         verifier,
         is_insecure: settings.insecure,
-        pinned: pinned.unwrap_or_default(),
+        trusted,
         schemes: provider.signature_verification_algorithms.supported_schemes(),
     };
     let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
@@ -115,8 +117,8 @@ pub(super) fn explain(error: &std::io::Error) -> String {
 struct Verifier {
     verifier: Option<Arc<WebPkiServerVerifier>>,
     is_insecure: bool,
-    /// The certificates of `client.ca`.
-    pinned: Vec<CertificateDer<'static>>,
+    /// Those of `client.ca`, or of the system.
+    trusted: Vec<CertificateDer<'static>>,
     schemes: Vec<SignatureScheme>,
 }
 
@@ -138,7 +140,7 @@ impl ServerCertVerifier for Verifier {
             // `openssl req -x509` marks its certificates as authorities, which webpki refuses for a server. It has checked
             // the dates before that.
             Err(Error::InvalidCertificate(CertificateError::Other(_)))
-                if self.pinned.contains(certificate) =>
+                if self.trusted.contains(certificate) =>
             {
                 match verify_server_name(&ParsedCertificate::try_from(certificate)?, name) {
                     // It only has a common name.
