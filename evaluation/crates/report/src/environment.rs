@@ -18,7 +18,12 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
         ("scenario", format!("{}, seed {}", m.scenario, m.seed)),
         (
             "driver",
-            format!("{}, {} nodes{}", m.driver, m.nodes.len(), of_system(run.scenario.cluster.system)),
+            format!(
+                "{}, {}{}",
+                m.driver,
+                loadgen_record::quantity::counted(m.nodes.len() as u64, "node"),
+                of_system(run.scenario.cluster.system)
+            ),
         ),
     ];
     if let Some(database) = &run.scenario.cluster.store {

@@ -25,7 +25,11 @@ pub(crate) fn incidents(run: &RunDirectory, assessment: &Assessment) -> Vec<(Fin
 
 /// The command that repeats a run, whose copy of the scenario is at this path.
 pub(crate) fn command(run: &RunDirectory, scenario: &str) -> String {
-    let mut command = format!("evaluation run {}", quoted(scenario));
+    let text = run.scenario.to_toml();
+    let names = text.split("env.VEIL_SECRET_").skip(1);
+    let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
+    let secrets: std::collections::BTreeSet<_> = names.map(|name| format!("VEIL_SECRET_{name}=… ")).collect();
+    let mut command = format!("{}evaluation run {}", String::from_iter(secrets), quoted(scenario));
     if run.manifest.driver == Manifest::EXISTING && !run.scenario.cluster.is_running() {
         let nodes: Vec<_> = run.manifest.nodes.iter().map(|node| node.client_address.as_str()).collect();
         command += &format!(" --nodes {}", quoted(&nodes.join(",")));

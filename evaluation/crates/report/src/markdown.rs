@@ -115,7 +115,9 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
     }
     list(&mut out, &tables::waits(assessment, FEW, run.scenario.operation_names()), crate::file::WAITS);
     list(&mut out, &tables::errors(assessment, FEW, run.scenario.operation_names()), crate::file::ERRORS);
-    table(&mut out, &["check", "result", "examined"], 2);
+    if !assessment.checks.is_empty() {
+        table(&mut out, &["check", "result", "examined"], 2);
+    }
     for check in &assessment.checks {
         let result = match &check.result {
             CheckResult::Pass => check.status().to_owned(),

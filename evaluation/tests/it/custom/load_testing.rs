@@ -39,7 +39,8 @@ fn refuses(project: &Project, arguments: &[&str], why: &str) {
 fn a_url_gets_exactly_the_requests_that_curl_would_send() {
     let server = Server::start(None);
     let project = Project::empty();
-    let options = ["-X", "put", "-H", "x-a: {{ 1 }}", "-H", "HOST: shop", "-d", "{% a=1", "-u", "anna:a b"];
+    let options =
+        ["-X", "put", "-H", "x-a: {{ 1 }}", "-H", "HOST: shop", "-d", "{% a=\"é b\"", "-u", "anna:a b"];
     load(&project, &format!("{}/a b?c=d", server.url), &options).shows(0, r#""status":200"#);
     let seen = server.take();
     assert_eq!(seen.len(), 50);
@@ -47,7 +48,7 @@ fn a_url_gets_exactly_the_requests_that_curl_would_send() {
     assert_eq!(headers, ["{{ 1 }}", "shop", "Basic YW5uYTphIGI=", "application/x-www-form-urlencoded"]);
     assert_eq!(
         format!("{} {} {:?}", seen[0].method(), seen[0].uri(), seen[0].body()),
-        r#"PUT /a%20b?c=d b"{% a=1""#
+        r#"PUT /a%20b?c=d b"{% a=\"\xc3\xa9 b\"""#
     );
 
     load(&project, &server.url, &["-X", "POST"]).shows(0, "post");
@@ -168,6 +169,32 @@ fn each_client_logs_in_and_requests_keep_their_names_and_values() {
     assert_eq!(run.summary["operations"]["view"]["ok"], 50 - lists);
     assert!(fs::read_to_string(run.folder.join("latency.hlog")).unwrap().contains("Tag=list.ok"));
     assert!(run.folder.join("figures/requests.png").exists());
+}
+
+#[test]
+fn sequential_rows_are_used_once_each_beside_other_requests() {
+    let server = Server::start(None);
+    let project = project(
+        "client.data.ids = { file = 'ids.csv', order = 'sequential' }\n\
+         client.http.a.request = 'GET /{{ ids.id }}'\nclient.http.b.request = 'GET /b'",
+    );
+    let rows: Vec<_> = (0..50).map(|id| id.to_string()).collect();
+    fs::write(project.path().join("ids.csv"), format!("id\n{}", rows.join("\n"))).unwrap();
+    run(&project, &server, &[]).shows(0, "200");
+    let mut ids: Vec<usize> =
+        server.take().iter().filter_map(|one| one.uri().path()[1..].parse().ok()).collect();
+    ids.sort_unstable();
+    assert!(ids.len() > 10 && ids.iter().copied().eq(0..ids.len()), "{ids:?}");
+}
+
+#[test]
+fn a_response_that_a_rule_cannot_read_is_an_error_and_the_verdict_names_it() {
+    let server = Server::start(None);
+    let project =
+        project("[client.http.a]\nrequest = 'GET /'\nresponses = [{ when = 'body.items | length == 0' }]");
+    let run = project.run(&[&SHORT[..3], &["--url", &server.url]].concat());
+    run.shows(1, "too many requests failed, 50 of a with: the response was `200 OK: null`");
+    assert_eq!(server.take().len(), 50);
 }
 
 fn files_with(folder: &Path, text: &str) -> Vec<String> {

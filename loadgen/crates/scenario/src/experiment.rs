@@ -7,6 +7,7 @@ use toml::{Table, Value};
 use crate::{
     Edit, Scenario, ScenarioChange, ScenarioError,
     change::{change, is_in},
+    custom::{Secrets, is_secret_name},
 };
 
 /// Everything that a scenario stands for: a single run, unless it has `[matrix]` or `repeat`.
@@ -64,14 +65,31 @@ impl Experiment {
             let only = Combination { settings: BTreeMap::new(), scenario };
             return Ok(Self { combinations: vec![only], repeat });
         }
+        // Labels are in every report, so a secret is called by its position.
+        let label = |key: &String, value: &Value| {
+            let words = in_words(value);
+            let is_secret = scenario.cluster.custom.is_some()
+                && (key.rsplit('.').next().is_some_and(is_secret_name)
+                    && words.len() >= 4
+                    && !value.is_bool()
+                    || Secrets::hide_embedded(&words) != words);
+            let values = axes.iter().filter(|axis| is_secret && axis.0 == *key).flat_map(|axis| &axis.1);
+            values
+                .zip(1..)
+                .find(|(one, _)| *one == value)
+                .map_or(words, |(_, position)| format!("#{position}"))
+        };
         let combine = |values: Vec<(&String, &Value)>| -> Result<Combination, ScenarioError> {
             let set = values.iter().map(|(key, value)| ScenarioChange {
-                option: format!("matrix: {key} = {value}"),
+                option: match label(key, value) {
+                    label if label == in_words(value) => format!("matrix: {key} = {value}"),
+                    label => format!("matrix: {key} = {label}"),
+                },
                 key: (*key).clone(),
                 edit: Edit::Set((*value).clone()),
             });
             let changes: Vec<ScenarioChange> = changes.iter().cloned().chain(set).collect();
-            let settings = values.into_iter().map(|(key, value)| (key.clone(), in_words(value)));
+            let settings = values.into_iter().map(|(key, value)| (key.clone(), label(key, value)));
             let scenario = Scenario::parse_changed(text, file, &changes)?;
             Ok(Combination { settings: settings.collect(), scenario })
         };

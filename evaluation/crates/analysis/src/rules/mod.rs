@@ -133,6 +133,7 @@ pub(crate) fn apply(
     }
     findings.extend(crate::growth::leaks(run).into_iter().map(|text| Finding::new(Kind::Leak, None, text)));
     findings.extend(broken);
+    name_the_error(run, &mut findings);
     findings.sort_by(|a, b| a.kind.cmp(&b.kind));
     let mut doubts = Vec::new();
     findings.retain(|finding| {
@@ -163,6 +164,24 @@ fn broken_limit(limit: &LimitReport) -> Option<Finding> {
         None => Kind::Limit,
     };
     Some(Finding::new(kind, None, format!("limit {:?} is not met: {}", limit.text, limit.shown)))
+}
+
+/// In a load test without faults, the error says more than the implied limits that it breaks.
+fn name_the_error(run: &RunDirectory, findings: &mut Vec<Finding>) {
+    let has_names = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some());
+    let is_implied = |finding: &Finding| {
+        finding.node.is_none() && matches!(finding.kind, Kind::Unavailable | Kind::NotRecovered)
+    };
+    let Some(error) = run.history.errors.first().filter(|_| has_names && run.scenario.faults.is_empty())
+    else {
+        return;
+    };
+    if findings.iter().any(is_implied) {
+        findings.retain(|finding| !is_implied(finding));
+        let name = run.scenario.operation_name(error.operation);
+        let text = format!("too many requests failed, {} of {name} with: {}", error.count, error.example);
+        findings.push(Finding::new(Kind::Unavailable, None, text));
+    }
 }
 
 fn nodes_not_back(run: &RunDirectory) -> Vec<Finding> {

@@ -35,7 +35,7 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
     let map = map(run, end_s);
     let mut legend: Vec<(Mark, Ink, &str)> = Vec::new();
     if map.columns.iter().any(|column| column.unanswered > 0) {
-        legend.push((Mark::Fill, palette::FAULT, "not answered"));
+        legend.push((Mark::Fill, palette::FAULT, "errors"));
     }
     legend.extend(lines.iter().filter_map(|(_, label, ink)| Some((Mark::Line, *ink, label.as_deref()?))));
     plot::heading(drawing, y, "Latency heatmap", &legend);

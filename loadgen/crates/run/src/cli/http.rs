@@ -1,12 +1,16 @@
 //! `--url` and curl's options, as changes of a scenario.
 
-use std::{fs::File, io, path::Path};
+use std::{ffi::OsStr, fs::File, io, path::Path};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use clap::Args;
+use clap::{
+    Arg, Args, Command,
+    builder::TypedValueParser,
+    error::{ContextKind, ContextValue},
+};
 use loadgen_scenario::{
     Edit, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    custom::{self, Template},
+    custom::{self, Secrets, Template},
 };
 use percent_encoding::percent_decode_str;
 use toml::{Table, Value};
@@ -31,7 +35,7 @@ const MAX_INLINE: u64 = 256 << 10;
 pub(super) struct HttpArgs {
     /// Load this HTTP or HTTPS URL; by default with 100 requests per second for 10 s. With a scenario, it is the base
     /// URL of a running service, and no node is started.
-    #[arg(long, value_name = "URL", value_parser = parse_url, help_heading = HEADING)]
+    #[arg(long, value_name = "URL", value_parser = UrlParser, help_heading = HEADING)]
     pub(super) url: Option<Url>,
     /// The method. The default is GET, or POST with a body.
     #[arg(short = 'X', long, alias = "method", value_name = "METHOD", requires = "url", conflicts_with = "file", help_heading = HEADING)]
@@ -88,6 +92,22 @@ pub(super) struct HttpArgs {
     /// Accept any server certificate.
     #[arg(short = 'k', long, help_heading = HEADING)]
     insecure: bool,
+}
+
+/// Keeps the password of an invalid URL out of the error.
+#[derive(Clone)]
+struct UrlParser;
+
+impl TypedValueParser for UrlParser {
+    type Value = Url;
+
+    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, typed: &OsStr) -> Result<Url, clap::Error> {
+        parse_url.parse_ref(command, arg, typed).map_err(|mut error| {
+            let shown = Secrets::hide_embedded(&typed.to_string_lossy());
+            error.insert(ContextKind::InvalidValue, ContextValue::String(shown));
+            error
+        })
+    }
 }
 
 fn parse_url(typed: &str) -> Result<Url, String> {

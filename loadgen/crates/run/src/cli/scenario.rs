@@ -6,7 +6,8 @@ use clap::Args;
 use loadgen_console as console;
 use loadgen_scenario::{
     Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    Stage, custom::OperationNames,
+    Stage,
+    custom::{OperationNames, Secrets, is_secret_name},
 };
 use toml::{Table, Value};
 use veil_types::text::folded;
@@ -227,13 +228,14 @@ impl ScenarioArgs {
         }
         for (key, typed) in others {
             // Errors and warnings name the option, and end up in the logs of CI.
-            let is_secret = key.rsplit('.').next().is_some_and(loadgen_scenario::custom::is_secret_name);
-            change(
-                "set",
-                &format!("{key}={}", if is_secret { "…" } else { typed }),
-                key,
-                Edit::Set(value(typed)),
-            );
+            let is_secret = key.rsplit('.').next().is_some_and(is_secret_name);
+            let shown = if is_secret { "…".to_owned() } else { Secrets::hide_embedded(typed) };
+            let value = match value(typed) {
+                // A password such as 1234e5 is no number.
+                Value::Integer(_) | Value::Float(_) if is_secret && typed.len() >= 4 => typed.as_str().into(),
+                value => value,
+            };
+            change("set", &format!("{key}={shown}"), key, Edit::Set(value));
         }
         changes
     }

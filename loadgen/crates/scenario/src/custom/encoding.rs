@@ -12,8 +12,9 @@ pub(super) enum Place {
     Text,
     /// The path of a URL, which its query may follow.
     Path,
-    /// The query of a URL, or a form.
     Query,
+    /// The body of a form. Its own text stays, because curl gives this type to any body.
+    Form,
     Header,
     /// A body without a content type. It is JSON if it begins with a bracket.
     Body,
@@ -30,7 +31,7 @@ impl Place {
         match content_type.map(str::to_ascii_lowercase) {
             None => Self::Body,
             Some(kind) if kind.contains("json") => Self::Json,
-            Some(kind) if kind.contains("x-www-form-urlencoded") => Self::Query,
+            Some(kind) if kind.contains("x-www-form-urlencoded") => Self::Form,
             Some(_) => Self::Text,
         }
     }
@@ -133,7 +134,7 @@ impl io::Write for Encoder {
             (Place::Path, Piece::Variable) => {
                 percent_encode(output, bytes, |byte| is_unreserved(byte) || byte == b'/');
             }
-            (Place::Path | Place::Query, _) => percent_encode(output, bytes, is_unreserved),
+            (Place::Path | Place::Query | Place::Form, _) => percent_encode(output, bytes, is_unreserved),
             (Place::Header, _) => percent_encode(output, bytes, |byte| !byte.is_ascii_control()),
             (Place::Json, _) if serde_json::from_slice::<IgnoredAny>(bytes).is_ok() => output.extend(bytes),
             (Place::Json, _) => output.extend(quoted()?),

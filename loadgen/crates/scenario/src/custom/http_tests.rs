@@ -129,3 +129,50 @@ fn a_copy_of_a_scenario_has_no_secrets_and_keeps_all_else() {
     let secrets = scenario.cluster.custom.unwrap().secrets();
     assert_eq!(secrets.redact("anna hush1 hush2 hush4"), "anna [redacted] [redacted] [redacted]");
 }
+
+#[test]
+fn secrets_are_found_in_every_form() {
+    let scenario = parse(
+        r#"
+        vars.pin_token = 48213
+        [client.http.a]
+        request = "POST /"
+        body = '{"token": 98765432, "apiKeys": ["hush1"], "credentials": {"v": "hush2"}, "q": "f(password:\"hush3\")"}'
+        [client.http.b]
+        request = "POST /"
+        body = "password=hush4 hush5&user=stays"
+        headers.Authorization = "Bearer {{ '{' | safe }}{hush6}}"
+        [node.faults.f]
+        inject = ["tool", "--password", "hush7", "stays", "--no-auth", "--stays"]
+        "#,
+    );
+    let scenario = scenario.unwrap();
+    let copy = scenario.to_redacted_toml();
+    assert!(["hush", "48213", "98765432"].iter().all(|secret| !copy.contains(secret)), "{copy}");
+    assert_eq!(copy.matches("stays").count(), 3, "{copy}");
+    assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
+    assert_eq!(scenario.secret_variables()["VEIL_SECRET_AUTHORIZATION"], "Bearer {{hush6}}");
+    let secrets = scenario.cluster.custom.unwrap().secrets();
+    assert_eq!(secrets.redact("hush1 hush2 hush3"), "[redacted] [redacted] [redacted]");
+}
+
+#[test]
+fn the_name_of_a_setting_is_not_that_of_a_secret() {
+    for name in "auth_mode tokenizer max_tokens token_ttl passwordFile author signal passes key".split(' ') {
+        assert!(!super::is_secret_name(name), "{name}");
+    }
+    for name in
+        "PGPASSWORD accessToken X-Api-Key api_keys token2 SECRET_KEY_BASE JSESSIONID db_pass".split(' ')
+    {
+        assert!(super::is_secret_name(name), "{name}");
+    }
+}
+
+#[test]
+fn the_secrets_of_a_matrix_are_numbered() {
+    let text = "version = 1\nnode.address = '127.0.0.1:1'\nclient.http.a.request = 'GET /{{ vars.token }}'\n\
+                vars.token = ''\nload.stages = [{ for = '1s', rate = 1 }]\nmatrix.vars.token = ['hush1', 'hush2']";
+    let experiment = crate::Experiment::parse(text, "a", &[]).unwrap();
+    let labels: Vec<_> = experiment.combinations.iter().map(|one| &one.settings["vars.token"]).collect();
+    assert_eq!(labels, ["#1", "#2"]);
+}

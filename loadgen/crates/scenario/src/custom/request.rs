@@ -282,7 +282,7 @@ impl Response {
             status: codes.iter().map(|code| code.integer_u32(100..=599)).collect::<Result<_, _>>()?,
             when: expression(
                 "when",
-                " | default(false) | bool",
+                super::template::CONDITION,
                 "an expression such as \"not body.succeeded\"",
             )?,
             answer: section.get("type").map_or(Ok(Answer::Ok), |item| item.choice(&answers, &[]))?,

@@ -6,29 +6,40 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use toml::{Table, Value};
 
-use super::{Custom, encoding::url_component};
+use super::{Custom, Template, encoding::url_component};
 
 /// What stands for a secret in logs and errors.
 const REDACTED: &str = "[redacted]";
 /// Shorter secrets are not searched for, because they occur by chance.
 const MIN_SEARCHED: usize = 4;
-/// A name with one of these in it is that of a secret.
-const PARTS: &str = "secret passw passphrase token credential authorization cookie apikey accesskey privatekey \
-                     licensekey subscriptionkey signature sessionid";
+/// A name is that of a secret if one of its words, or two in a row, end with one of these, as in `PGPASSWORD`.
+const ENDINGS: &str = "secret password passwd passphrase token credential authorization cookie apikey accesskey \
+                       privatekey licensekey subscriptionkey signature sessionid";
 /// So is one with one of these words.
 const WORDS: &str = "auth bearer jwt pass pw pwd sig";
+/// A name that ends with one of these words is that of a setting, such as `token_url` or `auth_mode`.
+const SETTINGS: &str = "algorithm count dir enabled endpoint file length limit mechanism method mode name path plugin \
+                        port provider rate scheme size timeout ttl type uri url user username";
 
 /// Whether a variable, header or field of this name holds a secret.
 #[doc(hidden)]
 pub fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let words: Vec<&str> = name.split(|c: char| !c.is_ascii_alphanumeric()).collect();
-    let joined = words.concat();
-    // `token_url` and `password_file` say where a secret is.
-    let is_about_one = words.last().is_some_and(|last| ["url", "file", "path", "type"].contains(last));
-    !is_about_one
-        && (PARTS.split(' ').any(|part| joined.contains(part))
-            || WORDS.split(' ').any(|word| words.contains(&word)))
+    let mut spaced = String::new();
+    for (previous, c) in " ".chars().chain(name.chars()).zip(name.chars()) {
+        spaced.extend((previous.is_ascii_lowercase() && c.is_ascii_uppercase()).then_some(' '));
+        spaced.push(if c.is_ascii_alphabetic() { c.to_ascii_lowercase() } else { ' ' });
+    }
+    let words: Vec<&str> = spaced.split_whitespace().collect();
+    let is_among = |list: &str, word: &&str| list.split(' ').any(|one| one == *word);
+    let has_ending = |start: &str| {
+        let singular = start.strip_suffix('s').unwrap_or(start);
+        ENDINGS.split(' ').any(|ending| singular.ends_with(ending))
+    };
+    let is_setting = words.last().is_some_and(|last| is_among(SETTINGS, last))
+        || words.first().is_some_and(|first| is_among("max min num", first));
+    !is_setting
+        && (words.iter().any(|word| is_among(WORDS, word))
+            || (1..=words.len()).any(|end| has_ending(&words[..end].concat())))
 }
 
 /// Values that must not be written anywhere.
@@ -39,6 +50,9 @@ pub struct Secrets(Vec<String>);
 impl Secrets {
     /// Adds one, in the forms in which a server may quote it.
     pub fn add(&mut self, secret: &str) {
+        if secret.starts_with(['[', '{']) {
+            serde_json::from_str(secret).iter().for_each(|json| self.add_json(json, true));
+        }
         let json = serde_json::Value::from(secret).to_string();
         // `Bearer abc` is quoted as `abc`, too.
         let credentials = secret.split_once(' ').map_or(secret, |(_, credentials)| credentials);
@@ -52,16 +66,31 @@ impl Secrets {
 
     /// Adds those within a text, such as `token=abc` or `"token": "abc"`.
     pub fn add_embedded(&mut self, text: &str) {
-        embedded(text).into_iter().for_each(|(_, range)| self.add(&text[range]));
+        embedded(text, false).into_iter().for_each(|(_, range)| self.add(&text[range]));
+    }
+
+    /// A text without the secrets within it.
+    pub fn hide_embedded(text: &str) -> String {
+        let mut hidden = text.to_owned();
+        embedded(text, false).into_iter().rev().for_each(|(_, range)| hidden.replace_range(range, REDACTED));
+        hidden
     }
 
     /// Adds the fields of an object, at any depth, that have the name of a secret.
     pub fn add_fields(&mut self, object: &serde_json::Value) {
-        for (name, value) in object.as_object().into_iter().flatten() {
-            match value.as_str() {
-                Some(text) if is_secret_name(name) => self.add(text),
-                _ => self.add_fields(value),
+        self.add_json(object, false);
+    }
+
+    fn add_json(&mut self, json: &serde_json::Value, is_secret: bool) {
+        use serde_json::Value as Json;
+        match json {
+            Json::Object(fields) => {
+                fields.iter().for_each(|(name, one)| self.add_json(one, is_secret || is_secret_name(name)));
             }
+            Json::Array(list) => list.iter().for_each(|one| self.add_json(one, is_secret)),
+            Json::String(text) if is_secret => self.add(text),
+            Json::Number(number) if is_secret => self.add(&number.to_string()),
+            _ => {}
         }
     }
 
@@ -104,22 +133,39 @@ impl Redactor {
             Value::Table(table) => {
                 table.iter_mut().for_each(|(name, one)| self.templates(name, one, literals))
             }
-            Value::Array(list) => list.iter_mut().for_each(|one| self.templates(name, one, literals)),
-            Value::String(text) if is_secret_name(name) && is_template(text) => {
-                self.sensitive.extend([text.as_str(), " "]);
-            }
-            Value::String(text) if is_secret_name(name) && literals && !text.is_empty() => {
-                *text = format!("{{{{ {} }}}}", self.take(name, text.clone()));
+            Value::Array(list) => {
+                // In a command, `--password` names the word that follows it.
+                let mut flag = None::<String>;
+                for word in list {
+                    let text = word.as_str().unwrap_or_default().to_owned();
+                    let flag = std::mem::replace(&mut flag, text.starts_with('-').then(|| text.clone()));
+                    let flag = flag.filter(|flag| !flag.contains('=') && !text.starts_with('-'));
+                    self.templates(
+                        flag.as_deref().filter(|flag| is_secret_name(flag)).unwrap_or(name),
+                        word,
+                        literals,
+                    );
+                }
             }
             Value::String(text) => {
-                for (name, range) in embedded(&text.clone()).into_iter().rev() {
-                    let secret = &text[range.clone()];
-                    if is_template(secret) {
-                        self.sensitive.extend([secret, " "]);
-                    } else if literals {
-                        // It is already encoded for its place.
-                        let expression = self.take(name, secret.to_owned());
-                        text.replace_range(range, &format!("{{{{ {expression} | safe }}}}"));
+                let source = text.clone();
+                let is_whole = is_secret_name(name) && !source.is_empty();
+                let found = match is_whole {
+                    true => vec![(name.trim_start_matches('-'), 0..source.len())],
+                    false => embedded(&source, name == "body"),
+                };
+                for (name, range) in found.into_iter().rev() {
+                    match Template::unescape(&source[range.clone()]) {
+                        None => self.sensitive.extend([&source[range], " "]),
+                        Some(secret) if literals => {
+                            // A part of a text is already encoded for its place.
+                            let filter = if is_whole { "" } else { " | safe" };
+                            text.replace_range(
+                                range,
+                                &format!("{{{{ {}{filter} }}}}", self.take(name, secret)),
+                            );
+                        }
+                        Some(_) => {}
                     }
                 }
             }
@@ -137,19 +183,15 @@ impl Redactor {
             Value::String(text) if uses_environment(text) => {
                 return self.sensitive.extend([text.as_str(), " "].into_iter().filter(|_| is_secret));
             }
-            Value::String(text) if !text.is_empty() && (is_secret || !embedded(text).is_empty()) => {
+            Value::String(text) if !text.is_empty() && (is_secret || !embedded(text, false).is_empty()) => {
                 text.clone()
             }
-            // Smaller numbers are settings, such as `max_tokens`.
-            Value::Integer(number @ 100_000..) if is_secret => number.to_string(),
+            // Smaller numbers are settings, such as `auth_retries`.
+            Value::Integer(number @ 1000..) if is_secret => number.to_string(),
             _ => return,
         };
         *value = format!("{{{{ {} }}}}", self.take(name, secret)).into();
     }
-}
-
-fn is_template(text: &str) -> bool {
-    text.contains("{{") || text.contains("{%")
 }
 
 /// Whether a value of `[vars]` is a template, which it only is if it uses an environment variable.
@@ -166,8 +208,9 @@ fn mentions(template: &str, name: &str) -> bool {
     })
 }
 
-/// The secrets within a text, with their names: `name=value`, `"name": "value"` and `://user:password@`.
-fn embedded(text: &str) -> Vec<(&str, std::ops::Range<usize>)> {
+/// The secrets within a text, with their names: `name=value`, `"name": value` and `://user:password@`. In a form, a
+/// value may have spaces.
+fn embedded(text: &str, is_form: bool) -> Vec<(&str, std::ops::Range<usize>)> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
     let name_before =
         |end: usize| text[text[..end].trim_end_matches(is_name).len()..end].trim_start_matches('-');
@@ -193,17 +236,38 @@ fn embedded(text: &str) -> Vec<(&str, std::ops::Range<usize>)> {
             }
             start..start + length
         };
-        let candidate = if sign == "=" {
-            Some((name_before(at), length_until(at + 1, &['&', ';', ' ', '\n', '"', '\''])))
-        } else if after.starts_with("://") {
+        let rest = after[1..].trim_start();
+        let start = text.len() - rest.len();
+        // JSON, TOML, or GraphQL within a JSON string.
+        let quoted = match rest.strip_prefix("\\\"") {
+            Some(inner) => inner.find("\\\"").map(|end| start + 2..start + 2 + end),
+            None => rest
+                .chars()
+                .next()
+                .filter(|c| "\"'".contains(*c))
+                .map(|quote| length_until(start + 1, &[quote])),
+        };
+        let key = before.trim_end().trim_end_matches(['"', '\\']);
+        let candidate = if after.starts_with("://") {
             let authority = length_until(at + 3, &['/', ' ', '"', '\n']);
             let user = text[authority.clone()].rsplit_once('@').map(|(user, _)| user);
             let password = user.and_then(|user| Some(user.find(':')? + 1..user.len()));
             password.map(|range| ("password", authority.start + range.start..authority.start + range.end))
+        } else if let Some(value) = quoted {
+            Some((name_before(key.len()), value))
+        } else if sign == "=" {
+            let ends: &[char] = if is_form { &['&', '"', '\n'] } else { &['&', ';', ' ', '\n', '"', '\''] };
+            Some((name_before(at), length_until(at + 1, ends)))
+        } else if before.trim_end().ends_with('"') && is_secret_name(name_before(key.len())) {
+            let mut json = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
+            let value = match json.next() {
+                Some(Ok(value)) if value.is_null() || value.is_boolean() => None,
+                Some(Ok(_)) => Some(start..start + json.byte_offset()),
+                _ => rest.starts_with("{{").then(|| length_until(start, &[',', '}', ']'])),
+            };
+            value.map(|value| (name_before(key.len()), value))
         } else {
-            let name = before.trim_end().strip_suffix('"').map(|before| name_before(before.len()));
-            let value = after[1..].trim_start().strip_prefix('"');
-            name.zip(value.map(|value| length_until(text.len() - value.len(), &['"'])))
+            None
         };
         found.extend(candidate.filter(|(name, range)| is_secret_name(name) && !range.is_empty()));
     }
@@ -250,7 +314,8 @@ impl Custom {
         moved.values().for_each(|value| add(value));
         for (name, value) in std::env::vars_os() {
             let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
-            let is_secret = is_secret_name(name) || mentions(&sensitive, name) || !embedded(value).is_empty();
+            let is_secret =
+                is_secret_name(name) || mentions(&sensitive, name) || !embedded(value, false).is_empty();
             if is_secret && mentions(&text, name) {
                 add(value);
             }

@@ -32,6 +32,11 @@ pub struct TemplateError {
     reason: String,
 }
 
+/// The filters that make a condition of an expression.
+pub(super) const CONDITION: &str = " | default(false) | bool";
+/// A brace that does not open a placeholder.
+const BRACE: &str = "{{ '{' | safe }}";
+
 impl Template {
     pub(crate) fn read(item: &Item, expected: &str) -> Result<Self, Invalid> {
         Self::of(item, item.string(expected)?)
@@ -103,11 +108,17 @@ impl Template {
         let mut escaped = String::new();
         for (at, c) in text.char_indices() {
             match c == '{' && ["{", "%", "##"].iter().any(|next| text[at + 1..].starts_with(next)) {
-                true => escaped += "{{ '{' | safe }}",
+                true => escaped += BRACE,
                 false => escaped.push(c),
             }
         }
         escaped
+    }
+
+    /// The reverse of [`Self::escape`]. `None` if the source has placeholders.
+    pub(super) fn unescape(source: &str) -> Option<String> {
+        let has_placeholders = source.split(BRACE).any(|part| part.contains("{{") || part.contains("{%"));
+        (!has_placeholders).then(|| source.replace(BRACE, "{"))
     }
 
     /// Its text.
@@ -176,6 +187,10 @@ impl Template {
             return format!("the environment variable {name} is not set");
         }
         let line = self.source.lines().nth(error.line().unwrap_or(1).saturating_sub(1)).unwrap_or_default();
+        // An expression is shown as the user wrote it.
+        let expression = line.strip_prefix("{{ (").and_then(|line| line.strip_suffix(" | tojson }}"));
+        let expression = expression.and_then(|line| line.trim_end_matches(CONDITION).strip_suffix(')'));
+        let line = expression.unwrap_or(line);
         let entries = contexts.iter().filter_map(|context| context.as_object()).flatten();
         let names = entries.flat_map(|(name, value)| match value {
             Json::Object(fields) if !fields.is_empty() => {

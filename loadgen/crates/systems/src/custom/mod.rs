@@ -186,6 +186,8 @@ pub struct ClientOptions {
     pub timeout: Duration,
     /// Whether it carries the load. Otherwise, it has one process a node, and keeps transcripts.
     pub is_for_load: bool,
+    /// The index of its load generator, and their number. They take turns with the rows of a file.
+    pub generator: (u32, u32),
 }
 
 impl ClientOptions {

@@ -68,9 +68,12 @@ impl Clients {
         let failed = |reason: String| SetUpError::NotDone { kind: "client", reason };
         let run = out.ancestors().nth(if out.join(file::SCENARIO).exists() { 0 } else { 2 }).unwrap_or(out);
         let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
+        let users = || task.part.users(load.clients);
+        let generator = (users().next().unwrap_or_default(), load.generators);
         let connect = |is_for_load| {
             let (program, folder, routes) = (program.clone(), run.join("nodes"), task.routes.clone());
-            let options = ClientOptions { program, folder, routes, timeout: load.timeout, is_for_load };
+            let options =
+                ClientOptions { program, folder, routes, timeout: load.timeout, is_for_load, generator };
             CustomClient::new(custom, task.nodes.len() as u32, &options)
                 .map_err(|error| failed(error.to_string()))
         };
@@ -96,7 +99,6 @@ impl Clients {
             sleep(Duration::from_millis(10)).await;
         }
         let leader = leaders.as_ref().and_then(Leaders::leader);
-        let users = || task.part.users(load.clients);
         let logins = users().map(|user| (user, leader.unwrap_or(user as usize % client.nodes())));
         client.log_in(logins).await.map_err(|reason| SetUpError::NotDone { kind: "login", reason })?;
         if let (Some(_), Some(user)) = (&custom.client.named, users().next()) {

@@ -169,6 +169,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
         routes: cluster.access().routes.into_iter().collect(),
         timeout: Duration::from_secs(1),
         is_for_load: false,
+        generator: (0, 1),
     };
     let connect = || CustomClient::new(custom, wanted.nodes, &options).map_err(DriverError::new);
     let leaders = custom.client.has_status.then(connect).transpose()?.map(Arc::new).map(|client| {

@@ -10,7 +10,10 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs::File,
     path::Path,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use hyper::header::SET_COOKIE;
@@ -44,7 +47,9 @@ pub(super) struct Http {
     logins: Vec<&'static str>,
     /// What each client has saved.
     sessions: Mutex<HashMap<u32, Arc<Value>>>,
-    tables: Vec<(String, Rows, RowOrder)>,
+    /// With the number of the row that is next in sequence.
+    tables: Vec<(String, Rows, RowOrder, AtomicU64)>,
+    generators: u64,
     nodes: Vec<Node>,
     transport: Transport,
     /// Whether a checker examines the answers. Otherwise an error is a failure, whatever effect it may have had.
@@ -89,7 +94,7 @@ impl Http {
             let rows = Rows::parse(&read("client.data", &custom.folder, file)?, &used);
             let rows =
                 rows.map_err(|reason| ClientError::file("client.data", &custom.folder.join(file), reason))?;
-            tables.push((name.clone(), rows, *order));
+            tables.push((name.clone(), rows, *order, AtomicU64::new(options.generator.0.into())));
         }
         let dialer =
             Dialer { version: settings.version, namespace: options.namespace(), timeout: options.timeout };
@@ -132,6 +137,7 @@ impl Http {
             logins,
             sessions: Mutex::default(),
             tables,
+            generators: options.generator.1.into(),
             transport,
             is_checked: custom.workload.model != Model::Load,
             keeps_transcript: !options.is_for_load,
@@ -142,7 +148,7 @@ impl Http {
 
     /// What the user should know about the files that were read.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        let legacy = self.tables.iter().filter(|(_, rows, _)| rows.is_legacy);
+        let legacy = self.tables.iter().filter(|(_, rows, ..)| rows.is_legacy);
         legacy.map(|(name, ..)| format!("client.data.{name} is not UTF-8, and is read as Windows-1252"))
     }
 
@@ -158,7 +164,7 @@ impl Http {
     pub(super) fn check(&self, turn: Turn, op: &Op) -> Result<(), String> {
         for (name, plan) in &self.plans {
             let mut random = turn.seed;
-            let own = self.placeholders(plan, turn, op, &mut random);
+            let own = self.placeholders(plan, turn, op, 0, &mut random);
             let contexts = [&*self.session(plan, turn), &own, &self.nodes[0].context];
             plan.render("", &contexts, &mut random).map_err(|error| in_template(name, &error))?;
         }
@@ -218,7 +224,7 @@ impl Http {
         let message = match node.constant.get(op.f) {
             Some(message) => message,
             None => {
-                own = self.placeholders(plan, turn, op, &mut random);
+                own = self.placeholders(plan, turn, op, self.generators, &mut random);
                 let session = session.insert(self.session(plan, turn));
                 rendered = plan.render(&node.prefix, &[session, &own, &node.context], &mut random)?;
                 &rendered
@@ -249,7 +255,15 @@ impl Http {
                     Ok::<Value, Error>(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?)
                 };
                 let judged = judge(request, &reply, &mut evaluate)
-                    .map_err(|error| format!("the response was `{}`: {error}", describe(&saved)))?;
+                    .map_err(|error| format!("the response was `{}`: {error}", describe(&saved)));
+                let judged = match judged {
+                    // One odd response does not end a load test.
+                    Err(error) if !self.is_checked && !self.keeps_transcript => {
+                        let failed = Answered::error(Answer::Fail, secrets(&saved).redact(&error));
+                        return Ok(Answered { status: Some(status.as_u16()), ..failed });
+                    }
+                    judged => judged?,
+                };
                 let (mut answer, value) = judged.unwrap_or((self.after_error(true), None));
                 let mut lacking = None;
                 for (name, expression) in request.save.iter().filter(|_| answer == Answer::Ok) {
@@ -298,15 +312,15 @@ impl Http {
         if is_sent && self.is_checked { Answer::Info } else { Answer::Fail }
     }
 
-    /// The placeholders that a request has of its own.
-    fn placeholders(&self, plan: &Plan, turn: Turn, op: &Op, random: &mut u64) -> Value {
+    /// The placeholders that a request has of its own. Sequences advance by `step` rows.
+    fn placeholders(&self, plan: &Plan, turn: Turn, op: &Op, step: u64, random: &mut u64) -> Value {
         let mut own = json!({ "key": op.key, "value": op.value, "client": turn.client });
-        for (name, rows, order) in self.tables.iter().filter(|(name, ..)| uses(&plan.request, name)) {
+        for (name, rows, order, next) in self.tables.iter().filter(|(name, ..)| uses(&plan.request, name)) {
             // The seed is random, so a rotation of it is too.
             *random = random.rotate_left(21);
             own[name] = rows.row(match order {
                 RowOrder::Random => *random,
-                RowOrder::Sequential => turn.number,
+                RowOrder::Sequential => next.fetch_add(step, Ordering::Relaxed),
                 RowOrder::Client => turn.client.into(),
             });
         }
