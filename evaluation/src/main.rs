@@ -17,6 +17,7 @@ use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
 use evaluation_experiment::{
+    capacity,
     experiment::{self, ResumeArgs},
     history,
     hunt::{self, AttemptArgs, HuntArgs},
@@ -106,6 +107,11 @@ enum Command {
     Run {
         #[command(flatten)]
         run: Box<RunArgs>,
+        /// Search for the highest rate at which the limits are met, with many short runs. --rate is the first rate, or
+        /// A..B the range; --duration is the length of each step. Faults last throughout, and need no time:
+        /// --fault kill:follower.
+        #[arg(long)]
+        capacity: bool,
         /// Print summary.json instead of a short summary.
         #[arg(long)]
         json: bool,
@@ -282,7 +288,8 @@ impl Command {
 /// Carries out a command, and returns its exit code.
 fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Run { run, json, junit } => {
+        Command::Run { run, capacity: true, json, junit } => capacity::main(*run, json, junit.as_deref()),
+        Command::Run { run, capacity: false, json, junit } => {
             let file = run.file().map(Path::to_owned);
             let all = run.scenario.experiment()?;
             if all.runs() > 1 {

@@ -1,5 +1,7 @@
 //! Commands that make several runs, or compare them.
 
+#[doc(hidden)]
+pub mod capacity;
 pub mod experiment;
 pub mod gate;
 pub mod history;

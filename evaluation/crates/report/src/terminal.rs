@@ -65,6 +65,20 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
     out + &format!("\nreport: {}\n", line(&html.display().to_string()))
 }
 
+/// Labelled rows like those of a run's summary.
+#[doc(hidden)]
+pub fn labelled(rows: &[(&str, String)]) -> String {
+    let mut out = String::new();
+    for (label, entry) in rows {
+        let mut label = *label;
+        for text in wrap(&line(entry), WIDTH - MARGIN) {
+            out += &format!("  {label:0$}{text}\n", MARGIN - 2);
+            label = "";
+        }
+    }
+    out
+}
+
 /// A label, and the lines of each of its entries.
 type Row = (&'static str, Vec<Vec<String>>);
 

@@ -1,5 +1,6 @@
 //! Figures, one file each. Each becomes a [`Drawing`], which is painted as PNG and as SVG.
 
+mod capacity;
 mod closeup;
 mod columns;
 mod ecdf;
@@ -20,6 +21,8 @@ pub(crate) mod tenure;
 pub(crate) mod theme;
 mod timeline;
 
+#[doc(hidden)]
+pub use capacity::{CapacityPoint, capacity};
 pub use drawing::Drawing;
 pub use ecdf::LEAST as LEAST_FOR_ECDF;
 pub use experiment::{Line, LoadPoint, NodeTasks};

@@ -29,6 +29,8 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use tokio::sync::watch;
 use veil_env::network::address::AddressList;
 
+#[doc(hidden)]
+pub use self::scenario::StageOptions;
 use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
 use loadgen_cluster::access::NodeAccess;
@@ -171,6 +173,22 @@ pub enum Failure {
 pub type Reseed = fn(u64);
 
 impl RunArgs {
+    /// The options for a run of this scenario.
+    #[doc(hidden)]
+    pub fn into_options(self, scenario: Scenario) -> anyhow::Result<RunOptions> {
+        let name = self.name();
+        let Self { scenario: _, output: out, watch, nodes, trust, keep_data } = self;
+        let nodes = nodes.map(AddressList::into_vec);
+        // The client of a custom system has settings of its own.
+        let access = |nodes: &[String]| {
+            if scenario.cluster.custom.is_some() { Ok(NodeAccess::plain()) } else { trust.access(nodes) }
+        };
+        let nodes = nodes.map(|nodes| access(&nodes).map(|access| (nodes, access))).transpose()?;
+        let program = std::env::current_exe().context("cannot find this executable")?;
+        let watch = watch.options();
+        Ok(RunOptions { scenario, name, out, nodes, program, keep_data, latencies: true, watch })
+    }
+
     /// The scenario file, if there is one: neither standard input nor the default.
     pub fn file(&self) -> Option<&Path> {
         self.scenario.file.as_deref().filter(|file| file.as_os_str() != "-")
@@ -200,19 +218,7 @@ pub struct Recorded {
 /// # Errors
 /// When there is nothing to judge.
 pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -> Result<PathBuf, Failure> {
-    let name = args.name();
-    let RunArgs { scenario: _, output: out, watch, nodes, trust, keep_data } = args;
-    let unusable = |error: anyhow::Error| Failure::Unusable(error);
-    let nodes = nodes.map(AddressList::into_vec);
-    // The client of a custom system has settings of its own.
-    let access = |nodes: &[String]| {
-        if scenario.cluster.custom.is_some() { Ok(NodeAccess::plain()) } else { trust.access(nodes) }
-    };
-    let nodes = nodes.map(|nodes| Ok((access(&nodes)?, nodes))).transpose().map_err(unusable)?;
-    let nodes = nodes.map(|(access, nodes)| (nodes, access));
-    let program = std::env::current_exe().context("cannot find this executable").map_err(unusable)?;
-    let watch = watch.options();
-    let options = RunOptions { scenario, name, out, nodes, program, keep_data, latencies: true, watch };
+    let options = args.into_options(scenario).map_err(Failure::Unusable)?;
     Ok(execute(options, reseed)?.folder)
 }
 

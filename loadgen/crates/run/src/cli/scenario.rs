@@ -1,6 +1,6 @@
 //! Which scenario is run, and the options that change it.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use clap::Args;
 use loadgen_console as console;
@@ -88,6 +88,18 @@ pub struct ScenarioArgs {
     http: HttpArgs,
 }
 
+/// What `--rate`, `--duration` and `--warmup` say, for a command that chooses the stages itself.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+pub struct StageOptions {
+    /// Both ends of the range. They are equal for a single rate.
+    pub rates: Option<(f64, f64)>,
+    /// How long to measure.
+    pub duration: Option<Duration>,
+    /// How long to warm up.
+    pub warmup: Option<Duration>,
+}
+
 impl ScenarioArgs {
     /// Reads the scenario and changes it.
     ///
@@ -109,6 +121,30 @@ impl ScenarioArgs {
     #[doc(hidden)]
     pub fn scenario_for_search(&self) -> Result<Scenario, ScenarioError> {
         self.experiment_of(&self.text()?.with_default_stages())?.only()
+    }
+
+    /// Takes out the options for stages, which then leave the scenario unchanged. Faults no longer need a time.
+    #[doc(hidden)]
+    pub fn take_stage_options(&mut self) -> Result<StageOptions, ScenarioError> {
+        // Any scenario will do to read and check them.
+        let text = ScenarioText::default();
+        let arrival = self.arrival.take();
+        let change = self.stages(&text.scenario(&[])?.load).map(|(option, edit)| ScenarioChange {
+            option: format!("--{option}"),
+            key: "load.stages".to_owned(),
+            edit,
+        });
+        self.arrival = arrival;
+        let stages = text.scenario(change.as_slice())?.load.stages;
+        let warmup = stages.iter().filter(|stage| stage.warmup).map(|stage| stage.length).sum();
+        for (_, fault) in &mut self.faults {
+            fault.entry("at").or_insert_with(|| time(Duration::ZERO));
+        }
+        Ok(StageOptions {
+            rates: self.rate.take().and(stages.last()).map(|stage| (stage.rate_from, stage.rate_to)),
+            duration: self.duration.take().and(stages.last()).map(|stage| stage.length),
+            warmup: self.warmup.take().map(|_| warmup),
+        })
     }
 
     /// Whether `--duration` is given.
@@ -138,6 +174,14 @@ impl ScenarioArgs {
     }
 
     fn experiment_of(&self, text: &ScenarioText) -> Result<Experiment, ScenarioError> {
+        if let Some((typed, _)) = self.faults.iter().find(|(_, fault)| !fault.contains_key("at")) {
+            return Err(ScenarioError::Option {
+                option: format!("--fault {typed}"),
+                key: "at".to_owned(),
+                wrong: "missing".to_owned(),
+                expected: "FAULT[:TARGET]@TIME[+HEAL], for instance kill:leader@10s+5s".to_owned(),
+            });
+        }
         let written = text.scenario(&[])?;
         let changes = [self.http.changes(&written, self.file.is_some())?, self.changes(&written)].concat();
         let experiment = text.experiment(&changes)?;
@@ -294,8 +338,6 @@ impl ScenarioArgs {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use clap::Parser;
     use loadgen_scenario::{OperationKind, Target, fault::FaultKind};
 

@@ -87,23 +87,24 @@ pub(super) fn parse_set(typed: &str) -> Result<(String, String), String> {
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// A fault on the command line, as typed and as a `[[fault]]`.
+/// A fault on the command line, as typed and as a `[[fault]]`. It may lack its time.
 pub(super) fn parse_fault(typed: &str) -> Result<(String, Table), String> {
-    const EXPECTED: &str = "expected FAULT[:TARGET]@TIME[+HEAL], for instance kill:leader@10s+5s";
     // A comma before a digit is part of a number, and one in brackets part of a list.
     let is_outside = |at: &usize| typed[..*at].matches('[').count() <= typed[..*at].matches(']').count();
     let commas = typed.match_indices(',').map(|(at, _)| at).filter(is_outside);
     let ends = commas.filter(|at| !typed[at + 1..].starts_with(|next: char| next.is_ascii_digit()));
     let mut start = 0;
     let mut parts = ends.chain([typed.len()]).map(|end| &typed[std::mem::replace(&mut start, end + 1)..end]);
-    let (what, when) = parts.next().and_then(|first| first.split_once('@')).ok_or(EXPECTED)?;
+    let first = parts.next().unwrap_or_default();
+    let (what, when) = first.split_once('@').map_or((first, None), |(what, when)| (what, Some(when)));
     let (kind, target) = what.split_once(':').map_or((what, None), |(kind, target)| (kind, Some(target)));
-    let (at, heal) = when.split_once('+').map_or((when, None), |(at, heal)| (at, Some(heal)));
+    let (at, heal) =
+        when.and_then(|when| when.split_once('+')).map_or((when, None), |(at, heal)| (Some(at), Some(heal)));
     let mut fault = Table::new();
     let given = [
         ("do", Some(Value::from(kind))),
         ("target", target.map(Value::from)),
-        ("at", Some(length(at))),
+        ("at", at.map(length)),
         ("heal", heal.map(length)),
     ];
     for (key, given) in given.into_iter().filter_map(|(key, given)| Some((key, given?))) {

@@ -1,0 +1,260 @@
+//! Measures and judges one step. Pure.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use evaluation_analysis::{
+    assessment::{Assessment, assess},
+    limit::{self, LimitReport},
+    rules::Kind,
+    series::{BUCKET_S, Bucket},
+    verdict::Verdict,
+};
+use evaluation_run::RunDirectory;
+use loadgen_record::{
+    EventKind, MachineMetric,
+    quantity::{percent, time},
+    statistics::Distribution,
+};
+use loadgen_scenario::{Driver, Implied, Limit};
+use serde::Serialize;
+
+use super::{bottleneck, search::Outcome};
+
+/// Latency that rises by this share of the elapsed time shows a backlog: the rate is that much above the throughput.
+const BACKLOG_SLOPE: f64 = 0.01;
+
+/// A run at one rate.
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct Step {
+    /// Requests that were due, per second.
+    pub(super) rate: f64,
+    #[serde(rename = "verdict")]
+    pub(super) outcome: Outcome,
+    /// Why it did not pass.
+    pub(super) reason: Option<String>,
+    #[serde(flatten)]
+    pub(super) figures: Figures,
+    /// Its run directory within the folder of the search, if that is kept.
+    pub(super) run: Option<PathBuf>,
+}
+
+/// What was measured after the warm-up.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(super) struct Figures {
+    pub(super) duration_s: f64,
+    /// Successful requests per second.
+    pub(super) throughput: f64,
+    pub(super) ok_ratio: Option<f64>,
+    /// Requests that were not sent because of `max_in_flight`.
+    pub(super) shed: u64,
+    /// As in limits, a request that timed out counts with its wait.
+    pub(super) p50_ms: Option<f64>,
+    pub(super) p99_ms: Option<f64>,
+    /// How late requests were sent, warm-up included.
+    pub(super) send_lag_p99_ms: Option<f64>,
+    /// The use of all CPUs of this machine, and the part of the load generator with its client programs.
+    pub(super) machine_cpu_percent: Option<f64>,
+    pub(super) generator_cpu_percent: Option<f64>,
+    /// The mean latency, warm-up included.
+    #[serde(skip)]
+    pub(super) mean_ms: Option<f64>,
+}
+
+impl Step {
+    /// `unloaded_ms` is the mean latency at a rate that the system sustains, if one is known.
+    pub(super) fn judge(mut run: RunDirectory, rate: f64, unloaded_ms: Option<f64>) -> Self {
+        let assessment = assess(&run);
+        let figures = Figures::of(&mut run, &assessment);
+        let (outcome, reason) = outcome(&run, &assessment, &figures, unloaded_ms);
+        Self { rate, outcome, reason, figures, run: None }
+    }
+}
+
+impl Figures {
+    fn of(run: &mut RunDirectory, assessment: &Assessment) -> Self {
+        // The tallies include the warm-up, and limits do not.
+        let limits = ["p50 > 0ms", "p99 > 0ms", "ok_ratio > 0"].map(|text| Limit::parse(text, 0));
+        let written =
+            std::mem::replace(&mut run.scenario.pass.limits, limits.into_iter().flatten().collect());
+        let measured = limit::evaluate(run, &assessment.failovers);
+        run.scenario.pass.limits = written;
+        let value = |place: usize| measured.get(place).and_then(|report| report.value);
+
+        let buckets = measured_buckets(run, assessment);
+        let (from_s, to_s) = measured_span_s(run);
+        let is_measured = |at_s: f64| at_s > from_s + 0.5 && at_s <= to_s + 0.5;
+        let cpu = |metric| {
+            let samples =
+                run.machine.iter().filter(|sample| sample.metric == metric && is_measured(sample.to_s));
+            samples.map(|sample| sample.value).collect::<Distribution>().quantile(0.5)
+        };
+        let own = cpu(MachineMetric::OwnCpuPercent);
+        // Only nodes that are child processes count as the run's own use.
+        let children = run
+            .nodes
+            .iter()
+            .filter(|sample| run.manifest.driver == Driver::Process.name() && is_measured(sample.at_s));
+        let mut by_node = BTreeMap::<_, Vec<f64>>::new();
+        children.for_each(|sample| by_node.entry(sample.node).or_default().push(sample.cpu_percent.into()));
+        let medians =
+            by_node.into_values().filter_map(|samples| Distribution::from_iter(samples).quantile(0.5));
+        let nodes = medians.sum::<f64>() / run.manifest.machine.cores.max(1) as f64;
+        let ok: u64 = buckets.iter().map(|bucket| bucket.ok).sum();
+        Self {
+            duration_s: to_s - from_s,
+            throughput: (Bucket::rate(ok) / buckets.len().max(1) as f64 * 100.0).round() / 100.0,
+            ok_ratio: value(2),
+            shed: buckets.iter().map(|bucket| bucket.shed).sum(),
+            p50_ms: value(0),
+            p99_ms: value(1),
+            send_lag_p99_ms: assessment.total.send_errors.quantile_ms(0.99),
+            machine_cpu_percent: own
+                .zip(cpu(MachineMetric::OtherCpuPercent))
+                .map(|(own, other)| (own + other).min(100.0).round()),
+            generator_cpu_percent: own.map(|own| (own - nodes).clamp(0.0, 100.0).round()),
+            mean_ms: assessment.total.latencies.mean_ms(),
+        }
+    }
+
+    /// The main figures in words.
+    pub(super) fn describe(&self) -> String {
+        let succeeded = format!("{} succeeded", percent(self.ok_ratio.unwrap_or(0.0)));
+        match self.p50_ms.zip(self.p99_ms) {
+            Some((p50, p99)) => format!("p50 {}, p99 {}, {succeeded}", time(p50), time(p99)),
+            None => succeeded,
+        }
+    }
+}
+
+fn measured_span_s(run: &RunDirectory) -> (f64, f64) {
+    let load = &run.scenario.load;
+    let warmup = load.stages.iter().filter(|stage| stage.warmup).map(|stage| stage.length.as_secs_f64());
+    (warmup.sum(), load.length().as_secs_f64())
+}
+
+fn measured_buckets<'a>(run: &RunDirectory, assessment: &'a Assessment) -> &'a [Bucket] {
+    let (from_s, to_s) = measured_span_s(run);
+    let place = |at_s: f64| assessment.series.partition_point(|bucket| bucket.from_s + BUCKET_S / 2.0 < at_s);
+    &assessment.series[place(from_s)..place(to_s)]
+}
+
+fn outcome(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    figures: &Figures,
+    unloaded_ms: Option<f64>,
+) -> (Outcome, Option<String>) {
+    let findings = assessment.findings(run);
+    let is_overload =
+        |kind: &Kind| matches!(kind, Kind::Limit | Kind::Unavailable | Kind::Outage | Kind::Leak);
+    if let Some(violation) = findings.iter().find(|finding| !is_overload(&finding.kind)) {
+        return (Outcome::Violation, Some(violation.text.clone()));
+    }
+    if let Some(why) = run.manifest.interrupted.clone().or_else(|| inactive_fault(run)) {
+        return (Outcome::Invalid, Some(why));
+    }
+    let backlog = backlog(measured_buckets(run, assessment));
+    if assessment.judgement.verdict == Verdict::Pass && backlog.is_none() {
+        return (Outcome::Met, None);
+    }
+    let is_open = |limit: &&LimitReport| !limit.holds && limit.implied != Some(Implied::WholeHistory);
+    let undecided = assessment.limits.iter().find(is_open);
+    let missed = findings.into_iter().next().map(|finding| finding.text).or(backlog);
+    if missed.is_none() && undecided.is_none() {
+        return (Outcome::Invalid, assessment.judgement.reasons.first().cloned());
+    }
+    // Without an earlier step, the start of the warm-up has to stand for an idle system.
+    let quickest = || assessment.series.iter().filter_map(|bucket| bucket.latency_ms[0]).reduce(f64::min);
+    // Errors of the warm-up explain nothing.
+    let error = assessment.errors.iter().find(|error| error.last_s >= measured_span_s(run).0);
+    let evidence = bottleneck::Evidence {
+        figures,
+        unloaded_ms: unloaded_ms.or_else(quickest),
+        is_undecided: missed.is_none(),
+        error: error.map(|error| error.example.as_str()),
+    };
+    if let Some(why) = evidence.generator(&run.scenario) {
+        return (Outcome::Generator, Some(why));
+    }
+    let error = evidence.error.map(|error| format!("; most frequent error: {error}")).unwrap_or_default();
+    match missed {
+        Some(why) => (Outcome::NotMet, Some(why + &error)),
+        None => {
+            let why = undecided
+                .map(|limit| format!("limit {:?} could not be decided: {}", limit.text, limit.shown));
+            (Outcome::Undecided, why)
+        }
+    }
+}
+
+/// Why a fault may not have been active during the whole measured part.
+fn inactive_fault(run: &RunDirectory) -> Option<String> {
+    let (from_s, to_s) = measured_span_s(run);
+    let inactive = run.scenario.faults.iter().enumerate().find_map(|(index, fault)| {
+        let events =
+            |kind| run.events.iter().filter(move |event| event.event == kind && event.fault == Some(index));
+        let why = match events(EventKind::Fault).map(|event| event.completed_s).reduce(f64::max) {
+            None => "was never injected",
+            Some(at_s) if at_s > from_s => "took effect after the warm-up; raise --warmup",
+            _ if events(EventKind::Heal).any(|event| event.invoked_s < to_s - BUCKET_S) => {
+                "ended before the step did"
+            }
+            _ => return None,
+        };
+        Some(format!("the {} of {} {why}", fault.definition().name(), fault.selector()))
+    });
+    inactive.or_else(|| run.extras().evidence.doubts().into_iter().next())
+}
+
+/// Describes a backlog that grows throughout these buckets. The p99 shows one of a rare kind of request.
+fn backlog(buckets: &[Bucket]) -> Option<String> {
+    let third = buckets.len() / 3;
+    let elapsed_ms = 2.0 * third as f64 * BUCKET_S * 1e3;
+    [(0, "median"), (1, "p99")].into_iter().find_map(|(column, name)| {
+        let [first, middle, last] = [0, 1, 2].map(|part| {
+            let part = &buckets[part * third..(part + 1) * third];
+            part.iter().filter_map(|bucket| bucket.latency_ms[column]).collect::<Distribution>()
+        });
+        let [from, between, to] = [first.quantile(0.5)?, middle.quantile(0.5)?, last.quantile(0.5)?];
+        // A single stall or a sudden change raises only one of the two halves.
+        let rises = (between - from).min(to - between) > BACKLOG_SLOPE * elapsed_ms / 2.0;
+        let is_beyond_noise = last.quantile(0.25)? > first.quantile(0.75)?;
+        (rises && is_beyond_noise)
+            .then(|| format!("the backlog grew: the {name} latency rose from {} to {}", time(from), time(to)))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_run::synthetic::SyntheticRun;
+
+    use super::*;
+
+    fn grows(latency_ms: impl Fn(f64) -> [f64; 2]) -> bool {
+        let bucket = |place: u32| {
+            let from_s = f64::from(place) * BUCKET_S;
+            let [p50, p99] = latency_ms(from_s).map(Some);
+            Bucket { from_s, latency_ms: [p50, p99, p99], ..Bucket::default() }
+        };
+        backlog(&Vec::from_iter((0..50).map(bucket))).is_some()
+    }
+
+    #[test]
+    fn steadily_rising_latency_is_a_backlog_and_a_stall_or_noise_is_not() {
+        assert!(grows(|s| [500.0 + 20.0 * s; 2]), "2 % too many requests");
+        assert!(grows(|s| [2.0, 10.0 + 100.0 * s]), "too many of a rare kind");
+        assert!(!grows(|s| [10.0 + s; 2]));
+        assert!(!grows(|s| [if s > 3.0 { 900.0 } else { 10.0 }; 2]));
+        assert!(!grows(|s| [20.0 * s + (s * 7919.0) % 1000.0; 2]));
+    }
+
+    #[test]
+    fn a_lost_write_is_a_violation_and_a_fault_in_the_measured_part_makes_a_step_invalid() {
+        let mut run = SyntheticRun::leader_kill().run();
+        let step = Step::judge(run.clone(), 100.0, None);
+        assert_eq!(step.outcome, Outcome::Invalid);
+        assert!(step.reason.unwrap().contains("raise --warmup"));
+        run.readback.as_mut().unwrap().nodes[0].images.clear();
+        assert_eq!(Step::judge(run, 100.0, None).outcome, Outcome::Violation);
+    }
+}
