@@ -16,5 +16,5 @@ jobs:
       - run: .ci/release
       - run: gh release create "$GITHUB_REF_NAME" --generate-notes || gh release view "$GITHUB_REF_NAME"
         env: { GH_TOKEN: "${{ github.token }}" }
-      - run: gh release upload "$GITHUB_REF_NAME" target/package/*.tar.gz
+      - run: gh release upload "$GITHUB_REF_NAME" target/package/*.tar.gz target/package/*.tar.gz.sha256
         env: { GH_TOKEN: "${{ github.token }}" }

@@ -129,7 +129,7 @@ enum Command {
     /// Make one run of `hunt`, and print the result.
     #[command(hide = true)]
     Attempt(AttemptArgs),
-    /// Create a scenario and a client from an example.
+    /// Create a scenario and a client from an example, or a GitHub workflow.
     Init(InitArgs),
     /// Smoke-test a scenario: start the nodes, and send each operation once.
     ///
@@ -187,7 +187,7 @@ enum Command {
     /// Compare two sets of recorded runs for regressions.
     ///
     /// Each side is a run directory, or a folder of them. Runs are paired in the order in which they were recorded. They
-    /// must be of one scenario and one machine.
+    /// must be of one scenario and one machine, and may be from two checkouts.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Compare {
         /// The run or runs to compare with.
@@ -198,6 +198,9 @@ enum Command {
         judging: JudgingArgs,
     },
     /// Build two versions, run them alternately, and compare them for regressions.
+    ///
+    /// A version is a git commit, a folder, or a value of a variable. Your own system is built with the scenario's
+    /// node.prepare or with Compose.
     ///
     /// Examines the results after --at-most pairs of runs, and if they are unclear, after as many again.
     /// docs/testing/regression.md states the rule.

@@ -10,6 +10,7 @@ mod custom;
 mod dashboard;
 mod distance;
 mod existing;
+mod gate;
 mod generators;
 mod hosts;
 mod manual;

@@ -11,14 +11,16 @@ use loadgen_record::{RecordError, statistics::Distribution, untrusted};
 use ring::digest::{Context, SHA256};
 
 use crate::{
-    gate::{Metric, Numbers, SetError, identify, read_run, run_folders},
-    overlay::Facts,
+    gate::{JudgedRun, Metric, Numbers, SetError, identify, run_folders},
+    overlay::{FOLDER, Facts},
 };
 
 /// Maximum size of a table, bytes.
 const MAX_BYTES: u64 = 64 << 20;
 /// The columns before the metrics.
 const ABOUT: [&str; 3] = ["time", "run", "commit"];
+/// The column after them.
+const VERDICT: &str = "verdict";
 
 /// A history that cannot be continued.
 #[derive(Debug, thiserror::Error)]
@@ -51,8 +53,12 @@ pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
     // For each table, when the runs began and where they are.
     let mut tables: BTreeMap<String, Vec<(String, PathBuf)>> = BTreeMap::new();
     for run in run_folders(folder)? {
-        let (manifest, facts) = identify(&run)?;
+        let (manifest, mut facts) = identify(&run)?;
         if manifest.interrupted.is_none() {
+            // Runs from all checkouts share a table. One that an earlier release began for a single checkout is continued.
+            if !folder.join(file_name(&manifest.scenario, &facts)).exists() {
+                facts.remove(FOLDER);
+            }
             let table = tables.entry(file_name(&manifest.scenario, &facts)).or_default();
             table.push((manifest.started, run));
         }
@@ -66,7 +72,7 @@ pub fn append(folder: &Path) -> Result<Vec<PathBuf>, HistoryTableError> {
         let mut table = Table::read(&known).map_err(wrong)?;
         // Computing the numbers of a run takes a while, so skip those that are there already.
         for (_, run) in runs.iter().filter(|(_, run)| !table.names.contains(&name_of(run))) {
-            table.rows.push(read_run(run)?);
+            table.rows.push(JudgedRun::read(run)?);
         }
         if !table.rows.is_empty() {
             let text = table.extended().map_err(wrong)?;
@@ -102,7 +108,7 @@ struct Table {
     /// The runs that are in it.
     names: BTreeSet<String>,
     /// The rows of further runs.
-    rows: Vec<Numbers>,
+    rows: Vec<JudgedRun>,
 }
 
 impl Table {
@@ -123,19 +129,40 @@ impl Table {
         Ok(Self { text, head, names, rows: Vec::new() })
     }
 
+    /// Adds the column to a table of an earlier release. It is empty for the runs that are there.
+    fn add_verdict_column(&mut self) -> Result<(), csv::Error> {
+        self.head.push(VERDICT.to_owned());
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        writer.write_record(&self.head)?;
+        for row in csv::Reader::from_reader(self.text.as_bytes()).records() {
+            writer.write_record(row?.iter().chain([""]))?;
+        }
+        writer.flush()?;
+        self.text = String::from_utf8_lossy(writer.get_ref()).into_owned();
+        Ok(())
+    }
+
     /// Its text with the further runs. The first run decides which metrics there are; one that a later run lacks is not a
     /// number.
     fn extended(mut self) -> Result<String, String> {
+        if !self.head.is_empty() && !self.rows.is_empty() && !self.head.iter().any(|column| column == VERDICT)
+        {
+            self.add_verdict_column().map_err(|e| e.to_string())?;
+        }
         let mut writer = csv::Writer::from_writer(self.text.into_bytes());
-        for run in &self.rows {
+        for JudgedRun { numbers: run, verdict, profile } in &self.rows {
             let numbers = numbers(run);
             if self.head.is_empty() {
-                let metrics = numbers.iter().map(|(metric, _)| metric.to_string());
-                self.head = ABOUT.into_iter().map(str::to_owned).chain(metrics).collect();
+                let metrics = numbers.iter().map(|(metric, _)| metric.name(profile.names));
+                self.head =
+                    ABOUT.into_iter().map(str::to_owned).chain(metrics).chain([VERDICT.to_owned()]).collect();
                 writer.write_record(&self.head).map_err(|e| e.to_string())?;
             }
             let value = |column: &String| {
-                let found = numbers.iter().find(|(metric, _)| metric.to_string() == *column);
+                if column == VERDICT {
+                    return verdict.name().to_owned();
+                }
+                let found = numbers.iter().find(|(metric, _)| metric.name(profile.names) == *column);
                 found.map_or_else(|| "nan".to_owned(), |(_, value)| format!("{value:.6}"))
             };
             let commit = run.commit.as_deref().unwrap_or("unknown");
@@ -212,6 +239,19 @@ mod tests {
         assert_eq!(add(folder.path(), "contained", driver).len(), 3);
         assert_eq!(add(folder.path(), "again", |_| {}).len(), 3);
         assert_eq!(add(folder.path(), "half", cut_short).len(), 3);
+    }
+
+    #[test]
+    fn a_table_without_verdicts_gets_them_in_its_last_column() {
+        let folder = tempfile::tempdir().unwrap();
+        let table = add(folder.path(), "one", |_| {}).remove(0);
+        let verdict = JudgedRun::read(&folder.path().join("one")).unwrap().verdict.name();
+        assert!(std::fs::read_to_string(&table).unwrap().ends_with(&format!(",{verdict}\n")));
+        std::fs::write(&table, "time,run,commit,none\nthen,one,abc,1\n").unwrap();
+        add(folder.path(), "two", |_| {});
+        let text = std::fs::read_to_string(&table).unwrap();
+        assert!(text.starts_with("time,run,commit,none,verdict\nthen,one,abc,1,\n"), "{text}");
+        assert!(text.ends_with(&format!(",two,fcd257a,nan,{verdict}\n")), "{text}");
     }
 
     #[test]

@@ -1,12 +1,19 @@
-//! The commit from which the programs were built.
+//! The commit of the system under test.
 //!
-//! No build script adds it to the program, because then the crate would be compiled again after every commit.
+//! No build script adds Veil's to the program, because then the crate would be compiled again after every commit.
 
 use std::{env, path::Path, process::Command};
 
+use loadgen_scenario::Scenario;
+
+/// For a custom system, the commit of the repository that has its folder. Otherwise, that of this build.
+pub(crate) fn of(scenario: &Scenario) -> Option<String> {
+    scenario.cluster.custom.as_ref().map_or_else(of_this_build, |custom| of_tree(&custom.folder))
+}
+
 /// The commit of this build, with `+` if the tree had changes. Releases get it at build time in `VEIL_COMMIT`. Programs
 /// that `cargo run` starts were just built from the current tree. For other builds, it is unknown.
-pub(crate) fn of_this_build() -> Option<String> {
+fn of_this_build() -> Option<String> {
     match option_env!("VEIL_COMMIT") {
         Some(commit) => Some(commit.to_owned()),
         None => of_package(Path::new(&env::var_os("CARGO_MANIFEST_DIR")?)),
@@ -26,6 +33,10 @@ fn of_tree(folder: &Path) -> Option<String> {
             .arg("--no-optional-locks")
             .args(arguments)
             .current_dir(folder)
+            // In a hook, these name another repository.
+            .env_remove("GIT_DIR")
+            .env_remove("GIT_WORK_TREE")
+            .env_remove("GIT_INDEX_FILE")
             .output()
             .ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())

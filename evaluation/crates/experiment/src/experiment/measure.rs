@@ -31,6 +31,8 @@ const SAMPLE_S: f64 = 1.0;
 pub(super) enum Quantity {
     /// A metric that is also compared between versions.
     Metric(Metric),
+    /// The median latency of the request to which the user gave this name, ms.
+    RequestMedian(&'static str),
     /// How evenly sealing tasks are spread over the nodes: Jain's index, averaged over the seconds of the load.
     Evenness,
     /// Messages between nodes for each election of a coordinator.
@@ -45,6 +47,7 @@ impl Quantity {
     pub(super) fn unit(&self) -> &'static str {
         match self {
             Self::Metric(metric) => metric.unit(),
+            Self::RequestMedian(_) => "ms",
             Self::Evenness | Self::ElectionMessages => "",
             Self::ElectionBytes => "B",
             Self::Knee => "/s",
@@ -65,6 +68,7 @@ impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Metric(metric) => write!(f, "{metric}"),
+            Self::RequestMedian(name) => write!(f, "{name}.p50"),
             Self::Evenness => f.write_str("evenness"),
             Self::ElectionMessages => f.write_str("messages an election"),
             Self::ElectionBytes => f.write_str("bytes an election"),
@@ -121,8 +125,12 @@ impl Measured {
         Made { run, assessment, .. }: &Made,
     ) -> Self {
         let Numbers { values, outages, interrupted, caveat, .. } = Numbers::of(path, run, assessment);
+        let quantity = |metric: Metric| {
+            let own = run.scenario.operation_names().own().find(|(kind, _)| metric == Metric::Median(*kind));
+            own.map_or(Quantity::Metric(metric), |(_, name)| Quantity::RequestMedian(name))
+        };
         let mut values: BTreeMap<Quantity, f64> =
-            values.into_iter().map(|(metric, value)| (Quantity::Metric(metric), value)).collect();
+            values.into_iter().map(|(metric, value)| (quantity(metric), value)).collect();
         let steps = steps(run);
         values.extend(evenness(run).map(|value| (Quantity::Evenness, value)));
         let faults = assessment.failovers.iter();

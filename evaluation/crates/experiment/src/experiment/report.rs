@@ -190,10 +190,17 @@ impl Made {
         let rows = self.measured.iter().flat_map(|run| {
             run.values.iter().map(move |(quantity, value)| {
                 let (name, unit) = (cell(&table::name(&run.settings)), quantity.unit().to_owned());
-                [cell(&run.name), name, cell(&quantity.to_string()), unit, digits(Some(*value))]
+                [
+                    cell(&run.name),
+                    name,
+                    cell(&quantity.to_string()),
+                    unit,
+                    digits(Some(*value)),
+                    run.verdict.name().to_owned(),
+                ]
             })
         });
-        csv(["run", "combination", "figure", "unit", "value"], rows)
+        csv(["run", "combination", "figure", "unit", "value", "verdict"], rows)
     }
 
     pub(super) fn outages(&self) -> anyhow::Result<String> {

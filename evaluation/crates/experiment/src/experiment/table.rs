@@ -118,6 +118,7 @@ fn points(runs: &[&Measured]) -> Vec<LoadPoint> {
 pub(super) fn columns(rows: &[Row]) -> Vec<&Quantity> {
     let is_shown = |quantity: &&Quantity| match quantity {
         Quantity::Evenness | Quantity::ElectionMessages | Quantity::ElectionBytes | Quantity::Knee => true,
+        Quantity::RequestMedian(_) => false,
         Quantity::Metric(metric) => matches!(
             metric,
             Metric::Goodput | Metric::Answered | Metric::Tail | Metric::Outage(_) | Metric::LongOutage(_)

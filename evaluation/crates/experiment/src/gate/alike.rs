@@ -3,7 +3,7 @@
 use loadgen_record::{Machine, Manifest};
 use loadgen_scenario::Scenario;
 
-use crate::overlay::{Facts, settings};
+use crate::overlay::{FOLDER, Facts, settings};
 
 /// Maximum number of differences that are named.
 const MAX_LISTED: usize = 5;
@@ -38,12 +38,12 @@ pub fn unexpected(recorded: &Facts, expected: &Facts) -> Vec<String> {
     unlike(&recorded, expected)
 }
 
-/// How a run differs from another one, in words; empty if they can be compared.
+/// How a run differs from another one, in words; empty if they can be compared. They may be from two checkouts.
 pub fn unlike(first: &Facts, other: &Facts) -> Vec<String> {
     let names = first.keys().chain(other.keys().filter(|name| !first.contains_key(*name)));
     let value = |facts: &Facts, name: &String| facts.get(name).map_or("absent".to_owned(), Clone::clone);
     names
-        .filter(|name| first.get(*name) != other.get(*name))
+        .filter(|name| *name != FOLDER && first.get(*name) != other.get(*name))
         .map(|name| format!("{name} is {} and {}", value(first, name), value(other, name)))
         .take(MAX_LISTED)
         .collect()

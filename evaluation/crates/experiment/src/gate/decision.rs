@@ -90,6 +90,11 @@ impl Decision {
         }
     }
 
+    /// Adds that a metric with a limit was not compared.
+    pub(crate) fn doubt_unmeasured(&mut self, metric: &str) {
+        self.doubt(format!("{metric} has a limit, but the runs do not measure it"));
+    }
+
     /// Adds a reason why it cannot pass.
     pub(crate) fn doubt(&mut self, reason: String) {
         self.reasons.push(reason);
@@ -106,7 +111,7 @@ pub fn require<'a>(asked: impl IntoIterator<Item = &'a Metric>, decisions: &mut 
             continue;
         }
         for (_, decision) in &mut *decisions {
-            decision.doubt(format!("{metric} has a limit, but the runs do not measure it"));
+            decision.doubt_unmeasured(&metric.to_string());
         }
     }
 }
@@ -161,6 +166,7 @@ pub fn decide(
         })
         .collect();
     let of = |finding: Finding| rows.iter().filter(move |row| row.finding == finding);
+    let name = |row: &Row| row.metric.name(limits.profile.names);
     let broken = broken(&whole, p);
 
     let mut failures: Vec<String> = pairs.iter().filter_map(|[_, head]| violations(head)).collect();
@@ -182,7 +188,7 @@ pub fn decide(
         _ => {}
     }
     measured
-        .extend(of(Finding::Regressed).map(|row| format!("{} is worse by {}", row.metric, row.interval())));
+        .extend(of(Finding::Regressed).map(|row| format!("{} is worse by {}", name(row), row.interval())));
     // A limit may be on a time.
     let trusted = if in_turns { &mut measured } else { &mut doubts };
     trusted.extend(broken.failures);
@@ -194,14 +200,23 @@ pub fn decide(
         }
     }
     doubts.extend(broken.doubts);
-    doubts.extend(unseen(pairs, &whole, &rows));
+    doubts.extend(unseen(pairs, &whole, &rows, limits));
+    notes.extend(too_rare(&rows, limits));
     if !in_turns {
         let why = "a slower machine would look like a slower program";
         doubts.push(format!("the runs of base and head did not take turns: {why}"));
     }
-    doubts.extend(of(Finding::Undecided).filter(|_| in_turns).map(|row| {
-        format!("{} may be worse by {}; the limit is {}", row.metric, row.interval(), percent(row.limit))
-    }));
+    // A pass says something about latency, however coarse the runs are.
+    let is_median = |row: &Row| matches!(row.metric, Metric::Median(_));
+    let has_latency = of(Finding::Holds).any(is_median);
+    for row in of(Finding::Undecided).filter(|_| in_turns) {
+        let doubt =
+            format!("{} may be worse by {}; the limit is {}", name(row), row.interval(), percent(row.limit));
+        match limits.requires(&row.metric) || row.worse.low > 0.0 || (is_median(row) && !has_latency) {
+            true => doubts.push(doubt),
+            false => notes.push(format!("{doubt}. It is measured too coarsely to count")),
+        }
+    }
     let verdict = match (failures.is_empty(), doubts.is_empty()) {
         (false, _) => Verdict::Fail,
         (true, false) => Verdict::Inconclusive,
@@ -219,16 +234,29 @@ pub fn decide(
     Ok(Decision { verdict, reasons: failures, notes, rows, elections, p, pairs: whole.len(), worst })
 }
 
+/// Names the user's requests whose latency was not compared.
+fn too_rare(rows: &[Row], limits: &Limits) -> Option<String> {
+    let own = limits.profile.names.own();
+    let rare = own.filter(|(kind, _)| rows.iter().all(|row| row.metric != Metric::Median(*kind)));
+    let rare: Vec<&str> = rare.map(|(_, name)| name).collect();
+    (!rare.is_empty()).then(|| format!("too few answers to compare the latency of {}", rare.join(", ")))
+}
+
 /// The metrics that were not compared, although they should have been.
-fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row]) -> Vec<String> {
+fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row], limits: &Limits) -> Vec<String> {
     let mut unseen = Vec::new();
     if whole.is_empty() {
         unseen.push("there is no pair of complete runs to compare".to_owned());
     } else if rows.is_empty() {
         unseen.push("the runs have no metric in common".to_owned());
+    } else if limits.profile.is_custom && !rows.iter().any(|row| matches!(row.metric, Metric::Median(_))) {
+        unseen.push("no request was answered often enough to compare its latency".to_owned());
     }
     unseen.extend(blind(whole));
-    unseen.extend(missing(whole).map(|metric| format!("{metric} is missing in runs of the head")));
+    let missing = missing(whole).filter(|metric| limits.requires(metric));
+    unseen.extend(
+        missing.map(|metric| format!("{} is missing in runs of the head", metric.name(limits.profile.names))),
+    );
     // Runs of the head may be incomplete because of the change.
     let broken = [0, 1].map(|side| pairs.iter().filter(|pair| pair[side].interrupted.is_some()).count());
     if broken[1] > broken[0] {

@@ -1,9 +1,13 @@
 //! The metrics that are compared, and how much worse each may become.
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
 
 use loadgen_record::quantity::percent;
-use loadgen_scenario::{OperationKind, fault::AnyKind};
+use loadgen_scenario::{OperationKind, Scenario, custom::OperationNames, fault::AnyKind};
 use veil_types::text::{folded, quantity};
 
 /// The tightest limit of most metrics. A test on real machines cannot show smaller regressions.
@@ -12,6 +16,9 @@ pub const MIN_LIMIT: f64 = 0.05;
 const TAIL_LIMIT: f64 = 0.25;
 /// How much smaller the answered part may become: one more unanswered operation in 200. It has almost no noise.
 const ANSWERED_LIMIT: f64 = 0.005;
+/// How much more CPU time and memory a custom system may use. With a garbage collector or an interpreter, both vary more than
+/// Veil's.
+const CUSTOM_RESOURCE_LIMIT: f64 = 0.1;
 /// The highest possible limit, as a multiple.
 const MAX_LIMIT: f64 = 100.0;
 
@@ -71,12 +78,33 @@ impl Metric {
             .collect()
     }
 
+    /// Its name in a scenario with these names for requests.
+    pub(crate) fn name(&self, names: OperationNames) -> String {
+        match self {
+            Self::Median(kind) => format!("{}.p50", names.of(*kind)),
+            other => other.to_string(),
+        }
+    }
+
+    /// All metrics of a scenario with these names for requests.
+    fn all_named(names: OperationNames) -> impl Iterator<Item = Self> {
+        Self::all().into_iter().filter(move |metric| match metric {
+            Self::Median(kind) => names.own().next().is_none() || names.own().any(|(own, _)| own == *kind),
+            _ => true,
+        })
+    }
+
+    fn named(name: &str, names: OperationNames) -> Result<Self, MetricError> {
+        let found = Self::all_named(names).find(|metric| folded(&metric.name(names)) == folded(name));
+        found.ok_or_else(|| MetricError::Unknown(name.to_owned()))
+    }
+
     /// Reads the name of a metric that was measured. It may be about a fault that a scenario defines.
-    pub(crate) fn recorded(name: &str) -> Result<Self, MetricError> {
+    pub(crate) fn recorded(name: &str, names: OperationNames) -> Result<Self, MetricError> {
         match name.split_once(".unavailable.") {
             Some((kind, "p50")) => Ok(Self::Outage(kind.to_owned())),
             Some((kind, "p99")) => Ok(Self::LongOutage(kind.to_owned())),
-            _ => name.parse(),
+            _ => Self::named(name, names),
         }
     }
 
@@ -171,6 +199,22 @@ pub enum MetricError {
     },
 }
 
+impl MetricError {
+    /// The message, for a scenario with these names for requests.
+    pub(crate) fn in_words(&self, names: OperationNames) -> String {
+        match self {
+            Self::Unknown(name) => {
+                let known: Vec<String> = Metric::all_named(names).map(|metric| metric.name(names)).collect();
+                format!("unknown metric {name:?}; expected one of {}", known.join(", "))
+            }
+            Self::Range { metric, .. } | Self::BelowNoise { metric, .. } => {
+                self.to_string().replacen(&metric.to_string(), &metric.name(names), 1)
+            }
+            Self::NoLimit(_) => self.to_string(),
+        }
+    }
+}
+
 impl FromStr for Metric {
     type Err = MetricError;
 
@@ -180,11 +224,33 @@ impl FromStr for Metric {
     }
 }
 
+/// What the rule needs to know about the system and the load of some runs.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Profile {
+    /// The user's names for requests.
+    pub(crate) names: OperationNames,
+    /// Whether the scenario describes the system.
+    pub(super) is_custom: bool,
+    /// The metrics that a run cannot measure precisely.
+    pub(super) coarse: BTreeSet<Metric>,
+}
+
+impl Profile {
+    pub(super) fn of(scenario: &Scenario) -> Self {
+        Self {
+            names: scenario.operation_names().only_own(),
+            is_custom: scenario.cluster.custom.is_some(),
+            coarse: BTreeSet::new(),
+        }
+    }
+}
+
 /// How much worse each metric may become.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Limits {
     asked: BTreeMap<Metric, f64>,
     smallest: BTreeMap<Metric, f64>,
+    pub(super) profile: Profile,
 }
 
 impl Limits {
@@ -193,9 +259,14 @@ impl Limits {
     /// # Errors
     /// When there is no such metric, or its limit is out of range.
     pub fn parse(text: &str) -> Result<(Metric, f64), MetricError> {
+        Self::parse_named(text, OperationNames::default())
+    }
+
+    /// The same for a scenario with these names for requests.
+    pub(crate) fn parse_named(text: &str, names: OperationNames) -> Result<(Metric, f64), MetricError> {
         let no_limit = || MetricError::NoLimit(text.to_owned());
         let (name, limit) = text.split_once('=').ok_or_else(no_limit)?;
-        let metric: Metric = folded(name).replace(['(', ')'], "").parse()?;
+        let metric = Metric::named(&folded(name).replace(['(', ')'], ""), names)?;
         let percent = quantity::number(limit.trim().trim_end_matches('%')).ok_or_else(no_limit)?;
         match (metric.least_limit()..=MAX_LIMIT).contains(&(percent / 100.0)) {
             true => Ok((metric, percent / 100.0)),
@@ -217,13 +288,27 @@ impl Limits {
                 return Err(MetricError::BelowNoise { metric: metric.clone(), limit: *limit, smallest });
             }
         }
-        Ok(Self { asked, smallest })
+        Ok(Self { asked, smallest, profile: Profile::default() })
+    }
+
+    /// The same limits for runs with this profile.
+    pub(super) fn with(self, profile: Profile) -> Self {
+        Self { profile, ..self }
+    }
+
+    /// Whether a pass needs a decision on this metric. A coarse one only does if it was given a limit.
+    pub(super) fn requires(&self, metric: &Metric) -> bool {
+        self.asked.contains_key(metric) || !self.profile.coarse.contains(metric)
     }
 
     /// How much worse a metric may become: 0.05 is 5 %. Without a requested limit, this is at least what the machine
     /// can detect.
     pub fn of(&self, metric: &Metric) -> f64 {
-        let usual = || metric.usual_limit().max(self.smallest.get(metric).copied().unwrap_or_default());
+        let default = match metric {
+            Metric::Processor | Metric::Memory if self.profile.is_custom => CUSTOM_RESOURCE_LIMIT,
+            _ => metric.usual_limit(),
+        };
+        let usual = || default.max(self.smallest.get(metric).copied().unwrap_or_default());
         self.asked.get(metric).copied().unwrap_or_else(usual)
     }
 

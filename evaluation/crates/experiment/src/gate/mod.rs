@@ -6,6 +6,7 @@
 
 mod alike;
 mod broken;
+mod comparison;
 mod decision;
 mod estimates;
 mod metric;
@@ -14,12 +15,13 @@ mod pairs;
 pub mod show;
 
 pub use alike::{expected, facts, unexpected, unlike};
+pub(crate) use comparison::{Comparison, JudgedRun, Rule};
 pub use decision::{Decision, Finding, Row, decide, require};
 pub use estimates::{ALPHA, Looks};
 pub use metric::{Limits, MIN_LIMIT, Metric, MetricError};
 pub use numbers::Numbers;
-pub(crate) use pairs::unfinished;
 pub use pairs::{SetError, Sides, identify, read_run, read_set, run_folders};
+pub(crate) use pairs::{read_judged, unfinished};
 
 #[cfg(test)]
 mod tests;

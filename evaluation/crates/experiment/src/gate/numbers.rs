@@ -18,7 +18,9 @@ use super::{Metric, alike};
 use crate::overlay::Facts;
 
 /// The median of an operation is compared if this many were answered.
-const MIN_ANSWERS: usize = 100;
+pub(super) const MIN_ANSWERS: usize = 100;
+/// The same for a custom system, whose runs may be short. The spread between runs shows how exact it is.
+const MIN_CUSTOM_ANSWERS: usize = 10;
 /// Shorter outages count as this long, ms.
 const SHORTEST_MS: f64 = 0.1;
 
@@ -133,9 +135,10 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
         values.insert(Metric::Answered, 100.0 * answered / measured.offered as f64);
     }
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
+    let min_answers = if run.scenario.cluster.custom.is_some() { MIN_CUSTOM_ANSWERS } else { MIN_ANSWERS };
     for kind in assessment.by_operation.keys() {
         let latencies = Tally::of(run.after_warmup().filter(|o| o.kind == *kind)).latencies;
-        if latencies.count() >= MIN_ANSWERS {
+        if latencies.count() >= min_answers {
             values.extend(latencies.quantile_ms(0.5).map(|ms| (Metric::Median(*kind), ms)));
         }
     }

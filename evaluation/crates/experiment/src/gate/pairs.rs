@@ -5,13 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use evaluation_analysis::assessment::assess;
-use evaluation_run::{RunDirectory, RunDirectoryError};
+use evaluation_run::RunDirectoryError;
 use loadgen_record::{Manifest, file, untrusted};
 use loadgen_scenario::Scenario;
 
 use super::{
-    Numbers,
+    JudgedRun, Numbers,
     alike::{facts, unlike, without_seed},
 };
 use crate::overlay::Facts;
@@ -96,8 +95,7 @@ pub fn identify(path: &Path) -> Result<(Manifest, Facts), SetError> {
 /// # Errors
 /// If it cannot be read.
 pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
-    let run = RunDirectory::open(path)?;
-    Ok(Numbers::of(path, &run, &assess(&run)))
+    Ok(JudgedRun::read(path)?.numbers)
 }
 
 /// Reads all runs that a path stands for, in the order in which they were executed.
@@ -105,12 +103,17 @@ pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
 /// # Errors
 /// When there are none, or too many, or one cannot be read.
 pub fn read_set(path: &Path) -> Result<Vec<Numbers>, SetError> {
+    Ok(read_judged(path)?.into_iter().map(|run| run.numbers).collect())
+}
+
+/// The same, with their verdicts.
+pub(crate) fn read_judged(path: &Path) -> Result<Vec<JudgedRun>, SetError> {
     let folders = run_folders(path)?;
     if folders.len() > MAX_RUNS {
         return Err(SetError::TooMany { path: path.to_owned() });
     }
-    let mut runs = folders.iter().map(|run| read_run(run)).collect::<Result<Vec<_>, _>>()?;
-    runs.sort_by(|a, b| a.started.cmp(&b.started));
+    let mut runs = folders.iter().map(|run| JudgedRun::read(run)).collect::<Result<Vec<_>, _>>()?;
+    runs.sort_by(|a, b| a.numbers.started.cmp(&b.numbers.started));
     Ok(runs)
 }
 

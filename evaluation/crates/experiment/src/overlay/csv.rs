@@ -7,8 +7,8 @@ use super::{
     table::{Group, Row},
 };
 
-const HEADER: [&str; 10] =
-    ["fault", "figure", "unit", "run", "name", "driver", "value", "ratio", "words", "kind"];
+const HEADER: [&str; 11] =
+    ["fault", "figure", "unit", "run", "name", "driver", "value", "ratio", "words", "kind", "verdict"];
 
 /// Renders the table.
 pub fn render(overlay: &Overlay) -> String {
@@ -25,7 +25,7 @@ pub fn render(overlay: &Overlay) -> String {
     String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
 }
 
-fn records(overlay: &Overlay, group: &Group, row: &Row) -> Vec<[String; 10]> {
+fn records(overlay: &Overlay, group: &Group, row: &Row) -> Vec<[String; 11]> {
     let number = |value: Option<f64>| value.map_or_else(String::new, |v| rounded(v).to_string());
     overlay
         .layers
@@ -43,6 +43,7 @@ fn records(overlay: &Overlay, group: &Group, row: &Row) -> Vec<[String; 10]> {
                 number(cell.ratio),
                 text(&cell.words),
                 text(group.kind.as_deref().unwrap_or_default()),
+                layer.assessment.judgement.verdict.name().to_owned(),
             ]
         })
         .collect()

@@ -9,6 +9,8 @@ use super::Layer;
 
 /// The maximum number of differences that are shown for a run.
 const MAX_LISTED: usize = 8;
+/// The setting that says where a custom system was checked out. It makes no scenario another one.
+pub(crate) const FOLDER: &str = "node.folder";
 
 /// The differences from the first run, one sentence for each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -57,7 +59,7 @@ fn listed(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<Strin
     // Less deeply nested keys matter more: the seed comes before the target of the third fault.
     names.sort_unstable_by_key(|name| (name.matches(['.', '[']).count(), *name));
     names.dedup();
-    names.retain(|name| a.get(*name) != b.get(*name));
+    names.retain(|name| *name != FOLDER && a.get(*name) != b.get(*name));
     let value = |facts: &Facts, name: &String| facts.get(name).map_or("absent".to_owned(), Clone::clone);
     let sentence = |name: &&String| {
         let (here, there) = (value(&b, name), value(&a, name));

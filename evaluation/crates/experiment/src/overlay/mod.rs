@@ -29,6 +29,7 @@ use evaluation_run::RunDirectory;
 use loadgen_scenario::System;
 
 use difference::Differences;
+pub(crate) use difference::FOLDER;
 pub use difference::{Facts, settings};
 use table::Group;
 

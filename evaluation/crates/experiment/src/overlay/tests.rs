@@ -244,7 +244,8 @@ fn overlay_csv_has_a_row_a_figure_and_run() {
             "298",
             "1",
             "298 ms (n3, term 2)",
-            ""
+            "",
+            "pass"
         ]
     );
     assert_eq!(elect[0][7], "", "the first is compared with nothing");
@@ -275,7 +276,7 @@ fn many_faults_are_compared_by_their_quantiles_and_single_ones_folded_up() {
     let csv = csv::render(&overlay);
     assert!(
         csv.lines()
-            .any(|line| line.starts_with(",unavailable_at_least_p99,ms,B,") && line.ends_with(",kill")),
+            .any(|line| line.starts_with(",unavailable_at_least_p99,ms,B,") && line.ends_with(",kill,pass")),
         "{csv}"
     );
     assert!(csv.lines().any(|line| line.starts_with("19,")), "nothing is folded up for scripts");

@@ -1,4 +1,4 @@
-//! Builds a commit in a temporary worktree. The executable is kept.
+//! Builds a commit of Veil in a temporary checkout. The executable is kept.
 
 use std::{
     env, fs,
@@ -10,32 +10,34 @@ use anyhow::Context as _;
 use loadgen_console as console;
 use serde::Deserialize;
 
-/// Below `target`: a folder for each commit with its executable, the worktree, and what cargo shares between builds.
+use super::git::Repository;
+
+/// Below `target`: a folder for each commit with its executable, the checkout, and what cargo shares between builds.
 const FOLDER: &str = "target/regress";
 
-/// The full name of a commit.
-///
-/// # Errors
-/// If the commit does not exist.
-pub(super) fn commit(named: &str) -> anyhow::Result<String> {
-    let arguments = ["rev-parse", "--verify", "--quiet", "--end-of-options", &format!("{named}^{{commit}}")];
-    git(Path::new("."), &arguments).with_context(|| format!("{named} is neither a folder nor a commit"))
-}
-
 /// Builds a `program` of a commit in release mode. Returns the executable.
-pub(super) fn build(commit: &str, program: &str) -> anyhow::Result<PathBuf> {
-    let root = PathBuf::from(git(Path::new("."), &["rev-parse", "--show-toplevel"])?).join(FOLDER);
+pub(super) fn build(repository: &Repository, commit: &str, program: &str) -> anyhow::Result<PathBuf> {
+    anyhow::ensure!(
+        repository.has(commit, "loadgen/Cargo.toml"),
+        "{commit} is not a commit of Veil, which a scenario without [node] tests; describe your own system in [node]"
+    );
+    let root = repository.root.join(FOLDER);
     let kept = root.join(commit).join(program);
     fs::create_dir_all(&root)?;
-    // One program builds at a time: they share the worktree.
+    // One program builds at a time: they share the checkout.
     let lock = fs::File::create(root.join("lock"))?;
     lock.lock()?;
     if kept.is_file() {
         return Ok(kept);
     }
     console::remark(format_args!("building {commit}"));
-    let tree = Worktree::add(&root.join("source"), commit)?;
-    let built = cargo(&tree.0, &root.join("cargo"), commit, program)?;
+    // Cargo reuses what it has built at the same path. A killed build may have left the folder.
+    let tree = root.join("source");
+    let _ = fs::remove_dir_all(&tree);
+    let built =
+        repository.check_out(commit, &tree).and_then(|_| cargo(&tree, &root.join("cargo"), commit, program));
+    let _ = fs::remove_dir_all(&tree);
+    let built = built?;
     fs::create_dir_all(root.join(commit))?;
     // Renamed when it is complete, so that it can be reused the next time.
     let unfinished = kept.with_extension("unfinished");
@@ -73,36 +75,4 @@ fn cargo(tree: &Path, shared: &Path, commit: &str, program: &str) -> anyhow::Res
     let printed = String::from_utf8_lossy(&output.stdout);
     let messages = printed.lines().filter_map(|line| serde_json::from_str::<Message>(line).ok());
     messages.filter_map(|message| message.executable).next_back().context("cargo has built no executable")
-}
-
-/// A worktree, removed when it is dropped.
-struct Worktree(PathBuf);
-
-impl Worktree {
-    fn add(path: &Path, commit: &str) -> anyhow::Result<Self> {
-        // One that a killed build has left.
-        let _ = remove(path);
-        git(Path::new("."), &["worktree", "add", "--force", "--detach", &path.to_string_lossy(), commit])?;
-        Ok(Self(path.to_owned()))
-    }
-}
-
-impl Drop for Worktree {
-    fn drop(&mut self) {
-        if let Err(error) = remove(&self.0) {
-            console::aside(format_args!("{}: the worktree is left: {error}", self.0.display()));
-        }
-    }
-}
-
-fn remove(path: &Path) -> anyhow::Result<String> {
-    git(Path::new("."), &["worktree", "remove", "--force", &path.to_string_lossy()])
-}
-
-fn git(folder: &Path, arguments: &[&str]) -> anyhow::Result<String> {
-    let output =
-        Command::new("git").args(arguments).current_dir(folder).output().context("cannot start git")?;
-    let printed = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "git {}: {}", arguments.join(" "), printed.trim());
-    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -7,6 +7,7 @@ use evaluation_analysis::inference::{noise, smallest_change};
 use evaluation_report::terminal::table;
 use loadgen_console as console;
 use loadgen_record::{formats, untrusted};
+use loadgen_scenario::custom::OperationNames;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -61,12 +62,13 @@ pub(super) fn smallest(
     scenario: &str,
     facts: &Facts,
     pairs: usize,
+    names: OperationNames,
 ) -> anyhow::Result<BTreeMap<Metric, f64>> {
     let path = asked.unwrap_or(usual);
     if asked.is_none() && !path.exists() {
         return Ok(BTreeMap::new());
     }
-    match Calibration::read(path)?.smallest(scenario, facts, pairs) {
+    match Calibration::read(path)?.smallest(scenario, facts, pairs, names) {
         Err(why) if asked.is_none() => {
             console::remark(format_args!("{} is not used: {why}", path.display()));
             Ok(BTreeMap::new())
@@ -103,6 +105,7 @@ impl Calibration {
         scenario: &str,
         facts: Facts,
         decision: &Decision,
+        names: OperationNames,
     ) -> anyhow::Result<String> {
         let metrics: BTreeMap<String, Resolution> = decision
             .rows
@@ -110,7 +113,7 @@ impl Calibration {
             .filter_map(|row| {
                 let noise = noise(&row.worse, decision.pairs)?;
                 let smallest_change = smallest_change(noise, decision.pairs, decision.p)?.exp_m1();
-                Some((row.metric.to_string(), Resolution { noise: noise.exp_m1(), smallest_change }))
+                Some((row.metric.name(names), Resolution { noise: noise.exp_m1(), smallest_change }))
             })
             .collect();
         let pairs = decision.pairs;
@@ -129,7 +132,13 @@ impl Calibration {
     }
 
     /// The smallest changes, if this calibration is for such runs.
-    fn smallest(&self, scenario: &str, facts: &Facts, pairs: usize) -> anyhow::Result<BTreeMap<Metric, f64>> {
+    fn smallest(
+        &self,
+        scenario: &str,
+        facts: &Facts,
+        pairs: usize,
+        names: OperationNames,
+    ) -> anyhow::Result<BTreeMap<Metric, f64>> {
         let known = self.scenarios.get(scenario);
         let known =
             known.with_context(|| format!("{scenario} is not calibrated: `regress calibrate` does it"))?;
@@ -138,7 +147,9 @@ impl Calibration {
         let calibrated = known.pairs;
         anyhow::ensure!(calibrated <= pairs, "it is for {calibrated} pairs, and at most {pairs} are run");
         let metrics = known.metrics.iter();
-        metrics.map(|(name, resolution)| Ok((Metric::recorded(name)?, resolution.smallest_change))).collect()
+        metrics
+            .map(|(name, resolution)| Ok((Metric::recorded(name, names)?, resolution.smallest_change)))
+            .collect()
     }
 }
 
@@ -151,7 +162,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("calibration.json");
         let facts = |kernel: &str| Facts::from([("the kernel".to_owned(), kernel.to_owned())]);
-        let found = |asked, kernel| smallest(asked, &path, "steady", &facts(kernel), 24);
+        let found =
+            |asked, kernel| smallest(asked, &path, "steady", &facts(kernel), 24, OperationNames::default());
         assert!(found(None, "6.1").unwrap().is_empty(), "there is none");
         assert!(found(Some(path.as_path()), "6.1").is_err());
 
@@ -165,7 +177,8 @@ mod tests {
         assert!(found(None, "6.2").unwrap().is_empty());
         let refused = found(Some(path.as_path()), "6.2").unwrap_err();
         assert!(format!("{refused:#}").contains("the kernel is 6.1 and 6.2"), "{refused:#}");
-        let fewer = smallest(Some(&path), &path, "steady", &facts("6.1"), 12).unwrap_err();
+        let fewer =
+            smallest(Some(&path), &path, "steady", &facts("6.1"), 12, OperationNames::default()).unwrap_err();
         assert!(format!("{fewer:#}").ends_with("for 24 pairs, and at most 12 are run"), "{fewer:#}");
         assert!(Calibration::read_or_new(&path).unwrap().scenarios.contains_key("steady"));
     }
@@ -174,7 +187,9 @@ mod tests {
     fn too_few_pairs_are_no_calibration() {
         let (limits, looks) = (crate::gate::Limits::default(), crate::gate::Looks { each: 2, scenarios: 1 });
         let decision = crate::gate::decide(&[], &limits, looks, None, &mut rand::rng()).unwrap();
-        let refused = Calibration::default().add("steady", Facts::new(), &decision).unwrap_err();
+        let refused = Calibration::default()
+            .add("steady", Facts::new(), &decision, OperationNames::default())
+            .unwrap_err();
         assert_eq!(refused.to_string(), "steady: 0 pairs cannot show any change: raise --at-most");
     }
 }

@@ -2,16 +2,22 @@
 
 mod build;
 mod calibration;
+mod git;
+mod interrupt;
+mod limits;
 mod machine;
 mod plan;
+mod recorded;
 mod runner;
 mod same;
+mod session;
 mod source;
+mod stage;
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::ExitCode,
-    time::SystemTime,
 };
 
 use anyhow::Context as _;
@@ -19,22 +25,26 @@ use clap::{Args, Subcommand};
 use evaluation_analysis::verdict::Verdict;
 use evaluation_report::ci;
 use loadgen_console as console;
-use loadgen_run::make_folder;
 use loadgen_scenario::Driver;
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
 
+pub use self::recorded::compare;
 use self::{
-    calibration::Calibration, machine::Disturbance, plan::RepeatedScenario, runner::Runner, source::Source,
+    calibration::Calibration,
+    git::Repository,
+    interrupt::Interrupted,
+    limits::require,
+    plan::RepeatedScenario,
+    runner::{Built, Runner},
+    session::Session,
+    source::Source,
 };
 use crate::{
-    gate::{
-        Decision, Finding, Limits, Looks, Metric, Numbers, Sides, decide, read_run, read_set, require, show,
-        unfinished,
-    },
+    gate::{Comparison, Finding, Limits, Looks, Rule, show},
     overlay,
 };
 
+/// The names of the two versions, and of the folders of their runs.
+const SIDES: [&str; 2] = ["base", "head"];
 /// How often the results are examined: after as many pairs as were asked for, and after twice as many.
 const LOOKS: usize = 2;
 const IF_UNDECIDED: &str = "no regression was shown. To get a decision, run more pairs with --at-most, or let \
@@ -63,7 +73,7 @@ enum RegressCommand {
     ///
     /// `regress --calibration FILE` then refuses limits below it, and raises the default limits to it.
     Calibrate(CalibrateArgs),
-    /// Build a commit into target/regress as a comparison does, and print the executable.
+    /// Build a commit of Veil into target/regress as a comparison does, and print the executable.
     ///
     /// CI does this on the main branch, to fill the cache from which pull requests start.
     Build {
@@ -74,16 +84,23 @@ enum RegressCommand {
         #[arg(long)]
         simulated: bool,
     },
+    /// Record one run of a comparison, without `node.prepare`.
+    #[command(hide = true)]
+    PreparedRun {
+        scenario: PathBuf,
+        #[arg(long)]
+        out: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]
 struct GateArgs {
-    /// The version to compare with: a git commit, a folder with the executable `loadgen` or `evaluation`, or a folder of
-    /// recorded runs.
-    #[arg(long, value_name = "REF|DIR", required = true)]
+    /// The version to compare with: a git commit, a folder, or a value such as vars.tag=1.4 or node.image=app:1.4. The
+    /// folder has your sources, recorded runs, or Veil's executable `loadgen` or `evaluation`.
+    #[arg(long, value_name = "REF|DIR|KEY=VALUE", required = true)]
     base: Option<String>,
-    /// The version to test, given like --base.
-    #[arg(long, value_name = "REF|DIR", required = true)]
+    /// The version to test, given like --base. With uncommitted changes, it is `.`, the working tree.
+    #[arg(long, value_name = "REF|DIR|KEY=VALUE", required = true)]
     head: Option<String>,
     /// The scenarios to run. Not needed for recorded runs.
     #[arg(value_name = "SCENARIO")]
@@ -104,15 +121,18 @@ struct GateArgs {
 pub struct JudgingArgs {
     /// How much worse a metric may become, for instance view.p50=10%. The minimum is 5 %, or 0.5 % for the success
     /// rate, `answered`. Can be given several times.
-    #[arg(long = "limit", value_name = "METRIC=PERCENT", value_parser = Limits::parse)]
-    limits: Vec<(Metric, f64)>,
+    #[arg(long = "limit", value_name = "METRIC=PERCENT")]
+    limits: Vec<String>,
+    /// A key of [vars] or [node] in which recorded runs may differ, for instance vars.tag. Can be given several times.
+    #[arg(long = "vary", value_name = "KEY", value_parser = source::varied_key)]
+    varied: Vec<String>,
     /// Write the results as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
-    /// Allow the same recordings or the same executable on both sides, for an A/A run.
+    /// Allow the same version on both sides, for an A/A run.
     #[arg(long)]
     allow_same: bool,
 }
@@ -121,20 +141,6 @@ impl JudgingArgs {
     /// The JUnit file that is asked for.
     pub fn junit(&self) -> Option<&Path> {
         self.junit.as_deref()
-    }
-
-    /// The limits that were given. Each metric may have one.
-    fn asked(&self) -> anyhow::Result<Vec<(Metric, f64)>> {
-        for (place, (metric, limit)) in self.limits.iter().enumerate() {
-            let differs = |(other, value): &(Metric, f64)| other == metric && value != limit;
-            anyhow::ensure!(!self.limits[..place].iter().any(differs), "--limit: {metric} has two limits");
-        }
-        Ok(self.limits.clone())
-    }
-
-    /// The metrics for which a limit was given.
-    fn limited(&self) -> impl Iterator<Item = &Metric> {
-        self.limits.iter().map(|(metric, _)| metric)
     }
 }
 
@@ -151,12 +157,20 @@ struct RunnerArgs {
     #[arg(long, value_name = "DRIVER")]
     driver: Option<Driver>,
     /// Refuse to start if other programs' CPU use, or the CPU pressure, exceeds this percentage. If their use exceeds it
-    /// during the runs, the result is inconclusive.
-    #[arg(long, value_name = "PERCENT", default_value_t = 20.0)]
-    others: f64,
+    /// during the runs, the result is inconclusive. The default is 20 for Veil, and no limit for your own system.
+    #[arg(long, value_name = "PERCENT")]
+    others: Option<f64>,
+    /// Set a key of the scenario for both sides, for instance vars.token=abc. Can be given several times.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_set)]
+    set: Vec<(String, String)>,
     /// The folder in which a folder with all runs and results is created.
     #[arg(short = 'o', long = "output", alias = "out", value_name = "DIR", default_value = "reports")]
     out: PathBuf,
+}
+
+fn parse_set(typed: &str) -> Result<(String, String), &'static str> {
+    let (key, value) = typed.split_once('=').ok_or("expected KEY=VALUE, for instance load.timeout=1s")?;
+    Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
 impl RunnerArgs {
@@ -169,7 +183,7 @@ impl RunnerArgs {
 
 #[derive(Debug, Args)]
 struct CalibrateArgs {
-    /// The version to run: a git commit, or a folder with the executable `loadgen` or `evaluation`.
+    /// The version to run: a git commit or a folder, as for --base.
     #[arg(long, value_name = "REF|DIR")]
     program: String,
     /// The scenarios to run.
@@ -187,250 +201,169 @@ struct CalibrateArgs {
 /// # Errors
 /// When a version cannot be built or executed, runs may not be compared, or the machine is too busy.
 pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
-    match args.command {
+    let done = match args.command {
         Some(RegressCommand::Calibrate(args)) => calibrate(&args),
         Some(RegressCommand::Build { commit, simulated }) => {
-            let program = Source::Commit(build::commit(&commit)?).program(simulated)?;
+            let repository = Repository::around(Path::new("."))?;
+            let commit = repository.commit(&commit)?;
+            let program = Source::Commit(repository, commit).program(simulated)?;
             console::print(&format!("{}\n", program.display()))?;
             Ok(ExitCode::SUCCESS)
         }
+        Some(RegressCommand::PreparedRun { scenario, out }) => runner::prepared_run(&scenario, out),
         None => gate(&args.gate),
-    }
-}
-
-/// Carries out `evaluation compare`: judges recorded runs.
-///
-/// # Errors
-/// When runs cannot be read, or may not be compared.
-pub fn compare([base, head]: [&Path; 2], judging: &JudgingArgs) -> anyhow::Result<ExitCode> {
-    let limits = Limits::new(judging.asked()?, Default::default())?;
-    let ((base, unfinished_base), (head, unfinished_head)) = (read_side(base)?, read_side(head)?);
-    let shared = if judging.allow_same { Vec::new() } else { same::recordings(&base, &head) };
-    anyhow::ensure!(
-        shared.len() < base.len().min(head.len()),
-        "base and head are the same recordings, or copies of them; {}",
-        same::ADVICE
-    );
-    let shared = shared.first().map(|first| {
-        let (count, first) = (shared.len(), first.run.display());
-        format!("{count} of the head's recordings are also the base's, such as {first}; {}", same::ADVICE)
-    });
-    let unpaired = base.iter().skip(head.len()).chain(head.iter().skip(base.len()));
-    let unpaired: Vec<String> = unpaired.map(|run| run.run.display().to_string()).collect();
-    let sides = Sides::of(base, head);
-    let mut decision = judge(&sides.pairs, &limits, Looks { each: 1, scenarios: 1 }, None)?;
-    decision.add_unpaired(&sides.unpaired_heads);
-    if let Some(shared) = shared {
-        decision.doubt(shared);
-    }
-    // The change may be why they did not finish.
-    if unfinished_head.len() > unfinished_base.len() {
-        let (head, base) = (unfinished_head.len(), unfinished_base.len());
-        decision.doubt(format!("{head} runs of the head did not finish, and {base} of the base"));
-    }
-    let unfinished = unfinished_base.iter().chain(&unfinished_head);
-    decision
-        .notes
-        .extend(unfinished.map(|run| format!("{} did not finish, and is not compared", run.display())));
-    if !unpaired.is_empty() {
-        let (count, names) = (unpaired.len(), unpaired.join(", "));
-        decision.notes.push(format!(
-            "{count} runs of the larger set have no counterpart, and are not compared: {names}"
-        ));
-    }
-    if let Some(pair) = decision.worst.and_then(|worst| sides.pairs.get(worst)) {
-        let [base, head] = pair.each_ref().map(|run| run.run.display());
-        decision.notes.push(format!("the pair to look at: `evaluation overlay {base} {head}`"));
-    }
-    let name = sides.pairs.first().map_or_else(String::new, |pair| pair[0].scenario.clone());
-    let mut decisions = [(name, decision)];
-    require(judging.limited(), &mut decisions);
-    tell(&decisions, judging, None)
-}
-
-/// The runs of one side in the order in which they began, and the folders of those that left nothing to read. A run that was
-/// killed keeps its place, so that the others keep their counterparts.
-fn read_side(path: &Path) -> anyhow::Result<(Vec<Numbers>, Vec<PathBuf>)> {
-    let (mut runs, mut unread) = (read_set(path)?, Vec::new());
-    for folder in unfinished(path) {
-        match read_run(&folder) {
-            Ok(run) => runs.push(run),
-            Err(_) => unread.push(folder),
+    };
+    match done {
+        Err(error) if error.is::<Interrupted>() => {
+            console::aside(Interrupted);
+            Ok(Verdict::Inconclusive.into())
         }
+        done => done,
     }
-    runs.sort_by(|a, b| (&a.started, &a.run).cmp(&(&b.started, &b.run)));
-    Ok((runs, unread))
 }
 
 fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
+    let GateArgs { judging, runner_args, .. } = args;
     let (Some(base), Some(head)) = (&args.base, &args.head) else { anyhow::bail!("give --base and --head") };
-    let sources = [Source::find(base)?, Source::find(head)?];
-    match &sources {
-        [Source::Runs(base), Source::Runs(head)] => {
-            if !args.scenarios.is_empty() || args.calibration.is_some() || args.runner_args.driver.is_some() {
+    match [base, head].map(|named| source::is_recorded(named)) {
+        [true, true] => {
+            let has_options =
+                args.calibration.is_some() || runner_args.driver.is_some() || !runner_args.set.is_empty();
+            if !args.scenarios.is_empty() || has_options {
                 console::aside(
-                    "warning: recorded runs are compared as they are: scenarios, --calibration and --driver have no effect",
+                    "warning: recorded runs are compared as they are: scenarios, --calibration, --driver and --set have no effect",
                 );
             }
-            return compare([base, head], &args.judging);
+            return compare([Path::new(base), Path::new(head)], judging);
         }
-        [Source::Commit(base), Source::Commit(head)] if base == head && !args.judging.allow_same => {
-            anyhow::bail!("--base and --head are the same commit, {base}; {}", same::ADVICE)
-        }
-        [Source::Runs(_), _] | [_, Source::Runs(_)] => anyhow::bail!(
+        [false, false] => {}
+        _ => anyhow::bail!(
             "one of --base and --head has recorded runs, and the other does not: they cannot be run alternately"
         ),
-        _ => {}
     }
     anyhow::ensure!(!args.scenarios.is_empty(), "name a scenario to run");
-    let plans = RepeatedScenario::all(&args.scenarios, args.runner_args.driver)?;
+    let plans = RepeatedScenario::all(&args.scenarios, runner_args.driver, &runner_args.set)?;
     // Reject invalid input now, and not after an hour of runs.
+    let limited = judging.limited(&plans.iter().map(RepeatedScenario::names).collect::<Vec<_>>())?;
     let limits = plans.iter().map(|plan| {
         let usual = Path::new(calibration::USUAL);
-        let ([_, pairs], asked) = (args.runner_args.looks(), args.calibration.as_deref());
-        let smallest = calibration::smallest(asked, usual, &plan.name, &plan.facts(), pairs)?;
-        Ok(Limits::new(args.judging.asked()?, smallest)?)
+        let [_, pairs] = runner_args.looks();
+        let asked = args.calibration.as_deref();
+        let smallest = calibration::smallest(asked, usual, &plan.name, &plan.facts(), pairs, plan.names())?;
+        judging.limits(plan.names(), smallest)
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
-    ci::ensure_writable(args.judging.junit.as_deref())?;
-    let runner = runner(sources.each_ref(), args.judging.allow_same, &plans, &args.runner_args)?;
+    ci::ensure_writable(judging.junit.as_deref())?;
+    let session = Session::begin([base, head], judging.allow_same, &plans, runner_args)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
-    let mut decisions = Vec::new();
-    for (plan, limits) in plans.iter().zip(&limits) {
-        decisions.push((plan.name.clone(), run_once(&runner, plan, limits, looks, &args.runner_args)?));
+    let mut comparisons = Vec::new();
+    for (index, limits) in limits.iter().enumerate() {
+        let varied = [session.versions[index].varied(), judging.varied.clone()].concat();
+        let rule = Rule { limits, looks, varied: &varied };
+        comparisons.push(run_until_clear(
+            session.runner(index)?,
+            rule,
+            runner_args.looks(),
+            session.others(index),
+        )?);
     }
-    require(args.judging.limited(), &mut decisions);
-    let markdown: String =
-        decisions.iter().map(|(name, decision)| show::as_markdown(name, decision)).collect();
-    for (file, text) in [("regression.md", markdown), ("regression.json", show::json(&decisions))] {
-        let path = runner.out.join(file);
-        std::fs::write(&path, text).with_context(|| path.display().to_string())?;
+    require(&limited, &mut comparisons);
+    let markdown: String = comparisons.iter().map(Comparison::markdown).collect();
+    for (file, text) in [("regression.md", markdown), ("regression.json", show::all_as_json(&comparisons))] {
+        let path = session.out.join(file);
+        fs::write(&path, text).with_context(|| path.display().to_string())?;
     }
-    console::aside(format_args!("all runs and results: {}", runner.out.display()));
+    console::aside(format_args!("all runs and results: {}", session.out.display()));
     // With several scenarios, one file would be named for all of them.
     let about = if let [only] = &args.scenarios[..] { Some(only.as_path()) } else { None };
-    tell(&decisions, &args.judging, about)
+    tell(&comparisons, judging, about)
 }
 
-/// Executes pairs of runs until the results are clear, or were examined for the last time.
-fn run_once(
-    runner: &Runner,
-    plan: &RepeatedScenario,
-    limits: &Limits,
-    looks: Looks,
-    runner_args: &RunnerArgs,
-) -> anyhow::Result<Decision> {
-    let [first, last] = runner_args.looks();
-    let mut pairs: Vec<[Numbers; 2]> = Vec::new();
-    let mut disturbance = Disturbance::of(plan.driver());
-    let mut decision = loop {
-        let pair = runner.pair(plan, pairs.len(), &mut disturbance)?;
-        let is_wrong = !pair[1].violations.is_empty();
-        pairs.push(pair);
-        if is_wrong || pairs.len() == first || pairs.len() == last {
-            let disturbed = disturbance.beyond(runner_args.others);
-            let decision = judge(&pairs, limits, looks, disturbed.as_deref())?;
-            if decision.verdict != Verdict::Inconclusive || pairs.len() == last {
-                break decision;
+/// Executes pairs of runs until the results are clear, or were examined for the last time. `others` is the percentage of the
+/// CPU that other programs may use.
+fn run_until_clear(
+    mut runner: Runner<'_>,
+    rule: Rule<'_>,
+    [first, last]: [usize; LOOKS],
+    others: Option<f64>,
+) -> anyhow::Result<Comparison> {
+    let name = &runner.plan.name;
+    let mut comparison = loop {
+        runner.add_pair()?;
+        let pairs = runner.pairs();
+        let is_wrong = runner.runs[1].last().is_some_and(|run| !run.numbers.violations.is_empty());
+        if is_wrong || pairs == first || pairs == last {
+            let disturbed = others.and_then(|limit| runner.disturbance.beyond(limit));
+            let comparison =
+                Comparison::of(name, &runner.runs, rule, disturbed.as_deref()).map_err(incomparable)?;
+            if comparison.decision.verdict != Verdict::Inconclusive || pairs == last {
+                break comparison;
             }
-            console::remark(format_args!("{}: not clear after {} pairs", plan.name, pairs.len()));
+            console::remark(format_args!("{name}: not clear after {pairs} pairs"));
         }
     };
-    decision.notes.extend(disturbance.in_words());
+    comparison.versions = Some(runner.labels.clone());
+    let decision = &mut comparison.decision;
+    if let Built::Custom(stage) = &mut runner.built {
+        decision.notes.append(&mut stage.notes);
+    }
+    decision.notes.extend(runner.disturbance.in_words());
     let is_undecided = decision.rows.iter().any(|row| row.finding == Finding::Undecided);
     if decision.verdict == Verdict::Inconclusive && is_undecided {
         decision.notes.push(IF_UNDECIDED.to_owned());
     }
-    if let Some([base, head]) = decision.worst.and_then(|worst| pairs.get(worst)) {
-        let runs = [base.run.clone(), head.run.clone()];
-        let made = overlay::make(&runs, Some(&runner.folder(&plan.name).join("worst-pair")))?;
+    if let Some(worst) = decision.worst {
+        let runs = runner.runs.each_ref().map(|runs| runs[worst].numbers.run.clone());
+        let made = overlay::make(&runs, Some(&runner.out.join("worst-pair")))?;
         decision.notes.push(format!("the pair to look at: {}", made.html.display()));
     }
-    Ok(decision)
+    Ok(comparison)
 }
 
 fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
-    let source = Source::find(&args.program)?;
-    let plans = RepeatedScenario::all(&args.scenarios, args.runner_args.driver)?;
+    let runner_args = &args.runner_args;
+    let plans = RepeatedScenario::all(&args.scenarios, runner_args.driver, &runner_args.set)?;
     let mut calibration = Calibration::read_or_new(&args.calibration)?;
-    let runner = runner([&source, &source], true, &plans, &args.runner_args)?;
-    let looks = Looks { each: LOOKS, scenarios: plans.len() };
-    for plan in &plans {
-        let mut disturbance = Disturbance::of(plan.driver());
-        let [_, last] = args.runner_args.looks();
-        let pairs = (0..last)
-            .map(|place| runner.pair(plan, place, &mut disturbance))
-            .collect::<anyhow::Result<Vec<_>>>()?;
-        if let Some(why) = disturbance.beyond(args.runner_args.others) {
+    let session = Session::begin([&args.program, &args.program], true, &plans, runner_args)?;
+    let limits = Limits::default();
+    let rule = Rule { limits: &limits, looks: Looks { each: LOOKS, scenarios: plans.len() }, varied: &[] };
+    for (index, plan) in plans.iter().enumerate() {
+        let mut runner = session.runner(index)?;
+        let [_, last] = runner_args.looks();
+        while runner.pairs() < last {
+            runner.add_pair()?;
+        }
+        if let Some(why) = session.others(index).and_then(|limit| runner.disturbance.beyond(limit)) {
             anyhow::bail!("{} cannot be calibrated now: {why}", plan.name);
         }
-        let decision = judge(&pairs, &Limits::default(), looks, None)?;
-        let facts = pairs.first().map(|pair| pair[0].facts.clone()).unwrap_or_default();
-        console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision)?))?;
-        disturbance.in_words().iter().for_each(console::remark);
+        let decision = Comparison::of(&plan.name, &runner.runs, rule, None).map_err(incomparable)?.decision;
+        let facts = runner.runs[0].first().map(|run| run.numbers.facts.clone()).unwrap_or_default();
+        console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision, plan.names())?))?;
+        runner.disturbance.in_words().iter().for_each(console::remark);
     }
     calibration.write(&args.calibration)?;
     console::aside(format_args!("calibration: {}", args.calibration.display()));
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prepares the programs of both sides and a folder, and checks that the machine is idle.
-fn runner(
-    sources: [&Source; 2],
-    allow_same: bool,
-    plans: &[RepeatedScenario],
-    runner_args: &RunnerArgs,
-) -> anyhow::Result<Runner> {
-    let is_simulated = |plan: &RepeatedScenario| plan.driver() == Driver::Simulated;
-    let simulated = plans.iter().any(is_simulated);
-    let is_timed = !plans.iter().all(is_simulated);
-    // A build takes minutes, in which the user can end what disturbs.
-    if is_timed
-        && sources.iter().any(|source| matches!(source, Source::Commit(_)))
-        && let Err(busy) = machine::ensure_calm(runner_args.others)
-    {
-        console::aside(format_args!(
-            "warning: the runs will not begin if this still holds after the builds: {busy}"
-        ));
-    }
-    let [base, head] = sources;
-    let programs = [base.program(simulated)?, head.program(simulated)?];
-    anyhow::ensure!(
-        allow_same || !same::programs([&programs[0], &programs[1]])?,
-        "--base and --head are the same executable, or copies of it; {}",
-        same::ADVICE
-    );
-    if is_timed {
-        machine::ensure_calm(runner_args.others)?;
-    }
-    let out = make_folder(&runner_args.out, "regress", SystemTime::now())?;
-    Ok(Runner { programs, out, order: runner_args.order })
+/// The error for runs with these differences.
+fn incomparable(differences: Vec<String>) -> anyhow::Error {
+    let keys: Option<Vec<String>> =
+        differences.iter().map(|difference| source::varied_key(difference.split(' ').next()?).ok()).collect();
+    let advice =
+        keys.map(|keys| format!("; if that is the change to judge, add --vary {}", keys.join(" --vary ")));
+    anyhow::anyhow!("these runs cannot be compared: {}{}", differences.join("; "), advice.unwrap_or_default())
 }
 
-/// Decides with the same resamples each time.
-fn judge(
-    pairs: &[[Numbers; 2]],
-    limits: &Limits,
-    looks: Looks,
-    disturbed: Option<&str>,
-) -> anyhow::Result<Decision> {
-    decide(pairs, limits, looks, disturbed, &mut ChaCha8Rng::seed_from_u64(1))
-        .map_err(|differences| anyhow::anyhow!("these runs cannot be compared: {}", differences.join("; ")))
-}
-
-fn tell(
-    decisions: &[(String, Decision)],
-    judging: &JudgingArgs,
-    about: Option<&Path>,
-) -> anyhow::Result<ExitCode> {
-    let suites: Vec<_> = decisions.iter().map(|(name, decision)| show::suite(name, decision)).collect();
+fn tell(comparisons: &[Comparison], judging: &JudgingArgs, about: Option<&Path>) -> anyhow::Result<ExitCode> {
+    let suites: Vec<_> = comparisons.iter().map(Comparison::suite).collect();
     ci::tell(&suites, judging.junit.as_deref(), about)?;
     let text = match judging.json {
-        true => show::json(decisions),
-        false => decisions.iter().map(|(name, decision)| show::text(name, decision)).collect(),
+        true => show::all_as_json(comparisons),
+        false => comparisons.iter().map(Comparison::text).collect(),
     };
     console::print(&text)?;
-    let any = |verdict| decisions.iter().any(|(_, decision)| decision.verdict == verdict);
+    let any = |verdict| comparisons.iter().any(|comparison| comparison.decision.verdict == verdict);
     let verdict = [Verdict::Fail, Verdict::Inconclusive].into_iter().find(|verdict| any(*verdict));
     Ok(verdict.unwrap_or(Verdict::Pass).into())
 }

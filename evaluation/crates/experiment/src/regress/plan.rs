@@ -5,8 +5,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use anyhow::Context as _;
 use loadgen_run::describe_machine;
-use loadgen_scenario::{Driver, Scenario, ScenarioText};
+use loadgen_scenario::{Driver, Edit, Scenario, ScenarioChange, ScenarioText, custom::OperationNames};
+use toml::{Table, Value};
 
 use crate::{gate::expected, overlay::Facts};
 
@@ -19,28 +21,56 @@ pub(super) struct RepeatedScenario {
     pub(super) file: PathBuf,
     /// Replaces the driver in the file.
     driver: Option<Driver>,
+    text: ScenarioText,
+    /// The keys and values of `--set`.
+    set: Vec<(String, String)>,
     /// The scenario as it will be executed.
     scenario: Scenario,
 }
 
 impl RepeatedScenario {
     /// Reads scenarios, and rejects now what cannot be executed, and not after an hour of runs.
-    pub(super) fn all(files: &[PathBuf], driver: Option<Driver>) -> anyhow::Result<Vec<Self>> {
+    pub(super) fn all(
+        files: &[PathBuf],
+        driver: Option<Driver>,
+        set: &[(String, String)],
+    ) -> anyhow::Result<Vec<Self>> {
         let mut names = BTreeSet::new();
         let plans = files.iter().map(|file| {
-            let plan = Self::of(file, driver)?;
+            let plan = Self::of(file, driver, set)?;
             anyhow::ensure!(names.insert(plan.name.clone()), "two scenarios are called {}", plan.name);
             anyhow::Ok(plan)
         });
         plans.collect()
     }
 
-    fn of(file: &Path, driver: Option<Driver>) -> anyhow::Result<Self> {
+    fn of(file: &Path, driver: Option<Driver>, set: &[(String, String)]) -> anyhow::Result<Self> {
         let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         anyhow::ensure!(file.is_file(), "{}: there is no such scenario", file.display());
-        let mut scenario = ScenarioText::open(file)?.experiment(&[])?.only()?;
-        scenario.cluster.driver = driver.unwrap_or(scenario.cluster.driver);
-        Ok(Self { name, file: file.to_owned(), driver, scenario: scenario.settle()? })
+        let text = ScenarioText::open(file)?;
+        let scenario = read(&text, driver, set.iter().map(|(key, value)| (key, value)))?.settle()?;
+        Ok(Self { name, file: file.to_owned(), driver, text, set: set.to_vec(), scenario })
+    }
+
+    /// The scenario, with the value that one side has for a key.
+    pub(super) fn with(&self, setting: Option<(&String, &String)>) -> anyhow::Result<Scenario> {
+        // Both sides would be the same, and pass.
+        if let Some(name) = setting.and_then(|(key, _)| key.strip_prefix("vars.")?.split(['.', '[']).next()) {
+            let mut words = self.text.as_str().split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
+            anyhow::ensure!(words.any(|word| word == name), "{} has no variable {name}", self.file.display());
+        }
+        read(&self.text, self.driver, self.set.iter().map(|(key, value)| (key, value)).chain(setting))
+    }
+
+    /// The folder of the user's system, without symbolic links. `None` for Veil and the built-in systems.
+    pub(super) fn folder(&self) -> anyhow::Result<Option<PathBuf>> {
+        let folder = self.scenario.cluster.custom.as_ref().map(|custom| &custom.folder);
+        folder.map(|folder| folder.canonicalize().with_context(|| folder.display().to_string())).transpose()
+    }
+
+    /// The user's names for its requests.
+    pub(super) fn names(&self) -> OperationNames {
+        self.scenario.operation_names().only_own()
     }
 
     /// How its nodes are started.
@@ -59,7 +89,37 @@ impl RepeatedScenario {
         let driver = self.driver.map(|driver| format!("--driver={}", driver.name()));
         let seed = (self.driver() == Driver::Simulated)
             .then(|| format!("--seed={}", self.scenario.seed.wrapping_add(pair as u64)));
-        driver.into_iter().chain(seed).collect()
+        let set = self.set.iter().map(|(key, value)| format!("--set={key}={value}"));
+        set.chain(driver).chain(seed).collect()
+    }
+}
+
+fn read<'a>(
+    text: &ScenarioText,
+    driver: Option<Driver>,
+    set: impl Iterator<Item = (&'a String, &'a String)>,
+) -> anyhow::Result<Scenario> {
+    let written = Value::Table(text.as_str().parse().unwrap_or_default());
+    let change = |(key, typed): (&String, &String)| ScenarioChange {
+        // Errors name the option, and the value may be a secret.
+        option: format!("{key}=…"),
+        key: key.clone(),
+        edit: Edit::Set(value(typed, key.split('.').try_fold(&written, |table, name| table.get(name)))),
+    };
+    let mut scenario = text.experiment(&set.map(change).collect::<Vec<_>>())?.only()?;
+    scenario.cluster.driver = driver.unwrap_or(scenario.cluster.driver);
+    Ok(scenario)
+}
+
+/// A value as TOML reads it, or else as text. It stays text where the file has text, or nothing and a number would change it:
+/// the tag `1.10` is not `1.1`.
+fn value(typed: &str, written: Option<&Value>) -> Value {
+    match format!("value = {typed}").parse::<Table>().ok().and_then(|mut table| table.remove("value")) {
+        Some(Value::Float(number)) if written.is_none() && Value::Float(number).to_string() != typed => {
+            typed.into()
+        }
+        Some(read) if read.is_str() || read.is_array() || !written.is_some_and(Value::is_str) => read,
+        _ => typed.into(),
     }
 }
 
@@ -68,12 +128,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_tag_that_looks_like_a_number_stays_as_it_is_typed() {
+        assert_eq!(value("1.10", None), Value::from("1.10"));
+        assert_eq!(value("17", Some(&"16".into())), Value::from("17"));
+        assert_eq!(value("0.50", Some(&0.1.into())), Value::from(0.5));
+        assert_eq!(value("redis:7", None), Value::from("redis:7"));
+    }
+
+    #[test]
     fn every_simulated_pair_has_a_seed_of_its_own_and_others_the_same() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("tiny.toml");
         let scenario = "version = 1\nseed = 7\n[load]\nstages = [{ for = \"1s\", rate = 10 }]\n";
         std::fs::write(&file, scenario).unwrap();
-        let plan = |driver| RepeatedScenario::all(std::slice::from_ref(&file), driver).unwrap().remove(0);
+        let plan =
+            |driver| RepeatedScenario::all(std::slice::from_ref(&file), driver, &[]).unwrap().remove(0);
         let options = |driver, pair| plan(driver).options(pair).join(" ");
         assert_eq!(options(None, 3), "");
         assert_eq!(options(Some(Driver::Docker), 3), "--driver=docker");
@@ -82,7 +151,7 @@ mod tests {
         assert_eq!(plan(Some(Driver::Docker)).facts()["the driver"], "docker");
         let twice = [file.clone(), file];
         assert_eq!(
-            RepeatedScenario::all(&twice, None).unwrap_err().to_string(),
+            RepeatedScenario::all(&twice, None, &[]).unwrap_err().to_string(),
             "two scenarios are called tiny"
         );
     }

@@ -3,58 +3,83 @@
 use std::{
     collections::BTreeSet,
     fs,
+    io::{Read as _, Seek as _},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{ExitCode, Stdio},
 };
 
 use anyhow::Context as _;
+use evaluation_analysis::verdict::Verdict;
 use loadgen_console as console;
+use loadgen_run::{
+    RunOptions, WatchOptions,
+    cli::{Failure, execute},
+};
+use loadgen_scenario::Scenario;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use tokio::process::Command;
 
-use super::{machine::Disturbance, plan::RepeatedScenario};
-use crate::gate::{Numbers, read_run, run_folders};
+use super::{SIDES, interrupt::Interrupts, machine::Disturbance, plan::RepeatedScenario, stage::Stage};
+use crate::gate::{JudgedRun, run_folders};
 
-/// The folders of the runs of each version.
-const SIDES: [&str; 2] = ["base", "head"];
+/// The two versions, ready to run.
+pub(super) enum Built {
+    /// Veil's executables, each of which loads itself.
+    Programs([PathBuf; 2]),
+    /// The user's system, which this program loads.
+    Custom(Box<Stage>),
+}
 
-/// Executes pairs of runs.
-pub(super) struct Runner {
-    /// The program of the base, and that of the head.
-    pub(super) programs: [PathBuf; 2],
-    /// Where everything is recorded.
+/// Executes pairs of runs of one scenario.
+pub(super) struct Runner<'a> {
+    pub(super) plan: &'a RepeatedScenario,
+    pub(super) built: Built,
+    pub(super) labels: &'a [String; 2],
+    /// Where the runs are recorded.
     pub(super) out: PathBuf,
     /// The seed of the order.
     pub(super) order: u64,
+    pub(super) interrupts: &'a Interrupts,
+    /// How much other programs have disturbed the runs.
+    pub(super) disturbance: Disturbance,
+    /// The runs of the base, and those of the head.
+    pub(super) runs: [Vec<JudgedRun>; 2],
 }
 
-impl Runner {
-    /// The folder of a scenario.
-    pub(super) fn folder(&self, scenario: &str) -> PathBuf {
-        self.out.join(scenario)
+impl Runner<'_> {
+    /// The number of pairs that were run.
+    pub(super) fn pairs(&self) -> usize {
+        self.runs[0].len()
     }
 
-    /// Runs the pair with this number, and records how much other programs disturbed it.
-    pub(super) fn pair(
-        &self,
-        plan: &RepeatedScenario,
-        number: usize,
-        disturbance: &mut Disturbance,
-    ) -> anyhow::Result<[Numbers; 2]> {
-        let head_first = head_first(self.order, number);
-        let mut run_once = |side: usize| {
-            let out = self.folder(&plan.name).join(SIDES[side]);
-            let run = disturbance.during(|| run_once(&self.programs[side], plan, number, &out))?;
-            anyhow::Ok(read_run(&run)?)
-        };
-        let pair = if head_first {
-            let head = run_once(1)?;
-            [run_once(0)?, head]
-        } else {
-            [run_once(0)?, run_once(1)?]
-        };
-        console::remark(format_args!("{}: pair {} is done", plan.name, number + 1));
-        Ok(pair)
+    /// Runs the next pair.
+    pub(super) fn add_pair(&mut self) -> anyhow::Result<()> {
+        let number = self.pairs();
+        for side in if head_first(self.order, number) { [1, 0] } else { [0, 1] } {
+            let mut command = match &mut self.built {
+                Built::Programs(programs) => {
+                    let mut command = Command::new(&programs[side]);
+                    command.arg("run").arg(&self.plan.file).args(self.plan.options(number));
+                    command
+                }
+                Built::Custom(stage) => stage.command(side, self.interrupts)?,
+            };
+            let out = self.out.join(SIDES[side]);
+            let run = self.disturbance.during(|| record(&mut command, &out, self.interrupts)).with_context(
+                || {
+                    format!(
+                        "the {}, {}, has recorded no run of {}",
+                        SIDES[side],
+                        self.labels[side],
+                        self.plan.file.display()
+                    )
+                },
+            )?;
+            self.runs[side].push(JudgedRun::read(&run)?);
+        }
+        console::remark(format_args!("{}: pair {} is done", self.plan.name, number + 1));
+        Ok(())
     }
 }
 
@@ -65,25 +90,53 @@ fn head_first(order: u64, number: usize) -> bool {
     random.random::<bool>() != (number % 2 == 1)
 }
 
-/// Runs a scenario with a program, for the pair with this number. Returns the run directory.
-fn run_once(program: &Path, plan: &RepeatedScenario, number: usize, out: &Path) -> anyhow::Result<PathBuf> {
-    let before: BTreeSet<PathBuf> = run_folders(out).unwrap_or_default().into_iter().collect();
+/// Has a command record a run in `out`. Returns the run directory.
+fn record(command: &mut Command, out: &Path, interrupts: &Interrupts) -> anyhow::Result<PathBuf> {
+    let finished = || run_folders(out).unwrap_or_default();
+    let before: BTreeSet<PathBuf> = finished().into_iter().collect();
     fs::create_dir_all(out).with_context(|| out.display().to_string())?;
-    let output = Command::new(program)
-        .arg("run")
-        .arg(&plan.file)
-        .args(plan.options(number))
-        .arg("--out")
-        .arg(out)
-        .stdin(Stdio::null())
-        .output()
-        .with_context(|| program.display().to_string())?;
-    let recorded = run_folders(out).unwrap_or_default().into_iter().find(|run| !before.contains(run));
-    recorded.with_context(|| {
-        let printed = String::from_utf8_lossy(&output.stderr);
-        let why = printed.lines().last().unwrap_or("there was no output").to_owned();
-        format!("{} has recorded no run of {}: {why}", program.display(), plan.file.display())
+    let mut errors = tempfile::tempfile()?;
+    command.arg("--out").arg(out).stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors.try_clone()?);
+    // In a group of its own, it does not get Ctrl-C.
+    let ended = interrupts.wait(|| command.process_group(0).spawn(), |child| child);
+    if ended.is_err() {
+        let begun = fs::read_dir(out)?.flatten().map(|entry| entry.path());
+        begun.filter(|run| !before.contains(run)).for_each(|run| drop(fs::remove_dir_all(run)));
+    }
+    let status = ended?;
+    let mut printed = Vec::new();
+    errors.rewind()?;
+    errors.read_to_end(&mut printed)?;
+    finished().into_iter().find(|run| !before.contains(run)).with_context(|| {
+        let printed = String::from_utf8_lossy(&printed);
+        let why = printed.split_once("error: ").map(|(_, why)| why.trim()).or_else(|| printed.lines().last());
+        why.map_or_else(|| format!("it ended with {status}"), str::to_owned)
     })
+}
+
+/// Records one run of a system that is already built. It is what [`Stage::command`] starts.
+pub(super) fn prepared_run(file: &Path, out: PathBuf) -> anyhow::Result<ExitCode> {
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))?;
+    let mut scenario = Scenario::load(file)?;
+    if let Some(custom) = &mut scenario.cluster.custom {
+        custom.node.skip_prepare();
+    }
+    let options = RunOptions {
+        scenario,
+        name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+        out,
+        nodes: None,
+        program: std::env::current_exe()?,
+        keep_data: false,
+        latencies: true,
+        watch: WatchOptions::default(),
+    };
+    match execute(options, None) {
+        Ok(_) => Ok(ExitCode::SUCCESS),
+        Err(Failure::Interrupted) => Ok(Verdict::Inconclusive.into()),
+        Err(Failure::Unusable(error)) => Err(error),
+    }
 }
 
 #[cfg(test)]

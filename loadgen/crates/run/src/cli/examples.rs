@@ -1,4 +1,4 @@
-//! `init`: writes one of the examples in `loadgen/examples`, which this program contains.
+//! `init`: writes one of the examples in `loadgen/examples`, which this program contains, or a workflow for CI.
 
 use std::{fs, path::PathBuf};
 
@@ -6,6 +6,8 @@ use anyhow::{Context as _, ensure};
 use clap::builder::PossibleValuesParser;
 use loadgen_console as console;
 use loadgen_drivers::isolated;
+
+use super::workflow::{self, WorkflowArgs};
 
 /// The start of `[node]` where isolation works. Examples that do not set `network` run anywhere.
 const ISOLATED: &str = "\n[node]\nnetwork = \"isolated\"    # Or \"shared\", to reach other servers.\n";
@@ -35,19 +37,26 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 12] = examples! {
 /// The command line of `init`.
 #[derive(Debug, clap::Args)]
 pub struct InitArgs {
-    /// The example to start from.
-    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name)), ignore_case = true)]
+    /// The example to start from, or github-workflow for a workflow that gates pull requests.
+    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([workflow::NAME])), ignore_case = true)]
     name: String,
-    /// The folder to write to. The default is a new one with the name of the example.
+    /// The folder to write to. The default is a new one with the name of the example; for a workflow, the
+    /// repository.
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
+    #[command(flatten)]
+    workflow: WorkflowArgs,
 }
 
 /// Writes an example, unless that would replace a file.
 ///
 /// # Errors
 /// If one of its files exists, or cannot be written.
-pub fn init(InitArgs { name, folder }: &InitArgs) -> anyhow::Result<()> {
+pub fn init(InitArgs { name, folder, workflow }: &InitArgs) -> anyhow::Result<()> {
+    if name.eq_ignore_ascii_case(workflow::NAME) {
+        return workflow.write(folder.as_deref());
+    }
+    ensure!(workflow.is_empty(), "--scenario, --tarball and --sha256 are only for {}", workflow::NAME);
     let found = EXAMPLES.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
     let (name, files) = found.context("there is no such example")?;
     let folder = folder.clone().unwrap_or_else(|| name.into());

@@ -13,6 +13,7 @@ mod supervisor;
 pub mod trial;
 mod trust;
 mod values;
+mod workflow;
 
 use std::{
     fs::File,

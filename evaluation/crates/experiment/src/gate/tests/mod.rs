@@ -1,5 +1,6 @@
 mod blind;
 mod circumstances;
+mod coarse;
 mod left_out;
 mod limits;
 

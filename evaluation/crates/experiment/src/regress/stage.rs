@@ -1,0 +1,274 @@
+//! Makes the two versions of the user's system ready to run: checks them out, and builds each with `node.prepare`.
+
+use std::{
+    collections::BTreeSet,
+    env, fs,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::Context as _;
+use loadgen_console as console;
+use loadgen_scenario::{Scenario, custom};
+use tempfile::TempDir;
+use toml::Value;
+
+use super::{
+    SIDES,
+    git::{self, Repository},
+    interrupt::Interrupts,
+    source::{Source, Versions},
+};
+use crate::search::this_program;
+
+/// How many lines of a failed build are shown.
+const SHOWN_LINES: usize = 20;
+/// How many copied files are named.
+const SHOWN_FILES: usize = 8;
+
+/// Both versions, built. Dropping it removes the checkouts.
+pub(super) struct Stage {
+    scratch: TempDir,
+    /// The scenario's name.
+    name: String,
+    scenarios: [Scenario; 2],
+    labels: [String; 2],
+    /// Where the output of `prepare` is kept.
+    logs: PathBuf,
+    /// The side that was built last, if each build replaces the other one.
+    installed: Option<usize>,
+    /// What readers of the result should know.
+    pub(super) notes: Vec<String>,
+}
+
+impl Stage {
+    /// Checks out and builds both sides.
+    pub(super) fn new(
+        name: &str,
+        versions: &Versions,
+        scenarios: &[Scenario; 2],
+        logs: PathBuf,
+        interrupts: &Interrupts,
+    ) -> anyhow::Result<Self> {
+        let mut stage = Self {
+            scratch: TempDir::with_prefix("veil-regress-").context("cannot create a temporary folder")?,
+            name: name.to_owned(),
+            scenarios: scenarios.clone(),
+            labels: versions.labels.clone(),
+            logs,
+            installed: None,
+            notes: Vec::new(),
+        };
+        for (side, source) in versions.sources.iter().enumerate() {
+            fs::create_dir(stage.scratch.path().join(SIDES[side]))?;
+            if let Source::Commit(repository, commit) = source {
+                let checked_out = stage.check_out(side, repository, commit);
+                checked_out.with_context(|| format!("{} cannot be checked out", stage.title(side)))?;
+            }
+            fs::write(stage.file(side), stage.scenarios[side].to_redacted_toml())?;
+        }
+        stage.build(interrupts)?;
+        Ok(stage)
+    }
+
+    /// `the head, HEAD (0123456789ab),`
+    fn title(&self, side: usize) -> String {
+        format!("the {}, {},", SIDES[side], self.labels[side])
+    }
+
+    fn file(&self, side: usize) -> PathBuf {
+        self.scratch.path().join(SIDES[side]).join(format!("{}.toml", self.name))
+    }
+
+    fn custom(&self, side: usize) -> anyhow::Result<&custom::Custom> {
+        self.scenarios[side].cluster.custom.as_deref().context("there is no [node]")
+    }
+
+    fn note(&mut self, note: String) {
+        console::remark(&note);
+        self.notes.push(note);
+    }
+
+    fn check_out(&mut self, side: usize, repository: &Repository, commit: &str) -> anyhow::Result<()> {
+        // Compose and some build tools name a project after its folder.
+        let name = repository.root.file_name().unwrap_or("source".as_ref());
+        let root = self.scratch.path().canonicalize()?.join(SIDES[side]).join(name);
+        for warning in repository.check_out(commit, &root)? {
+            self.note(format!("in the {}, {warning}", SIDES[side]));
+        }
+        if side == 1 && repository.has_changes_to(commit) {
+            self.note("uncommitted changes are not part of the head; `--head .` tests them".to_owned());
+        }
+        let original = self.custom(side)?.folder.clone();
+        let folder: PathBuf = root.join(original.strip_prefix(&repository.root)?).components().collect();
+        let mut tables: toml::Table = self.scenarios[side].to_toml().parse()?;
+        let node = tables.get_mut("node").and_then(Value::as_table_mut).context("there is no [node]")?;
+        node.remove("folder");
+        if side == 0 && node.to_string().contains(&format!("{}/", repository.root.display())) {
+            self.note("[node] has an absolute path into the working tree, which both sides share".to_owned());
+        }
+        let mut files = harness(&tables, &original);
+        if !folder.exists() {
+            files.extend(git::unignored(&original, Path::new(".")));
+        }
+        let copied = copy_missing(&files, &repository.root, &root)?;
+        fs::create_dir_all(&folder)?;
+        if !copied.is_empty() {
+            let more = if copied.len() > SHOWN_FILES { ", …" } else { "" };
+            let names = copied[..copied.len().min(SHOWN_FILES)].join(", ");
+            self.note(format!(
+                "the {} lacks these files, and gets those of the working tree: {names}{more}",
+                SIDES[side]
+            ));
+        }
+        if let Some(custom) = &mut self.scenarios[side].cluster.custom {
+            custom.folder = folder;
+        }
+        Ok(())
+    }
+
+    /// Builds both sides, and finds out whether one build replaces the other.
+    fn build(&mut self, interrupts: &Interrupts) -> anyhow::Result<()> {
+        let [base, head] = [self.custom(0)?, self.custom(1)?];
+        let commands =
+            [base.preparation()?.0, head.preparation()?.0].map(|launch| launch.map(|it| it.commands));
+        let is_one_folder = base.folder == head.folder;
+        let is_one_image =
+            matches!(base.node.source, custom::Source::Image(_)) && base.node.source == head.node.source;
+        let is_running = base.node.is_running();
+        let has_containers = base.node.source != custom::Source::Commands;
+        self.prepare(0, interrupts)?;
+        if commands == [None, None] || (is_one_folder && commands[0] == commands[1]) {
+            return Ok(());
+        }
+        let of_base = has_containers.then(images);
+        self.prepare(1, interrupts)?;
+        let has_moved_tags = of_base
+            .is_some_and(|before| before.zip(images()).is_none_or(|(before, now)| !before.is_subset(&now)));
+        let shared =
+            [(is_one_folder, "folder"), (is_running, "running service"), (has_moved_tags, "image name")];
+        if let Some((_, what)) = shared.into_iter().find(|(is_shared, _)| *is_shared) {
+            self.installed = Some(1);
+            self.note(format!(
+                "node.prepare runs whenever the side changes, because both use the same {what}"
+            ));
+        } else if is_one_image {
+            self.note("node.prepare has not changed node.image, so both sides run the same image".to_owned());
+        }
+        Ok(())
+    }
+
+    fn prepare(&self, side: usize, interrupts: &Interrupts) -> anyhow::Result<()> {
+        let custom = self.custom(side)?;
+        custom.check_vars()?;
+        let Some(launch) = custom.preparation()?.0 else { return Ok(()) };
+        if self.installed.is_none() {
+            console::remark(format_args!("building the {}, {}", SIDES[side], self.labels[side]));
+        }
+        // It is kept only after its secrets are removed.
+        let raw = self.scratch.path().join("prepare.txt");
+        let output = fs::File::create(&raw)?;
+        let streams = [Stdio::null(), output.try_clone()?.into(), output.into()];
+        let program = env::current_exe().context("cannot find this executable")?;
+        let status = interrupts.wait(|| launch.spawn(&program, streams), |supervisor| &mut supervisor.0)?;
+        let printed = custom.secrets().redact(&String::from_utf8_lossy(&fs::read(&raw)?));
+        let log = self.logs.join(format!("prepare-{}.txt", SIDES[side]));
+        fs::create_dir_all(&self.logs)
+            .and_then(|()| fs::write(&log, &printed))
+            .with_context(|| log.display().to_string())?;
+        let lines: Vec<&str> = printed.lines().collect();
+        anyhow::ensure!(
+            status.success(),
+            "{} cannot be built: node.prepare has failed; its output is in {}\n{}",
+            self.title(side),
+            log.display(),
+            lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n")
+        );
+        Ok(())
+    }
+
+    /// The command that makes one run of a side. It still needs `--out`.
+    pub(super) fn command(
+        &mut self,
+        side: usize,
+        interrupts: &Interrupts,
+    ) -> anyhow::Result<tokio::process::Command> {
+        if self.installed.is_some_and(|installed| installed != side) {
+            self.prepare(side, interrupts)?;
+            self.installed = Some(side);
+        }
+        let mut command = this_program()?;
+        command.args(["--quiet", "regress", "prepared-run"]).arg(self.file(side));
+        command.envs(self.scenarios[side].secret_variables());
+        Ok(command)
+    }
+}
+
+impl Drop for Stage {
+    fn drop(&mut self) {
+        let path = self.scratch.path();
+        // Some builds leave read-only folders, such as Go's module cache.
+        let removed = fs::remove_dir_all(path).or_else(|_| {
+            Command::new("chmod").args(["-R", "u+rwX"]).arg(path).stderr(Stdio::null()).status()?;
+            fs::remove_dir_all(path)
+        });
+        if let Err(error) = removed {
+            console::aside(format_args!("warning: {} cannot be removed: {error}", path.display()));
+        }
+    }
+}
+
+/// The names and IDs of the engine's tagged images, if it tells them.
+fn images() -> Option<BTreeSet<String>> {
+    let list = ["image", "ls", "--filter=dangling=false", "--format={{.Repository}}:{{.Tag}} {{.ID}}"];
+    let output = Command::new("docker").args(list).output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect())
+}
+
+/// The files in the working tree with which a scenario builds and loads the system. What the nodes run is never among them:
+/// the base would become a copy of the head.
+fn harness(scenario: &toml::Table, folder: &Path) -> BTreeSet<PathBuf> {
+    let named = |value: Option<&Value>| -> BTreeSet<PathBuf> {
+        let words = value.map(words).unwrap_or_default();
+        words.into_iter().map(|word| folder.join(word)).filter(|path| path.is_file()).collect()
+    };
+    let of_node = |key: &str| named(scenario.get("node").and_then(|node| node.get(key)));
+    let mut files = named(scenario.get("client"));
+    // An ignored file may be the result of an earlier build.
+    files.extend(of_node("prepare").into_iter().filter(|file| !git::unignored(folder, file).is_empty()));
+    files.extend(of_node("compose").into_iter().flat_map(|file| [file.with_file_name(".env"), file]));
+    &files - &of_node("command")
+}
+
+/// The words of all strings in a value that may be relative paths.
+fn words(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => {
+            let parts = text.split(|c: char| c.is_whitespace() || "\"'=;&}".contains(c));
+            let whole = text.rsplit('}').next();
+            parts.chain(whole).map(|word| word.trim_start_matches('/')).collect()
+        }
+        Value::Array(list) => list.iter().flat_map(words).collect(),
+        Value::Table(table) => table.values().flat_map(words).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Copies those of the files in `from` that `to` lacks. Returns their names.
+fn copy_missing(files: &BTreeSet<PathBuf>, from: &Path, to: &Path) -> anyhow::Result<Vec<String>> {
+    let mut copied = Vec::new();
+    for file in files.iter().filter(|file| file.is_file()) {
+        let path = file.with_file_name("").canonicalize()?.join(file.file_name().unwrap_or_default());
+        let Ok(relative) = path.strip_prefix(from) else { continue };
+        let copy = to.join(relative);
+        // A symbolic link of the commit may lead out of the checkout.
+        let is_inside =
+            copy.ancestors().find_map(|up| up.canonicalize().ok()).is_some_and(|up| up.starts_with(to));
+        if is_inside && copy.symlink_metadata().is_err() {
+            fs::create_dir_all(copy.with_file_name(""))?;
+            fs::copy(&path, &copy).with_context(|| path.display().to_string())?;
+            copied.push(relative.display().to_string());
+        }
+    }
+    Ok(copied)
+}
