@@ -22,6 +22,10 @@ use super::{bottleneck, search::Outcome};
 
 /// Latency that rises by this share of the elapsed time shows a backlog: the rate is that much above the throughput.
 const BACKLOG_SLOPE: f64 = 0.01;
+/// So does an uneven rise by this factor, if the requests in flight have grown by this share of all, and by this number.
+const BACKLOG_RISE: f64 = 1.2;
+const BACKLOG_SHARE: f64 = 0.05;
+const BACKLOG_REQUESTS: f64 = 5.0;
 
 /// A run at one rate.
 #[derive(Debug, Clone, Serialize)]
@@ -210,6 +214,10 @@ fn inactive_fault(run: &RunDirectory) -> Option<String> {
 fn backlog(buckets: &[Bucket]) -> Option<String> {
     let third = buckets.len() / 3;
     let elapsed_ms = 2.0 * third as f64 * BUCKET_S * 1e3;
+    let count = |of: fn(&Bucket) -> u64| buckets.iter().map(of).sum::<u64>() as f64;
+    let offered = count(|bucket| bucket.offered);
+    let ended = count(|bucket| bucket.ok + bucket.failed + bucket.unknown + bucket.shed);
+    let is_behind = offered - ended > (BACKLOG_SHARE * offered).max(BACKLOG_REQUESTS);
     [(0, "median"), (1, "p99")].into_iter().find_map(|(column, name)| {
         let [first, middle, last] = [0, 1, 2].map(|part| {
             let part = &buckets[part * third..(part + 1) * third];
@@ -219,7 +227,7 @@ fn backlog(buckets: &[Bucket]) -> Option<String> {
         // A single stall or a sudden change raises only one of the two halves.
         let rises = (between - from).min(to - between) > BACKLOG_SLOPE * elapsed_ms / 2.0;
         let is_beyond_noise = last.quantile(0.25)? > first.quantile(0.75)?;
-        (rises && is_beyond_noise)
+        ((rises && is_beyond_noise) || (is_behind && to > BACKLOG_RISE * from))
             .then(|| format!("the backlog grew: the {name} latency rose from {} to {}", time(from), time(to)))
     })
 }
@@ -246,6 +254,18 @@ mod tests {
         assert!(!grows(|s| [10.0 + s; 2]));
         assert!(!grows(|s| [if s > 3.0 { 900.0 } else { 10.0 }; 2]));
         assert!(!grows(|s| [20.0 * s + (s * 7919.0) % 1000.0; 2]));
+    }
+
+    #[test]
+    fn an_uneven_rise_is_a_backlog_if_fewer_requests_end_than_are_due() {
+        let grows = |ok, last_ms| {
+            let bucket = |place: u32| {
+                let latency_ms = [Some(if place < 14 { 400.0 } else { last_ms }); 3];
+                Bucket { offered: 5, ok, latency_ms, ..Bucket::default() }
+            };
+            backlog(&Vec::from_iter((0..21).map(bucket))).is_some()
+        };
+        assert_eq!([grows(4, 800.0), grows(5, 800.0), grows(4, 400.0)], [true, false, false]);
     }
 
     #[test]
