@@ -348,7 +348,7 @@ fn report(
     about: Option<&Path>,
     data: Option<loadgen_run::HeldData>,
 ) -> anyhow::Result<ExitCode> {
-    let Made { run, assessment, html } = show("making the report", || evaluation_report::make(run))?;
+    let Made { run, assessment, html } = show("making the report", || evaluation_report::make_lean(run))?;
     if let Some(data) = data.filter(|_| assessment.judgement.verdict == Verdict::Fail) {
         data.keep();
     }
@@ -375,7 +375,7 @@ fn append_history(folder: &Path) -> anyhow::Result<ExitCode> {
 
 /// Lays runs over one another, and prints the table in short or as JSON.
 fn overlay(runs: &[PathBuf], out: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
-    let overlay::Made { overlay, html } = show("making the overlay", || overlay::make(runs, out))?;
+    let overlay::Made { overlay, html } = show("making the overlay", || overlay::make_lean(runs, out))?;
     let text = if json {
         overlay::json::render(&overlay, &html)
     } else {

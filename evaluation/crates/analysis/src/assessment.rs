@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use evaluation_check::CheckReport;
 use evaluation_run::{ErrorCount, Operation, RunDirectory};
-use loadgen_record::{limit::Stalls, statistics::Latencies};
+use loadgen_record::{
+    limit::Stalls,
+    statistics::{Latencies, LatencyRecorder, Precision},
+};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use crate::{
@@ -76,8 +79,14 @@ pub struct Tally {
 impl Tally {
     /// Counts operations.
     pub fn of<'a>(operations: impl Iterator<Item = &'a Operation>) -> Self {
-        let mut count = Count::default();
-        operations.for_each(|operation| count.add(operation));
+        Self::count(operations.copied(), Precision::Exact)
+    }
+
+    /// The same for operations of a run that may be long.
+    #[doc(hidden)]
+    pub fn count(operations: impl Iterator<Item = Operation>, precision: Precision) -> Self {
+        let mut count = Count::new(precision);
+        operations.for_each(|operation| count.add(&operation));
         count.finish()
     }
 
@@ -97,19 +106,27 @@ impl Tally {
 }
 
 /// A tally in progress.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Count {
     /// In the order of [`OutcomeKind::ALL`].
     ended: [u64; OutcomeKind::ALL.len()],
-    latencies_ns: Vec<u64>,
-    send_errors_ns: Vec<u64>,
+    latencies_ns: LatencyRecorder,
+    send_errors_ns: LatencyRecorder,
 }
 
 impl Count {
+    fn new(precision: Precision) -> Self {
+        Self {
+            ended: Default::default(),
+            latencies_ns: LatencyRecorder::new(precision),
+            send_errors_ns: LatencyRecorder::new(precision),
+        }
+    }
+
     fn add(&mut self, operation: &Operation) {
         self.ended[operation.outcome as usize] += 1;
-        self.latencies_ns.extend(operation.latency_ns());
-        self.send_errors_ns.extend(operation.send_error_ns());
+        self.latencies_ns.add(operation.latency_ns());
+        self.send_errors_ns.add(operation.send_error_ns());
     }
 
     fn finish(self) -> Tally {
@@ -120,8 +137,8 @@ impl Count {
             failed,
             unknown,
             shed,
-            latencies: self.latencies_ns.into(),
-            send_errors: self.send_errors_ns.into(),
+            latencies: self.latencies_ns.finish(),
+            send_errors: self.send_errors_ns.finish(),
         }
     }
 }
@@ -136,8 +153,8 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         (limits, judgement)
     });
     let mut counts: BTreeMap<OperationKind, Count> = BTreeMap::new();
-    for operation in run.measured() {
-        counts.entry(operation.kind).or_default().add(operation);
+    for operation in run.rows() {
+        counts.entry(operation.kind).or_insert_with(|| Count::new(run.precision())).add(&operation);
     }
     let by_operation: BTreeMap<OperationKind, Tally> =
         counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
@@ -149,7 +166,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         checks,
         limits,
         kinds: failover::kinds(&failovers),
-        series: series::buckets(run.measured(), run.end_s()),
+        series: series::by_value(run.rows().iter(), run.end_s()),
         waits: waits::find(run, &failovers, &stalls),
         stalls,
         errors: run.history.errors.clone(),

@@ -1,11 +1,12 @@
 //! Finds resources that grow steadily under steady load, and among them the leaks. Pure.
 
-use std::fmt;
+use std::{cmp::Reverse, collections::BinaryHeap, fmt};
 
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind,
     resources::{Point, amount, growth_per_minute},
+    table::Ordered as _,
 };
 use loadgen_scenario::{NodeResource, OutcomeKind};
 
@@ -69,17 +70,17 @@ pub fn leaks(run: &RunDirectory) -> Vec<String> {
 
 /// The most requests that nodes may have held at once before some time. Connection pools grow to that size.
 fn most_in_flight(run: &RunDirectory, end_s: f64) -> usize {
-    let mut changes = Vec::new();
-    for operation in run.measured().filter(|o| o.due_s() < end_s && o.outcome != OutcomeKind::Shed) {
+    let mut ends = BinaryHeap::new();
+    let mut most = 0;
+    for operation in run.rows().due_between(0.0, end_s).iter().filter(|o| o.outcome != OutcomeKind::Shed) {
+        while ends.peek().is_some_and(|Reverse(end)| *end <= operation.due_s().key()) {
+            ends.pop();
+        }
         let linger_s = if operation.outcome == OutcomeKind::Unknown { LINGER_S } else { 0.0 };
-        changes.extend([(operation.due_s(), 1), (operation.done_s().unwrap_or(end_s) + linger_s, -1)]);
+        ends.push(Reverse((operation.done_s().unwrap_or(end_s) + linger_s).key()));
+        most = most.max(ends.len());
     }
-    changes.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let counts = changes.into_iter().scan(0_usize, |count, (_, change)| {
-        *count = count.saturating_add_signed(change);
-        Some(*count)
-    });
-    counts.max().unwrap_or(0)
+    most
 }
 
 /// The longest time after the warm-up in which the rate stayed the same, s.

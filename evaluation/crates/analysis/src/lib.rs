@@ -1,4 +1,5 @@
-//! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O.
+//! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O, but
+//! for the temporary files of a long run.
 
 #[doc(hidden)]
 pub mod anomalies;

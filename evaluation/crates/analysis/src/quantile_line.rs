@@ -1,7 +1,7 @@
 //! Quantiles of latency over time. Each covers enough operations: the p99 of twenty is just their maximum.
 
-use evaluation_run::Operation;
-use loadgen_record::statistics::{milliseconds, nearest_rank};
+use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::statistics::{LatencyRecorder, Precision, milliseconds};
 
 /// The possible lengths of the intervals, s.
 const WIDTHS_S: [f64; 14] =
@@ -34,6 +34,14 @@ impl QuantileLine {
         Some(maker.finish())
     }
 
+    /// The same for the load of a run, of which this many operations were answered.
+    #[doc(hidden)]
+    pub fn of_run(run: &RunDirectory, answered: usize, q: f64, end_s: f64) -> Option<Self> {
+        let mut maker = Maker::with_precision(answered, q, end_s, run.precision())?;
+        run.rows().iter().for_each(|operation| maker.add(&operation));
+        Some(maker.finish())
+    }
+
     /// The middle of each interval and its quantile: `(s, ms)`.
     pub fn points(&self) -> impl Iterator<Item = (f64, Option<f64>)> + '_ {
         self.values.iter().enumerate().map(|(place, ms)| ((place as f64 + 0.5) * self.width_s, *ms))
@@ -47,7 +55,8 @@ pub struct Maker {
     q: f64,
     /// The current interval, and the latencies in it.
     place: usize,
-    latencies: Vec<u64>,
+    latencies: LatencyRecorder,
+    precision: Precision,
 }
 
 impl Maker {
@@ -55,6 +64,12 @@ impl Maker {
     /// operations in most
     /// of them. `None` if there are too few.
     pub fn new(answered: usize, q: f64, end_s: f64) -> Option<Self> {
+        Self::with_precision(answered, q, end_s, Precision::Exact)
+    }
+
+    /// The same for a run that may be long.
+    #[doc(hidden)]
+    pub fn with_precision(answered: usize, q: f64, end_s: f64, precision: Precision) -> Option<Self> {
         let width_s = WIDTHS_S.into_iter().find(|width_s| {
             let stretches = (end_s / width_s).max(1.0);
             // Twice as many, because arrivals and rates vary.
@@ -62,7 +77,7 @@ impl Maker {
         })?;
         let stretches = (end_s / width_s - 1e-9).ceil().max(1.0) as usize;
         let line = QuantileLine { width_s, values: vec![None; stretches] };
-        Some(Self { line, q, place: 0, latencies: Vec::new() })
+        Some(Self { line, q, place: 0, latencies: LatencyRecorder::new(precision), precision })
     }
 
     /// Takes the next operation, in order of the due time.
@@ -73,7 +88,7 @@ impl Maker {
             self.end_stretch();
             self.place = place;
         }
-        self.latencies.push(latency);
+        self.latencies.add(Some(latency));
     }
 
     /// The line of all operations that were added.
@@ -83,14 +98,12 @@ impl Maker {
     }
 
     fn end_stretch(&mut self) {
-        if self.latencies.len() >= least(self.q)
-            && let Some(rank) = nearest_rank(self.latencies.len(), self.q)
+        let latencies = std::mem::replace(&mut self.latencies, LatencyRecorder::new(self.precision));
+        if latencies.count() >= least(self.q)
             && let Some(value) = self.line.values.get_mut(self.place)
         {
-            let (_, latency, _) = self.latencies.select_nth_unstable(rank);
-            *value = Some(milliseconds(*latency));
+            *value = latencies.into_quantile_ns(self.q).map(milliseconds);
         }
-        self.latencies.clear();
     }
 }
 

@@ -41,7 +41,11 @@ impl Bucket {
 /// Puts operations into buckets, from 0 s until `end_s` and the last completion. They must come in order of their due
 /// times.
 pub fn buckets<'a>(operations: impl Iterator<Item = &'a Operation> + Clone, end_s: f64) -> Vec<Bucket> {
-    let last_s = operations.clone().filter_map(Operation::done_s).fold(end_s, f64::max);
+    by_value(operations.copied(), end_s)
+}
+
+pub(crate) fn by_value(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
+    let last_s = operations.clone().filter_map(|operation| operation.done_s()).fold(end_s, f64::max);
     let count = (last_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let mut buckets: Vec<Bucket> =
         (0..count).map(|i| Bucket { from_s: i as f64 * BUCKET_S, ..Bucket::default() }).collect();

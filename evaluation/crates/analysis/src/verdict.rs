@@ -129,7 +129,7 @@ pub(crate) fn judge_by(
         None if !run.manifest.complete => doubts.insert(0, "the run is not complete".to_owned()),
         None => {}
     }
-    if run.measured().next().is_none() {
+    if run.rows().is_empty() {
         doubts.push("no operation was offered".to_owned());
     }
     for (index, fault) in run.scenario.faults.iter().enumerate() {

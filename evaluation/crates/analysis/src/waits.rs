@@ -1,5 +1,7 @@
 //! Finds the long waits of a run, and gives each a cause. Pure.
 
+use std::cell::LazyCell;
+
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     EventKind, MachineMetric, MachineSample,
@@ -105,30 +107,38 @@ pub struct Wait {
 pub fn find(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<Wait> {
     let wait_ms = |operation: &Operation| operation.wait_ns().map_or(0.0, milliseconds);
     // Each with its beginning, its end, its number of operations, and the one that waited longest.
-    let mut groups: Vec<(f64, f64, u64, &Operation)> = Vec::new();
-    for operation in run.measured().filter(|operation| wait_ms(operation) >= LONG_MS) {
-        let (due_s, done_s) = span(operation);
+    let mut groups: Vec<(f64, f64, u64, Operation)> = Vec::new();
+    let keep_longest = |groups: &mut Vec<(f64, f64, u64, Operation)>| {
+        groups.sort_by(|a, b| wait_ms(&b.3).total_cmp(&wait_ms(&a.3)));
+        groups.truncate(MAX_WAITS);
+    };
+    for operation in run.rows().iter().filter(|operation| wait_ms(operation) >= LONG_MS) {
+        let (due_s, done_s) = span(&operation);
         match groups.last_mut() {
             Some((_, to_s, count, longest)) if due_s <= *to_s => {
                 (*to_s, *count) = (to_s.max(done_s), *count + 1);
                 // Timeouts differ a little, and the first one is closest to the cause.
-                if wait_ms(operation) > 1.01 * wait_ms(longest) {
+                if wait_ms(&operation) > 1.01 * wait_ms(longest) {
                     *longest = operation;
                 }
             }
-            _ => groups.push((due_s, done_s, 1, operation)),
+            _ => {
+                if groups.len() == 2 * MAX_WAITS {
+                    keep_longest(&mut groups);
+                }
+                groups.push((due_s, done_s, 1, operation));
+            }
         }
     }
-    groups.sort_by(|a, b| wait_ms(b.3).total_cmp(&wait_ms(a.3)));
-    groups.truncate(MAX_WAITS);
+    keep_longest(&mut groups);
     let records = Records::of(run, failovers, stalls);
-    let wait = |(from_s, to_s, operations, longest): (f64, f64, u64, &Operation)| {
-        let (cause, evidence) = records.cause(longest);
+    let wait = |(from_s, to_s, operations, longest): (f64, f64, u64, Operation)| {
+        let (cause, evidence) = records.cause(&longest);
         Wait {
             from_s,
             to_s,
             operations,
-            longest_ms: wait_ms(longest),
+            longest_ms: wait_ms(&longest),
             operation: longest.kind,
             cause,
             evidence,
@@ -263,15 +273,13 @@ impl<'a> Records<'a> {
 
     /// The error with which most operations of one kind ended in this time. A timeout is the wait, and not its cause.
     fn errors(&self, (from_s, to_s): (f64, f64)) -> Finding {
-        let load = self.run.load();
-        let due =
-            &load[load.partition_point(|o| o.due_s() < from_s)..load.partition_point(|o| o.due_s() <= to_s)];
+        let due = LazyCell::new(|| self.run.rows().due_between(from_s, to_s.next_up()));
         let timeout_ns = self.run.scenario.load.timeout.as_nanos() as u64;
         let mut current =
             self.run.history.errors.iter().filter(|error| error.first_s <= to_s && from_s <= error.last_s);
         let error = current.find(|error| {
             let alike = || due.iter().filter(|o| o.kind == error.operation);
-            let is_refused = |o: &&Operation| {
+            let is_refused = |o: &Operation| {
                 o.outcome == OutcomeKind::Failed || o.wait_ns().is_some_and(|ns| ns < timeout_ns / 10 * 9)
             };
             let refused = alike().filter(|o| o.outcome == error.outcome).filter(is_refused).count();

@@ -12,7 +12,7 @@ use evaluation_analysis::{
     waits::LONG_MS,
 };
 use evaluation_run::{LogLine, RunDirectory};
-use loadgen_record::{EventKind, quantity::thousands};
+use loadgen_record::{EventKind, quantity::thousands, statistics::Precision};
 use loadgen_scenario::custom::OperationNames;
 use maud::{Markup, html};
 
@@ -239,7 +239,12 @@ fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
         p.quiet {
             @if let Some(sent) = words::send_error(&assessment.total) { (sent) ". " }
             "This includes the warm-up. Latency is measured from a request's scheduled time to its response, however late "
-            "it was sent; quantiles are exact. Unknown operations got no answer in time, and may have taken effect. They "
+            "it was sent; "
+            @match run.precision() {
+                Precision::Exact => "quantiles are exact",
+                Precision::ThreeDigits => "the run is long, so quantiles are from histograms, and up to 0.1 % too high",
+            }
+            ". Unknown operations got no answer in time, and may have taken effect. They "
             "have no latency, and are only counted. Shed requests were never sent, because too many were in flight."
         }
     }

@@ -140,8 +140,24 @@ pub struct Made {
 /// # Errors
 /// When the directory cannot be read or written, or a figure cannot be painted.
 pub fn make(path: &Path) -> Result<Made, ReportError> {
+    make_with(path, RunDirectory::open)
+}
+
+/// The same with [`RunDirectory::open_lean`], which needs little memory for a long run.
+///
+/// # Errors
+/// As for [`make`].
+#[doc(hidden)]
+pub fn make_lean(path: &Path) -> Result<Made, ReportError> {
+    make_with(path, RunDirectory::open_lean)
+}
+
+fn make_with(
+    path: &Path,
+    open: fn(&Path) -> Result<RunDirectory, RunDirectoryError>,
+) -> Result<Made, ReportError> {
     check_writable(path)?;
-    let run = RunDirectory::open(path)?;
+    let run = open(path)?;
     let assessment = assess(&run);
     write(path, &run, &assessment)?;
     Ok(Made { run, assessment, html: path.join(file::HTML) })
@@ -206,6 +222,8 @@ fn is_among(name: &Path, figures: &[Figure]) -> bool {
     figures.iter().any(|figure| name.file_stem().is_some_and(|stem| stem == figure.name.as_str()))
 }
 
+#[cfg(test)]
+mod long_runs;
 #[cfg(test)]
 mod scale;
 #[cfg(test)]

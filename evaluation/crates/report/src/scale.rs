@@ -6,7 +6,10 @@ use evaluation_analysis::assessment::assess;
 use evaluation_check::CheckResult;
 use evaluation_run::{
     RunDirectory,
-    synthetic::generated::{self, HistoryPlan},
+    synthetic::{
+        generated::{self, HistoryPlan},
+        load_test::LoadTest,
+    },
 };
 
 use crate::write;
@@ -76,4 +79,25 @@ fn ten_million_operations_of_everything() {
         .env(RUN, folder.path())
         .status();
     assert!(analysis.unwrap().success());
+}
+
+/// Writes a load test of 60,000 requests a second, to measure `evaluation report` with. `FAULTS` spreads outages over it.
+///
+/// `RUN=/tmp/long OPERATIONS=50000000 cargo test --release -p evaluation-report --lib -- --ignored write_a_long_load_test`
+#[test]
+#[ignore = "writes gigabytes for a measurement"]
+fn write_a_long_load_test() {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse::<u64>().unwrap());
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = std::env::var_os("RUN").map_or_else(|| temporary.path().to_owned(), Into::into);
+    let rate = number("RATE", 60_000);
+    let seconds = number("OPERATIONS", 2_000_000).div_ceil(rate);
+    let count = number("FAULTS", 0);
+    let starts = (1..=count).map(|fault| (seconds * fault / (count + 1)) as f64);
+    let faults: Vec<_> = starts.map(|from_s| (from_s, from_s + 1.0)).collect();
+    std::fs::create_dir_all(&folder).unwrap();
+    let limits = vec!["p99 < 50ms", "ok_ratio >= 0.9"];
+    LoadTest { rate, seconds, refusals: faults.clone(), faults, limits, ..LoadTest::default() }
+        .write(&folder);
+    assert_eq!(RunDirectory::open_lean(&folder).unwrap().rows().len() as u64, rate * seconds);
 }

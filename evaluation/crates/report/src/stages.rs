@@ -1,7 +1,7 @@
 //! How long writes spent in each stage, in words; the same in every format.
 
 use evaluation_run::RunDirectory;
-use loadgen_record::{StageSample, quantity::thousands, statistics::Latencies};
+use loadgen_record::{StageSample, quantity::thousands, statistics::LatencyRecorder};
 use loadgen_scenario::OperationKind;
 
 use crate::words;
@@ -39,8 +39,9 @@ fn client(run: &RunDirectory) -> [String; 6] {
         use OperationKind::{Approve, Grant, Register, Request, Revoke, View};
         matches!(kind, Register | View | Grant | Request | Approve | Revoke)
     };
-    let writes = run.after_warmup().filter(|operation| is_write(operation.kind));
-    let latencies: Latencies = writes.filter_map(|operation| operation.latency_ns()).collect();
+    let writes = run.rows_after_warmup().filter(|operation| is_write(operation.kind));
+    let latencies =
+        LatencyRecorder::collect(run.precision(), writes.filter_map(|operation| operation.latency_ns()));
     let at = |q| words::latency(latencies.quantile_ms(q));
     let count = thousands(latencies.count() as u64);
     ["client".to_owned(), "all".to_owned(), count, at(0.5), at(0.99), at(1.0)]

@@ -45,8 +45,17 @@ impl Errors {
         });
     }
 
-    /// Counts an operation that has no outcome of its own.
-    pub(crate) fn note(&mut self, operation: &Operation, message: &str) {
+    /// Counts an operation that was not sent.
+    pub(crate) fn shed(&mut self, operation: &Operation) {
+        self.note(operation, "not sent: too many operations were in flight");
+    }
+
+    /// Counts an operation without a recorded end.
+    pub(crate) fn in_flight(&mut self, operation: &Operation) {
+        self.note(operation, "still in flight when the recording ended");
+    }
+
+    fn note(&mut self, operation: &Operation, message: &str) {
         self.add(operation, message.to_owned(), || message.to_owned());
     }
 

@@ -1,6 +1,6 @@
 //! The files of a run directory that are newer than [`RunDirectory`](crate::RunDirectory), whose fields are released.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use loadgen_record::{
     Manifest, RecordError,
@@ -9,6 +9,8 @@ use loadgen_record::{
     resources::{self, ResourceSample},
     statuses::{self, StatusCount},
 };
+
+use crate::long::Spilled;
 
 /// Newer recordings. Each is empty if the run does not have its file.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -26,10 +28,12 @@ pub struct Extras {
     pub problems: Vec<NodeProblem>,
     /// The HTTP responses by operation and status.
     pub statuses: Vec<StatusCount>,
+    /// The operations of a long run.
+    pub(crate) spilled: Option<Arc<Spilled>>,
 }
 
 impl Extras {
-    pub(crate) fn read(run: &Path) -> Result<Self, RecordError> {
+    pub(crate) fn read(run: &Path, spilled: Option<Arc<Spilled>>) -> Result<Self, RecordError> {
         Ok(Self {
             evidence: Evidence::read(run)?,
             kept: kept(run),
@@ -37,6 +41,7 @@ impl Extras {
             statuses: statuses::read(run)?,
             problems: NodeProblem::read(run)?,
             has_earlier_rules: Manifest::has_earlier_rules(run),
+            spilled,
         })
     }
 }

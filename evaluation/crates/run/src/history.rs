@@ -69,6 +69,8 @@ pub(crate) struct Join {
     listings: listings::Packer,
     errors: Errors,
     pub(crate) events: Events,
+    /// Whether no checker needs the history of a standard workload.
+    pub(crate) skips_standard: bool,
     standard: StandardHistory,
 }
 
@@ -95,6 +97,8 @@ enum Stored {
     Listing(u32),
     /// In the history of a standard workload.
     Standard,
+    /// It is not needed.
+    Nowhere,
 }
 
 impl Join {
@@ -112,6 +116,7 @@ impl Join {
                     Call::Discover { user } | Call::DiscoverStale { user } => {
                         Stored::Listing(self.listings.user(user))
                     }
+                    Call::Standard { .. } if self.skips_standard => Stored::Nowhere,
                     call @ Call::Standard { .. } => {
                         self.standard.push(self.events.invoke(op, at_ns, call));
                         Stored::Standard
@@ -135,6 +140,7 @@ impl Join {
                 match stored {
                     Stored::Exchange(exchange) => self.exchanges.answer(exchange, done_ns, outcome),
                     Stored::Standard => self.standard.extend(self.events.complete(op, at_ns, outcome)),
+                    Stored::Nowhere => {}
                     Stored::Listing(user) => {
                         let sent_ns = sent_ns.unwrap_or(at_ns).saturating_sub(self.clock_error_ns);
                         self.list(Asked { op, user, stale, sent_ns, done_ns }, outcome);
@@ -144,7 +150,7 @@ impl Join {
             HistoryRecord::Shed { op, due_ns, kind } => {
                 let operation = Operation::new(kind, OutcomeKind::Shed, due_ns, None, None);
                 self.begin(op, operation)?;
-                self.errors.note(&operation, "not sent: too many operations were in flight");
+                self.errors.shed(&operation);
             }
         }
         Ok(())
@@ -176,7 +182,7 @@ impl Join {
     pub(crate) fn finish(mut self) -> History {
         let mut operations = self.operations;
         for (place, _) in self.in_flight.values() {
-            self.errors.note(&operations[*place], "still in flight when the recording ended");
+            self.errors.in_flight(&operations[*place]);
         }
         sort(&mut operations, |operation| operation.due_ns);
         let mut exchanges = self.exchanges.finish();

@@ -20,6 +20,7 @@ pub mod hash {
 mod history;
 mod listings;
 mod log;
+mod long;
 #[doc(hidden)]
 pub mod parallel;
 mod phases;
@@ -45,9 +46,11 @@ use loadgen_record::{
     Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file,
     limit::{Recordings, Stalls},
     resources::Resources,
+    table::Storage,
     untrusted,
 };
 use loadgen_scenario::Scenario;
+use reading::Keep;
 
 #[doc(hidden)]
 pub use answer::{Observed, Reply};
@@ -153,6 +156,36 @@ impl RunDirectory {
     /// # Errors
     /// When `path` is no run directory, or one of its files is damaged.
     pub fn open(path: &Path) -> Result<Self, RunDirectoryError> {
+        Self::open_keeping(path, |_, _| Keep::Everything)
+    }
+
+    /// The same, but without what an evaluation does not need. The operations of a long run without history checks are in
+    /// a temporary file, and only [`Self::rows`] and its siblings have them.
+    ///
+    /// # Errors
+    /// As for [`Self::open`].
+    #[doc(hidden)]
+    pub fn open_lean(path: &Path) -> Result<Self, RunDirectoryError> {
+        Self::open_keeping(path, |scenario, manifest| match scenario.checks_history() {
+            true => Keep::Everything,
+            false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
+        })
+    }
+
+    /// Opens a run of any length as if it were long.
+    ///
+    /// # Errors
+    /// As for [`Self::open`].
+    #[cfg(any(test, feature = "synthetic"))]
+    #[doc(hidden)]
+    pub fn open_as_long(path: &Path) -> Result<Self, RunDirectoryError> {
+        Self::open_keeping(path, |_, _| Keep::Operations(Storage::Disk(path.to_owned())))
+    }
+
+    fn open_keeping(
+        path: &Path,
+        keep: impl FnOnce(&Scenario, &Manifest) -> Keep,
+    ) -> Result<Self, RunDirectoryError> {
         let has = |name: &str| is_there(&path.join(name));
         let mut required = [file::SCENARIO, file::MANIFEST, file::HISTORY, file::EVENTS].into_iter();
         if let Some(file) = required.find(|name| !has(name)) {
@@ -168,15 +201,16 @@ impl RunDirectory {
             }
         }
         // The scenario of a newer run may be unreadable too, but its manifest says why.
-        read_manifest(path)?;
+        let manifest = read_manifest(path)?;
         let (scenario, scenario_text) = load_scenario(&path.join(file::SCENARIO))?;
-        let mut run = Self::read_records(path, scenario)?;
+        let keep = keep(&scenario, &manifest);
+        let mut run = Self::read_records(path, scenario, &keep)?;
         run.scenario_text = scenario_text;
         Ok(run)
     }
 
     /// Reads everything except the scenario.
-    fn read_records(path: &Path, scenario: Scenario) -> Result<Self, RunDirectoryError> {
+    fn read_records(path: &Path, scenario: Scenario, keep: &Keep) -> Result<Self, RunDirectoryError> {
         let is_finished = is_there(&path.join(file::MANIFEST));
         let manifest = read_manifest(path)?;
         let events = if_present(&path.join(file::EVENTS), loadgen_record::read_events)?.unwrap_or_default();
@@ -190,17 +224,17 @@ impl RunDirectory {
 
         let (mut history, history_flaw) = if is_finished {
             let (history, counted) =
-                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0))?;
+                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0), keep)?;
             (history, history::flaw(&counted, &manifest))
         } else {
             (
-                reading::read_unfinished(path, manifest.generators)?,
+                reading::read_unfinished(path, manifest.generators, keep)?,
                 Some("the last records were not written".to_owned()),
             )
         };
         if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path))?;
         history.exchanges.standard.rename(scenario.operation_names());
-        *history.exchanges.extras = Extras::read(path)?;
+        *history.exchanges.extras = Extras::read(path, history.exchanges.extras.spilled.take())?;
         history.exchanges.standard.has_earlier_rules = history.exchanges.extras.has_earlier_rules;
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
@@ -254,6 +288,7 @@ impl RunDirectory {
 
     /// The operations of the load, in order of their due times, without those that prepare the run.
     pub fn load(&self) -> &[Operation] {
+        assert!(self.extras().spilled.is_none(), "only `rows` has the operations of a long run");
         let all = &self.history.operations;
         &all[all.partition_point(Operation::is_setup)..]
     }
@@ -281,23 +316,17 @@ impl RunDirectory {
         let planned_s = self.phases().end_s();
         match self.manifest.interrupted {
             None => planned_s,
-            Some(_) => self.load().last().map_or(0.0, Operation::due_s).min(planned_s),
+            Some(_) => self.rows().last().map_or(0.0, |last| last.due_s()).min(planned_s),
         }
     }
 
     /// The times in which the machine itself stalled.
     pub fn stalls(&self) -> Stalls {
         let Self { scenario, manifest, machine, nodes, events, .. } = self;
-        let recordings = Recordings {
-            scenario,
-            manifest,
-            machine,
-            nodes,
-            events,
-            operations: self.load(),
-            end_s: self.end_s(),
-        };
-        Stalls::by_rules(recordings, self.extras().has_earlier_rules)
+        let recordings =
+            Recordings { scenario, manifest, machine, nodes, events, operations: &[], end_s: self.end_s() };
+        let find = || Stalls::by_rules(recordings, self.rows(), self.extras().has_earlier_rules);
+        self.extras().spilled.as_ref().map_or_else(find, |spilled| spilled.stalls.get_or_init(find).clone())
     }
 
     /// What the nodes have used.

@@ -9,11 +9,13 @@ use std::{
 
 use loadgen_record::{
     Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, clients::Clients, file,
+    table::Storage,
 };
 
 use crate::{
     RunDirectoryError,
-    history::{History, Join},
+    history::{History, HistoryError, Join},
+    long::SpillingJoin,
 };
 
 /// Number of threads that decode, which takes longer than reading and joining.
@@ -29,11 +31,41 @@ const WAITING: usize = 2;
 /// The records of a batch.
 type Decoded = Result<Vec<HistoryRecord>, RecordError>;
 
+/// What is kept of a history.
+#[derive(Debug)]
+pub(crate) enum Keep {
+    /// Operations, requests and answers, in memory.
+    Everything,
+    /// Only the times and outcomes of operations.
+    Operations(Storage),
+}
+
 /// The history at `path`, and how much is there. Its times may be wrong by `clock_error_s`.
 ///
 /// # Errors
 /// When it cannot be read, or contradicts itself.
-pub(crate) fn read(path: &Path, clock_error_s: f64) -> Result<(History, Counted), RunDirectoryError> {
+pub(crate) fn read(
+    path: &Path,
+    clock_error_s: f64,
+    keep: &Keep,
+) -> Result<(History, Counted), RunDirectoryError> {
+    if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
+        let mut join = SpillingJoin::new(storage);
+        let counted = for_each_record(path, |record| join.add(record))?;
+        return Ok((join.finish(), counted));
+    }
+    let mut join = Join::with_clock_error(clock_error_s);
+    join.skips_standard = matches!(keep, Keep::Operations(_));
+    join.events.set_clients(Clients::read(path.parent().unwrap_or(path))?);
+    let counted = for_each_record(path, |record| join.add(record))?;
+    Ok((join.finish(), counted))
+}
+
+/// Passes the records at `path` to `add`, in order. Returns how much is there.
+fn for_each_record(
+    path: &Path,
+    add: impl FnMut(HistoryRecord) -> Result<(), HistoryError>,
+) -> Result<Counted, RunDirectoryError> {
     let reader = HistoryReader::open(path)?;
     thread::scope(|scope| {
         let (mut decoders, mut decoded) = (Vec::new(), Vec::new());
@@ -45,9 +77,10 @@ pub(crate) fn read(path: &Path, clock_error_s: f64) -> Result<(History, Counted)
             decoded.push(joined);
         }
         let reading = scope.spawn(move || hand_out(reader, &decoders));
-        let history = join(decoded, path, clock_error_s);
+        let joined = join(decoded, path, add);
         let counted = reading.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
-        Ok((history?, counted?))
+        joined?;
+        Ok(counted?)
     })
 }
 
@@ -55,7 +88,11 @@ pub(crate) fn read(path: &Path, clock_error_s: f64) -> Result<(History, Counted)
 ///
 /// # Errors
 /// When it cannot be read, or contradicts itself.
-pub(crate) fn read_unfinished(run: &Path, generators: u32) -> Result<History, RunDirectoryError> {
+pub(crate) fn read_unfinished(
+    run: &Path,
+    generators: u32,
+    keep: &Keep,
+) -> Result<History, RunDirectoryError> {
     let parts =
         (1..=generators).map(|number| run.join(file::PARTS).join(format!("g{number}")).join(file::HISTORY));
     // A generator creates its file, and then writes the head.
@@ -63,6 +100,13 @@ pub(crate) fn read_unfinished(run: &Path, generators: u32) -> Result<History, Ru
     let mut paths: Vec<PathBuf> = parts.filter(is_begun).collect();
     if paths.is_empty() {
         paths.extend(Some(run.join(file::HISTORY)).filter(is_begun));
+    }
+    if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
+        let mut join = SpillingJoin::new(storage);
+        for path in &paths {
+            for_each_record(path, |record| join.add(record))?;
+        }
+        return Ok(join.finish());
     }
     let mut records = Vec::new();
     for path in &paths {
@@ -101,17 +145,14 @@ fn decode(batches: Receiver<EncodedRecords>, to_join: SyncSender<Decoded>) {
 fn join(
     decoded: Vec<Receiver<Decoded>>,
     path: &Path,
-    clock_error_s: f64,
-) -> Result<History, RunDirectoryError> {
-    let mut join = Join::with_clock_error(clock_error_s);
-    join.events.set_clients(Clients::read(path.parent().unwrap_or(path))?);
+    mut add: impl FnMut(HistoryRecord) -> Result<(), HistoryError>,
+) -> Result<(), RunDirectoryError> {
     for batch in decoded.iter().cycle().map_while(|decoder| decoder.recv().ok()) {
         for record in batch? {
-            join.add(record)
-                .map_err(|source| RunDirectoryError::History { path: path.to_owned(), source })?;
+            add(record).map_err(|source| RunDirectoryError::History { path: path.to_owned(), source })?;
         }
     }
-    Ok(join.finish())
+    Ok(())
 }
 
 #[cfg(test)]
@@ -166,7 +207,7 @@ mod tests {
         let first = HistoryRecord::Shed { op: u64::MAX, due_ns: 0, kind: OperationKind::View };
         let others = (0..3 * BATCH as u64).flat_map(operation);
         let records: Vec<HistoryRecord> = std::iter::once(first).chain(others).collect();
-        let (history, counted) = written(&records, |path| read(path, 0.0).unwrap());
+        let (history, counted) = written(&records, |path| read(path, 0.0, &Keep::Everything).unwrap());
         assert_eq!(counted.records, records.len() as u64);
         assert!(history == History::join(records).unwrap());
     }
@@ -176,7 +217,7 @@ mod tests {
         let shed = |op| HistoryRecord::Shed { op, due_ns: 0, kind: OperationKind::View };
         let mut records: Vec<_> = (0..40 * BATCH as u64).map(shed).collect();
         records[1] = shed(0);
-        let error = written(&records, |path| read(path, 0.0).unwrap_err());
+        let error = written(&records, |path| read(path, 0.0, &Keep::Everything).unwrap_err());
         assert!(error.to_string().ends_with("operation 0 begins twice"), "{error}");
     }
 }

@@ -38,7 +38,7 @@ fn node_samples_stages_and_readback_may_be_missing() {
     std::fs::remove_file(folder.path().join(file::NODES)).unwrap();
     std::fs::remove_file(folder.path().join(file::STAGES)).unwrap();
     std::fs::remove_file(folder.path().join(file::READBACK)).unwrap();
-    let read = RunDirectory::read_records(folder.path(), run.scenario).unwrap();
+    let read = RunDirectory::read_records(folder.path(), run.scenario, &Keep::Everything).unwrap();
     assert!(read.nodes.is_empty() && read.stages.is_empty() && read.readback.is_none());
 }
 
@@ -46,7 +46,11 @@ fn node_samples_stages_and_readback_may_be_missing() {
 fn a_history_that_was_cut_or_exchanged_is_missed() {
     let (folder, run) = written();
     let path = folder.path().join(file::HISTORY);
-    let flaw = || RunDirectory::read_records(folder.path(), run.scenario.clone()).unwrap().history_flaw;
+    let flaw = || {
+        RunDirectory::read_records(folder.path(), run.scenario.clone(), &Keep::Everything)
+            .unwrap()
+            .history_flaw
+    };
     assert_eq!(flaw(), None);
     let whole = std::fs::read(&path).unwrap();
     // Exactly at the end of a record, where the reader sees nothing wrong.
@@ -81,7 +85,8 @@ fn damage_is_an_error_that_names_the_file() {
         let path = folder.path().join(name);
         let good = std::fs::read(&path).unwrap();
         std::fs::write(&path, b"neither one thing nor the other\n\xff").unwrap();
-        let error = RunDirectory::read_records(folder.path(), run.scenario.clone()).unwrap_err();
+        let error =
+            RunDirectory::read_records(folder.path(), run.scenario.clone(), &Keep::Everything).unwrap_err();
         assert!(error.to_string().contains(name), "{error}");
         std::fs::write(&path, good).unwrap();
     }

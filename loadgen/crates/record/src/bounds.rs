@@ -13,12 +13,13 @@ pub const MAX_TIME_S: f64 = 180_000.0;
 pub const MAX_TIME_NS: i64 = 180_000_000_000_000;
 /// The maximum number of nodes.
 pub const MAX_NODES: usize = 64;
-/// The maximum number of records in a history. A load has at most 5e7 operations with two records each, and its users
+/// The maximum number of records in a history. A load has at most 4e8 operations with two records each, and its users
 /// register.
 pub const MAX_RECORDS: u64 = 1_000_000_000;
 /// The length of the header of a history: magic and version, bytes.
 pub(crate) const HISTORY_HEAD: usize = 9;
-/// The maximum size of a history, bytes. A load has at most 5e7 operations, and a list of images takes up to 1.3 KB.
+/// The maximum size of a history, bytes. A load of Veil has at most 5e7 operations, and a list of images takes up to
+/// 1.3 KB. A load without history checks has at most 4e8, of less than 100 bytes unless they fail.
 pub(crate) const MAX_HISTORY_BYTES: u64 = 128 << 30;
 /// One hour, in nanoseconds. No scenario waits longer for an answer.
 pub(crate) const MAX_LATENCY_NS: u64 = 3_600_000_000_000;

@@ -35,6 +35,8 @@ mod stages;
 pub mod statistics;
 #[doc(hidden)]
 pub mod statuses;
+#[doc(hidden)]
+pub mod table;
 pub mod untrusted;
 
 use bounds::Bounds;

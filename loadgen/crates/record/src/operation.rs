@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, path::Path};
 
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
-use crate::{HistoryReader, HistoryRecord, RecordError};
+use crate::{
+    HistoryReader, HistoryRecord, RecordError,
+    table::{Ordered, Row, Rows},
+};
 
 /// One operation. Times are nanoseconds since the first stage began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,11 +36,13 @@ impl Operation {
     }
 
     /// When it was sent; `None` if it was shed.
+    #[inline]
     pub fn sent_ns(&self) -> Option<i64> {
         self.sent.at_ns(self.due_ns)
     }
 
     /// When it ended; `None` if it was shed, or if the run ended first.
+    #[inline]
     pub fn done_ns(&self) -> Option<i64> {
         self.done.at_ns(self.due_ns)
     }
@@ -48,37 +53,87 @@ impl Operation {
     }
 
     /// Whether it was part of the preparation, before the first stage.
+    #[inline]
     pub fn is_setup(&self) -> bool {
         self.due_ns < 0
     }
 
     /// When it was due, s.
+    #[inline]
     pub fn due_s(&self) -> f64 {
         seconds(self.due_ns)
     }
 
     /// When it ended, s.
+    #[inline]
     pub fn done_s(&self) -> Option<f64> {
         self.done_ns().map(seconds)
     }
 
     /// How long its user waited, counted from when it was due, even if it was sent later. Only answered operations have
     /// a latency; others are only counted.
+    #[inline]
     pub fn latency_ns(&self) -> Option<u64> {
         self.wait_ns().filter(|_| self.outcome == OutcomeKind::Ok)
     }
 
     /// How long its user waited for an answer, a refusal or the timeout; `None` if no end was recorded.
+    #[inline]
     pub fn wait_ns(&self) -> Option<u64> {
         self.done_ns().map(|done| u64::try_from(done - self.due_ns).unwrap_or(0))
     }
 
     /// How late it was sent; `None` if it was shed.
+    #[inline]
     pub fn send_error_ns(&self) -> Option<u64> {
         self.sent_ns().map(|sent| u64::try_from(sent - self.due_ns).unwrap_or(0))
     }
 }
 
+impl Row for Operation {
+    const SIZE: usize = 24;
+
+    #[inline]
+    fn encode(&self, bytes: &mut [u8]) {
+        bytes[..8].copy_from_slice(&self.due_ns.to_le_bytes());
+        bytes[8..15].copy_from_slice(&self.sent.0);
+        bytes[15..22].copy_from_slice(&self.done.0);
+        bytes[22] = self.kind as u8;
+        bytes[23] = self.outcome as u8;
+    }
+
+    #[inline]
+    fn decode(bytes: &[u8]) -> Self {
+        Self {
+            due_ns: i64::from_le_bytes(bytes.first_chunk().copied().unwrap_or_default()),
+            sent: After(bytes[8..].first_chunk().copied().unwrap_or_default()),
+            done: After(bytes[15..].first_chunk().copied().unwrap_or_default()),
+            kind: OperationKind::KNOWN[usize::from(bytes[22])],
+            outcome: OutcomeKind::ALL[usize::from(bytes[23])],
+        }
+    }
+}
+
+impl Ordered for Operation {
+    #[inline]
+    fn key(&self) -> i64 {
+        self.due_ns
+    }
+}
+
+impl Rows<'_, Operation> {
+    /// The number of operations that were due before a time. They must be in that order.
+    pub fn due_before(self, at_s: f64) -> usize {
+        self.partition_point(|operation| operation.due_s() < at_s)
+    }
+
+    /// Those that were due in `[from_s, to_s)`.
+    pub fn due_between(self, from_s: f64, to_s: f64) -> Self {
+        self.slice(self.due_before(from_s)..self.due_before(to_s))
+    }
+}
+
+#[inline]
 fn seconds(ns: i64) -> f64 {
     ns as f64 / 1e9
 }
@@ -98,6 +153,7 @@ impl After {
         Self(bytes)
     }
 
+    #[inline]
     fn at_ns(self, due_ns: i64) -> Option<i64> {
         let mut bytes = [0; 8];
         bytes[1..].copy_from_slice(&self.0);
@@ -199,6 +255,14 @@ mod tests {
                     at_ns.map(|at| at / 2),
                 );
                 assert_eq!((operation.sent_ns(), operation.done_ns()), (at_ns, at_ns.map(|at| at / 2)));
+                for (kind, outcome) in
+                    OperationKind::KNOWN.into_iter().zip(OutcomeKind::ALL.into_iter().cycle())
+                {
+                    let operation = Operation { kind, outcome, ..operation };
+                    let mut bytes = [0; Operation::SIZE];
+                    operation.encode(&mut bytes);
+                    assert_eq!(Operation::decode(&bytes), operation);
+                }
             }
         }
         assert_eq!(size_of::<Operation>(), 24);

@@ -155,7 +155,7 @@ tables! {
         "arrival": choice(Arrival::ALL.map(Arrival::name)), "\"poisson\"", "exponential gaps, equal gaps, or a [closed loop](scenarios.md#closed-loop)";
         "max_in_flight": number(), "4096", "further operations are `shed`; up to 1,000,000";
         "timeout": text(), "\"2s\"", "how long after its due time an operation may be answered";
-        "stages": list(table("STAGE")), REQUIRED, "1 to 1000 [stages](scenarios.md#stages); at most 24 h and 50,000,000 operations";
+        "stages": list(table("STAGE")), REQUIRED, "1 to 1000 [stages](scenarios.md#stages); at most 24 h and 50,000,000 operations, or 400,000,000 without history checks";
         "mix": either(choice(["everything"]), map(number())), "", "a weight of 0 to 1,000,000 for each [operation](scenarios.md#operations), or `\"everything\"`";
         "images": text(), "\"photos\"", "twelve generated photos, or the PNG and JPEG files in a folder and its subfolders: 16 MiB each, 1 GiB in all";
         "multicast": flag(), "false", "ask [all nodes at once](../internals/protocol.md#retries)";

@@ -90,6 +90,18 @@ impl Scenario {
     pub fn operation_name(&self, kind: OperationKind) -> &'static str {
         self.operation_names().of(kind)
     }
+
+    /// Whether checkers read its history. Those of Veil always do, even if they are not required.
+    #[doc(hidden)]
+    pub fn checks_history(&self) -> bool {
+        self.cluster.custom.is_none() || !self.pass.history.is_empty()
+    }
+
+    /// The maximum number of operations of its load.
+    #[doc(hidden)]
+    pub fn max_operations(&self) -> u64 {
+        if self.checks_history() { Load::MAX_OPERATIONS } else { Load::MAX_UNCHECKED_OPERATIONS }
+    }
 }
 
 /// The cluster that a run starts.

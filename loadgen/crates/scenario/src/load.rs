@@ -34,8 +34,10 @@ pub struct Load {
 impl Load {
     /// The maximum number of load generators.
     pub const MAX_GENERATORS: u32 = 16;
-    /// The maximum number of operations. The evaluation keeps all of them in memory.
+    /// The maximum number of operations of a run with history checks, which keep all of them in memory.
     pub const MAX_OPERATIONS: u64 = 50_000_000;
+    /// The same without history checks.
+    pub(crate) const MAX_UNCHECKED_OPERATIONS: u64 = 400_000_000;
     /// The default of [`settle_timeout`](Self::settle_timeout). Nodes that do not answer at all get no more.
     #[doc(hidden)]
     pub const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(30);

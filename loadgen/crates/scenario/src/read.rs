@@ -65,7 +65,17 @@ impl Scenario {
         let faults_known = if chaos.is_some() { None } else { Some(faults.len()) };
         let pass = pass(&root.section("pass", &PASS)?, faults_known, &cluster)?;
         custom::check(&root, &cluster, &load)?;
-        Ok(Self { seed, cluster, load, faults, chaos, pass })
+        let scenario = Self { seed, cluster, load, faults, chaos, pass };
+        let operations: f64 = scenario.load.stages.iter().map(Stage::operations).sum();
+        if operations > scenario.max_operations() as f64 {
+            let why =
+                if scenario.checks_history() { ", as history checks hold all of them in memory" } else { "" };
+            let expected = format!("at most {}{why}", scenario.max_operations());
+            return Err(section
+                .invalid("stages", format!("together {operations:.0} operations"), expected)
+                .into());
+        }
+        Ok(scenario)
     }
 }
 
@@ -238,13 +248,6 @@ fn load(section: &Section, custom: Option<&Custom>) -> Result<Load, Invalid> {
     }
     if load.length() > MAX_DURATION {
         return Err(section.invalid("stages", "together too long", "at most \"24h\""));
-    }
-    let operations: f64 = load.stages.iter().map(Stage::operations).sum();
-    if operations > Load::MAX_OPERATIONS as f64 {
-        let wrong = format!("together {operations:.0} operations");
-        let expected =
-            format!("at most {}, as all are held in memory when the run is judged", Load::MAX_OPERATIONS);
-        return Err(section.invalid("stages", wrong, expected));
     }
     Ok(load)
 }

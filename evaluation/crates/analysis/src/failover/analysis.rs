@@ -38,7 +38,7 @@ pub(crate) fn analyse_until_good(run: &RunDirectory) -> Vec<Failover> {
     analyse_service(run, &service)
 }
 
-pub(super) fn analyse_service(run: &RunDirectory, service: &Service) -> Vec<Failover> {
+pub(super) fn analyse_service(run: &RunDirectory, service: &Service<'_>) -> Vec<Failover> {
     let occurrences = Occurrence::all(&run.events);
     let mut failovers: Vec<Failover> = Vec::with_capacity(occurrences.len());
     let (mut disturbances, tenures) = (Disturbances::default(), Tenures::of(run));
@@ -82,7 +82,7 @@ struct Ends {
 }
 
 impl Ends {
-    fn of(service: &Service, fault: &Occurrence, next: Option<&Occurrence>) -> Self {
+    fn of(service: &Service<'_>, fault: &Occurrence, next: Option<&Occurrence>) -> Self {
         // The next fault only limits the time of this one if it came later.
         let next = next.filter(|next| next.injected_s > fault.injected_s);
         Self {
@@ -96,7 +96,7 @@ impl Ends {
 
 /// How many of the `later` faults do not end the observation of this one: they came and went while it was active, and work
 /// was lost after them.
-fn outlasted(service: &Service, fault: &Occurrence, later: &[Occurrence]) -> usize {
+fn outlasted(service: &Service<'_>, fault: &Occurrence, later: &[Occurrence]) -> usize {
     let active_until_s = fault.healing_s.unwrap_or(f64::INFINITY);
     let (mut alone_s, mut count) = (fault.injected_s, 0);
     for (place, other) in later.iter().enumerate() {
@@ -121,7 +121,7 @@ struct Earlier<'a> {
 
 fn figures(
     run: &RunDirectory,
-    (service, stalls): (&Service, &Stalls),
+    (service, stalls): (&Service<'_>, &Stalls),
     fault: &Occurrence,
     Ends { limit_s, next_asked_s, by_fault }: Ends,
     (leader_before, elect): (Option<(u64, u64)>, Elect),
@@ -272,7 +272,7 @@ fn figures(
 /// fault still disturbed. When too little is left of them, what the earlier fault was compared with.
 fn baseline(
     run: &RunDirectory,
-    service: &Service,
+    service: &Service<'_>,
     asked_s: f64,
     previous: Option<&Failover>,
 ) -> Option<Baseline> {

@@ -11,6 +11,7 @@
 //! belong to the *healing*. Every figure is that of the worst kind of operation.
 
 mod analysis;
+mod answers;
 mod catch_up;
 mod disturbance;
 mod kind;
@@ -22,6 +23,7 @@ mod range_maximum;
 mod recovery;
 mod service;
 mod stretch;
+mod sweep;
 mod tenures;
 mod unavailable;
 pub mod words;
@@ -33,10 +35,11 @@ use loadgen_scenario::{FailoverFigure, OperationKind};
 
 pub use analysis::analyse;
 pub(crate) use analysis::analyse_until_good;
+pub(crate) use answers::Answers;
 use disturbance::Disturbances;
 pub use kind::{KindFigures, kinds};
 pub use noise::Noise;
-pub(crate) use range_maximum::RangeMaximum;
+pub(crate) use range_maximum::Peaks;
 pub use service::Baseline;
 pub use stretch::Stretch;
 pub use unavailable::Unavailable;

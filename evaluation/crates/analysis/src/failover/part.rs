@@ -3,6 +3,7 @@
 //! one had settled, do not affect their figures. So a large run need not be indexed as a whole.
 
 use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::table::Rows;
 use loadgen_scenario::OperationKind;
 
 use super::{Failover, occurrence::Occurrence, quiet, service};
@@ -17,7 +18,7 @@ const GOOD_S: f64 = 2.0;
 /// Consecutive operations of a load.
 pub(super) struct Part<'a> {
     run: &'a RunDirectory,
-    pub operations: &'a [Operation],
+    pub operations: Rows<'a, Operation>,
     /// Whether the load has other operations before these, and after them.
     others: (bool, bool),
     /// These operations contain every answer between these two times, s.
@@ -32,14 +33,14 @@ impl<'a> Part<'a> {
         let first_s = faults.iter().map(|fault| fault.asked_s).reduce(f64::min)? - quiet::BACK_S;
         let over_s = faults.iter().map(|fault| fault.healed_s.unwrap_or(fault.injected_s));
         let known_s = (first_s - BEFORE_S, over_s.fold(0.0, f64::max) + SETTLING_S);
-        let load = run.load();
-        let waits_s = load.iter().map(service::demand(run)).map(|demand| demand.end_s - demand.due_s);
-        let longest_s = waits_s.fold(0.0, f64::max);
-        let due_before = |at_s: f64| load.partition_point(|operation| operation.due_s() < at_s);
-        let from = due_before(known_s.0 - longest_s);
-        let to = due_before(known_s.1).max(from);
+        let load = run.rows();
+        let demand = service::demand(run);
+        let waits_s =
+            load.iter().map(|operation| demand(&operation)).map(|demand| demand.end_s - demand.due_s);
+        let from = load.due_before(known_s.0 - waits_s.fold(0.0, f64::max));
+        let to = load.due_before(known_s.1).max(from);
         let others = (from > 0, to < load.len());
-        Some(Self { run, operations: &load[from..to], others, known_s, first_s })
+        Some(Self { run, operations: load.slice(from..to), others, known_s, first_s })
     }
 
     /// Whether `failovers`, which were computed from this part, are the same as for the whole load. Outages lie between
@@ -52,12 +53,14 @@ impl<'a> Part<'a> {
         let demand = service::demand(self.run);
         let is_answered = |kind: OperationKind, from_s: f64, to_s: f64| {
             self.operations.iter().filter(|operation| operation.kind == kind).any(|operation| {
-                let demand = demand(operation);
+                let demand = demand(&operation);
                 demand.answered && from_s <= demand.end_s && demand.end_s < to_s
             })
         };
-        let is_asked = |kind: &OperationKind| self.run.load().iter().any(|operation| operation.kind == *kind);
-        OperationKind::KNOWN.into_iter().filter(is_asked).all(|kind| {
+        if self.others == (false, false) {
+            return true;
+        }
+        RunDirectory::kinds_among(self.run.rows()).into_iter().all(|kind| {
             (!self.others.0 || is_answered(kind, self.known_s.0, self.first_s))
                 && (!self.others.1 || is_answered(kind, until_s, self.known_s.1))
         })

@@ -1,18 +1,55 @@
 //! The largest value of any part of a list, without a look at each value. Pure.
 
+use loadgen_record::table::{BLOCK, Row, Rows};
+
 /// Number of values that share an entry in the level above.
 const FAN: usize = 64;
 
+/// Finds the row with the largest value in any part of a table. It keeps one value for each chunk of rows.
+#[derive(Debug)]
+pub(crate) struct Peaks<T> {
+    value: fn(&T) -> f64,
+    /// The number of rows in a chunk.
+    chunk: usize,
+    /// The first largest row of each chunk.
+    rows: Vec<T>,
+    maxima: RangeMaximum,
+}
+
+impl<T: Row> Peaks<T> {
+    pub(crate) fn of(table: Rows<'_, T>, value: fn(&T) -> f64) -> Self {
+        let chunk = if table.is_on_disk() { BLOCK } else { FAN };
+        let chunks = (0..table.len()).step_by(chunk).map(|start| table.slice(start..start + chunk));
+        let rows: Vec<T> = chunks.filter_map(|rows| first_largest(rows.iter(), value)).collect();
+        Self { value, chunk, maxima: RangeMaximum::of(rows.iter().map(value).collect()), rows }
+    }
+
+    /// The largest row of the same table from index `from` up to, but not including, `to`; the first one of equals.
+    pub(crate) fn highest(&self, table: Rows<'_, T>, from: usize, to: usize) -> Option<T> {
+        let first = from.div_ceil(self.chunk);
+        let end = (to / self.chunk).max(first);
+        let before = table.slice(from..to.min(first * self.chunk));
+        let whole = self.maxima.highest(first, end).map(|chunk| self.rows[chunk]);
+        let after = table.slice(end * self.chunk..to);
+        first_largest(before.iter().chain(whole).chain(after), self.value)
+    }
+}
+
+fn first_largest<T>(rows: impl Iterator<Item = T>, value: fn(&T) -> f64) -> Option<T> {
+    let valued = rows.map(|row| (value(&row), row));
+    valued.reduce(|best, other| if other.0 > best.0 { other } else { best }).map(|(_, row)| row)
+}
+
 /// The index of the largest value of each part of a list.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct RangeMaximum {
+#[derive(Debug)]
+struct RangeMaximum {
     values: Vec<f64>,
     /// The indexes of the largest of every [`FAN`] values, of every [`FAN`] of these, and so on.
     levels: Vec<Vec<usize>>,
 }
 
 impl RangeMaximum {
-    pub(crate) fn of(values: Vec<f64>) -> Self {
+    fn of(values: Vec<f64>) -> Self {
         let mut maxima = Self { values, levels: Vec::new() };
         let mut count = maxima.values.len();
         while count > FAN {
@@ -26,13 +63,8 @@ impl RangeMaximum {
         maxima
     }
 
-    /// The largest value from index `from` up to, but not including, `to`.
-    pub(crate) fn largest(&self, from: usize, to: usize) -> Option<f64> {
-        self.highest(from, to).map(|place| self.values[place])
-    }
-
     /// The index of the largest value from index `from` up to, but not including, `to`; the first one of equals.
-    pub(crate) fn highest(&self, from: usize, to: usize) -> Option<usize> {
+    fn highest(&self, from: usize, to: usize) -> Option<usize> {
         let (mut low, mut high, mut level) = (from, to, 0);
         let mut best = None;
         while low < high {
@@ -76,6 +108,11 @@ mod tests {
             let values: Vec<f64> = values.into_iter().map(f64::from).collect();
             let (from, to) = (from.min(values.len()), (from + length).min(values.len()));
             let looked = (from..to).reduce(|best, at| if values[at] > values[best] { at } else { best });
+            // The fraction tells equal rows apart.
+            let rows: Vec<f64> = (0..).zip(&values).map(|(place, value)| value + f64::from(place) / 1e5).collect();
+            let table = Rows::from(rows.as_slice());
+            let peaks = Peaks::of(table, |row| row.floor());
+            prop_assert_eq!(peaks.highest(table, from, to), looked.map(|place| rows[place]));
             prop_assert_eq!(RangeMaximum::of(values).highest(from, to), looked);
         }
     }

@@ -7,13 +7,17 @@ use std::{
 };
 
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::statistics::milliseconds;
+use loadgen_record::{
+    statistics::milliseconds,
+    table::{Rows, Sorter, Table},
+};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use super::{
-    Again, Gap,
+    Again, Answers, Gap,
     recovery::Waits,
     stretch::{Demand, Stretch, Stretches},
+    sweep::Sweep,
 };
 
 /// The first good second is searched for in steps of this length, s.
@@ -38,17 +42,6 @@ pub struct Baseline {
     pub p99_ms: f64,
 }
 
-/// An operation that waited, s.
-#[derive(Debug, Clone, Copy)]
-struct Wait {
-    kind: OperationKind,
-    due_s: f64,
-    /// When it was answered, or its user gave up.
-    end_s: f64,
-    /// The time until the answer, ms; infinite if there was none.
-    ms: f64,
-}
-
 /// A test of one second of service.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Test {
@@ -66,11 +59,17 @@ struct Period {
 }
 
 impl Period {
-    fn of<'a>(waits: impl Iterator<Item = &'a Wait> + Clone) -> Self {
+    fn of(operations: impl Iterator<Item = Operation>) -> Self {
         let mut by_kind: BTreeMap<OperationKind, Vec<f64>> = BTreeMap::new();
-        waits.clone().for_each(|wait| by_kind.entry(wait.kind).or_default().push(wait.ms));
+        for operation in operations {
+            by_kind
+                .entry(operation.kind)
+                .or_default()
+                .push(operation.latency_ns().map_or(f64::INFINITY, milliseconds));
+        }
+        let all = Waits::of(by_kind.values().flatten().copied());
         let by_kind = by_kind.into_iter().map(|(kind, waits)| (kind, Waits::of(waits.into_iter())));
-        Self { all: Waits::of(waits.map(|wait| wait.ms)), by_kind: by_kind.collect() }
+        Self { all, by_kind: by_kind.collect() }
     }
 }
 
@@ -119,7 +118,8 @@ type Sought = (f64, f64, f64, f64);
 
 /// The load of a run, indexed.
 #[derive(Debug)]
-pub(super) struct Service {
+pub(super) struct Service<'a> {
+    run: &'a RunDirectory,
     /// When the load ended, s; see [`RunDirectory::end_s`].
     pub end_s: f64,
     /// Whether it was ended early.
@@ -127,15 +127,16 @@ pub(super) struct Service {
     /// Whether outages and losses after the first good second belong to a fault.
     pub counts_relapses: bool,
     /// When successes completed, ascending.
-    successes: Vec<f64>,
-    /// How long operations waited, in the order in which they were due.
-    waits: Vec<Wait>,
+    successes: Table<f64>,
+    /// In the order in which they were due.
+    operations: Rows<'a, Operation>,
+    kinds: Vec<OperationKind>,
     /// The outages of all operations together.
     stretches: Stretches,
-    /// The outages of each kind of operation: users who requested other kinds do not count.
+    /// The outages of each kind of operation, if there are several: users who requested other kinds do not count.
     by_kind: BTreeMap<OperationKind, Stretches>,
     /// When operations were due that were not answered in time, ascending.
-    lost: Vec<f64>,
+    lost: Table<f64>,
     /// The last baseline that was used, s, with its operations.
     before: RefCell<Option<(Span, Rc<Period>)>>,
     /// Cached results of each test.
@@ -149,71 +150,67 @@ pub(super) struct Service {
     last_answer_s: f64,
 }
 
-impl Service {
+impl<'a> Service<'a> {
     /// Indexes a whole load.
-    pub(super) fn of(run: &RunDirectory) -> Self {
-        Self::of_part(run, run.load())
+    pub(super) fn of(run: &'a RunDirectory) -> Self {
+        Self::of_part(run, run.rows())
     }
 
     /// Indexes some consecutive operations of a load.
-    pub(super) fn of_part(run: &RunDirectory, operations: &[Operation]) -> Self {
-        let (timeout_ns, end_s) = (run.scenario.load.timeout.as_nanos(), run.end_s());
-        let mut service = Self {
+    pub(super) fn of_part(run: &'a RunDirectory, operations: Rows<'a, Operation>) -> Self {
+        let timeout_ns = run.scenario.load.timeout.as_nanos();
+        let end_s = run.end_s();
+        let demand = demand(run);
+        let kinds = RunDirectory::kinds_among(operations);
+        let sweep = || Sweep::new(end_s, run.storage());
+        let mut all = sweep();
+        let mut by_kind: BTreeMap<_, _> =
+            kinds.iter().filter(|_| kinds.len() > 1).map(|kind| (*kind, sweep())).collect();
+        let mut successes = Sorter::new(run.storage());
+        let mut lost = Table::new(run.storage());
+        let mut last_wait_s = f64::NEG_INFINITY;
+        let mut last_answer_s = f64::NEG_INFINITY;
+        for operation in operations {
+            let demand = demand(&operation);
+            all.add(demand);
+            if let Some(sweep) = by_kind.get_mut(&operation.kind) {
+                sweep.add(demand);
+            }
+            last_wait_s = last_wait_s.max(demand.end_s);
+            if let Some(done_s) = operation.latency_ns().and(operation.done_s()) {
+                last_answer_s = last_answer_s.max(demand.end_s);
+                successes.push(done_s);
+            }
+            if operation.latency_ns().is_none_or(|latency| u128::from(latency) > timeout_ns) {
+                lost.push(operation.due_s());
+            }
+        }
+        Self {
+            run,
             end_s,
             cut_off: run.manifest.interrupted.is_some(),
             counts_relapses: true,
-            successes: Vec::new(),
-            waits: Vec::with_capacity(operations.len()),
-            stretches: Stretches::default(),
-            by_kind: BTreeMap::new(),
-            lost: Vec::new(),
+            successes: successes.finish(),
+            operations,
+            kinds,
+            stretches: Stretches::new(all.finish()),
+            by_kind: by_kind
+                .into_iter()
+                .map(|(kind, sweep)| (kind, Stretches::new(sweep.finish())))
+                .collect(),
+            lost,
             before: RefCell::default(),
             known: RefCell::default(),
             last_bad: Cell::default(),
             looks: Cell::default(),
-            last_wait_s: f64::NEG_INFINITY,
-            last_answer_s: f64::NEG_INFINITY,
-        };
-        let demand = demand(run);
-        for operation in operations {
-            let demand = demand(operation);
-            let waited_ms = operation.latency_ns().map_or(f64::INFINITY, milliseconds);
-            service.waits.push(Wait {
-                kind: operation.kind,
-                due_s: demand.due_s,
-                end_s: demand.end_s,
-                ms: waited_ms,
-            });
-            service.last_wait_s = service.last_wait_s.max(demand.end_s);
-            if waited_ms.is_finite() {
-                service.last_answer_s = service.last_answer_s.max(demand.end_s);
-            }
-            let in_time = match (operation.outcome, operation.done_s(), operation.latency_ns()) {
-                (OutcomeKind::Ok, Some(done), Some(latency)) => {
-                    service.successes.push(done);
-                    u128::from(latency) <= timeout_ns
-                }
-                _ => false,
-            };
-            if !in_time {
-                service.lost.push(operation.due_s());
-            }
+            last_wait_s,
+            last_answer_s,
         }
-        service.successes.sort_by(f64::total_cmp);
-        let stretches = |kind: Option<OperationKind>| {
-            let asked = operations.iter().filter(|one| kind.is_none_or(|kind| kind == one.kind));
-            Stretches::of(&asked.map(&demand).collect::<Vec<Demand>>(), end_s)
-        };
-        service.stretches = stretches(None);
-        let is_asked = |kind: &OperationKind| operations.iter().any(|operation| operation.kind == *kind);
-        let kinds = OperationKind::KNOWN.into_iter().filter(is_asked);
-        service.by_kind = kinds.map(|kind| (kind, stretches(Some(kind)))).collect();
-        service
     }
 
     /// The kinds of operations that the load contains.
     pub(super) fn kinds(&self) -> impl Iterator<Item = OperationKind> {
-        self.by_kind.keys().copied()
+        self.kinds.iter().copied()
     }
 
     /// The service between two times, of the operations that were due and ended by then; `None` if none was answered.
@@ -292,8 +289,9 @@ impl Service {
     pub(super) fn last_loss(&self, before: &Baseline, from_s: f64, to_s: f64) -> Option<f64> {
         let mut to_s = to_s;
         loop {
-            let lost = &self.lost[..self.lost.partition_point(|due_s| *due_s < to_s)];
-            let last_s = *lost.last().filter(|due_s| **due_s >= from_s)?;
+            let lost = self.lost.rows();
+            let lost = lost.slice(0..lost.partition_point(|due_s| *due_s < to_s));
+            let last_s = lost.last().filter(|due_s| *due_s >= from_s)?;
             to_s = last_s - SECOND_S;
             self.looks.set(self.looks.get() + 1);
             let second = self.waits_between(to_s.max(from_s), last_s + EPSILON_S);
@@ -305,10 +303,11 @@ impl Service {
 
     /// An outage of one kind of operation, with the nearest answers of any kind as its upper bound.
     pub(super) fn between_answers(&self, mut stretch: Stretch) -> Stretch {
-        let before = &self.successes[..self.successes.partition_point(|at_s| *at_s <= stretch.from_s)];
+        let successes = self.successes.rows();
+        let before = successes.slice(0..successes.partition_point(|at_s| *at_s <= stretch.from_s));
         stretch.last_answer_s =
             before.last().map_or(stretch.last_answer_s, |at_s| at_s.max(stretch.last_answer_s));
-        let after = self.successes.get(self.successes.partition_point(|at_s| *at_s < stretch.to_s));
+        let after = successes.get(successes.partition_point(|at_s| *at_s < stretch.to_s));
         if let Some(at_s) = after.filter(|_| !stretch.open_ended) {
             stretch.next_answer_s = at_s.min(stretch.next_answer_s);
         }
@@ -320,7 +319,7 @@ impl Service {
         let whole = ((to_s - from_s) / SECOND_S + EPSILON_S).floor().max(0.0) as usize;
         let is_asked = |place: &usize| {
             let second = from_s + *place as f64 * SECOND_S;
-            !self.due_between(second, second + SECOND_S).is_empty()
+            !self.operations.due_between(second, second + SECOND_S).is_empty()
         };
         (0..whole).filter(is_asked).count()
     }
@@ -334,7 +333,7 @@ impl Service {
         start_s: f64,
         (from_s, limit_s): (f64, f64),
     ) -> Again {
-        if self.due_between(from_s, limit_s).is_empty() {
+        if self.operations.due_between(from_s, limit_s).is_empty() {
             return Again::NobodyAsked;
         }
         let is_whole = limit_s - from_s >= SECOND_S + STEP_S;
@@ -372,23 +371,18 @@ impl Service {
 
     /// How long users waited whose operations were due between two times.
     fn waits_between(&self, from_s: f64, to_s: f64) -> Period {
-        Period::of(self.due_between(from_s, to_s).iter())
+        Period::of(self.operations.due_between(from_s, to_s).iter())
     }
 
     /// The same, but without operations that ended later: what came later affected them.
     fn waits_within(&self, from_s: f64, to_s: f64) -> Period {
-        Period::of(self.due_between(from_s, to_s).iter().filter(|wait| wait.end_s <= to_s))
-    }
-
-    fn due_between(&self, from_s: f64, to_s: f64) -> &[Wait] {
-        let from = self.waits.partition_point(|wait| wait.due_s < from_s);
-        let to = self.waits.partition_point(|wait| wait.due_s < to_s);
-        &self.waits[from..to.max(from)]
+        let demand = demand(self.run);
+        Period::of(self.operations.due_between(from_s, to_s).iter().filter(|one| demand(one).end_s <= to_s))
     }
 
     /// Operations due in `[from_s, to_s)` that were not answered in time.
     pub(super) fn lost_between(&self, from_s: f64, to_s: f64) -> u64 {
-        count_between(&self.lost, from_s, to_s) as u64
+        count_between(self.lost.rows(), from_s, to_s) as u64
     }
 
     /// The outages of one kind of operation, or of all.
@@ -400,32 +394,17 @@ impl Service {
     /// one is the
     /// longest, because this fault is not the cause of what came later.
     pub(super) fn longest_gap(&self, from_s: f64, to_s: f64) -> Gap {
-        let time = |i: usize| self.successes.get(i).copied();
-        let is_seen = |at: &f64| !self.cut_off || *at <= self.end_s;
-        let end_s = self.successes.last().copied().filter(is_seen).unwrap_or(0.0).max(self.end_s);
-        // The first gap that ends after the fault begins is the one in which it was injected.
-        let first = self.successes.partition_point(|success| *success <= from_s);
-        let mut longest = Gap { from_s, to_s: from_s, open_ended: false };
-        let mut longest_s = 0.0;
-        for i in first..=self.successes.len() {
-            let gap_from = i.checked_sub(1).and_then(time).unwrap_or(0.0);
-            if i > first && gap_from >= to_s || !is_seen(&gap_from) {
-                break;
-            }
-            let ended = time(i).filter(is_seen);
-            let gap_to = ended.unwrap_or(end_s);
-            let length_s = gap_to.min(to_s) - gap_from;
-            if length_s > longest_s {
-                longest_s = length_s;
-                longest = Gap { from_s: gap_from, to_s: gap_to, open_ended: ended.is_none() };
-            }
+        let successes = self.successes.rows();
+        let last_s = successes.slice(0..successes.partition_point(|at_s| *at_s <= from_s)).last();
+        if self.cut_off && last_s.is_some_and(|last_s| last_s > self.end_s) {
+            return Gap { from_s, to_s: from_s, open_ended: false };
         }
-        longest
+        Answers::new(self.run, successes).longest_gap(from_s, to_s)
     }
 
     /// The mean time between successes, ms; `None` if there were none.
     pub(super) fn mean_gap_ms(&self, (from_s, to_s): (f64, f64)) -> Option<f64> {
-        let answered = count_between(&self.successes, from_s, to_s);
+        let answered = count_between(self.successes.rows(), from_s, to_s);
         (answered > 0).then(|| (to_s - from_s) * 1e3 / answered as f64)
     }
 }
@@ -456,7 +435,7 @@ fn seconds(start_s: f64, from_s: f64, limit_s: f64) -> impl Iterator<Item = f64>
         .take_while(move |second| second + SECOND_S <= limit_s + EPSILON_S)
 }
 
-fn count_between(sorted: &[f64], from: f64, to: f64) -> usize {
+fn count_between(sorted: Rows<'_, f64>, from: f64, to: f64) -> usize {
     let start = sorted.partition_point(|&t| t < from);
     let end = sorted.partition_point(|&t| t < to);
     end.saturating_sub(start)

@@ -6,7 +6,9 @@
 //! as well: a cluster that refuses everybody at once serves nobody. But if a later request was answered, only that one
 //! operation is lost, and service is not down.
 
-use super::{DECIDING_S, range_maximum::RangeMaximum};
+use loadgen_record::table::{Row, Table};
+
+use super::{DECIDING_S, range_maximum::Peaks};
 
 /// If the last users were refused at most this long before the end, there were requests until the end, s.
 const ASKED_S: f64 = 1.0;
@@ -79,74 +81,59 @@ impl Stretch {
     }
 }
 
+impl Row for Stretch {
+    const SIZE: usize = 33;
+
+    fn encode(&self, bytes: &mut [u8]) {
+        for (place, at_s) in
+            [self.last_answer_s, self.from_s, self.to_s, self.next_answer_s].iter().enumerate()
+        {
+            at_s.encode(&mut bytes[8 * place..]);
+        }
+        bytes[32] = self.open_ended.into();
+    }
+
+    fn decode(bytes: &[u8]) -> Self {
+        let [last_answer_s, from_s, to_s, next_answer_s] = [0, 8, 16, 24].map(|at| f64::decode(&bytes[at..]));
+        Self { last_answer_s, from_s, to_s, next_answer_s, open_ended: bytes[32] != 0 }
+    }
+}
+
 /// All stretches of a load, in order.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug)]
 pub struct Stretches {
-    all: Vec<Stretch>,
+    all: Table<Stretch>,
     /// Finds the longest of some consecutive stretches.
-    longest: RangeMaximum,
+    longest: Peaks<Stretch>,
 }
 
 impl Stretches {
+    pub(super) fn new(all: Table<Stretch>) -> Self {
+        Self { longest: Peaks::of(all.rows(), |stretch| stretch.to_s - stretch.from_s), all }
+    }
+
     /// The stretches of a load that lasts from 0 until `end_s`.
-    pub fn of(demands: &[Demand], end_s: f64) -> Self {
-        let mut answers: Vec<f64> = demands.iter().filter(|d| d.answered).map(|d| d.end_s).collect();
-        answers.sort_by(f64::total_cmp);
-        let end_s = answers.last().copied().unwrap_or(0.0).max(end_s);
-        let (served, turned_away) = (Waits::of(demands, true), Waits::of(demands, false));
-        let mut stretches = Vec::with_capacity(answers.len());
-        // Without an earlier answer there is no stretch, not even at the beginning of the load.
-        let mut gap = |last_s: Option<f64>, to_s: f64, open_ended: bool| {
-            let from_s = last_s.unwrap_or(f64::NEG_INFINITY);
-            let between = |from: f64, to: f64| Stretch {
-                last_answer_s: last_s.unwrap_or(0.0),
-                from_s: from,
-                to_s: to,
-                next_answer_s: to_s,
-                open_ended,
-            };
-            // Answered operations end at the end of the gap or later.
-            let served = served.first_between(from_s, to_s).map(|from| (from, to_s));
-            let turned_away = turned_away
-                .first_between(from_s, to_s)
-                .map(|from| (from, turned_away.last_until(to_s).min(to_s)));
-            match (turned_away, served) {
-                (Some((from, to)), Some((other, end))) if to >= other => {
-                    stretches.push(between(from.min(other), end));
-                }
-                (first, second) => {
-                    stretches
-                        .extend([first, second].into_iter().flatten().map(|(from, to)| between(from, to)));
-                }
-            }
-        };
-        let mut last_s = None;
-        for &answer_s in &answers {
-            if last_s.is_none_or(|last_s| answer_s > last_s) {
-                gap(last_s, answer_s, false);
-                last_s = Some(answer_s);
-            }
-        }
-        if last_s.is_none_or(|last_s| end_s > last_s) {
-            gap(last_s, end_s, true);
-        }
-        let longest =
-            RangeMaximum::of(stretches.iter().map(|stretch| stretch.to_s - stretch.from_s).collect());
-        Self { all: stretches, longest }
+    #[cfg(test)]
+    pub(super) fn of(demands: &[Demand], end_s: f64) -> Self {
+        let mut demands = demands.to_vec();
+        demands.sort_by(|a, b| a.due_s.total_cmp(&b.due_s));
+        let mut sweep = super::sweep::Sweep::new(end_s, &Default::default());
+        demands.into_iter().for_each(|demand| sweep.add(demand));
+        Self::new(sweep.finish())
     }
 
     /// The longest stretch that was in progress or began between two times. Only the part before `seen_s` decides which
     /// one is the
     /// longest, but all of it is returned.
     pub fn longest(&self, from_s: f64, to_s: f64, seen_s: f64) -> Option<Stretch> {
-        let first = self.all.partition_point(|stretch| stretch.to_s <= from_s);
+        let first = self.all.rows().partition_point(|stretch| stretch.to_s <= from_s);
         self.longest_of(first, to_s, seen_s)
     }
 
     /// The same, but of a stretch that was in progress, only the part after `from_s` counts.
     pub fn longest_after(&self, from_s: f64, to_s: f64, seen_s: f64) -> Option<Stretch> {
-        let first = self.all.partition_point(|stretch| stretch.to_s <= from_s);
-        let begun = self.all.get(first).filter(|stretch| stretch.from_s < from_s);
+        let first = self.all.rows().partition_point(|stretch| stretch.to_s <= from_s);
+        let begun = self.all.rows().get(first).filter(|stretch| stretch.from_s < from_s);
         let later = self.longest_of(first + usize::from(begun.is_some()), to_s, seen_s);
         let length = |stretch: &Stretch| stretch.to_s.min(seen_s) - stretch.from_s;
         let begun = begun.map(|stretch| stretch.after(from_s));
@@ -154,77 +141,18 @@ impl Stretches {
     }
 
     fn longest_of(&self, first: usize, to_s: f64, seen_s: f64) -> Option<Stretch> {
-        let end = self.all.partition_point(|stretch| stretch.from_s < to_s).max(first);
-        let whole = first + self.all[first..end].partition_point(|stretch| stretch.to_s <= seen_s);
+        let end = self.all.rows().partition_point(|stretch| stretch.from_s < to_s).max(first);
+        let whole =
+            first + self.all.rows().slice(first..end).partition_point(|stretch| stretch.to_s <= seen_s);
         let length = |stretch: &Stretch| stretch.to_s.min(seen_s) - stretch.from_s;
-        let longest = self.longest.highest(first, whole).map(|place| &self.all[place]);
+        let longest = self.longest.highest(self.all.rows(), first, whole);
         // Of those whose end is not seen, hardly more than one has begun by then.
-        let begun = self.all[whole..end].iter().take_while(|stretch| length(stretch) >= 0.0);
+        let begun = self.all.rows().slice(whole..end).iter().take_while(|stretch| length(stretch) >= 0.0);
         longest
             .into_iter()
             .chain(begun)
             // Of equals the first.
-            .reduce(|longest, other| if length(other) > length(longest) { other } else { longest })
-            .copied()
-    }
-}
-
-/// When operations were due, ascending, with the latest end of each one and all before it.
-struct Waits(Vec<(f64, f64)>);
-
-impl Waits {
-    fn of(demands: &[Demand], answered: bool) -> Self {
-        let mut waits: Vec<(f64, f64)> =
-            demands.iter().filter(|d| d.answered == answered).map(|d| (d.due_s, d.end_s)).collect();
-        waits.sort_by(|a, b| a.0.total_cmp(&b.0));
-        if !answered {
-            let served = Served::of(demands);
-            waits.iter_mut().for_each(|(due_s, end_s)| *end_s = end_s.min(served.first_later(*due_s)));
-        }
-        let mut latest = f64::NEG_INFINITY;
-        for wait in &mut waits {
-            latest = latest.max(wait.1);
-            wait.1 = latest;
-        }
-        Self(waits)
-    }
-
-    /// The latest end of the operations that were due before `at_s`.
-    fn last_until(&self, at_s: f64) -> f64 {
-        let due = self.0.partition_point(|wait| wait.0 < at_s);
-        due.checked_sub(1).map_or(f64::NEG_INFINITY, |last| self.0[last].1)
-    }
-
-    /// The first time after `from_s` and before `to_s` at which one of them was waiting.
-    fn first_between(&self, from_s: f64, to_s: f64) -> Option<f64> {
-        let due = self.0.partition_point(|wait| wait.0 <= from_s);
-        if due > 0 && self.0[due - 1].1 > from_s {
-            return Some(from_s);
-        }
-        self.0.get(due).map(|wait| wait.0).filter(|&due_s| due_s < to_s)
-    }
-}
-
-/// When answered operations were due, ascending, with the first answer to each one and all after it.
-struct Served(Vec<(f64, f64)>);
-
-impl Served {
-    fn of(demands: &[Demand]) -> Self {
-        let mut served: Vec<(f64, f64)> =
-            demands.iter().filter(|d| d.answered).map(|d| (d.due_s, d.end_s)).collect();
-        served.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let mut first = f64::INFINITY;
-        for one in served.iter_mut().rev() {
-            first = first.min(one.1);
-            one.1 = first;
-        }
-        Self(served)
-    }
-
-    /// The first answer to an operation that was due after `due_s`.
-    fn first_later(&self, due_s: f64) -> f64 {
-        let later = self.0.partition_point(|one| one.0 <= due_s);
-        self.0.get(later).map_or(f64::INFINITY, |one| one.1)
+            .reduce(|longest, other| if length(&other) > length(&longest) { other } else { longest })
     }
 }
 
@@ -326,7 +254,7 @@ mod tests {
         ) {
             let of: Vec<_> = of.into_iter().map(|(due, wait, answered)| (due, due + wait, answered)).collect();
             let demands = demands(&of);
-            let stretches = Stretches::of(&demands, 0.08).all;
+            let stretches = Vec::from_iter(Stretches::of(&demands, 0.08).all.rows());
             prop_assert!(stretches.is_sorted_by(|a, b| a.to_s <= b.from_s.max(b.last_answer_s)), "{stretches:?}");
             for s in stretches {
                 prop_assert!(s.last_answer_s <= s.from_s && s.from_s <= s.to_s && s.to_s <= s.next_answer_s, "{s:?}");

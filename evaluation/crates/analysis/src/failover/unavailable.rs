@@ -53,7 +53,7 @@ impl Window {
 impl Unavailable {
     /// The longest outage of one kind of operation, or of all together.
     pub(super) fn of(
-        service: &Service,
+        service: &Service<'_>,
         operation: Option<OperationKind>,
         (window, begun): (Window, Begun),
         quiet: &[(f64, f64)],
@@ -65,7 +65,11 @@ impl Unavailable {
 
     /// The outage of the worst kind of operation: the longest, unless that is normal for its kind and a shorter one is
     /// not.
-    pub(super) fn worst(service: &Service, (window, begun): (Window, Begun), quiet: &[(f64, f64)]) -> Self {
+    pub(super) fn worst(
+        service: &Service<'_>,
+        (window, begun): (Window, Begun),
+        quiet: &[(f64, f64)],
+    ) -> Self {
         let all = Self::of(service, None, (window, begun), quiet);
         let length = |stretch: &Stretch| stretch.to_s.min(window.seen_s) - stretch.from_s;
         let each =

@@ -1,7 +1,7 @@
 //! The implied limits on answers. Each holds for all operations together and for each kind, so that what still works does
 //! not hide what does not.
 
-use std::collections::BTreeMap;
+use std::{cell::LazyCell, collections::BTreeMap};
 
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
@@ -62,11 +62,11 @@ impl Share {
 }
 
 /// The shares of all operations (`None`), and of each kind.
-fn shares<'a>(operations: impl Iterator<Item = &'a Operation>) -> BTreeMap<Option<OperationKind>, Share> {
+fn shares(operations: impl Iterator<Item = Operation>) -> BTreeMap<Option<OperationKind>, Share> {
     let (mut all, mut each) = (Share::default(), [Share::default(); OperationKind::KNOWN.len()]);
     for operation in operations {
-        all.add(is_ok(operation));
-        each[operation.kind as usize].add(is_ok(operation));
+        all.add(is_ok(&operation));
+        each[operation.kind as usize].add(is_ok(&operation));
     }
     let each = OperationKind::KNOWN.map(Some).into_iter().zip(each).filter(|(_, share)| share.offered > 0);
     each.chain([(None, all)]).collect()
@@ -84,11 +84,9 @@ fn counts(operation: &Operation, stalls: &Stalls) -> bool {
 /// Operations were answered in every stage that has any. If the run was ended early, later stages do not count, and
 /// there may have been no time for answers in the last one.
 pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
-    let load = run.load();
-    let before = |at_s: f64| load.partition_point(|operation| operation.due_s() < at_s);
     let (mut silent, mut seen, mut last_is_silent) = (Vec::new(), 0, false);
     for (place, (from_s, to_s)) in run.phases().stages().into_iter().enumerate() {
-        let shares = shares(load[before(from_s)..before(to_s)].iter().filter(|o| counts(o, stalls)));
+        let shares = shares(run.rows().due_between(from_s, to_s).iter().filter(|o| counts(o, stalls)));
         if shares[&None].offered == 0 {
             continue;
         }
@@ -116,21 +114,25 @@ pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
 /// others were answered afterwards. But in any case a twentieth must be answered, or the run has shown almost nothing. If
 /// none was answered afterwards, the service was not seen to recover, and the run cannot pass.
 pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Found {
-    let answered_s = run.after_warmup().filter(|o| is_ok(o)).filter_map(Operation::done_s);
-    let last_answer_s = answered_s.fold(f64::NEG_INFINITY, f64::max);
+    let last_answer_s = LazyCell::new(|| {
+        let answered_s = run.rows_after_warmup().filter(is_ok).filter_map(|o| o.done_s());
+        answered_s.fold(f64::NEG_INFINITY, f64::max)
+    });
     let (nobody, for_good): (Vec<_>, Vec<_>) =
-        nobody_left(&run.node_ids(), failovers).into_iter().partition(|time| time.1 <= last_answer_s);
+        nobody_left(&run.node_ids(), failovers).into_iter().partition(|time| time.1 <= *last_answer_s);
     let timeout_s = run.scenario.load.timeout.as_secs_f64();
-    let is_left_out = |o: &&Operation| {
+    let is_left_out = |o: &Operation| {
         let due_s = o.due_s();
         let next = nobody.partition_point(|time| time.1 <= due_s);
         // An operation that was not answered while all nodes were affected says nothing about the cluster.
         let until_s = if is_ok(o) { due_s } else { o.done_s().unwrap_or(due_s + timeout_s) };
         nobody.get(next).is_some_and(|time| time.0 <= until_s)
     };
-    let operations = || run.after_warmup().filter(|o| counts(o, stalls));
-    let judged = shares(operations().filter(|o| !is_left_out(o)));
-    let found = shares(operations()).into_iter().map(|(kind, all)| {
+    let operations = || run.rows_after_warmup().filter(|o| counts(o, stalls));
+    let offered = shares(operations());
+    let judged =
+        if nobody.is_empty() { offered.clone() } else { shares(operations().filter(|o| !is_left_out(o))) };
+    let found = offered.into_iter().map(|(kind, all)| {
         let share = judged.get(&kind).copied().unwrap_or_default();
         let is_few = |share: Share| kind.is_some() && share.offered < MIN_OFFERED;
         let mut shown = format!("{} ({} of {})", share.digits(), share.ok, share.offered);
@@ -182,8 +184,8 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
     let mut ends = [End::default(); OperationKind::KNOWN.len()];
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;
-    for operation in run.load().iter().rev().filter(|o| has_ended(o) && counts(o, stalls)) {
-        ends[operation.kind as usize].add(operation.due_s(), is_served(operation), should_serve_s);
+    for operation in run.rows().reversed().filter(|o| has_ended(o) && counts(o, stalls)) {
+        ends[operation.kind as usize].add(operation.due_s(), is_served(&operation), should_serve_s);
     }
     let asked = OperationKind::KNOWN.into_iter().zip(ends).filter(|(_, end)| end.all.offered > 0);
     let kinds = asked.clone().count() as u64;

@@ -42,10 +42,10 @@ impl Delays<'_> {
 
     /// The lost work of a fault, without the operations that stalls explain.
     fn lost_work(self, fault: &Failover) -> f64 {
-        let load = if self.stalls.is_empty() { &[] } else { self.run.load() };
-        let due_before = |at_s: f64| load.partition_point(|operation| operation.due_s() < at_s);
-        let from = due_before(fault.injected_s);
-        let during = &load[from..due_before(fault.until_s + RECOVERED_S).max(from)];
+        if self.stalls.is_empty() {
+            return fault.lost_work as f64;
+        }
+        let during = self.run.rows().due_between(fault.injected_s, fault.until_s + RECOVERED_S);
         let stalled =
             during.iter().filter(|o| o.outcome != OutcomeKind::Ok && self.stalls.discount(o).is_none());
         fault.lost_work.saturating_sub(stalled.count() as u64) as f64

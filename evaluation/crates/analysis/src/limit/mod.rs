@@ -28,18 +28,23 @@ pub fn evaluate(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> 
     let mut reports = evaluate_as_recorded(run, failovers);
     let is_broken = |report: &LimitReport| !report.holds && !report.undecided;
     let is_in_flight = |operation: &Operation| operation.sent_ns().is_some() && operation.done_ns().is_none();
-    let in_flight = run.history.operations.iter().filter(|operation| is_in_flight(operation)).count();
-    if in_flight == 0 || !reports.iter().any(is_broken) {
+    if !reports.iter().any(is_broken) {
+        return reports;
+    }
+    let in_flight = run.all_rows().iter().filter(is_in_flight).count();
+    if in_flight == 0 {
         return reports;
     }
     // The recording has ended early. A limit is only broken if it would be even if all of these had been answered
     // at its end.
-    let times = run.history.operations.iter().map(|operation| operation.done_ns().or(operation.sent_ns()));
-    let (end_ns, mut at_best) = (times.max().flatten(), run.clone());
-    for operation in at_best.history.operations.iter_mut().filter(|operation| is_in_flight(operation)) {
-        *operation = operation.at(operation.sent_ns(), end_ns);
-        operation.outcome = OutcomeKind::Ok;
-    }
+    let end_ns =
+        run.all_rows().iter().filter_map(|operation| operation.done_ns().or(operation.sent_ns())).max();
+    let at_best = run.with_operations(|operation| match is_in_flight(&operation) {
+        true => {
+            Operation::new(operation.kind, OutcomeKind::Ok, operation.due_ns, operation.sent_ns(), end_ns)
+        }
+        false => operation,
+    });
     for (report, at_best) in reports.iter_mut().zip(evaluate_as_recorded(&at_best, failovers)) {
         if is_broken(report) && !is_broken(&at_best) {
             report.undecided = true;
@@ -66,8 +71,8 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
             Metric::Elections => unstalled_elections(&run.events, stalls),
             Metric::Distinguishable => distinguishable(failovers, stalls),
             Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => {
-                let operations = || windows.select(run, limit.window).copied();
-                let count = || Population::of_scenario(operations(), &run.scenario, stalls);
+                let operations = || windows.select(run, limit.window);
+                let count = || Population::of_scenario(operations(), &run.scenario, stalls, run.precision());
                 let population = &populations[usize::from(limit.window == Window::Steady)][place];
                 population.get_or_init(count).measure(limit)
             }

@@ -10,7 +10,7 @@ use loadgen_scenario::{FailoverFigure, Limit, Metric, Window};
 
 use super::second::without_timeout;
 use crate::{
-    failover::{Elect, Failover, Gap},
+    failover::{Answers, Elect, Failover, Gap},
     limit::LimitReport,
 };
 
@@ -132,7 +132,8 @@ pub(super) fn observe<'a>(run: &RunDirectory, failovers: &'a [Failover]) -> Vec<
     let due = |from_s: f64, to_s: f64| between(load, Operation::due_s, from_s, to_s);
     let mut answered: Vec<(f64, u64)> = load.iter().filter_map(|o| o.done_s().zip(o.latency_ns())).collect();
     answered.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let answers = Answers::new(run, answered.iter().map(|one| one.0).collect());
+    let times_s: Vec<f64> = answered.iter().map(|one| one.0).collect();
+    let answers = Answers::new(run, times_s.as_slice().into());
     let service = |from_s: f64, to_s: f64| {
         let answered = between(&answered, |one| one.0, from_s, to_s);
         let p99_ms = answered.iter().map(|one| one.1).collect::<Latencies>().quantile_ms(0.99)?;
@@ -195,38 +196,4 @@ pub(super) fn observe<'a>(run: &RunDirectory, failovers: &'a [Failover]) -> Vec<
 fn between<T>(sorted: &[T], time: impl Fn(&T) -> f64, from_s: f64, to_s: f64) -> &[T] {
     let [from, to] = [from_s, to_s].map(|at_s| sorted.partition_point(|item| time(item) < at_s));
     &sorted[from..to.max(from)]
-}
-
-/// When operations were answered.
-pub(super) struct Answers {
-    sorted_s: Vec<f64>,
-    end_s: f64,
-}
-
-impl Answers {
-    pub(super) fn new(run: &RunDirectory, mut times_s: Vec<f64>) -> Self {
-        let end_s = run.end_s();
-        // After an early end, fewer and fewer were waiting.
-        times_s.retain(|at_s| run.manifest.interrupted.is_none() || *at_s <= end_s);
-        times_s.sort_by(f64::total_cmp);
-        Self { end_s: times_s.last().map_or(end_s, |last_s| last_s.max(end_s)), sorted_s: times_s }
-    }
-
-    /// The longest gap that overlaps a time. Only its part before `to_s` decides which one that is.
-    pub(super) fn longest_gap(&self, from_s: f64, to_s: f64) -> Gap {
-        let first = self.sorted_s.partition_point(|at_s| *at_s <= from_s);
-        let (mut longest, mut longest_s) = (Gap { from_s, to_s: from_s, open_ended: false }, 0.0);
-        for place in first..=self.sorted_s.len() {
-            let from_s = place.checked_sub(1).map_or(0.0, |before| self.sorted_s[before]);
-            if place > first && from_s >= to_s {
-                break;
-            }
-            let next_s = self.sorted_s.get(place).copied();
-            let gap = Gap { from_s, to_s: next_s.unwrap_or(self.end_s), open_ended: next_s.is_none() };
-            if gap.to_s.min(to_s) - from_s > longest_s {
-                (longest, longest_s) = (gap, gap.to_s.min(to_s) - from_s);
-            }
-        }
-        longest
-    }
 }

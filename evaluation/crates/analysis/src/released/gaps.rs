@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use evaluation_run::{Release, RunDirectory};
+use loadgen_record::table::Sorter;
 use loadgen_scenario::OperationKind;
 
-use super::first::{Answers, observe};
-use crate::failover::{Failover, Gap};
+use super::first::observe;
+use crate::failover::{Answers, Failover, Gap};
 
 /// The deprecated figures of one fault.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,11 +25,17 @@ pub fn gaps(run: &RunDirectory, failovers: &[Failover]) -> Vec<Gaps> {
     if failovers.is_empty() {
         return Vec::new();
     }
-    let mut by_kind: BTreeMap<OperationKind, Vec<f64>> = BTreeMap::new();
-    for operation in run.load() {
-        by_kind.entry(operation.kind).or_default().extend(operation.latency_ns().and(operation.done_s()));
-    }
-    let by_kind: Vec<_> = by_kind.into_iter().map(|(kind, times)| (kind, Answers::new(run, times))).collect();
+    // One kind after the other, because each sort needs a buffer.
+    let answers = |kind: OperationKind| {
+        let mut times_s = Sorter::new(run.storage());
+        let answered =
+            run.rows().iter().filter(|o| o.kind == kind).filter_map(|o| o.latency_ns().and(o.done_s()));
+        answered.for_each(|at_s| times_s.push(at_s));
+        (kind, times_s.finish())
+    };
+    let times_s: Vec<_> = RunDirectory::kinds_among(run.rows()).into_iter().map(answers).collect();
+    let by_kind: Vec<_> =
+        times_s.iter().map(|(kind, times_s)| (*kind, Answers::new(run, times_s.rows()))).collect();
     let gaps = |fault: &Failover, to_s: f64, longest, resolution_ms| {
         let each = by_kind.iter().map(|(kind, answers)| (*kind, answers.longest_gap(fault.asked_s, to_s)));
         Gaps { longest, by_operation: each.collect(), resolution_ms }

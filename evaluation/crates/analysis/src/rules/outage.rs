@@ -1,7 +1,12 @@
 //! Finds outages that no fault explains.
 
+use std::{cell::LazyCell, collections::BTreeMap};
+
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::quantity::{thousands, time};
+use loadgen_record::{
+    quantity::{thousands, time},
+    statistics::LatencyRecorder,
+};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 
 use crate::failover::{DECIDING_S, Failover};
@@ -59,30 +64,31 @@ impl Outage {
 
 /// The longest outage of all operations, or else of one kind.
 pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Outage> {
-    let stalls = std::cell::LazyCell::new(|| run.stalls().with_doubts());
-    let load = run.load();
+    let stalls = LazyCell::new(|| run.stalls().with_doubts());
+    let slots = slots(run.rows_after_warmup(), run.end_s());
     let of_kind = |kind: Option<OperationKind>| {
-        let is_of_kind = move |operation: &&Operation| kind.is_none_or(|kind| operation.kind == kind);
-        let operations = run.after_warmup().filter(is_of_kind);
-        let mut latencies: Vec<u64> = operations.clone().filter_map(Operation::latency_ns).collect();
+        let is_of_kind = move |operation: &Operation| kind.is_none_or(|kind| operation.kind == kind);
+        let mut spans = unanswered(slots.get(&kind)?);
+        spans.retain(|span| span.1 - span.0 >= DECIDING_S);
+        if spans.is_empty() {
+            return None;
+        }
+        let latencies = run.rows_after_warmup().filter(is_of_kind).filter_map(|o| o.latency_ns());
         // What never worked is left to the limits on answers.
-        let quartile = latencies.len().checked_sub(1)? / 4;
-        let min_s = DECIDING_S.max(TIMES_LATENCY * *latencies.select_nth_unstable(quartile).1 as f64 / 1e9);
+        let quartile_ns = LatencyRecorder::collect(run.precision(), latencies).quantile_ns(0.25)?;
+        let min_s = DECIDING_S.max(TIMES_LATENCY * quartile_ns as f64 / 1e9);
         let is_proven = |&(from_s, to_s): &(f64, f64)| {
-            let before = |at_s: f64| load.partition_point(|operation| operation.due_s() < at_s);
-            let due = load.get(before(from_s - SLOT_S)..before(to_s)).unwrap_or_default();
-            let lag_s = due.iter().filter_map(Operation::send_error_ns).max().unwrap_or(0) as f64 / 1e9;
+            let due = run.rows().due_between(from_s - SLOT_S, to_s);
+            let lag_s = due.iter().filter_map(|o| o.send_error_ns()).max().unwrap_or(0) as f64 / 1e9;
             let stalled_s =
                 stalls.overlap_s(from_s, to_s).max(lag_s).max(run.manifest.stood_still_s.unwrap_or(0.0));
             due.iter().filter(is_of_kind).count() >= MIN_REQUESTS && to_s - from_s - stalled_s >= min_s
         };
-        let spans = unanswered(operations, run.end_s()).into_iter().filter(|span| span.1 - span.0 >= min_s);
+        let spans = spans.into_iter().filter(|span| span.1 - span.0 >= min_s);
         let spans = spans.filter_map(|span| between_faults(span, failovers)).filter(is_proven);
         spans.map(|(from_s, to_s)| Outage { from_s, to_s, kind }).max_by(by_length)
     };
-    let mut is_offered = [false; OperationKind::KNOWN.len()];
-    load.iter().for_each(|operation| is_offered[operation.kind as usize] = true);
-    let kinds = OperationKind::KNOWN.into_iter().filter(|kind| is_offered[*kind as usize]);
+    let kinds = slots.keys().flatten().copied();
     of_kind(None).or_else(|| kinds.filter_map(|kind| of_kind(Some(kind))).max_by(by_length))
 }
 
@@ -110,16 +116,20 @@ struct Slot {
     waiting: i64,
 }
 
-/// The times in which requests failed or waited, and almost none was answered, s. Overload with steady throughput is none.
-fn unanswered<'a>(operations: impl Iterator<Item = &'a Operation>, end_s: f64) -> Vec<(f64, f64)> {
+/// What happened in each slot of the load, for each kind of operation and for all (`None`).
+fn slots(
+    operations: impl Iterator<Item = Operation>,
+    end_s: f64,
+) -> BTreeMap<Option<OperationKind>, Vec<Slot>> {
     let count = (end_s / SLOT_S) as usize;
-    // The last one takes what happened after the load.
-    let mut slots = vec![Slot::default(); count + 1];
+    let mut kinds: BTreeMap<Option<OperationKind>, Vec<Slot>> = BTreeMap::new();
     let slot = |at_ns: i64| ((at_ns as f64 / 1e9 / SLOT_S) as usize).min(count);
     for operation in operations {
         let (Some(sent), Some(done)) = (operation.sent_ns().map(slot), operation.done_ns().map(slot)) else {
             continue;
         };
+        // The last one takes what happened after the load.
+        let slots = kinds.entry(Some(operation.kind)).or_insert_with(|| vec![Slot::default(); count + 1]);
         match operation.outcome {
             OutcomeKind::Ok => slots[done].answered += 1,
             _ => slots[done].failed += 1,
@@ -129,7 +139,21 @@ fn unanswered<'a>(operations: impl Iterator<Item = &'a Operation>, end_s: f64) -
             slots[done].waiting -= 1;
         }
     }
-    slots.pop();
+    let mut all = vec![Slot::default(); count];
+    for slots in kinds.values_mut() {
+        slots.pop();
+        for (sum, slot) in all.iter_mut().zip(slots) {
+            sum.answered += slot.answered;
+            sum.failed += slot.failed;
+            sum.waiting += slot.waiting;
+        }
+    }
+    kinds.insert(None, all);
+    kinds
+}
+
+/// The times in which requests failed or waited, and almost none was answered, s. Overload with steady throughput is none.
+fn unanswered(slots: &[Slot]) -> Vec<(f64, f64)> {
     let mut rates: Vec<i64> =
         slots.iter().map(|slot| slot.answered).filter(|answered| *answered > 0).collect();
     rates.sort_unstable();

@@ -170,7 +170,7 @@ impl Measured {
 
 /// The load without warm-up: one step for each stage, and several for a ramp.
 fn steps(run: &RunDirectory) -> Vec<Step> {
-    let (operations, mut from_s, mut steps) = (run.load(), 0.0, Vec::new());
+    let (operations, mut from_s, mut steps) = (run.rows(), 0.0, Vec::new());
     for stage in &run.scenario.load.stages {
         let Stage { length, rate_from, rate_to, warmup } = stage;
         let length_s = length.as_secs_f64();
@@ -182,8 +182,8 @@ fn steps(run: &RunDirectory) -> Vec<Step> {
         let part_s = length_s / f64::from(parts.max(1));
         for part in 0..parts {
             let begins_s = from_s + f64::from(part) * part_s;
-            let place = |at_s: f64| operations.partition_point(|operation| operation.due_s() < at_s);
-            let tally = Tally::of(operations[place(begins_s)..place(begins_s + part_s)].iter());
+            let tally =
+                Tally::count(operations.due_between(begins_s, begins_s + part_s).iter(), run.precision());
             if tally.offered > 0 {
                 steps.push(Step {
                     offered: tally.offered as f64 / part_s,

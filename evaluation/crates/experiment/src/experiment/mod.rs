@@ -193,7 +193,7 @@ fn run_missing(folder: &Path, index: &mut Index, run_settings: &RunSettings) -> 
 
 /// A run that cannot be read is reported with the others, at the end.
 fn has_failed(run: &Path) -> bool {
-    let run = evaluation_run::RunDirectory::open(run);
+    let run = evaluation_run::RunDirectory::open_lean(run);
     run.is_ok_and(|run| evaluation_analysis::assessment::assess(&run).judgement.verdict == Verdict::Fail)
 }
 

@@ -33,7 +33,7 @@ pub(crate) struct JudgedRun {
 
 impl JudgedRun {
     pub(crate) fn read(path: &Path) -> Result<Self, SetError> {
-        let run = RunDirectory::open(path)?;
+        let run = RunDirectory::open_lean(path)?;
         let assessment = assess(&run);
         let numbers = Numbers::of(path, &run, &assessment);
         let mut profile = Profile::of(&run.scenario);

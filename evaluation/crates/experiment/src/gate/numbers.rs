@@ -121,7 +121,7 @@ fn limits(assessment: &Assessment) -> BTreeMap<String, bool> {
 
 fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> {
     let phases = run.phases();
-    let measured = Tally::of(run.after_warmup());
+    let measured = Tally::count(run.rows_after_warmup(), run.precision());
     let answered = measured.ok as f64;
     let mut values = BTreeMap::new();
     let measured_s: f64 = (phases.stages().into_iter())
@@ -137,7 +137,8 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
     let min_answers = if run.scenario.cluster.custom.is_some() { MIN_CUSTOM_ANSWERS } else { MIN_ANSWERS };
     for kind in assessment.by_operation.keys() {
-        let latencies = Tally::of(run.after_warmup().filter(|o| o.kind == *kind)).latencies;
+        let latencies =
+            Tally::count(run.rows_after_warmup().filter(|o| o.kind == *kind), run.precision()).latencies;
         if latencies.count() >= min_answers {
             values.extend(latencies.quantile_ms(0.5).map(|ms| (Metric::Median(*kind), ms)));
         }
@@ -161,7 +162,7 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
     }
     // A node counts from 0 again after a restart.
     if run.scenario.faults.is_empty() {
-        let all = run.history.operations.iter().filter(|o| o.outcome == OutcomeKind::Ok).count() as f64;
+        let all = run.all_rows().iter().filter(|o| o.outcome == OutcomeKind::Ok).count() as f64;
         let of_stage = |stage: &str| -> u64 { run.of_stage(stage).iter().map(|sample| sample.count).sum() };
         for (metric, count) in [
             (Metric::Entries, of_stage("propose")),

@@ -97,7 +97,7 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Exi
         Ok(_) | Err(Failure::Interrupted) => return Ok(Verdict::Inconclusive.into()),
         Err(Failure::Unusable(error)) => return Err(error),
     };
-    let outcome = examine(RunDirectory::open(&folder)?);
+    let outcome = examine(RunDirectory::open_lean(&folder)?);
     if !outcome.findings.is_empty() {
         held.keep();
     }
@@ -129,7 +129,7 @@ fn examine(mut run: RunDirectory) -> Outcome {
         text: found.text,
         fault: found.span_s.map(|(from_s, _)| from_s).or(anomaly_s).and_then(fault_before),
     });
-    let fast = run.measured().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
+    let fast = run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
     let mut outcome = Outcome {
         findings: findings.collect(),
         operations: assessment.total.offered,
@@ -176,8 +176,9 @@ fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {
 fn writes(run: &RunDirectory) -> impl Iterator<Item = f64> {
     use OperationKind::{Discover, DiscoverStale, Get, Read};
     let is_read = |kind| matches!(kind, Read | Get | Discover | DiscoverStale);
-    let only_reads = run.measured().all(|operation| is_read(operation.kind));
-    run.measured()
+    let only_reads = run.rows().iter().all(|operation| is_read(operation.kind));
+    run.rows()
+        .iter()
         .filter(move |operation| {
             operation.outcome == OutcomeKind::Ok && (only_reads || !is_read(operation.kind))
         })

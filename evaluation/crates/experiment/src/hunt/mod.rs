@@ -287,7 +287,7 @@ fn report(args: &HuntArgs, summary: &Summary, detail: Detail) -> anyhow::Result<
     let (verdict, suite, text, mut json) =
         match summary.smallest.as_ref().and_then(|smallest| smallest.scenario.parent()) {
             Some(folder) => {
-                let Made { run, assessment, html } = evaluation_report::make(folder)?;
+                let Made { run, assessment, html } = evaluation_report::make_lean(folder)?;
                 let text = terminal::render_run(&run, &assessment, &html, detail);
                 let json = serde_json::from_str(&summary_json(&run, &assessment))?;
                 (Verdict::Fail, ci::of_run(&run, &assessment), text, json)

@@ -194,12 +194,29 @@ pub enum OverlayError {
 /// # Errors
 /// If a run cannot be read, the folder cannot be written, or a figure cannot be painted.
 pub fn make(runs: &[PathBuf], out: Option<&Path>) -> Result<Made, OverlayError> {
+    make_with(runs, out, RunDirectory::open)
+}
+
+/// The same with [`RunDirectory::open_lean`], which needs little memory for long runs.
+///
+/// # Errors
+/// As for [`make`].
+#[doc(hidden)]
+pub fn make_lean(runs: &[PathBuf], out: Option<&Path>) -> Result<Made, OverlayError> {
+    make_with(runs, out, RunDirectory::open_lean)
+}
+
+fn make_with(
+    runs: &[PathBuf],
+    out: Option<&Path>,
+    open: fn(&Path) -> Result<RunDirectory, evaluation_run::RunDirectoryError>,
+) -> Result<Made, OverlayError> {
     if let Some(out) = out {
         check_writable(out)?;
     }
     let mut read = Vec::with_capacity(runs.len());
     for path in runs {
-        read.push((path.clone(), RunDirectory::open(path).map_err(ReportError::from)?));
+        read.push((path.clone(), open(path).map_err(ReportError::from)?));
     }
     let overlay = Overlay::of(read);
     // Paint the figures before the folder is created, so that an error leaves nothing behind.

@@ -107,7 +107,10 @@ pub fn groups(layers: &[Layer]) -> Vec<Group> {
 }
 
 fn load(layers: &[Layer]) -> Group {
-    let tallies: Vec<Tally> = layers.iter().map(|layer| Tally::of(layer.run.after_warmup())).collect();
+    let tallies: Vec<Tally> = layers
+        .iter()
+        .map(|layer| Tally::count(layer.run.rows_after_warmup(), layer.run.precision()))
+        .collect();
     let row =
         |figure, unit, of: &dyn Fn(&Tally) -> Figure| Row::of(figure, unit, tallies.iter().map(of).collect());
     let quantile = |q: f64| {

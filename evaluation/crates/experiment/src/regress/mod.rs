@@ -314,7 +314,7 @@ fn run_until_clear(
     }
     if let Some(worst) = decision.worst {
         let runs = runner.runs.each_ref().map(|runs| runs[worst].numbers.run.clone());
-        let made = overlay::make(&runs, Some(&runner.out.join("worst-pair")))?;
+        let made = overlay::make_lean(&runs, Some(&runner.out.join("worst-pair")))?;
         decision.notes.push(format!("the pair to look at: {}", made.html.display()));
     }
     Ok(comparison)

@@ -13,7 +13,7 @@ use evaluation_analysis::{
     series::BUCKET_S,
 };
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::EventKind;
+use loadgen_record::{EventKind, statistics::Precision};
 use loadgen_scenario::{OperationKind, OutcomeKind};
 use serde::Serialize;
 
@@ -138,7 +138,7 @@ struct Counts {
 
 impl Counts {
     /// For the operations of a tally.
-    fn new(name: &'static str, tally: &Tally, columns: usize, column_s: f64) -> Self {
+    fn new(name: &'static str, tally: &Tally, columns: usize, column_s: f64, precision: Precision) -> Self {
         let none = || vec![0; columns];
         let (answered, end_s) = (tally.latencies.count(), columns as f64 * column_s);
         Self {
@@ -146,7 +146,7 @@ impl Counts {
             offered: none(),
             ended: OutcomeKind::ALL.map(|_| none()),
             heat: HeatMap::new(columns, column_s),
-            lines: [0.5, 0.99].map(|q| Maker::new(answered, q, end_s)),
+            lines: [0.5, 0.99].map(|q| Maker::with_precision(answered, q, end_s, precision)),
         }
     }
 
@@ -200,15 +200,15 @@ fn letters(column: &HeatMapColumn) -> String {
 }
 
 fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, column_s: f64) -> Vec<Operations> {
-    let mut all = Counts::new("all", &assessment.total, columns, column_s);
+    let mut all = Counts::new("all", &assessment.total, columns, column_s, run.precision());
     let of_kind = |(kind, tally): (&OperationKind, &Tally)| {
-        (*kind, Counts::new(run.scenario.operation_name(*kind), tally, columns, column_s))
+        (*kind, Counts::new(run.scenario.operation_name(*kind), tally, columns, column_s, run.precision()))
     };
     let mut kinds: BTreeMap<OperationKind, Counts> = assessment.by_operation.iter().map(of_kind).collect();
-    for operation in run.measured() {
-        all.add(operation);
+    for operation in run.rows() {
+        all.add(&operation);
         if let Some(counts) = kinds.get_mut(&operation.kind) {
-            counts.add(operation);
+            counts.add(&operation);
         }
     }
     let mut all: Vec<_> = std::iter::once(all).chain(kinds.into_values()).map(Counts::finish).collect();

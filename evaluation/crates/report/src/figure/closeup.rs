@@ -78,7 +78,7 @@ fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
     let (from, to) = range(fault);
     let x = Scale::linear(((from - start) * 1e3, (to - start) * 1e3), (LEFT, RIGHT));
 
-    let seen: Vec<&Operation> = run.measured().filter(|o| (from..=to).contains(&o.due_s())).collect();
+    let seen = run.rows().due_between(from, to.next_up());
     let every = seen.len().div_ceil(MAX_POINTS).max(1);
     let mut drawing = Drawing::new();
     drawing.head(title(fault, which), (LEFT, 28.0), 15.0);
@@ -93,25 +93,26 @@ fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
     let notes = notes(fault, (from, to));
     let strip = Strip::place(&notes, &x);
     let top = 70.0 + strip.height();
-    let panels = panels(&seen, run.scenario.operation_names());
+    let panels = panels(seen.iter(), run.scenario.operation_names());
     let bottom = top + panels.len().max(1) as f64 * (HEIGHT + GAP) - GAP;
     // An area over all panels, for marks that cross them.
     let all = Plot { x, y: Scale::linear((0.0, 1.0), (bottom, top)) };
     let healed = fault.healed_s.map_or(f64::INFINITY, |at| (at - start) * 1e3);
     all.band(&mut drawing, (0.0, healed), palette::FAULT.thin(0.08));
-    let bounds = logarithmic_bounds(seen.iter().filter_map(|o| waited(o)));
-    for (place, (name, operations)) in panels.iter().enumerate() {
+    let bounds = logarithmic_bounds(seen.iter().filter_map(|o| waited(&o)));
+    for (place, (name, kinds, count)) in panels.iter().enumerate() {
         let top = top + place as f64 * (HEIGHT + GAP);
         let plot = Plot { x, y: Scale::logarithmic(bounds, (top + HEIGHT, top)) };
         plot.decade_grid(&mut drawing, duration);
-        for operation in operations.iter().step_by(every) {
-            if let Some(ms) = waited(operation) {
+        let operations = kinds.iter().flat_map(|kind| seen.iter().filter(move |o| o.kind == *kind));
+        for operation in operations.step_by(every) {
+            if let Some(ms) = waited(&operation) {
                 let at = plot.at((operation.due_s() - start) * 1e3, ms);
                 drawing.dot(at, 2.0, point_ink(operation.outcome));
             }
         }
         plot.frame(&mut drawing);
-        name_panel(&mut drawing, top, format!("{name}, {}", thousands(operations.len() as u64)));
+        name_panel(&mut drawing, top, format!("{name}, {}", thousands(*count)));
     }
     strip.draw(&mut drawing, 67.0, &all);
     plot::time_axis(&mut drawing, &x, bottom, "time since the fault (ms)");
@@ -124,17 +125,21 @@ fn waited(operation: &Operation) -> Option<f64> {
     operation.done_ns().map(|done| (done - operation.due_ns) as f64 / 1e6)
 }
 
-/// Operations grouped by kind, the most frequent first. Rare kinds share a group if there are many.
-fn panels<'a>(seen: &[&'a Operation], names: OperationNames) -> Vec<(&'static str, Vec<&'a Operation>)> {
-    let kinds = OperationKind::KNOWN.into_iter().map(|kind| {
-        let of_kind = seen.iter().copied().filter(|operation| operation.kind == kind);
-        (names.of(kind), of_kind.collect::<Vec<_>>())
-    });
-    let mut panels: Vec<_> = kinds.filter(|(_, operations)| !operations.is_empty()).collect();
-    panels.sort_by_key(|(_, operations)| std::cmp::Reverse(operations.len()));
+/// The name, the kinds and the number of operations of each panel, the most frequent first. Rare kinds share a panel if
+/// there are many.
+fn panels(
+    seen: impl Iterator<Item = Operation>,
+    names: OperationNames,
+) -> Vec<(&'static str, Vec<OperationKind>, u64)> {
+    let mut counts = [0; OperationKind::KNOWN.len()];
+    seen.for_each(|operation| counts[operation.kind as usize] += 1);
+    let kinds = OperationKind::KNOWN.into_iter().zip(counts).filter(|(_, count)| *count > 0);
+    let mut panels: Vec<_> = kinds.map(|(kind, count)| (names.of(kind), vec![kind], count)).collect();
+    panels.sort_by_key(|(.., count)| std::cmp::Reverse(*count));
     if panels.len() > MAX_PANELS {
-        let rare = panels.split_off(MAX_PANELS - 1).into_iter().flat_map(|(_, operations)| operations);
-        panels.push(("others", rare.collect()));
+        let rare = panels.split_off(MAX_PANELS - 1);
+        let count = rare.iter().map(|(.., count)| count).sum();
+        panels.push(("others", rare.into_iter().flat_map(|(_, kinds, _)| kinds).collect(), count));
     }
     panels
 }

@@ -55,7 +55,7 @@ fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
     let width_s = (end_s / MAX_POINTS).ceil().max(1.0);
     // Only whole stretches have a rate.
     let mut counts = vec![(0u64, 0u64); (end_s / width_s + 1e-9) as usize];
-    for operation in run.measured() {
+    for operation in run.rows() {
         if let Some((offered, answered)) = counts.get_mut((operation.due_s() / width_s) as usize) {
             *offered += 1;
             *answered += u64::from(operation.latency_ns().is_some());

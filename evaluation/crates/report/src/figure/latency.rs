@@ -28,7 +28,7 @@ const MARKS: f64 = 7.0;
 pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
     let end_s = x.values().1;
     let lines = [("p99", 0.99, palette::P99), ("p50", 0.5, palette::MEDIAN)].map(|(name, q, ink)| {
-        let line = QuantileLine::of(run.measured(), q, end_s);
+        let line = QuantileLine::of_run(run, assessment.total.latencies.count(), q, end_s);
         let label = line.as_ref().map(|line| format!("{name} per {}", duration(line.width_s * 1e3)));
         (line, label, ink)
     });
@@ -61,7 +61,7 @@ fn map(run: &RunDirectory, end_s: f64) -> HeatMap {
     let buckets = (end_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let joined = buckets.div_ceil(MAX_COLUMNS);
     let mut map = HeatMap::new(buckets.div_ceil(joined), joined as f64 * BUCKET_S);
-    run.measured().for_each(|operation| map.add(operation));
+    run.rows().iter().for_each(|operation| map.add(&operation));
     map
 }
 

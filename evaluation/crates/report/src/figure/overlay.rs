@@ -70,7 +70,7 @@ pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
 /// Latency by percentile, with one line for each run.
 pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
     let part = |(place, trace): (usize, &Trace<'_>)| {
-        Part::of(trace.label.clone(), palette::run(place), trace.run.after_warmup())
+        Part::of(trace.label.clone(), palette::run(place), trace.run, |_| true)
     };
     let parts: Vec<Part> = traces.iter().enumerate().map(part).collect();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
@@ -202,8 +202,12 @@ fn latencies(
     name: &str,
 ) -> f64 {
     let end_s = x.values().1;
-    let lines: Vec<Option<QuantileLine>> =
-        traces.iter().map(|trace| QuantileLine::of(trace.run.measured(), quantile, end_s)).collect();
+    let lines: Vec<Option<QuantileLine>> = traces
+        .iter()
+        .map(|trace| {
+            QuantileLine::of_run(trace.run, trace.assessment.total.latencies.count(), quantile, end_s)
+        })
+        .collect();
     if lines.iter().all(Option::is_none) {
         return y;
     }

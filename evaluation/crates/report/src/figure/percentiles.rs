@@ -10,7 +10,7 @@ use evaluation_drawing::{
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     quantity::{duration, thousands, time},
-    statistics::{Latencies, milliseconds},
+    statistics::{Latencies, LatencyRecorder, milliseconds},
 };
 
 use super::{
@@ -30,20 +30,20 @@ pub struct Part {
 }
 
 impl Part {
-    /// The answered ones of `operations`. The others are only counted.
-    pub fn of<'a>(
+    /// The answered ones among the selected operations after the warm-up. The others are only counted.
+    pub fn of(
         name: impl Into<String>,
         ink: Ink,
-        operations: impl Iterator<Item = &'a Operation>,
+        run: &RunDirectory,
+        select: impl Fn(&Operation) -> bool,
     ) -> Self {
         let mut unanswered = 0;
-        let latencies = operations
-            .filter_map(|o| {
-                let latency = o.latency_ns();
-                unanswered += u64::from(latency.is_none());
-                latency
-            })
-            .collect();
+        let latencies = run.rows_after_warmup().filter(select).filter_map(|o| {
+            let latency = o.latency_ns();
+            unanswered += u64::from(latency.is_none());
+            latency
+        });
+        let latencies = LatencyRecorder::collect(run.precision(), latencies);
         Self { name: name.into(), ink, latencies, unanswered }
     }
 
@@ -145,9 +145,8 @@ pub fn chart(drawing: &mut Drawing, top: f64, parts: &[Part]) -> f64 {
 }
 
 fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
-    let measured = || run.after_warmup();
     let Some(first) = failovers.first().map(|f| f.injected_s) else {
-        return vec![Part::of("whole run", palette::BEFORE, measured())];
+        return vec![Part::of("whole run", palette::BEFORE, run, |_| true)];
     };
     // Operations that were in flight when the fault was injected count as disturbed, although they were due before.
     // Each entry has the start of an operation, and the latest end of all operations up to this one.
@@ -167,9 +166,9 @@ fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
         ["before", "during faults", "between and after"]
     };
     let mut parts = vec![
-        Part::of(names[0], palette::BEFORE, measured().filter(|o| o.due_s() < first && !disturbed(o))),
-        Part::of(names[1], palette::DURING, measured().filter(|o| disturbed(o))),
-        Part::of(names[2], palette::AFTER, measured().filter(|o| o.due_s() >= first && !disturbed(o))),
+        Part::of(names[0], palette::BEFORE, run, |o| o.due_s() < first && !disturbed(o)),
+        Part::of(names[1], palette::DURING, run, disturbed),
+        Part::of(names[2], palette::AFTER, run, |o| o.due_s() >= first && !disturbed(o)),
     ];
     parts.retain(|p| p.latencies.count() > 0);
     parts
@@ -177,17 +176,20 @@ fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
 
 /// The curve of one group: at most one point per pixel, but always with both ends.
 fn curve(latencies: &Latencies, plot: &Plot) -> Vec<(f64, f64)> {
-    let sorted = latencies.sorted_ns();
-    let count = sorted.len() as f64;
+    let count = latencies.count();
     let mut points: Vec<(f64, f64)> = Vec::new();
-    for (below, &ns) in sorted.iter().enumerate() {
-        // The part of the operations that were faster.
-        let x = -(1.0 - below as f64 / count).log10();
-        let point = plot.at(x, milliseconds(ns));
-        let near = points.last().is_some_and(|last| point.0 - last.0 < 1.0);
-        if !near || below + 1 == sorted.len() {
-            points.push(point);
+    let mut faster = 0;
+    for (ns, alike) in latencies.counts() {
+        // A bin of a histogram reaches from its first operation to its last.
+        for below in std::iter::once(faster).chain((alike > 1).then_some(faster + alike - 1)) {
+            let x = -(1.0 - below as f64 / count as f64).log10();
+            let point = plot.at(x, milliseconds(ns));
+            let near = points.last().is_some_and(|last| point.0 - last.0 < 1.0);
+            if !near || below + 1 == count {
+                points.push(point);
+            }
         }
+        faster += alike;
     }
     if let [lone] = points.as_slice() {
         points.push((lone.0 + 3.0, lone.1));

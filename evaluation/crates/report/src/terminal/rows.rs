@@ -48,7 +48,7 @@ fn request_rate(run: &RunDirectory) -> Option<f64> {
     let end_s = run.end_s();
     let warmup_s: f64 =
         run.phases().warmups().iter().map(|(from_s, to_s)| to_s.min(end_s) - from_s.min(end_s)).sum();
-    let sent = run.after_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
+    let sent = run.rows_after_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
     (sent > 0 && end_s > warmup_s).then(|| sent as f64 / (end_s - warmup_s))
 }
 

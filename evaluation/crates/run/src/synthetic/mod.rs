@@ -3,6 +3,7 @@
 
 pub mod generated;
 mod leader_kill;
+pub mod load_test;
 pub mod machine;
 
 use std::{borrow::Borrow, collections::BTreeMap, path::Path, time::Duration};

@@ -6,9 +6,10 @@ use loadgen_scenario::{Implied, Limit, Metric, Scenario};
 
 use super::{Exclusions, LATEST_MS, LimitReport, Population, Recordings, Stalls, unstalled_elections};
 use crate::{
-    Manifest, Operation, Operations, RecordError, file, read_events, read_machine_samples, read_node_samples,
+    Manifest, Operations, RecordError, file, read_events, read_machine_samples, read_node_samples,
     resources::{self, Resources},
     statistics::milliseconds,
+    table::{Sorter, Storage},
 };
 
 /// The limits of a run. Those that need an analysis of its faults are not judged.
@@ -26,6 +27,20 @@ impl Judged {
     /// # Errors
     /// If its records cannot be read.
     pub fn of(folder: &Path, scenario: &Scenario, manifest: &Manifest) -> Result<Self, RecordError> {
+        Self::with_storage(folder, scenario, manifest, &Storage::Memory)
+    }
+
+    /// The same, with the operations in `storage`.
+    ///
+    /// # Errors
+    /// If its records cannot be read.
+    #[doc(hidden)]
+    pub fn with_storage(
+        folder: &Path,
+        scenario: &Scenario,
+        manifest: &Manifest,
+        storage: &Storage,
+    ) -> Result<Self, RecordError> {
         let faults = scenario.faults.len();
         let (known, others): (Vec<&Limit>, Vec<&Limit>) =
             scenario.pass.limits.iter().partition(|limit| limit.is_about_load(faults));
@@ -34,31 +49,29 @@ impl Judged {
             return Ok(Self { limits: Vec::new(), not_judged });
         }
         let events = read_events(&folder.join(file::EVENTS))?;
-        let mut operations = Operations::open(&folder.join(file::HISTORY))?.collect::<Result<Vec<_>, _>>()?;
-        operations.sort_unstable_by_key(|operation| operation.due_ns);
-        let latest_ns = operations.iter().filter_map(Operation::send_error_ns).max().unwrap_or(0);
+        let mut sorter = Sorter::new(storage);
+        let mut latest_ns = 0;
+        for operation in Operations::open(&folder.join(file::HISTORY))? {
+            let operation = operation?;
+            latest_ns = latest_ns.max(operation.send_error_ns().unwrap_or(0));
+            sorter.push(operation);
+        }
+        let table = sorter.finish();
+        let operations = table.rows();
         let end_s = match manifest.interrupted {
             None => scenario.load.length().as_secs_f64(),
-            Some(_) => operations.last().map_or(0.0, Operation::due_s),
+            Some(_) => operations.last().map_or(0.0, |last| last.due_s()),
         };
         let present = |name| Some(folder.join(name)).filter(|path| path.exists());
         let machine = &present(file::MACHINE).map_or(Ok(Vec::new()), |path| read_machine_samples(&path))?;
         let nodes = &present(file::NODES).map_or(Ok(Vec::new()), |path| read_node_samples(&path))?;
         let samples = &resources::read(folder)?;
         let resources = Resources { load: &scenario.load, nodes, samples, events: &events };
-        let recordings = Recordings {
-            scenario,
-            manifest,
-            machine,
-            nodes,
-            events: &events,
-            operations: &operations,
-            end_s,
-        };
-        let stalls = Stalls::by_rules(recordings, Manifest::has_earlier_rules(folder));
+        let recordings =
+            Recordings { scenario, manifest, machine, nodes, events: &events, operations: &[], end_s };
+        let stalls = Stalls::by_rules(recordings, operations, Manifest::has_earlier_rules(folder));
         let exclusions = Exclusions::of(&stalls);
-        let measured =
-            || operations.iter().copied().filter(|operation| scenario.load.is_measured(operation.due_ns));
+        let measured = || operations.iter().filter(|operation| scenario.load.is_measured(operation.due_ns));
         let populations: [OnceCell<Population>; Exclusions::COUNT] = Default::default();
         let latest_ms = milliseconds(latest_ns).max(manifest.stood_still_s.unwrap_or(0.0) * 1e3);
         let is_late = latest_ms > LATEST_MS
@@ -66,7 +79,7 @@ impl Judged {
             && scenario.pass.implied.contains(&Implied::InTime);
         let judge = |limit: &Limit| {
             let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
-                let count = || Population::of_scenario(measured(), scenario, stalls);
+                let count = || Population::of_scenario(measured(), scenario, stalls, storage.precision());
                 match limit.metric {
                     Metric::Elections => unstalled_elections(&events, stalls),
                     _ => populations[place].get_or_init(count).measure(limit),

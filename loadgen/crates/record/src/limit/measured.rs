@@ -1,9 +1,12 @@
 //! The measured value for a limit, and whether the limit holds.
 
-use loadgen_scenario::{Comparison, Limit, is_time};
+use loadgen_scenario::{Comparison, Limit, Metric, is_time};
 
 use super::LimitReport;
 use crate::quantity::{duration, time};
+
+/// The bounds of a bin of a histogram differ by at most this factor.
+const BIN_RATIO: f64 = 1.001;
 
 /// The measured value for one limit.
 #[derive(Debug)]
@@ -70,8 +73,18 @@ impl Measured {
             Self::Undecided(why) => (false, true, None, why, 0),
             Self::Between { value, mut shown, samples } => {
                 let (holds, may_hold) = decide(limit, value);
+                let is_close = !holds && is_time(limit.metric) && time(value.least) == time(limit.value);
+                let is_one_bin = matches!(limit.metric, Metric::Latency { .. })
+                    && value.least < value.most
+                    && value.most <= value.least * BIN_RATIO;
                 // Otherwise, the message would say that 50 ms exceeds 50 ms.
-                if !holds && is_time(limit.metric) && time(value.least) == time(limit.value) {
+                if is_one_bin && (is_close || (value.least..=value.most).contains(&limit.value)) {
+                    shown.push_str(&format!(
+                        ", between {} and {}",
+                        duration(value.least),
+                        duration(value.most)
+                    ));
+                } else if is_close {
                     shown.push_str(&format!(", exactly {}", duration(value.least)));
                 }
                 if value.is_forgiven(limit) {

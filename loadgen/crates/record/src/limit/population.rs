@@ -11,7 +11,7 @@ use super::{Measured, Range, Stalls};
 use crate::{
     Operation,
     quantity::{thousands, time},
-    statistics::{Latencies, milliseconds, nearest_rank},
+    statistics::{Latencies, LatencyRecorder, Precision, milliseconds, nearest_rank},
 };
 
 /// The figures of a set of operations that limits can refer to.
@@ -40,6 +40,29 @@ struct Asked {
     with_errors: Option<Latencies>,
 }
 
+impl Asked {
+    /// The operations of several kinds.
+    fn together<'a>(kinds: impl Iterator<Item = &'a Self> + Clone) -> Self {
+        let mut counts = Counts::default();
+        for kind in kinds.clone() {
+            counts.ended.iter_mut().zip(kind.counts.ended).for_each(|(sum, count)| *sum += count);
+            counts.errors += kind.counts.errors;
+        }
+        let or_waits = |of: fn(&Self) -> Option<&Latencies>| {
+            let sets = kinds.clone().map(|kind| of(kind).unwrap_or(&kind.waits));
+            kinds.clone().any(|kind| of(kind).is_some()).then(|| Latencies::together(sets))
+        };
+        Self {
+            counts,
+            waits: Latencies::together(kinds.clone().map(|kind| &kind.waits)),
+            answered: or_waits(|kind| kind.answered.as_ref()),
+            latest_ms: kinds.clone().map(|kind| kind.latest_ms).fold(0.0, f64::max),
+            since_sent: Latencies::together(kinds.clone().map(|kind| &kind.since_sent)),
+            with_errors: or_waits(|kind| kind.with_errors.as_ref()),
+        }
+    }
+}
+
 /// How operations have ended.
 #[derive(Debug, Default)]
 struct Counts {
@@ -57,17 +80,41 @@ struct Rules {
     error_below: Duration,
     /// Whether a timeout is an error too. So it is in a load test, where no checker asks for its effect.
     timeouts_fail: bool,
+    precision: Precision,
 }
 
-/// The same while it is collected, ns.
-#[derive(Default)]
+/// An [`Asked`] while it is collected.
 struct Waits {
     counts: Counts,
-    errors: Vec<u64>,
-    latencies: Vec<u64>,
-    timeouts: Vec<u64>,
-    since_sent: Vec<u64>,
+    errors: LatencyRecorder,
+    latencies: LatencyRecorder,
+    timeouts: LatencyRecorder,
+    since_sent: LatencyRecorder,
     latest_ns: u64,
+}
+
+impl Waits {
+    fn new(precision: Precision) -> Self {
+        let [errors, latencies, timeouts, since_sent] =
+            std::array::from_fn(|_| LatencyRecorder::new(precision));
+        Self { counts: Counts::default(), errors, latencies, timeouts, since_sent, latest_ns: 0 }
+    }
+
+    fn finish(self) -> Asked {
+        let mut waits = self.latencies.finish();
+        let with = |waits: &Latencies, more: LatencyRecorder| {
+            (more.count() > 0).then(|| Latencies::together([waits, &more.finish()].into_iter()))
+        };
+        let answered = with(&waits, self.timeouts).map(|all| std::mem::replace(&mut waits, all));
+        Asked {
+            counts: self.counts,
+            with_errors: with(&waits, self.errors),
+            waits,
+            answered,
+            latest_ms: milliseconds(self.latest_ns),
+            since_sent: self.since_sent.finish(),
+        }
+    }
 }
 
 impl FromIterator<Operation> for Population {
@@ -105,9 +152,10 @@ impl Population {
         operations: impl IntoIterator<Item = Operation>,
         scenario: &Scenario,
         stalls: &Stalls,
+        precision: Precision,
     ) -> Self {
         let timeout = scenario.load.timeout;
-        let mut rules = Rules { timeout: Some(timeout), ..Rules::default() };
+        let mut rules = Rules { timeout: Some(timeout), precision, ..Rules::default() };
         if let Some(custom) = scenario.cluster.custom.as_ref().filter(|_| stalls.is_strict()) {
             // After the last stage, the second one limits the wait.
             rules.error_below = timeout.min(custom.client.timeouts.convergence) / 10 * 9;
@@ -118,7 +166,7 @@ impl Population {
 
     fn by_rules(operations: impl IntoIterator<Item = Operation>, rules: Rules, stalls: &Stalls) -> Self {
         let mut population = Self::default();
-        let mut asked: BTreeMap<Option<OperationKind>, Waits> = BTreeMap::new();
+        let mut kinds: BTreeMap<OperationKind, Waits> = BTreeMap::new();
         for operation in operations {
             let is_unknown = operation.outcome == OutcomeKind::Unknown;
             let is_error = is_unknown
@@ -130,36 +178,22 @@ impl Population {
             let late_ns = operation.send_error_ns().unwrap_or(0);
             let timed_out_ns = timed_out_ns(&operation, rules.timeout).filter(|_| !is_error);
             let wait_ns = operation.latency_ns().or(timed_out_ns).filter(|_| stalls.is_strict());
-            for which in [None, Some(operation.kind)] {
-                let waits = asked.entry(which).or_default();
-                waits.counts.ended[operation.outcome as usize] += 1;
-                waits.counts.errors += u64::from(
-                    is_error || (is_unknown && rules.timeouts_fail && operation.wait_ns().is_some()),
-                );
-                waits.errors.extend(operation.wait_ns().filter(|_| is_error));
-                waits.latencies.extend(operation.latency_ns());
-                waits.timeouts.extend(timed_out_ns);
-                waits.since_sent.extend(wait_ns.map(|wait_ns| wait_ns.saturating_sub(late_ns)));
-                waits.latest_ns = waits.latest_ns.max(late_ns);
-            }
+            let waits = kinds.entry(operation.kind).or_insert_with(|| Waits::new(rules.precision));
+            waits.counts.ended[operation.outcome as usize] += 1;
+            waits.counts.errors +=
+                u64::from(is_error || (is_unknown && rules.timeouts_fail && operation.wait_ns().is_some()));
+            waits.errors.add(operation.wait_ns().filter(|_| is_error));
+            waits.latencies.add(operation.latency_ns());
+            waits.timeouts.add(timed_out_ns);
+            waits.since_sent.add(wait_ns.map(|wait_ns| wait_ns.saturating_sub(late_ns)));
+            waits.latest_ns = waits.latest_ns.max(late_ns);
         }
-        let sorted = asked.into_iter().map(|(which, collected)| {
-            let Waits { counts, errors, latencies: mut waits, timeouts, since_sent, latest_ns } = collected;
-            let answered = (!timeouts.is_empty()).then(|| waits.clone().into());
-            waits.extend(timeouts);
-            (
-                which,
-                Asked {
-                    counts,
-                    with_errors: (!errors.is_empty()).then(|| [&waits[..], &errors].concat().into()),
-                    waits: waits.into(),
-                    answered,
-                    latest_ms: milliseconds(latest_ns),
-                    since_sent: since_sent.into(),
-                },
-            )
-        });
-        Self { asked: sorted.collect(), ..population }
+        population.asked = kinds.into_iter().map(|(kind, waits)| (Some(kind), waits.finish())).collect();
+        if !population.asked.is_empty() {
+            let all = Asked::together(population.asked.values());
+            population.asked.insert(None, all);
+        }
+        population
     }
 
     /// The value to which a limit on operations applies.
@@ -194,29 +228,30 @@ impl Population {
                 Measured::Between { value, shown: format!("{count} of {offered}{unknown}"), samples: offered }
             }
             Metric::Latency { quantile, .. } => {
-                let Some(value) = asked.waits.quantile_ms(quantile) else {
+                let bounds_ms = |of: &Latencies| {
+                    of.quantile_bounds_ns(quantile)
+                        .map(|(lower, upper)| (milliseconds(lower), milliseconds(upper)))
+                };
+                // They only differ for a histogram.
+                let Some((lower, upper)) = bounds_ms(&asked.waits) else {
                     return Measured::Nothing(format!("no {name} was answered in this window"));
                 };
                 let samples = asked.waits.count();
                 // The latency of an operation that timed out has no upper bound.
-                let answered = asked.answered.as_ref().unwrap_or(&asked.waits).sorted_ns();
-                let most = nearest_rank(samples, quantile).and_then(|rank| answered.get(rank));
-                let most = most.map_or(f64::INFINITY, |ns| milliseconds(*ns));
-                let timeouts = thousands((samples - answered.len()) as u64);
-                let late_ms =
-                    asked.since_sent.quantile_ms(quantile).map_or(asked.latest_ms, |own| value - own);
+                let answered = asked.answered.as_ref().unwrap_or(&asked.waits);
+                let most = nearest_rank(samples, quantile).and_then(|rank| answered.bounds_ns(rank));
+                let most = most.map_or(f64::INFINITY, |(_, ns)| milliseconds(ns));
+                let timeouts = thousands((samples - answered.count()) as u64);
+                let late_ms = bounds_ms(&asked.since_sent).map_or(asked.latest_ms, |(own, _)| lower - own);
                 // A client that gives up by itself must not hide a wait, and quick errors must not improve a latency.
-                let least = asked
-                    .with_errors
-                    .as_ref()
-                    .and_then(|all| all.quantile_ms(quantile))
-                    .map_or(value, |all| all.max(value));
-                let shown = match (most > value, least > value) {
+                let with_errors = asked.with_errors.as_ref().and_then(bounds_ms).unwrap_or((lower, upper));
+                let least = lower.max(with_errors.0);
+                let shown = match (most > upper, least > upper) {
                     (true, _) => format!("at least {}: {timeouts} timed out", time(least)),
                     (false, true) => format!("{}, with the requests that ended in an error", time(least)),
-                    (false, false) => time(value),
+                    (false, false) => time(upper),
                 };
-                let value = Range::between(least, most.max(least)).sent_late(late_ms);
+                let value = Range::between(least, most.max(upper).max(with_errors.1)).sent_late(late_ms);
                 Measured::Between { value, shown, samples: samples as u64 }
             }
             Metric::Fault { .. } | Metric::Faults { .. } | Metric::Elections | Metric::Distinguishable => {

@@ -13,7 +13,8 @@ use super::{
     spans::Spans,
 };
 use crate::{
-    Event, EventKind, MachineMetric, MachineSample, Manifest, NodeSample, Operation, statistics::Distribution,
+    Event, EventKind, MachineMetric, MachineSample, Manifest, NodeSample, Operation,
+    statistics::Distribution, table::Rows,
 };
 
 /// The pause between two measurements of a probe.
@@ -106,13 +107,17 @@ pub struct Stalls {
 impl Stalls {
     /// Finds the stalls of a run.
     pub fn of(recordings: Recordings<'_>) -> Self {
-        Self::by_rules(recordings, false)
+        Self::by_rules(recordings, recordings.operations.into(), false)
     }
 
-    /// The same for a run that may keep the rules of an earlier release.
+    /// The same for a run that may keep the rules of an earlier release. `operations` replaces those of `recordings`.
     #[doc(hidden)]
-    pub fn by_rules(recordings: Recordings<'_>, has_earlier_rules: bool) -> Self {
-        let Recordings { scenario, manifest, machine, nodes, events, operations, end_s } = recordings;
+    pub fn by_rules(
+        recordings: Recordings<'_>,
+        operations: Rows<'_, Operation>,
+        has_earlier_rules: bool,
+    ) -> Self {
+        let Recordings { scenario, manifest, machine, nodes, events, end_s, .. } = recordings;
         let is_strict = !has_earlier_rules;
         let of = |metric| machine.iter().filter(move |sample| sample.metric == metric);
         let usual: Distribution = of(MachineMetric::SyncMedianMs).map(|sample| sample.value).collect();
@@ -302,8 +307,7 @@ impl Stalls {
 
 /// The times that stalls have disturbed. A stall may have begun while the probe paused. It lasts until the operations that
 /// waited in it are answered, but at most as long again.
-fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
-    let due_before = |at_s: f64| operations.partition_point(|operation| operation.due_s() < at_s);
+fn with_backlogs(stalls: &[Stall], operations: Rows<'_, Operation>) -> Spans {
     let mut spans: Vec<(f64, f64)> = Vec::new();
     // Of the stalls in the last span: their length together, their end, and the end of their operations, s.
     let (mut stalled_s, mut end_s, mut drained_s) = (0.0, f64::NEG_INFINITY, f64::NEG_INFINITY);
@@ -313,9 +317,9 @@ fn with_backlogs(stalls: &[Stall], operations: &[Operation]) -> Spans {
             spans.push((from_s, from_s));
             (stalled_s, end_s, drained_s) = (0.0, from_s, from_s);
         }
-        let waiting = operations.get(due_before(end_s)..due_before(stall.to_s)).unwrap_or_default();
+        let waiting = operations.due_between(end_s, stall.to_s);
         let answered = waiting.iter().filter(|operation| operation.outcome == OutcomeKind::Ok);
-        drained_s = answered.filter_map(Operation::done_s).fold(drained_s, f64::max);
+        drained_s = answered.filter_map(|operation| operation.done_s()).fold(drained_s, f64::max);
         stalled_s += (stall.to_s - stall.from_s.max(end_s)).max(0.0);
         end_s = stall.to_s.max(end_s);
         let backlog_s = (drained_s - end_s).clamp(0.0, stalled_s);
@@ -354,7 +358,7 @@ pub fn without_majority(events: &[Event], voters: u32) -> Vec<(f64, f64)> {
 
 /// The times in which the load generator was held up: an operation was overdue, and none was sent, or the generator was
 /// far behind, or the whole run stood still while the cluster was not `down` anyway.
-fn pauses(operations: &[Operation], machine: &[MachineSample], down: &Spans) -> Spans {
+fn pauses(operations: Rows<'_, Operation>, machine: &[MachineSample], down: &Spans) -> Spans {
     let frozen = machine
         .iter()
         .filter(|sample| sample.metric == MachineMetric::TimerLateMs && sample.value > LATEST_MS / 2.0);
@@ -366,7 +370,11 @@ fn pauses(operations: &[Operation], machine: &[MachineSample], down: &Spans) -> 
         let due_s = operation.due_s();
         let from_s = if (sent_s - due_s) * 1e3 > LATEST_MS { due_s } else { due_s.max(last_sent_s) };
         if (sent_s - from_s) * 1e3 >= MIN_STALL_MS {
-            pauses.push((from_s, sent_s));
+            // A generator that is behind sends millions of operations late.
+            match pauses.last_mut() {
+                Some(last) if (last.0..=last.1).contains(&from_s) => last.1 = last.1.max(sent_s),
+                _ => pauses.push((from_s, sent_s)),
+            }
         }
         last_sent_s = last_sent_s.max(sent_s);
     }

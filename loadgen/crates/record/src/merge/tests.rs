@@ -131,7 +131,7 @@ proptest! {
         let parts: Vec<PathBuf> = (0..of).map(|part| path(part.to_string())).collect();
         parts.iter().enumerate().for_each(|(part, path)| log(path, Some(part)));
         let all = path("all".to_owned());
-        merge_latencies(&parts, &all, started()).unwrap();
+        merge_latencies(&parts, &all, started(), OperationNames::default()).unwrap();
         // Not only equal values, but identical files.
         prop_assert_eq!(fs::read_to_string(all).unwrap(), fs::read_to_string(one).unwrap());
     }
@@ -187,7 +187,12 @@ fn a_damaged_log_is_named() {
         ("gibberish\n", "ParseError { offset: 0 }"),
     ] {
         fs::write(&path, text).unwrap();
-        let error = merge_latencies(std::slice::from_ref(&path), &folder.path().join("all"), started());
+        let error = merge_latencies(
+            std::slice::from_ref(&path),
+            &folder.path().join("all"),
+            started(),
+            OperationNames::default(),
+        );
         let error = error.unwrap_err().to_string();
         assert!(error.contains("latency.hlog: ") && error.contains(wrong), "{error}");
     }

@@ -29,7 +29,8 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     let manifest = Manifest::read(&folder.join(file::MANIFEST))?;
     let scenario = Scenario::load(&folder.join(file::SCENARIO))?;
     let summary = Summary::of(folder, &scenario, manifest.interrupted.is_some())?;
-    let judged = Judged::of(folder, &scenario, &manifest)?;
+    let storage = loadgen_record::table::Storage::for_run(folder, &scenario, &manifest);
+    let judged = Judged::with_storage(folder, &scenario, &manifest, &storage)?;
     let doubts = Evidence::read(folder)?.doubts();
     let code = exit_code(&judged, manifest.complete && doubts.is_empty());
     if json {

@@ -58,6 +58,7 @@ pub(super) async fn generate(
     let scenario = Scenario::parse(&task.scenario, "scenario")?;
     let load = scenario.load.clone();
     let names = scenario.operation_names();
+    let max_operations = scenario.max_operations();
     let custom = scenario.cluster.custom.as_ref();
     let drain_timeout = custom.map_or(Load::MIN_SETTLE_TIMEOUT, |custom| custom.client.timeouts.convergence);
     let (users, operations, before) = match custom {
@@ -84,8 +85,15 @@ pub(super) async fn generate(
         Users::Standard(clients) => clients.defect(),
         Users::Directory(..) => watch::Sender::default().subscribe(),
     };
-    let generator =
-        Generator { load: Arc::new(load), part, users: Arc::new(users), recorder, start, drain_timeout };
+    let generator = Generator {
+        max_operations,
+        load: Arc::new(load),
+        part,
+        users: Arc::new(users),
+        recorder,
+        start,
+        drain_timeout,
+    };
     let users = generator.users.clone();
     let (halt, halted) = watch::channel(false);
     let halting = async {
@@ -182,6 +190,8 @@ fn latency_log(out: &Path, start: Instant) -> Result<LatencyLog, RecordError> {
 #[derive(Clone)]
 struct Generator {
     load: Arc<Load>,
+    /// A closed loop ends after this many operations.
+    max_operations: u64,
     part: Part,
     users: Arc<Users>,
     recorder: Recorder,
@@ -216,7 +226,7 @@ impl Generator {
         let (start, end) = (self.start, self.end());
         let limit = self.part.share(self.load.max_in_flight) as usize;
         let users: Vec<u32> = self.part.users(self.load.clients).take(limit).collect();
-        let most = Load::MAX_OPERATIONS / u64::from(self.load.clients);
+        let most = self.max_operations / u64::from(self.load.clients);
         let operations = Arc::new(operations);
         let turn = move |user, number| {
             let (generator, operations) = (self.clone(), operations.clone());

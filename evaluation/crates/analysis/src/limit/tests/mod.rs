@@ -114,7 +114,7 @@ fn a_limit_without_samples_fails() {
         SyntheticRun::leader_kill().run(),
         vec![limit(latency, Comparison::Less, 1e9, Window::Measured)],
     );
-    assert_eq!(reports[0].shown, "no samples: no seal was answered in this window");
+    assert_eq!(reports[0].shown, "no samples: no seal was due in this window");
 }
 
 fn outcome(limit: &LimitReport) -> &'static str {

@@ -1,0 +1,145 @@
+//! The operations of a run for the analysis, which reads them in order of their due times: from memory or, for a long
+//! run, from a temporary file.
+
+use std::sync::{Arc, OnceLock};
+
+use loadgen_record::{
+    HistoryRecord, Operation,
+    limit::Stalls,
+    statistics::Precision,
+    table::{Rows, Sorter, Storage, Table},
+};
+use loadgen_scenario::{OperationKind, OutcomeKind};
+
+use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap};
+
+/// The operations of a long run, in place of [`History::operations`].
+#[derive(Debug, PartialEq)]
+pub(crate) struct Spilled {
+    storage: Storage,
+    operations: Table<Operation>,
+    /// Finding them takes a pass over all operations.
+    pub(crate) stalls: OnceLock<Stalls>,
+}
+
+impl Spilled {
+    fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
+        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
+    }
+}
+
+/// Joins the records of a long run. It keeps neither requests nor answers, and forgets the numbers of operations that have
+/// ended.
+pub(crate) struct SpillingJoin {
+    storage: Storage,
+    in_flight: HashMap<u64, Operation>,
+    ended: Sorter<Operation>,
+    errors: Errors,
+}
+
+impl SpillingJoin {
+    pub(crate) fn new(storage: &Storage) -> Self {
+        Self {
+            storage: storage.clone(),
+            in_flight: HashMap::default(),
+            ended: Sorter::new(storage),
+            errors: Errors::default(),
+        }
+    }
+
+    pub(crate) fn add(&mut self, record: HistoryRecord) -> Result<(), HistoryError> {
+        match record {
+            HistoryRecord::Invoke { op, due_ns, at_ns, call } => {
+                let operation = Operation::new(call.kind(), OutcomeKind::Unknown, due_ns, Some(at_ns), None);
+                if self.in_flight.insert(op, operation).is_some() {
+                    return Err(HistoryError::Twice(op));
+                }
+            }
+            HistoryRecord::Complete { op, at_ns, outcome } => {
+                let sent = self.in_flight.remove(&op).ok_or(HistoryError::NotInFlight(op))?;
+                let mut operation = sent.at(sent.sent_ns(), Some(at_ns));
+                operation.outcome = outcome.kind();
+                self.errors.end(&operation, &outcome);
+                self.ended.push(operation);
+            }
+            HistoryRecord::Shed { due_ns, kind, .. } => {
+                let operation = Operation::new(kind, OutcomeKind::Shed, due_ns, None, None);
+                self.errors.shed(&operation);
+                self.ended.push(operation);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn finish(mut self) -> History {
+        for operation in self.in_flight.into_values() {
+            self.errors.in_flight(&operation);
+            self.ended.push(operation);
+        }
+        let mut history = History { errors: self.errors.finish(), ..History::default() };
+        history.exchanges.extras.spilled = Some(Spilled::of(self.storage, self.ended.finish()));
+        history
+    }
+}
+
+impl RunDirectory {
+    /// Where an analysis keeps what grows with the number of operations.
+    #[doc(hidden)]
+    pub fn storage(&self) -> &Storage {
+        static MEMORY: Storage = Storage::Memory;
+        self.extras().spilled.as_ref().map_or(&MEMORY, |spilled| &spilled.storage)
+    }
+
+    /// How an analysis collects latencies.
+    #[doc(hidden)]
+    pub fn precision(&self) -> Precision {
+        self.storage().precision()
+    }
+
+    /// All operations, with those of the set-up. Unlike [`History::operations`], this also works for a long run.
+    #[doc(hidden)]
+    pub fn all_rows(&self) -> Rows<'_, Operation> {
+        match &self.extras().spilled {
+            Some(spilled) => spilled.operations.rows(),
+            None => self.history.operations.as_slice().into(),
+        }
+    }
+
+    /// The same for [`Self::load`].
+    #[doc(hidden)]
+    pub fn rows(&self) -> Rows<'_, Operation> {
+        let all = self.all_rows();
+        all.skip(all.partition_point(Operation::is_setup))
+    }
+
+    /// The same for [`Self::after_warmup`].
+    #[doc(hidden)]
+    pub fn rows_after_warmup(&self) -> impl Iterator<Item = Operation> + Clone {
+        let rows = self.rows();
+        let warmups = self.phases().warmups();
+        let starts = std::iter::once(0).chain(warmups.iter().map(|warmup| rows.due_before(warmup.1)));
+        let ends = warmups.iter().map(|warmup| rows.due_before(warmup.0)).chain([rows.len()]);
+        let parts: Vec<_> = starts.zip(ends).map(|(start, end)| rows.slice(start..end)).collect();
+        parts.into_iter().flatten()
+    }
+
+    /// The kinds of operations among `rows`.
+    #[doc(hidden)]
+    pub fn kinds_among(rows: Rows<'_, Operation>) -> Vec<OperationKind> {
+        let mut is_there = [false; OperationKind::KNOWN.len()];
+        rows.iter().for_each(|operation| is_there[operation.kind as usize] = true);
+        OperationKind::KNOWN.into_iter().filter(|kind| is_there[*kind as usize]).collect()
+    }
+
+    /// A copy in which each operation is changed, but is due at the same time.
+    #[doc(hidden)]
+    pub fn with_operations(&self, change: impl Fn(Operation) -> Operation) -> Self {
+        let mut run = self.clone();
+        run.history.operations.iter_mut().for_each(|operation| *operation = change(*operation));
+        if let Some(spilled) = &mut run.extras_mut().spilled {
+            let operations = Table::of(&spilled.storage, spilled.operations.rows().iter().map(change));
+            *spilled = Spilled::of(spilled.storage.clone(), operations);
+        }
+        run
+    }
+}
