@@ -83,7 +83,7 @@ pub fn main(mut args: RunArgs, json: bool, junit: Option<&Path>) -> anyhow::Resu
         Err(error) => End::Aborted(format!("a step could not be run: {}", console::sentence(&error))),
     };
     for run in runner.steps.iter().filter_map(|step| step.run.as_ref()) {
-        if let Err(error) = evaluation_report::make(&folder.join(run)) {
+        if let Err(error) = evaluation_report::make_lean(&folder.join(run)) {
             console::aside(format_args!(
                 "warning: a step has no report: {}",
                 escape::line(&error.to_string())
@@ -187,7 +187,7 @@ impl Runner {
             Err(Failure::Interrupted) => return Ok(None),
             Err(Failure::Unusable(error)) => return Err(error),
         };
-        let mut step = Step::judge(RunDirectory::open(&recorded.folder)?, rate, self.unloaded_ms());
+        let mut step = Step::judge(RunDirectory::open_lean(&recorded.folder)?, rate, self.unloaded_ms());
         step.run = recorded.folder.file_name().map(|name| Path::new(STEPS).join(name));
         if recorded.stopped {
             self.remove(step.run);
