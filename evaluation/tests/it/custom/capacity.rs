@@ -62,6 +62,22 @@ fn limits_that_are_met_at_the_top_of_the_range_give_a_lower_bound_and_prepare_ru
 }
 
 #[test]
+fn a_limit_on_a_request_that_no_step_sends_is_not_a_failure() {
+    let server = Server::start(None);
+    let project = Project::empty();
+    let scenario = format!(
+        "version = 1\nnode.address = '{}'\n[client.http]\n\
+         usual = {{ request = 'GET /echo', weight = 10000, responses = [{{ status = 400 }}] }}\n\
+         rare = {{ request = 'GET /echo' }}\n[load]\nstages = [{{ for = '1s', rate = 10 }}]",
+        server.url
+    );
+    fs::write(project.path().join("rare.toml"), scenario).unwrap();
+    let options = ["--capacity", "--rate=10..20", "--duration=1s", "--warmup=0s", "--limit=rare.p99 < 1s"];
+    let (code, printed) = project.output(&[&["run", "rare.toml"][..], &options].concat());
+    assert!(code == 3 && printed.contains("no rare was due in this window; raise --duration"), "{printed}");
+}
+
+#[test]
 fn a_lost_write_is_a_failure_and_no_capacity() {
     let Some(project) = Project::with(STORE) else { return };
     let summary = search(&project, &["scenario.toml", "--set=vars.defect=forget"], 1);

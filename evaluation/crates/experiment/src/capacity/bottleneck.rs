@@ -31,6 +31,8 @@ pub(super) struct Evidence<'a> {
     pub(super) unloaded_ms: Option<f64>,
     /// Whether nothing was certainly missed.
     pub(super) is_undecided: bool,
+    /// Whether a limit on errors was missed.
+    pub(super) misses_errors: bool,
     /// The most frequent error.
     pub(super) error: Option<&'a str>,
 }
@@ -81,8 +83,8 @@ impl Evidence<'_> {
 
     /// Whether the system refused requests, which no delay explains.
     fn has_quick_errors(&self) -> bool {
-        let Figures { ok_ratio, shed, p99_ms, .. } = *self.figures;
-        shed == 0 && ok_ratio.is_some_and(|ratio| ratio < 0.99) && p99_ms.is_none_or(|ms| ms < LATEST_MS)
+        let Figures { shed, p99_ms, .. } = *self.figures;
+        self.misses_errors && shed == 0 && p99_ms.is_none_or(|ms| ms < LATEST_MS)
     }
 
     fn cpu(&self) -> Option<String> {
@@ -129,8 +131,14 @@ mod tests {
             ..Figures::default()
         };
         change(&mut figures);
-        let evidence =
-            Evidence { figures: &figures, unloaded_ms: Some(10.0), is_undecided: false, error: None };
+        let misses_errors = figures.ok_ratio < Some(1.0);
+        let evidence = Evidence {
+            figures: &figures,
+            unloaded_ms: Some(10.0),
+            is_undecided: false,
+            misses_errors,
+            error: None,
+        };
         evidence.generator(&Scenario::parse(&format!("{LOAD}{rest}"), "test").unwrap()).unwrap_or_default()
     }
 
@@ -149,7 +157,7 @@ mod tests {
         assert_eq!(blamed("", |step| step.shed = 500), "");
         assert_eq!(blamed(PROGRAM, |step| step.throughput = 99.0), "");
         let refusing = |step: &mut Figures| {
-            *step = Figures { ok_ratio: Some(0.8), send_lag_p99_ms: Some(200.0), ..step.clone() };
+            *step = Figures { ok_ratio: Some(0.995), send_lag_p99_ms: Some(200.0), ..step.clone() };
         };
         assert_eq!(blamed("", refusing), "");
     }

@@ -13,6 +13,8 @@ use super::search::Range;
 /// The default length of a step's measured part. It grows at low rates, to hold [`MIN_REQUESTS`].
 const STEP: Duration = Duration::from_secs(5);
 const MIN_REQUESTS: f64 = 50.0;
+/// It also holds this many of each kind of request that has a limit of its own.
+const MIN_LIMITED_REQUESTS: f64 = 10.0;
 /// The default warm-up, and the one that leaves time for a failover.
 const WARMUP: Duration = Duration::from_secs(1);
 const FAULT_WARMUP: Duration = Duration::from_secs(5);
@@ -70,7 +72,13 @@ impl Plan {
 
     /// The length of the measured part of a step.
     pub(super) fn length(&self, rate: f64) -> Duration {
-        self.duration.unwrap_or_else(|| STEP.max(time_for(MIN_REQUESTS, rate)))
+        let mix = &self.base.load.mix;
+        let total: f64 = mix.values().copied().map(f64::from).sum();
+        let names = self.base.operation_names();
+        let weights = self.base.pass.limits.iter().filter_map(|limit| mix.get(&limit.operation(names)?));
+        let rarest = weights.filter(|weight| **weight > 0).min();
+        let requests = rarest.map_or(0.0, |weight| MIN_LIMITED_REQUESTS * total / f64::from(*weight));
+        self.duration.unwrap_or_else(|| STEP.max(time_for(requests.max(MIN_REQUESTS), rate)))
     }
 
     /// The scenario of a step. Each `repetition` of a rate has other arrivals.
@@ -178,8 +186,11 @@ fn choose_limits(scenario: &mut Scenario) -> anyhow::Result<Vec<String>> {
     let limits_errors = |limit: &Limit| {
         limit.metric == Metric::OkRatio && limit.resource().is_none() && limit.operation(names).is_none()
     };
-    if !pass.limits.iter().any(limits_errors) {
-        pass.limits.push(Limit::parse(DEFAULT_LIMIT, 0)?);
+    match pass.limits.iter().find(|limit| limits_errors(limit)) {
+        None => pass.limits.push(Limit::parse(DEFAULT_LIMIT, 0)?),
+        // The user expects that half of the requests fail, as with one of two nodes down.
+        Some(limit) if limit.value < 0.5 => pass.implied.retain(|implied| *implied != Implied::HalfAnswered),
+        Some(_) => {}
     }
     // Steps overload the system on purpose, and end before it can recover.
     pass.implied.retain(|implied| !matches!(implied, Implied::Recovered | Implied::EveryStage));
@@ -218,6 +229,22 @@ mod tests {
         assert_eq!(plan.range, Range { lowest: 5.0, first: 300.0, highest: 1e6 });
         assert_eq!(limits(&plan), ["ok_ratio >= 0.9"]);
         assert_eq!([5.0, 300.0].map(|rate| plan.length(rate).as_secs()), [10, 5]);
+    }
+
+    #[test]
+    fn no_implied_limit_overrides_one_that_allows_most_requests_to_fail() {
+        let needs_half = |limit: &str| {
+            let plan = plan(&format!("[pass]\nlimits = ['{limit}']"), StageOptions::default()).unwrap();
+            plan.step(100.0, 0).pass.implied.contains(&Implied::HalfAnswered)
+        };
+        assert!(needs_half("ok_ratio >= 0.9") && !needs_half("ok_ratio >= 0.3"));
+    }
+
+    #[test]
+    fn a_step_is_long_enough_for_a_rare_request_with_a_limit() {
+        let rest = "mix = { view = 99, seal = 1 }\n[pass]\nlimits = ['seal.p99 < 1s']";
+        let plan = plan(rest, StageOptions::default()).unwrap();
+        assert_eq!([50.0, 1000.0].map(|rate| plan.length(rate).as_secs()), [20, 5]);
     }
 
     #[test]

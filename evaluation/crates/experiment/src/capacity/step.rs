@@ -15,7 +15,7 @@ use loadgen_record::{
     quantity::{percent, time},
     statistics::Distribution,
 };
-use loadgen_scenario::{Driver, Implied, Limit};
+use loadgen_scenario::{Driver, Implied, Limit, Metric};
 use serde::Serialize;
 
 use super::{bottleneck, search::Outcome};
@@ -162,7 +162,20 @@ fn outcome(
         return (Outcome::Met, None);
     }
     let is_open = |limit: &&LimitReport| !limit.holds && limit.implied != Some(Implied::WholeHistory);
-    let undecided = assessment.limits.iter().find(is_open);
+    let open: Vec<_> = assessment.limits.iter().filter(is_open).collect();
+    let undecided = open.first();
+    let is_unsampled = |limit: &&LimitReport| limit.samples == 0 && limit.shown.contains("was due");
+    if let Some(limit) = undecided.filter(|_| backlog.is_none() && open.iter().all(is_unsampled)) {
+        return (
+            Outcome::Invalid,
+            Some(format!("limit {:?} has {}; raise --duration", limit.text, limit.shown)),
+        );
+    }
+    let misses_errors = run.scenario.pass.limits.iter().any(|limit| {
+        matches!(limit.metric, Metric::OkRatio | Metric::Count(_))
+            && limit.resource().is_none()
+            && open.iter().any(|report| report.text == limit.text && !report.undecided)
+    });
     let missed = findings.into_iter().next().map(|finding| finding.text).or(backlog);
     if missed.is_none() && undecided.is_none() {
         return (Outcome::Invalid, assessment.judgement.reasons.first().cloned());
@@ -175,6 +188,7 @@ fn outcome(
         figures,
         unloaded_ms: unloaded_ms.or_else(quickest),
         is_undecided: missed.is_none(),
+        misses_errors,
         error: error.map(|error| error.example.as_str()),
     };
     if let Some(why) = evidence.generator(&run.scenario) {

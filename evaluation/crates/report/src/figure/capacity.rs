@@ -76,7 +76,13 @@ pub fn capacity(
         let at = |point: &CapacityPoint| {
             plot.at(point.throughput, if is_median { point.p50_ms } else { point.p99_ms })
         };
-        drawing.piece(&mut points.iter().map(at).collect(), 1.6, ink);
+        // A line through every repetition would zigzag.
+        let middles = points.chunk_by(|a, b| a.rate == b.rate).map(|steps| {
+            let mut places: Vec<_> = steps.iter().map(at).collect();
+            places.sort_by(|a, b| a.1.total_cmp(&b.1));
+            places[places.len() / 2]
+        });
+        drawing.piece(&mut middles.collect(), 1.6, ink);
         for point in &points {
             let (x, y) = at(point);
             match point.is_met {
@@ -88,6 +94,6 @@ pub fn capacity(
     plot.frame(&mut drawing);
     plot::time_axis(&mut drawing, &plot.x, BOTTOM, "throughput (successful requests/s)");
     drawing.height = BOTTOM + 50.0;
-    let caption = "Latency against throughput. Each point is a step, and the lines follow the offered rate.";
+    let caption = "Latency against throughput. Each point is a step, and the lines join the median step of each offered rate.";
     paint_all([Sketch::new("capacity", caption, drawing)])
 }
