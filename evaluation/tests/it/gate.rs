@@ -4,7 +4,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use serde_json::Value;
@@ -152,6 +152,33 @@ fn two_commits_are_built_once_each_outside_of_the_working_tree() {
     let table = String::from_utf8(project.run(&format!("history {head}")).stdout).unwrap();
     let table = fs::read_to_string(project.path("shop").join(table.trim())).unwrap();
     assert!(table.contains(",health.p50,list_orders.p50,") && table.contains(",verdict\n"), "{table}");
+}
+
+#[test]
+fn the_base_gets_the_rows_of_the_head_but_not_its_build() {
+    let project = Project::new();
+    project.git("checkout --quiet main");
+    fs::write(project.path("shop/rows.csv"), "old\n1\n").unwrap();
+    project.git("add rows.csv");
+    project.git("commit --quiet --message=rows");
+    fs::write(project.path("shop/rows.csv"), "id\n1\n").unwrap();
+    let scenario = SCENARIO
+        .replace("/health\" }", "/health?id={{ rows.id }}\" }\nunsent = { request = 'GET /', weight = 0 }");
+    let scenario = scenario.replace("[client.http]", "[client]\ndata.rows = '../rows.csv'\n[client.http]");
+    fs::write(project.path("shop/perf/load.toml"), scenario).unwrap();
+    // As make would, it keeps a result that is not older than its source.
+    let build = "[ ../service.py -nt result ] && echo built >> \"$BUILDS\"; cp ../service.py ../built.py";
+    fs::write(project.path("shop/perf/build.sh"), build).unwrap();
+    fs::write(project.path("shop/perf/result"), "").unwrap();
+    let yesterday = SystemTime::now() - Duration::from_secs(86_400);
+    for file in ["shop/service.py", "shop/perf/result"] {
+        fs::File::open(project.path(file)).unwrap().set_modified(yesterday).unwrap();
+    }
+    let result = project.json("regress --base main --head . perf/load.toml --at-most 1");
+    assert_eq!(project.builds(), ["built"]);
+    assert_eq!(metric(&result, "answered")["base"], 100.0);
+    let notes = result["notes"].to_string();
+    assert!(notes.contains("both sides read client.data.rows") && !notes.contains("unsent"), "{notes}");
 }
 
 #[test]

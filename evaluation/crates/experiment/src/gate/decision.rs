@@ -236,7 +236,7 @@ pub fn decide(
 
 /// Names the user's requests whose latency was not compared.
 fn too_rare(rows: &[Row], limits: &Limits) -> Option<String> {
-    let own = limits.profile.names.own();
+    let own = limits.profile.names.own().filter(|(kind, _)| limits.profile.sent.contains(kind));
     let rare = own.filter(|(kind, _)| rows.iter().all(|row| row.metric != Metric::Median(*kind)));
     let rare: Vec<&str> = rare.map(|(_, name)| name).collect();
     (!rare.is_empty()).then(|| format!("too few answers to compare the latency of {}", rare.join(", ")))

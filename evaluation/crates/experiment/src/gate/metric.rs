@@ -231,6 +231,8 @@ pub(crate) struct Profile {
     pub(crate) names: OperationNames,
     /// Whether the scenario describes the system.
     pub(super) is_custom: bool,
+    /// The requests that are part of the load, unlike a login.
+    pub(super) sent: BTreeSet<OperationKind>,
     /// The metrics that a run cannot measure precisely.
     pub(super) coarse: BTreeSet<Metric>,
 }
@@ -240,6 +242,13 @@ impl Profile {
         Self {
             names: scenario.operation_names().only_own(),
             is_custom: scenario.cluster.custom.is_some(),
+            sent: scenario
+                .load
+                .mix
+                .iter()
+                .filter(|(_, weight)| **weight > 0)
+                .map(|(kind, _)| *kind)
+                .collect(),
             coarse: BTreeSet::new(),
         }
     }

@@ -81,7 +81,7 @@ impl<'a> Session<'a> {
         let built = match &versions.scenarios {
             None => Built::Programs(programs(versions, self.plans)?),
             Some(scenarios) => {
-                match Stage::new(&plan.name, versions, scenarios, out.clone(), &self.interrupts) {
+                match Stage::new(plan, versions, scenarios, out.clone(), &self.interrupts) {
                     // Ctrl-C also reaches git, which then fails.
                     Err(_) if self.interrupts.is_pending() => return Err(Interrupted.into()),
                     stage => Built::Custom(Box::new(stage?)),

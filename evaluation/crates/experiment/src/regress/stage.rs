@@ -17,6 +17,7 @@ use super::{
     SIDES,
     git::{self, Repository},
     interrupt::Interrupts,
+    plan::RepeatedScenario,
     source::{Source, Versions},
 };
 use crate::search::this_program;
@@ -44,7 +45,7 @@ pub(super) struct Stage {
 impl Stage {
     /// Checks out and builds both sides.
     pub(super) fn new(
-        name: &str,
+        plan: &RepeatedScenario,
         versions: &Versions,
         scenarios: &[Scenario; 2],
         logs: PathBuf,
@@ -52,7 +53,7 @@ impl Stage {
     ) -> anyhow::Result<Self> {
         let mut stage = Self {
             scratch: TempDir::with_prefix("veil-regress-").context("cannot create a temporary folder")?,
-            name: name.to_owned(),
+            name: plan.name.clone(),
             scenarios: scenarios.clone(),
             labels: versions.labels.clone(),
             logs,
@@ -65,8 +66,8 @@ impl Stage {
                 let checked_out = stage.check_out(side, repository, commit);
                 checked_out.with_context(|| format!("{} cannot be checked out", stage.title(side)))?;
             }
-            fs::write(stage.file(side), stage.scenarios[side].to_redacted_toml())?;
         }
+        stage.write_scenarios(&plan.folder()?.context("there is no [node]")?)?;
         stage.build(interrupts)?;
         Ok(stage)
     }
@@ -123,6 +124,33 @@ impl Stage {
         }
         if let Some(custom) = &mut self.scenarios[side].cluster.custom {
             custom.folder = folder;
+        }
+        Ok(())
+    }
+
+    /// Writes the scenario of each side. Other rows would be another load, so a CSV file in which the sides differ is taken
+    /// from the scenario's own `folder`.
+    fn write_scenarios(&mut self, folder: &Path) -> anyhow::Result<()> {
+        let [base, head] = [self.custom(0)?, self.custom(1)?];
+        let mut shared = Vec::new();
+        for (name, (file, _)) in &base.client.http.data {
+            let [of_base, of_head] = [base, head].map(|side| fs::read(side.folder.join(file)).ok());
+            if (of_base.is_none() || of_base != of_head) && folder.join(file).is_file() {
+                shared.push((name.clone(), folder.join(file).display().to_string()));
+            }
+        }
+        for side in 0..SIDES.len() {
+            let mut scenario = Value::Table(self.scenarios[side].to_redacted_toml().parse()?);
+            for (name, file) in &shared {
+                match &mut scenario["client"]["data"][name] {
+                    Value::Table(entry) => entry["file"] = file.as_str().into(),
+                    entry => *entry = file.as_str().into(),
+                }
+            }
+            fs::write(self.file(side), toml::to_string(&scenario)?)?;
+        }
+        for (name, file) in shared {
+            self.note(format!("both sides read client.data.{name} from {file}"));
         }
         Ok(())
     }
@@ -267,6 +295,8 @@ fn copy_missing(files: &BTreeSet<PathBuf>, from: &Path, to: &Path) -> anyhow::Re
         if is_inside && copy.symlink_metadata().is_err() {
             fs::create_dir_all(copy.with_file_name(""))?;
             fs::copy(&path, &copy).with_context(|| path.display().to_string())?;
+            // It may be a result of the head's build, which make would keep if it were newer than the checkout.
+            fs::File::open(&copy)?.set_modified(path.metadata()?.modified()?)?;
             copied.push(relative.display().to_string());
         }
     }
