@@ -78,7 +78,8 @@ impl Template {
     /// One whose values are encoded for a place.
     pub(super) fn at(place: Place, item: &Item, source: &str) -> Result<Self, Invalid> {
         let compiled = Self::compile(place, item.key(), source);
-        compiled.map_err(|error| item.invalid(reason(&error), "a template in Jinja's syntax"))
+        let hint = if source.contains('\u{a0}') { " (it has a no-break space)" } else { "" };
+        compiled.map_err(|error| item.invalid(reason(&error) + hint, "a template in Jinja's syntax"))
     }
 
     fn compile(place: Place, key: &str, source: &str) -> Result<Self, Error> {
