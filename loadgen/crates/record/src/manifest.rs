@@ -43,7 +43,7 @@ pub struct Manifest {
     pub driver: String,
     /// The version of the programs.
     pub version: String,
-    /// The commit from which they were built, if known. A `+` at the end means that the tree had changes.
+    /// The commit of the system under test, if known. A `+` at the end means that the tree had changes.
     pub commit: Option<String>,
     /// `release` or `debug`.
     pub build: String,

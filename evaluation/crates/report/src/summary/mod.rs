@@ -42,7 +42,7 @@ pub struct Summary<F = Fault, K = Kind> {
     pub scenario: String,
     /// The seed of the scenario.
     pub seed: u64,
-    /// The commit of the programs.
+    /// The commit of the system under test.
     pub commit: Option<String>,
     /// `pass`, `fail` or `inconclusive`.
     pub verdict: &'static str,
