@@ -166,9 +166,11 @@ impl RunDirectory {
     /// As for [`Self::open`].
     #[doc(hidden)]
     pub fn open_lean(path: &Path) -> Result<Self, RunDirectoryError> {
-        Self::open_keeping(path, |scenario, manifest| match scenario.checks_history() {
-            true => Keep::Everything,
-            false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
+        Self::open_keeping(path, |scenario, manifest| {
+            match scenario.checks_history() || Release::of(manifest).is_some() {
+                true => Keep::Everything,
+                false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
+            }
         })
     }
 
