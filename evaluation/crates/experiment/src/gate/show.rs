@@ -75,7 +75,7 @@ impl Comparison {
     fn run_rows(&self) -> Vec<[String; 5]> {
         let cells = |run: Option<&Listed>| match run {
             Some(run) => [
-                line(&run.path.file_name().unwrap_or_default().to_string_lossy()).to_string(),
+                line(&run.path.file_name().unwrap_or_default().to_string_lossy()),
                 run.verdict.name().to_owned(),
             ],
             None => ["–".to_owned(), "–".to_owned()],

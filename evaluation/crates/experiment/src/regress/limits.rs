@@ -16,7 +16,7 @@ impl JudgingArgs {
                 match Limits::parse_named(text, *names) {
                     Ok((metric, _)) => return Ok(metric.name(*names)),
                     Err(error @ MetricError::Unknown(_)) => {
-                        unknown = unknown.or(Some(error.in_words(*names)))
+                        unknown = unknown.or(Some(error.in_words(*names)));
                     }
                     Err(error) => anyhow::bail!("--limit: {}", error.in_words(*names)),
                 }

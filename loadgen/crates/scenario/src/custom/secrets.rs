@@ -131,7 +131,7 @@ impl Redactor {
             // These hold expressions on responses, and names of files.
             _ if matches!(name, "save" | "responses" | "data") && !value.is_str() => {}
             Value::Table(table) => {
-                table.iter_mut().for_each(|(name, one)| self.templates(name, one, literals))
+                table.iter_mut().for_each(|(name, one)| self.templates(name, one, literals));
             }
             Value::Array(list) => {
                 // In a command, `--password` names the word that follows it.

@@ -117,7 +117,7 @@ async fn launch_nodes(
         if let Driving::Program { .. } = custom.client.driving {
             // For the logs of the client programs.
             for folder in cluster.members().iter().map(|member| run.join(format!("nodes/n{}", member.id))) {
-                std::fs::create_dir_all(&folder).map_err(at_path(&folder)).map_err(DriverError::from)?;
+                std::fs::create_dir_all(&folder).map_err(at_path(&folder))?;
             }
         }
         let addresses: Vec<_> = endpoints.into_iter().map(|endpoint| endpoint.address).collect();
