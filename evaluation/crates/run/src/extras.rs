@@ -1,16 +1,19 @@
 //! The files of a run directory that are newer than [`RunDirectory`](crate::RunDirectory), whose fields are released.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+};
 
 use loadgen_record::{
-    Manifest, RecordError,
+    Manifest, Operation, RecordError,
     evidence::Evidence,
+    limit::Stalls,
     problems::NodeProblem,
     resources::{self, ResourceSample},
     statuses::{self, StatusCount},
+    table::{Storage, Table},
 };
-
-use crate::long::Spilled;
 
 /// Newer recordings. Each is empty if the run does not have its file.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -49,4 +52,19 @@ impl Extras {
 fn kept(run: &Path) -> Vec<String> {
     let data = (1..=loadgen_record::MAX_NODES).map(|node| format!("nodes/n{node}/data"));
     data.chain([loadgen_record::file::SOURCES.to_owned()]).filter(|path| run.join(path).is_dir()).collect()
+}
+
+/// The operations of a long run, in place of [`crate::History::operations`].
+#[derive(Debug, PartialEq)]
+pub(crate) struct Spilled {
+    pub(crate) storage: Storage,
+    pub(crate) operations: Table<Operation>,
+    /// Finding them takes a pass over all operations.
+    pub(crate) stalls: OnceLock<Stalls>,
+}
+
+impl Spilled {
+    pub(crate) fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
+        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
+    }
 }

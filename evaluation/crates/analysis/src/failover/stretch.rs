@@ -112,16 +112,6 @@ impl Stretches {
         Self { longest: Peaks::of(all.rows(), |stretch| stretch.to_s - stretch.from_s), all }
     }
 
-    /// The stretches of a load that lasts from 0 until `end_s`.
-    #[cfg(test)]
-    pub(super) fn of(demands: &[Demand], end_s: f64) -> Self {
-        let mut demands = demands.to_vec();
-        demands.sort_by(|a, b| a.due_s.total_cmp(&b.due_s));
-        let mut sweep = super::sweep::Sweep::new(end_s, &Default::default());
-        demands.into_iter().for_each(|demand| sweep.add(demand));
-        Self::new(sweep.finish())
-    }
-
     /// The longest stretch that was in progress or began between two times. Only the part before `seen_s` decides which
     /// one is the
     /// longest, but all of it is returned.

@@ -169,6 +169,18 @@ impl Sweep {
 }
 
 #[cfg(test)]
+impl super::stretch::Stretches {
+    /// The stretches of a load that lasts from 0 until `end_s`.
+    pub(super) fn of(demands: &[Demand], end_s: f64) -> Self {
+        let mut demands = demands.to_vec();
+        demands.sort_by(|a, b| a.due_s.total_cmp(&b.due_s));
+        let mut sweep = Sweep::new(end_s, &Default::default());
+        demands.into_iter().for_each(|demand| sweep.add(demand));
+        Self::new(sweep.finish())
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 

@@ -6,7 +6,7 @@ use loadgen_scenario::{
     custom::{Driving, Route},
 };
 
-use super::step::Figures;
+use super::figures::Figures;
 
 /// Late sends matter from this share of the p99 latency on.
 const LAG_SHARE: f64 = 0.25;

@@ -15,8 +15,9 @@ use loadgen_scenario::Metric;
 use maud::html;
 
 use super::{
+    figures::Figures,
     search::Outcome,
-    step::{Figures, Step},
+    step::Step,
     summary::{Summary, number},
 };
 

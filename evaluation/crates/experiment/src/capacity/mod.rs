@@ -1,6 +1,7 @@
 //! `run --capacity`: searches for the highest rate at which the limits are met. Each step is an ordinary run at one rate.
 
 mod bottleneck;
+mod figures;
 mod files;
 mod plan;
 mod search;

@@ -1,61 +1,14 @@
 //! Runs and decisions with what their released types have no room for: verdicts of runs, versions, and the user's names for
 //! requests.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, path::PathBuf};
 
-use evaluation_analysis::{assessment::assess, verdict::Verdict};
-use evaluation_run::RunDirectory;
+use evaluation_analysis::verdict::Verdict;
 use loadgen_scenario::custom::OperationNames;
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 
-use super::{
-    Decision, Limits, Looks, Metric, Numbers, SetError, decide, metric::Profile, numbers::MIN_ANSWERS,
-};
-
-/// With fewer answers, the p99 of a run rests on less than ten requests.
-const TAIL_ANSWERS: f64 = 1_000.0;
-/// CPU time is counted in ticks of 10 ms. Less than this has an error of more than 1 %, ms.
-const RESOLVED_CPU_MS: f64 = 1_000.0;
-/// A shorter median latency varies with the time that the kernel takes to wake a process, ms.
-const RESOLVED_LATENCY_MS: f64 = 2.0;
-
-/// A run that was read and assessed.
-#[derive(Debug, Clone)]
-pub(crate) struct JudgedRun {
-    pub(crate) numbers: Numbers,
-    pub(crate) verdict: Verdict,
-    pub(crate) profile: Profile,
-}
-
-impl JudgedRun {
-    pub(crate) fn read(path: &Path) -> Result<Self, SetError> {
-        let run = RunDirectory::open_lean(path)?;
-        let assessment = assess(&run);
-        let numbers = Numbers::of(path, &run, &assessment);
-        let mut profile = Profile::of(&run.scenario);
-        if profile.is_custom {
-            let stages = run.scenario.load.stages.iter().filter(|stage| !stage.warmup);
-            let value = |metric| numbers.values.get(&metric).copied().unwrap_or_default();
-            let answers =
-                value(Metric::Goodput) * stages.map(|stage| stage.length.as_secs_f64()).sum::<f64>();
-            profile.coarse.extend((answers < TAIL_ANSWERS).then_some(Metric::Tail));
-            let cpu_ms = value(Metric::Processor) * answers;
-            profile.coarse.extend((cpu_ms < RESOLVED_CPU_MS).then_some(Metric::Processor));
-            let mix = &run.scenario.load.mix;
-            let total: f64 = mix.values().copied().map(f64::from).sum();
-            for (kind, weight) in mix {
-                let is_rare = answers * f64::from(*weight) / total < MIN_ANSWERS as f64;
-                let is_short = value(Metric::Median(*kind)) < RESOLVED_LATENCY_MS;
-                profile.coarse.extend((is_rare || is_short).then_some(Metric::Median(*kind)));
-            }
-        }
-        Ok(Self { numbers, verdict: assessment.judgement.verdict, profile })
-    }
-}
+use super::{Decision, JudgedRun, Limits, Looks, Metric, decide};
 
 /// A run in the tables of a comparison.
 #[derive(Debug, Clone)]

@@ -15,13 +15,13 @@ mod pairs;
 pub mod show;
 
 pub use alike::{expected, facts, unexpected, unlike};
-pub(crate) use comparison::{Comparison, JudgedRun, Rule};
+pub(crate) use comparison::{Comparison, Rule};
 pub use decision::{Decision, Finding, Row, decide, require};
 pub use estimates::{ALPHA, Looks};
 pub use metric::{Limits, MIN_LIMIT, Metric, MetricError};
 pub use numbers::Numbers;
+pub(crate) use pairs::{JudgedRun, read_judged, unfinished};
 pub use pairs::{SetError, Sides, identify, read_run, read_set, run_folders};
-pub(crate) use pairs::{read_judged, unfinished};
 
 #[cfg(test)]
 mod tests;

@@ -5,13 +5,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use evaluation_run::RunDirectoryError;
+use evaluation_analysis::{assessment::assess, verdict::Verdict};
+use evaluation_run::{RunDirectory, RunDirectoryError};
 use loadgen_record::{Manifest, file, untrusted};
 use loadgen_scenario::Scenario;
 
 use super::{
-    JudgedRun, Numbers,
+    Metric, Numbers,
     alike::{facts, unlike, without_seed},
+    metric::Profile,
+    numbers::MIN_ANSWERS,
 };
 use crate::overlay::Facts;
 
@@ -19,6 +22,46 @@ use crate::overlay::Facts;
 const MAX_RUNS: usize = 1000;
 /// Maximum size of a scenario, bytes. It is a page of text.
 const MAX_SCENARIO: u64 = 1 << 20;
+/// With fewer answers, the p99 of a run rests on less than ten requests.
+const TAIL_ANSWERS: f64 = 1_000.0;
+/// CPU time is counted in ticks of 10 ms. Less than this has an error of more than 1 %, ms.
+const RESOLVED_CPU_MS: f64 = 1_000.0;
+/// A shorter median latency varies with the time that the kernel takes to wake a process, ms.
+const RESOLVED_LATENCY_MS: f64 = 2.0;
+
+/// A run that was read and assessed.
+#[derive(Debug, Clone)]
+pub(crate) struct JudgedRun {
+    pub(crate) numbers: Numbers,
+    pub(crate) verdict: Verdict,
+    pub(crate) profile: Profile,
+}
+
+impl JudgedRun {
+    pub(crate) fn read(path: &Path) -> Result<Self, SetError> {
+        let run = RunDirectory::open_lean(path)?;
+        let assessment = assess(&run);
+        let numbers = Numbers::of(path, &run, &assessment);
+        let mut profile = Profile::of(&run.scenario);
+        if profile.is_custom {
+            let stages = run.scenario.load.stages.iter().filter(|stage| !stage.warmup);
+            let value = |metric| numbers.values.get(&metric).copied().unwrap_or_default();
+            let answers =
+                value(Metric::Goodput) * stages.map(|stage| stage.length.as_secs_f64()).sum::<f64>();
+            profile.coarse.extend((answers < TAIL_ANSWERS).then_some(Metric::Tail));
+            let cpu_ms = value(Metric::Processor) * answers;
+            profile.coarse.extend((cpu_ms < RESOLVED_CPU_MS).then_some(Metric::Processor));
+            let mix = &run.scenario.load.mix;
+            let total: f64 = mix.values().copied().map(f64::from).sum();
+            for (kind, weight) in mix {
+                let is_rare = answers * f64::from(*weight) / total < MIN_ANSWERS as f64;
+                let is_short = value(Metric::Median(*kind)) < RESOLVED_LATENCY_MS;
+                profile.coarse.extend((is_rare || is_short).then_some(Metric::Median(*kind)));
+            }
+        }
+        Ok(Self { numbers, verdict: assessment.judgement.verdict, profile })
+    }
+}
 
 /// Runs that cannot be compared.
 #[derive(Debug, thiserror::Error)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{HttpSettings, Model, NamedRequests, Request, Template, Timeouts, named::check_name};
-use crate::document::{Invalid, Item, Keys, Section, one_of};
+use crate::document::{Invalid, Item, Keys};
 use crate::keys::{CLIENT, TIMEOUTS};
 
 /// The operations of the standard workloads, and those of the run itself.
@@ -66,18 +66,6 @@ pub enum Route {
     Fixed,
     /// The one that `status` names.
     Leader,
-}
-
-/// How an operation has ended, in Jepsen's words.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Answer {
-    /// It has taken effect.
-    Ok,
-    /// It has not, and never will.
-    Fail,
-    /// It may have, or still may.
-    Info,
 }
 
 impl Client {
@@ -184,14 +172,4 @@ fn requests(
         return Err(table.invalid("has no request for the load", "one with a weight above 0"));
     }
     Ok((requests, !is_standard))
-}
-
-/// The name of the port that a table names; by default, the first one.
-pub(super) fn port(section: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
-    let names: Vec<&str> = ports.iter().map(|(name, _)| name.as_str()).collect();
-    let Some(item) = section.get("port") else { return Ok(names[0].to_owned()) };
-    match item.string(one_of(&names))? {
-        name if names.contains(&name) => Ok(name.to_owned()),
-        name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),
-    }
 }

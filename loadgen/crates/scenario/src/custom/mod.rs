@@ -34,9 +34,10 @@ pub use self::{
     timeouts::Timeouts,
 };
 pub use self::{
-    client::{Answer, Client, Driving, Route},
-    node::{Address, Node, Source},
-    request::{Request, Response},
+    client::{Client, Driving, Route},
+    node::{Node, Source},
+    request::{Answer, Request, Response},
+    running::Address,
     template::{Template, TemplateError, render_command},
     workload::{Model, Workload},
 };

@@ -9,14 +9,9 @@ use std::{
 use loadgen_cluster::{Driver, compose::ComposeOptions, spec::NodeSpec};
 use toml::Table;
 
-use super::{ActionCommand, Template, actions, client::port};
+use super::{ActionCommand, Template, actions, request::port, running::NAMES};
 use crate::document::{Invalid, Item, Keys, Section};
 use crate::keys::{NODE, READY, REPLACE, SINGLE, UPGRADE};
-
-pub(super) const NAMES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
-
-/// The host of a node, and its ports with their names.
-pub type Address = (String, Vec<(String, u16)>);
 
 /// What the nodes of a custom system are.
 #[derive(Debug, Clone, PartialEq)]

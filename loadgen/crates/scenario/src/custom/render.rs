@@ -11,8 +11,9 @@ use serde_json::{Map, Value as Json, json};
 
 use super::{
     Address, Custom, Source, Template, TemplateError,
-    node::{NAMES, Probe, Settings},
+    node::{Probe, Settings},
     render_command, resolved,
+    running::NAMES,
 };
 
 impl Custom {

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Answer, Template, client::port, encoding::Place};
+use super::{Template, encoding::Place};
 use crate::{
-    document::{Invalid, Item, Section},
+    document::{Invalid, Item, Section, one_of},
     keys::{DATA, REQUEST, RESPONSE},
 };
 
@@ -288,5 +288,27 @@ impl Response {
             answer: section.get("type").map_or(Ok(Answer::Ok), |item| item.choice(&answers, &[]))?,
             value: expression("value", "", "an expression such as \"body.value\" or \"none\"")?,
         })
+    }
+}
+
+/// How an operation has ended, in Jepsen's words.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Answer {
+    /// It has taken effect.
+    Ok,
+    /// It has not, and never will.
+    Fail,
+    /// It may have, or still may.
+    Info,
+}
+
+/// The name of the port that a table names; by default, the first one.
+pub(super) fn port(section: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
+    let names: Vec<&str> = ports.iter().map(|(name, _)| name.as_str()).collect();
+    let Some(item) = section.get("port") else { return Ok(names[0].to_owned()) };
+    match item.string(one_of(&names))? {
+        name if names.contains(&name) => Ok(name.to_owned()),
+        name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),
     }
 }

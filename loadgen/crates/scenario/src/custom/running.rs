@@ -3,10 +3,15 @@
 use serde_json::json;
 use url::{Host, Url};
 
-use super::{Address, Custom, Template, TemplateError, node::NAMES};
+use super::{Custom, Template, TemplateError};
 use crate::document::{Invalid, Item};
 
 const EXPECTED: &str = "a URL or HOST:PORT, such as \"https://127.0.0.1:8443\"";
+
+pub(super) const NAMES: [&str; 9] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
+
+/// The host of a node, and its ports with their names.
+pub type Address = (String, Vec<(String, u16)>);
 
 /// Where a node serves its clients.
 #[doc(hidden)]
