@@ -33,7 +33,7 @@ pub(crate) enum NotServing {
     PutBack,
     #[error("no majority confirms that this node still leads: {0}")]
     Unconfirmed(String),
-    #[error("this node leads, but has committed no change for {} s: the disks of a majority may hang", .0.as_secs())]
+    #[error("this node leads, but has committed no change for {} s: the disks of a majority may hang, or a follower that it needs is still catching up", .0.as_secs())]
     Stuck(Duration),
 }
 

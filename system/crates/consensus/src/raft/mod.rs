@@ -192,6 +192,7 @@ impl Consensus {
             lease: timing.lease,
             heartbeat: timing.heartbeat,
             acting: acting.subscribe(),
+            bandwidths: Default::default(),
         };
         let raft = Raft::new(id, config, members, log, machine.clone())
             .await

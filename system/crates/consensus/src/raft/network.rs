@@ -5,6 +5,7 @@ pub(super) mod answering;
 mod appending;
 pub(super) mod arriving;
 pub(crate) mod ballots;
+mod bandwidth;
 pub(super) mod contacts;
 pub(super) mod message;
 mod sending;
@@ -12,7 +13,7 @@ mod sending;
 #[cfg(test)]
 mod tests;
 
-use std::{convert::Infallible, future::Future, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, future::Future, sync::Arc, time::Duration};
 
 use futures_util::{
     Stream, StreamExt,
@@ -28,6 +29,7 @@ use openraft::{
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle, time::Instant};
 use veil_env::{executor, network::Network};
 use veil_types::NodeId;
@@ -40,6 +42,7 @@ use veil_wire::{
 use self::{
     appending::{Appended, Appending},
     ballots::Ballots,
+    bandwidth::Bandwidth,
     contacts::{ClusterConnection, Contacts},
     message::{ClusterAnswer, ClusterRequest, RaftMessage},
 };
@@ -77,6 +80,8 @@ pub(super) struct MemberNetwork {
     pub(super) lease: Duration,
     pub(super) heartbeat: Duration,
     pub(super) acting: watch::Receiver<Acting>,
+    /// They outlast the links, which Raft replaces in each term and after failures.
+    pub(super) bandwidths: BTreeMap<NodeId, Arc<Mutex<Bandwidth>>>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for MemberNetwork {
@@ -97,6 +102,7 @@ impl RaftNetworkFactory<TypeConfig> for MemberNetwork {
             lease: self.lease,
             heartbeat: self.heartbeat,
             acting: self.acting.clone(),
+            bandwidth: self.bandwidths.entry(target).or_default().clone(),
             target,
             record: record.clone(),
             connection: Slot::Empty,
@@ -122,6 +128,7 @@ pub(super) struct MemberLink {
     lease: Duration,
     heartbeat: Duration,
     acting: watch::Receiver<Acting>,
+    bandwidth: Arc<Mutex<Bandwidth>>,
     target: NodeId,
     record: MemberRecord,
     connection: Slot,

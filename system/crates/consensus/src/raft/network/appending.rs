@@ -1,4 +1,4 @@
-//! Sends several append requests without waiting for each answer.
+//! Sends several append requests without waiting for each answer, and splits them to fit the link.
 
 use std::{future::ready, pin::Pin, time::Duration};
 
@@ -15,9 +15,9 @@ use tokio::time::{Instant, Sleep, sleep};
 use veil_wire::connection::CallError;
 
 use super::{
-    MemberLink, RpcError, Slot,
+    MemberLink, RpcError, SILENCE_LIMIT, Slot,
     contacts::{ClusterConnection, size_of_entries},
-    failed,
+    failed, keep_alive,
     message::{ClusterAnswer, RaftMessage},
     unexpected,
 };
@@ -26,7 +26,7 @@ use crate::{
     raft::types::{LogId, TypeConfig},
 };
 
-/// Time limit for a follower to write a batch of entries. Heartbeats have a shorter limit, set by Raft.
+/// Time limit for a follower to write a batch of entries, in addition to its transfer. Heartbeats have a shorter limit, set by Raft.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of requests in flight, so that a follower receives the next batch while it writes one.
 pub(super) const APPENDS: usize = 4;
@@ -49,6 +49,8 @@ pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RpcError>;
 pub(super) struct Appending<'a, S> {
     link: &'a mut MemberLink,
     requests: Fuse<S>,
+    /// What is left of a request that was split.
+    remainder: Option<AppendEntriesRequest<TypeConfig>>,
     /// The requests in flight, in the order in which the follower processes them.
     asked: FuturesOrdered<BoxFuture<'static, Answered>>,
     /// The size of their entries, bytes.
@@ -72,6 +74,8 @@ struct Answered {
     term: u64,
     /// The size of the entries that were sent, bytes.
     bytes: usize,
+    /// That size, with the entries that were in flight before them.
+    queued: usize,
     /// How long it took, if it contained entries.
     took: Option<Duration>,
     /// When it was sent; `None` if the follower's vote has answered it.
@@ -88,6 +92,7 @@ where
         Self {
             link,
             requests: requests.fuse(),
+            remainder: None,
             asked: FuturesOrdered::new(),
             in_flight: 0,
             connection: None,
@@ -107,13 +112,16 @@ where
                 Slot::Opening(own) if !own.is_finished() && self.bytes < MAX_SHARED => self.window(),
                 _ => 1,
             };
+            let byte_window = self.link.bandwidth.lock().window(self.latency());
+            let has_room = self.asked.len() < room && self.in_flight < byte_window;
             let request = tokio::select! {
                 biased;
                 Some(answered) = self.asked.next() => {
                     self.in_flight -= answered.bytes;
                     return Some(self.settle(answered));
                 }
-                Some(request) = self.requests.next(), if self.asked.len() < room => {
+                () = ready(()), if has_room && self.remainder.is_some() => self.remainder.take()?,
+                Some(request) = self.requests.next(), if has_room && self.remainder.is_none() => {
                     // Heartbeats and the search for the end of the follower's log have streams without commands.
                     if request.entries.is_empty() && self.bytes > 0 {
                         if self.delayed.replace(request).is_none() {
@@ -127,6 +135,9 @@ where
                 () = &mut self.due, if self.delayed.is_some() && self.asked.len() < room => self.delayed.take()?,
                 else => return None,
             };
+            // A quarter, so that the link stays busy while the follower writes.
+            let (request, remainder) = split(request, byte_window / APPENDS);
+            self.remainder = remainder;
             if let Err(error) = self.send(request).await {
                 return Some(Err(error));
             }
@@ -142,6 +153,12 @@ where
         ((distance.as_micros() / SPACING.as_micros()) as usize).clamp(APPENDS, MAX_APPENDS)
     }
 
+    /// How long a small request takes. The handshake's round trip is used, because later ones include this link's queue.
+    fn latency(&self) -> Duration {
+        let distance = self.connection.as_ref().map_or(Duration::ZERO, |connection| connection.round_trip());
+        distance + self.link.contacts.evidence(|evidence| evidence.pace(self.link.target))
+    }
+
     async fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
         let (before, brings) = (request.prev_log_id, !request.entries.is_empty());
         let first = before.map_or(0, |log_id| log_id.index + 1);
@@ -155,7 +172,8 @@ where
         let had = |end| voter_logs.answer(*target, record.disk, term, (before, end));
         // A vote answers for a part of a request only during the search: it proves nothing after the end that was found.
         if let end @ Some(_) = end.filter(|_| brings).and_then(had) {
-            let answered = Answered { before, end, term, bytes: 0, took: None, sent: None, answer: None };
+            let answered =
+                Answered { before, end, term, bytes: 0, queued: 0, took: None, sent: None, answer: None };
             self.asked.push_back(ready(answered).boxed());
             return Ok(());
         }
@@ -177,18 +195,23 @@ where
         let request = self.link.addressed(RaftMessage::Append(request));
         // Requests ahead of this one may use up their own limits first.
         let timeout = APPEND_TIMEOUT * (self.asked.len() + 1).min(APPENDS) as u32;
+        let queued = self.in_flight + bytes;
+        let allowance = self.link.bandwidth.lock().allowance(queued);
+        let timeout = timeout + allowance;
         let sent = Instant::now();
         let asked = async move {
             let answer = tokio::select! {
                 biased;
                 answer = tokio::time::timeout(timeout, connection.call(&request)) => answer.ok(),
                 Some(never) = OptionFuture::from(probing) => match never {},
+                never = keep_alive(&connection), if allowance > SILENCE_LIMIT => match never {},
             };
             Answered {
                 before,
                 end,
                 term,
                 bytes,
+                queued,
                 took: brings.then(|| sent.elapsed()),
                 sent: Some(sent),
                 answer,
@@ -199,8 +222,19 @@ where
         Ok(())
     }
 
-    fn settle(&mut self, Answered { before, end, term, took, sent, answer, .. }: Answered) -> Appended {
+    fn settle(
+        &mut self,
+        Answered { before, end, term, queued, took, sent, answer, .. }: Answered,
+    ) -> Appended {
         let Some(sent) = sent else { return Ok(Ok(end)) };
+        let latency = self.latency();
+        match (&answer, took) {
+            (Some(Ok(ClusterAnswer::Append(_))), Some(took)) => {
+                self.link.bandwidth.lock().answered(queued, took, latency);
+            }
+            (None, Some(took)) => self.link.bandwidth.lock().timed_out(queued, took),
+            _ => {}
+        }
         // The follower may be gone, or may have been restored from a copy since it voted.
         if !matches!(answer, Some(Ok(ClusterAnswer::Append(AppendEntriesResponse::Success)))) {
             self.link.voter_logs.forget(self.link.target);
@@ -235,4 +269,24 @@ where
             answer => Err(unexpected(&answer)),
         }
     }
+}
+
+/// Splits a request after the entries that fit into `bytes`, but not before the first.
+fn split(
+    mut request: AppendEntriesRequest<TypeConfig>,
+    bytes: usize,
+) -> (AppendEntriesRequest<TypeConfig>, Option<AppendEntriesRequest<TypeConfig>>) {
+    let mut size = 0;
+    let fitting = request.entries.chunks(1).take_while(|entry| {
+        size += size_of_entries(entry);
+        size <= bytes
+    });
+    let count = fitting.count().max(1);
+    let remainder = (count < request.entries.len()).then(|| AppendEntriesRequest {
+        vote: request.vote,
+        prev_log_id: Some(request.entries[count - 1].log_id),
+        entries: request.entries.split_off(count),
+        leader_commit: request.leader_commit,
+    });
+    (request, remainder)
 }

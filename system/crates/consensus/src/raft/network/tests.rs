@@ -25,9 +25,9 @@ use crate::raft::{
     types::{Entry, LogId, Proposal, SnapshotMeta},
 };
 
-/// An append request that the follower received: the index of its last entry, and the sender for its
-/// response.
-type Came = (u64, oneshot::Sender<AppendEntriesResponse<TypeConfig>>);
+/// An append request that the follower received: the index of its last entry, the sender for its response, and the index
+/// before its entries with their number.
+type Came = (u64, oneshot::Sender<AppendEntriesResponse<TypeConfig>>, (u64, usize));
 
 struct Follower(mpsc::UnboundedSender<Came>);
 
@@ -40,7 +40,8 @@ impl Service for Follower {
             ClusterRequest::Raft { message: RaftMessage::Append(append), .. } => {
                 let (answer, answered) = oneshot::channel();
                 let last = append.entries.last().map(|entry| entry.log_id).or(append.prev_log_id);
-                self.0.send((last.unwrap().index, answer)).unwrap();
+                let entries = (append.prev_log_id.map_or(0, |before| before.index), append.entries.len());
+                self.0.send((last.unwrap().index, answer, entries)).unwrap();
                 ClusterAnswer::Append(answered.await.unwrap())
             }
             _ => std::future::pending().await,
@@ -122,13 +123,14 @@ async fn at_a_distance(connections: usize, round_trip: Duration) -> Both {
         first_kept: FirstKept::default(),
         transfers: Transfers::default(),
         lease: Duration::from_millis(150),
+        bandwidths: BTreeMap::new(),
     };
     Both { leader: factory.new_client(2, &record).await, came, gate }
 }
 
 /// The indexes of the received appends.
 fn indexes(came: &[Came]) -> Vec<u64> {
-    came.iter().map(|(index, _)| *index).collect()
+    came.iter().map(|(index, ..)| *index).collect()
 }
 
 fn drain(came: &mut mpsc::UnboundedReceiver<Came>) -> Vec<Came> {
@@ -148,10 +150,10 @@ async fn appends_do_not_wait_for_one_another_and_are_answered_in_order() {
     assert_eq!(indexes(&asked), (1..=APPENDS as u64).collect::<Vec<_>>());
 
     // The response to the second one arrives first, and has to wait for the first one.
-    let (_, second) = asked.remove(1);
+    let (_, second, _) = asked.remove(1);
     second.send(AppendEntriesResponse::Success).unwrap();
     assert!(timeout(WHILE, answers.next()).await.is_err());
-    let (_, first) = asked.remove(0);
+    let (_, first, _) = asked.remove(0);
     first.send(AppendEntriesResponse::Success).unwrap();
     for index in [1, 2] {
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(index))));
@@ -167,6 +169,7 @@ async fn a_distant_follower_has_an_append_in_flight_for_each_millisecond_up_to_a
     for (bytes, expected) in [(10, 100), (MAX_IN_FLIGHT / 8, 8)] {
         let Both { mut leader, mut came, .. } = at_a_distance(1, WHILE).await;
         leader.connect().await.unwrap();
+        leader.bandwidth.lock().answered(MAX_IN_FLIGHT, WHILE, Duration::ZERO);
         let proposal = Proposal::of_first_release(&vec![0; bytes]);
         let requests = (1..).map(move |index| AppendEntriesRequest {
             entries: vec![Entry::new(id(index), EntryPayload::Normal(proposal.clone()))],
@@ -184,6 +187,58 @@ async fn a_distant_follower_has_an_append_in_flight_for_each_millisecond_up_to_a
     }
 }
 
+/// Sends 5 MB as Raft does, in requests of 1 MB and again after each failure, to a follower that receives `rate` bytes a
+/// second. Returns the share of the link's time that was needed.
+async fn catch_up(rate: f64, entry_bytes: usize) -> f64 {
+    let Both { mut leader, mut came, .. } = leader_and_follower(1_000).await;
+    let (sender, mut queue) = mpsc::unbounded_channel();
+    tokio::spawn(async move {
+        let mut free_at = Instant::now();
+        while let Some((_, answer, (before, count))) = came.recv().await {
+            free_at =
+                free_at.max(Instant::now()) + Duration::from_secs_f64((count * entry_bytes) as f64 / rate);
+            sender.send((free_at, before, count, answer)).unwrap();
+        }
+    });
+    tokio::spawn(async move {
+        let mut last = 0;
+        while let Some((at, before, count, answer)) = queue.recv().await {
+            tokio::time::sleep_until(at).await;
+            assert!(before <= last, "entries after {last} were left out");
+            last = last.max(before + count as u64);
+            let _ = answer.send(AppendEntriesResponse::Success);
+        }
+    });
+    let proposal = Proposal::of_first_release(&vec![0; entry_bytes]);
+    let batch = (1_000_000 / entry_bytes) as u64;
+    let began = Instant::now();
+    let mut matched = 0;
+    while matched < 5 * batch {
+        assert!(began.elapsed().as_secs_f64() < 10.0 * 5e6 / rate, "only {matched} entries have arrived");
+        let proposal = proposal.clone();
+        let requests = (matched + 1..=5 * batch).step_by(batch as usize).map(move |first| {
+            let indexes = first..(first + batch).min(5 * batch + 1);
+            let entries = indexes.map(|index| Entry::new(id(index), EntryPayload::Normal(proposal.clone())));
+            AppendEntriesRequest { entries: entries.collect(), ..request(first) }
+        });
+        let mut answers = leader.stream_append(stream::iter(requests), RPCOption::new(WHILE)).await.unwrap();
+        while let Some(Ok(Ok(Some(end)))) = answers.next().await {
+            matched = end.index;
+        }
+    }
+    5e6 / rate / began.elapsed().as_secs_f64()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_catches_up_over_any_link() {
+    for (rate, entry_bytes, share) in
+        [(1e8, 1_000, 0.8), (1e6, 1_000, 0.9), (1e4, 1_000, 0.9), (5e4, 1_000_000, 0.5)]
+    {
+        let used = catch_up(rate, entry_bytes).await;
+        assert!(used >= share, "{used} of {rate} bytes a second, with entries of {entry_bytes}");
+    }
+}
+
 /// Appends on the shared connection could be overtaken by those on the leader's own connection.
 #[tokio::test(start_paused = true)]
 async fn appends_move_to_the_leaders_own_connection_only_when_none_is_in_flight() {
@@ -198,7 +253,7 @@ async fn appends_move_to_the_leaders_own_connection_only_when_none_is_in_flight(
     let asked = drain(&mut came);
     assert_eq!(indexes(&asked), [1, 2, 3, 4]);
     gate.add_permits(1);
-    for (index, answer) in asked {
+    for (index, answer, _) in asked {
         assert!(timeout(WHILE, answers.next()).await.is_err());
         assert_eq!(indexes(&drain(&mut came)), [0; 0], "{index} is not answered yet");
         answer.send(AppendEntriesResponse::Success).unwrap();
@@ -240,7 +295,7 @@ async fn an_answer_commits_at_once_but_confirms_the_leader_only_for_its_own_requ
     assert_eq!(confirmations.age(1, 1, &[1, 2]), None);
     let asked = drain(&mut came);
     assert_eq!(indexes(&asked), [1, 1]);
-    for ((_, answer), age) in asked.into_iter().zip([3 * WHILE, 2 * WHILE]) {
+    for ((_, answer, _), age) in asked.into_iter().zip([3 * WHILE, 2 * WHILE]) {
         answer.send(AppendEntriesResponse::Success).unwrap();
         assert_eq!(answers.next().await.unwrap().unwrap(), Ok(Some(id(1))));
         assert_eq!(confirmations.age(1, 1, &[1, 2]), Some(age));
