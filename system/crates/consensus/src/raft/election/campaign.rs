@@ -31,11 +31,13 @@ struct Situation {
     vote: Vote,
     /// The current leader, if it is another node.
     leader: Option<NodeId>,
-    /// The possible candidates, and this node's position among them.
+    /// The possible candidates.
     candidates: Vec<NodeId>,
-    rank: u32,
     /// To the most distant of them. The leader and the learners have no part in the election.
     round_trip: RoundTrip,
+    /// Those that take turns, and this node's position among them.
+    turns: Vec<NodeId>,
+    rank: u32,
 }
 
 impl Consensus {
@@ -68,7 +70,7 @@ impl Consensus {
                     vote_since.insert((situation.vote, now)).1
                 }
             };
-            let (term, ranks) = (situation.vote.leader_id.term, situation.candidates.len() as u32);
+            let (term, ranks) = (situation.vote.leader_id.term, situation.turns.len() as u32);
             last_leader = situation.leader.or(last_leader);
             let (verdict, heard) = match situation.leader {
                 Some(leader) => self.contacts.evidence(|evidence| {
@@ -122,7 +124,8 @@ impl Consensus {
                     };
                     (at + pause).saturating_duration_since(now)
                 });
-                let turn = until_next_try(situation.rank, ranks, now - began, pace + round_trip.smoothed);
+                let distance = self.contacts.evidence(|evidence| evidence.round_trip_among(&situation.turns));
+                let turn = until_next_try(situation.rank, ranks, now - began, pace + distance.smoothed);
                 let wait = paused.max(turn);
                 if wait.is_zero() && self.stand(&situation).await {
                     last_try = Some((now, refusals));
@@ -156,9 +159,15 @@ impl Consensus {
         let leader = metrics.current_leader.filter(|leader| *leader != own);
         let candidates: Vec<_> =
             metrics.membership_config.voter_ids().filter(|voter| Some(*voter) != leader).collect();
-        let rank = candidates.iter().position(|voter| *voter == own)?;
+        // Nobody waits for a distant voter that a majority does not need, unless an election has already failed.
+        let needed = metrics.membership_config.voter_ids().count() / 2;
+        let turns = match leader {
+            Some(_) => self.contacts.evidence(|evidence| evidence.nearby(&candidates, needed)),
+            None => candidates.clone(),
+        };
+        let rank = turns.iter().position(|voter| *voter == own)?;
         let round_trip = self.contacts.evidence(|evidence| evidence.round_trip_among(&candidates));
-        Some(Situation { vote: metrics.vote, leader, rank: rank as u32, candidates, round_trip })
+        Some(Situation { vote: metrics.vote, leader, candidates, round_trip, turns, rank: rank as u32 })
     }
 
     /// Starts a Pre-Vote. If a majority would vote for this node, openraft holds the election. Returns false if another

@@ -265,6 +265,17 @@ impl Evidence {
         nodes.iter().filter_map(|node| self.round_trips.get(node)).copied().max().unwrap_or_default()
     }
 
+    /// The `candidates` that are not much farther away than the `needed` nearest ones.
+    pub(crate) fn nearby(&self, candidates: &[NodeId], needed: usize) -> Vec<NodeId> {
+        let distance = |node: &NodeId| self.round_trips.get(node).map(|round_trip| round_trip.smoothed);
+        let mut distances: Vec<_> = candidates.iter().filter_map(distance).collect();
+        distances.sort_unstable();
+        let limit = distances.get(needed.saturating_sub(1)).map(|majority| 2 * *majority + SLOT);
+        let is_near =
+            |node: &NodeId| distance(node).zip(limit).is_none_or(|(distance, limit)| distance <= limit);
+        candidates.iter().copied().filter(is_near).collect()
+    }
+
     /// The latest time such that a majority of `voters` has answered at or after it. `own` counts as
     /// answering now.
     pub(crate) fn heard_majority(&self, own: NodeId, voters: &[NodeId], now: Instant) -> Option<Instant> {

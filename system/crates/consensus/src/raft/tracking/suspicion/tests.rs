@@ -219,3 +219,15 @@ fn one_pause_is_no_distance_but_two_late_answers_in_a_row_are() {
     assert_eq!([2, 600, 2, 600].map(&mut smoothed_after), [ms(2); 4]);
     assert!(smoothed_after(600) > ms(50));
 }
+
+#[test]
+fn a_distant_candidate_is_passed_over_only_if_a_majority_does_not_need_it() {
+    let mut evidence = Evidence::default();
+    for (node, ms) in [(2, 200), (4, 1), (5, 9)] {
+        evidence.measure(node, Some(Duration::from_millis(ms)));
+    }
+    assert_eq!(evidence.nearby(&[2, 3, 4, 5], 2), [3, 4, 5]);
+    assert_eq!(evidence.nearby(&[2, 3], 1), [2, 3]);
+    evidence.measure(5, None);
+    assert_eq!(evidence.nearby(&[2, 3, 4, 5], 2), [2, 3, 4, 5]);
+}
