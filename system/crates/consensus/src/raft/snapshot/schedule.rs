@@ -1,5 +1,5 @@
-//! Decides when a snapshot is made: after a number of entries, when the log takes too many bytes, and when
-//! the snapshot on disk turns out to be damaged.
+//! Decides when a snapshot is made: after a number of entries that is in proportion to the last one, when the log takes
+//! too many bytes, and when the snapshot on disk turns out to be damaged.
 //!
 //! openraft only learns of a snapshot once it is on disk, because it would stop if making one failed. Until
 //! then, the log is kept.
@@ -13,6 +13,10 @@ use crate::raft::Consensus;
 
 /// The pause after a failed snapshot.
 const RETRY: Duration = Duration::from_secs(5);
+/// A smaller snapshot is cheap enough to make whenever it is due, bytes.
+const LARGE: u64 = 1 << 20;
+/// The time between two checks of the log's size.
+const LOOK: Duration = Duration::from_millis(100);
 
 impl Consensus {
     /// Makes snapshots when they are due, until Raft stops.
@@ -24,9 +28,25 @@ impl Consensus {
         }
     }
 
+    /// Whether the log since the last snapshot is less than half as large as that. So the cost of snapshots for each
+    /// entry does not depend on the size of the state.
+    fn is_premature(&self) -> bool {
+        let snapshots = self.machine.snapshots();
+        let size = snapshots.newest().map_or(0, |newest| newest.size);
+        let log = &self.housekeeping.log;
+        // The log is measured in whole segments.
+        let grown =
+            log.bytes_from(snapshots.covers() + 1).saturating_sub(log.bytes_from(self.progress().applied));
+        !snapshots.is_wanted() && size > LARGE && grown < size / 2
+    }
+
     async fn make_each_snapshot(&self) {
         loop {
             self.machine.snapshot_due(self.snapshot_every).await;
+            if self.is_premature() {
+                tokio::time::sleep(LOOK).await;
+                continue;
+            }
             match self.machine.make_snapshot().await {
                 Ok(()) => {
                     self.alarms.clear(Alarm::Snapshot);

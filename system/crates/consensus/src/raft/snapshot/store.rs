@@ -40,6 +40,14 @@ pub(in crate::raft) struct SnapshotStore {
 pub struct StoredSnapshot {
     pub(in crate::raft) meta: SnapshotMeta,
     pub(in crate::raft) file: Arc<dyn SnapshotFile>,
+    /// In bytes; 0 if that is unknown.
+    pub(in crate::raft) size: u64,
+}
+
+impl StoredSnapshot {
+    fn new(meta: SnapshotMeta, file: Arc<dyn SnapshotFile>) -> Self {
+        Self { meta, size: file.length().unwrap_or_default(), file }
+    }
 }
 
 impl SnapshotStore {
@@ -48,7 +56,7 @@ impl SnapshotStore {
         let (mut saved, mut state) = (None, MachineState::default());
         if let Some(file) = disk.open_snapshot()? {
             state = read::read(file.clone())?;
-            saved = Some(StoredSnapshot { meta: state.meta(), file });
+            saved = Some(StoredSnapshot::new(state.meta(), file));
         }
         let (damaged, asked) = (AtomicBool::new(false), AtomicBool::new(false));
         let (saved, replacing) = (Mutex::new(saved), WorkLock::new(()));
@@ -78,8 +86,8 @@ impl SnapshotStore {
             meta.last_log_id > saved.meta.last_log_id || damaged && meta.last_log_id == saved.meta.last_log_id
         });
         if newer {
-            let file = file.commit()?;
-            let replaced = self.saved.lock().replace(StoredSnapshot { meta, file });
+            let stored = StoredSnapshot::new(meta, file.commit()?);
+            let replaced = self.saved.lock().replace(stored);
             self.damaged.store(false, Ordering::SeqCst);
             // Not under the lock: closing the replaced file frees its blocks, which waits for the disk.
             drop(replaced);
@@ -169,7 +177,7 @@ mod tests {
         let (store, mut state) = SnapshotStore::open(Arc::new(Memory::default())).unwrap();
         let (store, (sender, was_locked)) = (Arc::new(store), mpsc::channel());
         let file = Arc::new(Probe(store.clone(), sender));
-        *store.saved.lock() = Some(StoredSnapshot { meta: state.meta(), file });
+        *store.saved.lock() = Some(StoredSnapshot::new(state.meta(), file));
         state.applied = Some(LogId::new(CommittedLeaderId::new(1), 1));
         store.write(&state).unwrap();
         assert_eq!(was_locked.try_recv(), Ok(false));

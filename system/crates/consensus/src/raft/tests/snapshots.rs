@@ -97,6 +97,30 @@ async fn a_snapshot_is_made_every_so_many_entries() {
     until(|| consensus.progress().snapshot >= 16).await;
 }
 
+#[test_support::simulated]
+async fn a_large_snapshot_is_replaced_only_when_the_log_has_grown_in_proportion() {
+    let consensus = leader(&Memory::default()).await;
+    let snapshots = consensus.machine.snapshots();
+    let mut large = snapshots.begin().unwrap();
+    large.append(&vec![0; 2 << 20]).unwrap();
+    large.sync().unwrap();
+    propose(&consensus, 0).await;
+    snapshots.keep(consensus.machine.look(MachineState::meta), &mut *large).unwrap();
+    let covered = snapshots.covers();
+    for number in 1..40 {
+        propose(&consensus, number).await;
+    }
+    // The time is simulated.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(snapshots.covers(), covered);
+    for number in 40..46 {
+        let keys = vec![(veil_types::ImageId(7), durable::wrapped()); 1 << 14];
+        let action = Action::Rewrap(veil_directory::Rewrap { under: 1, keys });
+        let _answer = consensus.propose(RequestId::new(7, number), Actor::Operator, action).await.unwrap();
+    }
+    until(|| snapshots.covers() > covered).await;
+}
+
 /// The chunks of a snapshot that covers entry 5, as the leader of term 1 sends them.
 fn pieces(transfer: u64) -> Vec<SnapshotPiece> {
     let mut directory = Directory::default();
