@@ -65,6 +65,7 @@ pub(crate) struct ClientService {
     pub(crate) admission: Admission,
     pub(crate) presence: Mutex<Presence>,
     pub(crate) mailboxes: Mutex<Mailboxes>,
+    pub(crate) pacing: Mutex<crate::limits::pacing::Pacing>,
     pub(crate) rewrapper: Rewrapper,
     pub(crate) newcomers: Newcomers,
     pub(crate) began: Instant,

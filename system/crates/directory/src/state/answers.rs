@@ -6,7 +6,9 @@
 //!
 //! If there is no space for an answer, the request is refused before it has an effect. That refusal is not remembered,
 //! because it says nothing about earlier attempts. Every user has a share of the space, and the last quarter is
-//! reserved for users with few requests.
+//! reserved for users with few requests. Nodes [pace](Pace) requests, so that they seldom reach these limits.
+
+use std::time::Duration;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -52,6 +54,23 @@ impl Payer {
         short.copy_from_slice(&blake3::hash(name.as_str().as_bytes()).as_bytes()[..8]);
         Self(short)
     }
+}
+
+/// A rate at which requests do not exhaust a limit. From a quarter of the limit on, the rest has to last until the answers
+/// so far have expired.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Pace {
+    /// The share that has this limit; `None` for all together.
+    pub share: Option<[u8; 8]>,
+    /// The time between two requests.
+    pub interval: Duration,
+    /// Whether this request only counts against the rate, and need not wait, because its user has few answers.
+    pub is_exempt: bool,
+    /// The size of the answers, bytes.
+    pub used: u64,
+    /// The limit, bytes.
+    pub limit: u64,
 }
 
 /// A remembered answer.
@@ -152,6 +171,20 @@ impl Answers {
             true => Ok(()),
             false => Err(Refusal::AnswersFull { value, limit }),
         }
+    }
+
+    /// The rates that apply to a request of a payer, who is only looked up if the space is filling.
+    pub fn paces(&self, payer: impl FnOnce() -> Option<Payer>, room: u64) -> [Option<Pace>; 2] {
+        let payer = (self.bytes >= room / SHARE / 4).then(payer).flatten();
+        let Some(payer) = payer.filter(|payer| *payer != Payer::OPERATORS) else { return [None; 2] };
+        let has = self.shares.get(&payer).copied().unwrap_or_default();
+        let pace = |share, used: u64, limit: u64, is_exempt| {
+            let answers = (limit - limit / 4) as f64 * self.count() as f64 / self.bytes as f64;
+            let interval = || Duration::from_millis(REQUEST_WINDOW_MS).div_f64(answers);
+            (used >= limit / 4).then(|| Pace { share, interval: interval(), is_exempt, used, limit })
+        };
+        let is_light = has < room / SMALL_SHARE && self.bytes < crowded_from(room);
+        [pace(Some(payer.0), has, room / SHARE, false), pace(None, self.bytes, crowded_from(room), is_light)]
     }
 
     pub fn remember(&mut self, request: RequestId, fingerprint: Fingerprint, payer: Payer, answer: &Applied) {

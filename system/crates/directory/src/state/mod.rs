@@ -21,6 +21,8 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
+#[doc(hidden)]
+pub use self::answers::Pace;
 pub use self::{
     answers::in_time,
     groups::{MAX_BLOCKED, MAX_KEEPERS},

@@ -44,6 +44,34 @@ fn nobody_fills_the_store_for_others_and_what_is_refused_has_no_effect() {
 }
 
 #[test]
+fn users_who_keep_to_their_pace_are_never_stopped() {
+    for users in [&["anna"][..], &["anna", "ben", "carl", "dora", "ella"]] {
+        let mut fixture = Fixture::of(users);
+        fixture.sets(Quota::AnswerBytes, 1 << 20);
+        let mut elapsed = std::time::Duration::ZERO;
+        for (number, user) in (1_000_000..).zip(users.iter().cycle()) {
+            let at_ms = NOW + elapsed.as_millis() as u64;
+            let ack = command(number, Action::Acknowledge(Acknowledge { user: name(user), upto: 0 }));
+            let paces = fixture.directory.paces(ack.actor, &extension::AnyAction::Base(ack.action.clone()));
+            let answer =
+                fixture.directory.apply(Command { request: RequestId::new(at_ms, number), at_ms, ..ack });
+            assert!(answer.is_ok(), "{answer:?} after {elapsed:?}");
+            let waits = paces.iter().flatten().map(|pace| match pace.share {
+                Some(_) => pace.interval / users.len() as u32,
+                None => pace.interval,
+            });
+            elapsed += waits.max().unwrap_or_default().max(std::time::Duration::from_millis(1));
+            if at_ms > NOW + 2 * REQUEST_WINDOW_MS {
+                let limit = if users.len() == 1 { 1 << 18 } else { 3 << 18 };
+                let used = fixture.directory.limits().answer_bytes;
+                assert!(used > limit / 10 * 7, "only {used} of {limit} bytes are used");
+                break;
+            }
+        }
+    }
+}
+
+#[test]
 fn what_nodes_do_for_a_user_counts_for_that_user() {
     let mut fixture = Fixture::of(&["anna", "ben"]);
     fixture.sets(Quota::AnswerBytes, 1 << 20);

@@ -1,6 +1,7 @@
 //! Limits on what users may do and store.
 
 pub(super) mod attempts;
+pub(super) mod pacing;
 pub(super) mod quotas;
 pub(super) mod rate;
 pub(super) mod registrations;

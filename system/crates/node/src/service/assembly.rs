@@ -87,6 +87,7 @@ impl ClientService {
             ),
             presence: Mutex::default(),
             mailboxes: Mutex::default(),
+            pacing: Mutex::default(),
             rewrapper: Rewrapper {
                 consensus: consensus.clone(),
                 keys: keys.clone(),

@@ -58,6 +58,13 @@ impl ClientService {
         if action.required_version() > 1 {
             Box::pin(self.require_version(action.required_version())).await?;
         }
+        let paces = self.consensus.directory().paces(actor, &action);
+        if paces.iter().any(Option::is_some) {
+            let wait = self.pacing.lock().admit(paces, self.began.elapsed())?;
+            if !wait.is_zero() {
+                tokio::time::sleep(wait).await;
+            }
+        }
         let proposal = self.consensus.propose_any(request, actor, action);
         let Ok(proposed) = tokio::time::timeout(COMMIT_TIMEOUT, proposal).await else {
             let reason = format!("not committed within {COMMIT_TIMEOUT:?}");
