@@ -224,7 +224,7 @@ where
 
     fn settle(
         &mut self,
-        Answered { before, end, term, queued, took, sent, answer, .. }: Answered,
+        Answered { before, end, term, bytes, queued, took, sent, answer }: Answered,
     ) -> Appended {
         let Some(sent) = sent else { return Ok(Ok(end)) };
         let latency = self.latency();
@@ -232,7 +232,7 @@ where
             (Some(Ok(ClusterAnswer::Append(_))), Some(took)) => {
                 self.link.bandwidth.lock().answered(queued, took, latency);
             }
-            (None, Some(took)) => self.link.bandwidth.lock().timed_out(queued, took),
+            (None, Some(took)) => self.link.bandwidth.lock().timed_out(self.in_flight + bytes, took),
             _ => {}
         }
         // The follower may be gone, or may have been restored from a copy since it voted.

@@ -48,7 +48,7 @@ impl Bandwidth {
         }
     }
 
-    /// A request was not answered in time. The next attempt sends less, or waits longer for what cannot be split.
+    /// A request was not answered in time, with `bytes` in flight. The next attempt sends less, or waits longer for what cannot be split.
     pub(super) fn timed_out(&mut self, bytes: usize, after: Duration) {
         if bytes >= MIN_WINDOW / 2 {
             // The cause may be a cut, so one timeout does not decide.

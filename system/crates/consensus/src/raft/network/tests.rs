@@ -176,7 +176,8 @@ async fn a_distant_follower_has_an_append_in_flight_for_each_millisecond_up_to_a
             ..request(index)
         });
         let mut answers = leader.stream_append(stream::iter(requests), RPCOption::new(WHILE)).await.unwrap();
-        assert!(timeout(10 * WHILE, answers.next()).await.is_err(), "nothing is answered yet");
+        // A later answer would look like a slow link.
+        assert!(timeout(WHILE, answers.next()).await.is_err(), "nothing is answered yet");
         let mut asked = drain(&mut came);
         assert_eq!(asked.len(), expected);
 
