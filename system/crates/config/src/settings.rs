@@ -19,7 +19,7 @@ pub struct RaftConfig {
     /// The leader's lease: a follower that has heard nothing for this long gives the leader up.
     #[serde(with = "duration")]
     pub lease: Duration,
-    /// A snapshot is made after this many log entries.
+    /// A snapshot is made after this many log entries; of a large state, after more.
     pub snapshot_every: u64,
     /// The log keeps up to this many entries for nodes that lack them. A node that lacks more gets a
     /// snapshot.
@@ -244,7 +244,7 @@ pub struct Timing {
     /// The leader's lease. A follower that has heard nothing for this long stands for election when it is its
     /// turn. If it has evidence that the leader is dead, it does not wait.
     pub lease: Duration,
-    /// A snapshot is made after this many log entries.
+    /// A snapshot is made after this many log entries; of a large state, after more.
     pub snapshot_every: u64,
     /// The log keeps up to this many entries for members that lack them. A member that lacks more gets a
     /// snapshot.

@@ -25,6 +25,14 @@ pub struct Command {
 }
 
 impl Directory {
+    /// The rates at which `actor` may make changes without exhausting the space for their answers.
+    #[doc(hidden)]
+    pub fn paces(&self, actor: Actor, action: &AnyAction) -> [Option<crate::Pace>; 2] {
+        let identity = || self.identify(actor, self.clock_ms()).ok();
+        let payer = || Some(Payer::of(&identity()?, action.base().and_then(Action::proven_user)));
+        self.answers.paces(payer, self.quotas().answer_bytes)
+    }
+
     /// Applies a command and returns its result. A request that was answered before gets that answer again, and changes
     /// nothing. If the session has ended since then, the client is only told that there is an answer. A logout is
     /// confirmed again.

@@ -25,6 +25,8 @@ const ANSWER: u64 = 128;
 const SHARE: u64 = 4;
 /// When only a quarter of the space is left, users with one part in this many get no more.
 const SMALL_SHARE: u64 = 1_024;
+/// How many times slower a [`Pace`] becomes at its limit.
+const MAX_BRAKE: f64 = 16.0;
 
 pub type Fingerprint = [u8; 8];
 
@@ -180,11 +182,16 @@ impl Answers {
         let has = self.shares.get(&payer).copied().unwrap_or_default();
         let pace = |share, used: u64, limit: u64, is_exempt| {
             let answers = (limit - limit / 4) as f64 * self.count() as f64 / self.bytes as f64;
-            let interval = || Duration::from_millis(REQUEST_WINDOW_MS).div_f64(answers);
+            // Answers may be larger than the mean, so the rate falls further in the last eighth.
+            let brake = (limit as f64 / 8.0 / limit.saturating_sub(used).max(1) as f64).clamp(1.0, MAX_BRAKE);
+            let interval = || Duration::from_millis(REQUEST_WINDOW_MS).mul_f64(brake / answers);
             (used >= limit / 4).then(|| Pace { share, interval: interval(), is_exempt, used, limit })
         };
         let is_light = has < room / SMALL_SHARE && self.bytes < crowded_from(room);
-        [pace(Some(payer.0), has, room / SHARE, false), pace(None, self.bytes, crowded_from(room), is_light)]
+        // A request that will be refused must not take the turn of another user.
+        let limit = if self.bytes < crowded_from(room) { crowded_from(room) } else { room };
+        let of_all = self.room_for(payer, room).ok().and_then(|()| pace(None, self.bytes, limit, is_light));
+        [pace(Some(payer.0), has, room / SHARE, false), of_all]
     }
 
     pub fn remember(&mut self, request: RequestId, fingerprint: Fingerprint, payer: Payer, answer: &Applied) {

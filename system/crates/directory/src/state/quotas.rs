@@ -6,12 +6,8 @@
 use serde::{Deserialize, Serialize};
 use veil_types::UserName;
 
-use super::{
-    Directory,
-    answers::{Pace, Payer, crowded_from},
-    usage::Usage,
-};
-use crate::{Action, Actor, Quota, Refusal, at_least, at_most, extension::AnyAction};
+use super::{Directory, answers::crowded_from, usage::Usage};
+use crate::{Quota, Refusal, at_least, at_most};
 
 /// The limit for each quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -167,14 +163,6 @@ impl Directory {
     #[doc(hidden)]
     pub fn newest_request_ms(&self) -> Option<u64> {
         self.answers.newest_ms()
-    }
-
-    /// The rates at which `actor` may make changes without exhausting the space for their answers.
-    #[doc(hidden)]
-    pub fn paces(&self, actor: Actor, action: &AnyAction) -> [Option<Pace>; 2] {
-        let identity = || self.identify(actor, self.clock_ms()).ok();
-        let payer = || Some(Payer::of(&identity()?, action.base().and_then(Action::proven_user)));
-        self.answers.paces(payer, self.quotas().answer_bytes)
     }
 
     /// Refuses if the records of a user, or all records, may not grow by this much.

@@ -72,6 +72,23 @@ fn users_who_keep_to_their_pace_are_never_stopped() {
 }
 
 #[test]
+fn the_pace_slows_near_the_limit_and_a_full_share_takes_no_turn_of_others() {
+    let mut fixture = Fixture::of(&["anna"]);
+    fixture.sets(Quota::AnswerBytes, 1 << 20);
+    let ack = command(1, Action::Acknowledge(Acknowledge { user: name("anna"), upto: 0 }));
+    let action = extension::AnyAction::Base(ack.action);
+    let mut paces = Vec::new();
+    while acknowledge(&mut fixture, "anna", paces.len() as u128).is_ok() {
+        paces.push(fixture.directory.paces(ack.actor, &action));
+    }
+    let [[Some(halfway), _], [Some(full), of_all]] = [paces[paces.len() / 2], paces[paces.len() - 1]] else {
+        panic!("anna is not throttled");
+    };
+    assert!(full.interval > 15 * halfway.interval, "{full:?} after {halfway:?}");
+    assert!(paces[paces.len() - 2][1].is_some() && of_all.is_none());
+}
+
+#[test]
 fn what_nodes_do_for_a_user_counts_for_that_user() {
     let mut fixture = Fixture::of(&["anna", "ben"]);
     fixture.sets(Quota::AnswerBytes, 1 << 20);

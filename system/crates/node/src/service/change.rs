@@ -59,7 +59,8 @@ impl ClientService {
             Box::pin(self.require_version(action.required_version())).await?;
         }
         let paces = self.consensus.directory().paces(actor, &action);
-        if paces.iter().any(Option::is_some) {
+        // A retry needs no more space.
+        if paces.iter().any(Option::is_some) && !self.consensus.directory().has_answered(request) {
             let wait = self.pacing.lock().admit(paces, self.began.elapsed())?;
             if !wait.is_zero() {
                 tokio::time::sleep(wait).await;

@@ -136,9 +136,7 @@ where
                 else => return None,
             };
             // A quarter, so that the link stays busy while the follower writes.
-            let (request, remainder) = split(request, byte_window / APPENDS);
-            self.remainder = remainder;
-            if let Err(error) = self.send(request).await {
+            if let Err(error) = self.send(request, byte_window / APPENDS).await {
                 return Some(Err(error));
             }
         }
@@ -159,7 +157,12 @@ where
         distance + self.link.contacts.evidence(|evidence| evidence.pace(self.link.target))
     }
 
-    async fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), RpcError> {
+    /// Sends the part of a request that fits into `max_bytes`.
+    async fn send(
+        &mut self,
+        mut request: AppendEntriesRequest<TypeConfig>,
+        max_bytes: usize,
+    ) -> Result<(), RpcError> {
         let (before, brings) = (request.prev_log_id, !request.entries.is_empty());
         let first = before.map_or(0, |log_id| log_id.index + 1);
         if brings && first < self.link.first_kept.get() {
@@ -177,6 +180,8 @@ where
             self.asked.push_back(ready(answered).boxed());
             return Ok(());
         }
+        self.remainder = split_off(&mut request, max_bytes);
+        let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let bytes = size_of_entries(&request.entries);
         if brings {
             self.link.contacts.rest.wake();
@@ -271,22 +276,21 @@ where
     }
 }
 
-/// Splits a request after the entries that fit into `bytes`, but not before the first.
-fn split(
-    mut request: AppendEntriesRequest<TypeConfig>,
+/// Leaves the entries that fit into `bytes` in a request, and at least one. Returns a request with the others.
+fn split_off(
+    request: &mut AppendEntriesRequest<TypeConfig>,
     bytes: usize,
-) -> (AppendEntriesRequest<TypeConfig>, Option<AppendEntriesRequest<TypeConfig>>) {
+) -> Option<AppendEntriesRequest<TypeConfig>> {
     let mut size = 0;
     let fitting = request.entries.chunks(1).take_while(|entry| {
         size += size_of_entries(entry);
         size <= bytes
     });
     let count = fitting.count().max(1);
-    let remainder = (count < request.entries.len()).then(|| AppendEntriesRequest {
+    (count < request.entries.len()).then(|| AppendEntriesRequest {
         vote: request.vote,
         prev_log_id: Some(request.entries[count - 1].log_id),
         entries: request.entries.split_off(count),
         leader_commit: request.leader_commit,
-    });
-    (request, remainder)
+    })
 }

@@ -15,8 +15,6 @@ use crate::raft::Consensus;
 const RETRY: Duration = Duration::from_secs(5);
 /// A smaller snapshot is cheap enough to make whenever it is due, bytes.
 const LARGE: u64 = 1 << 20;
-/// The time between two checks of the log's size.
-const LOOK: Duration = Duration::from_millis(100);
 
 impl Consensus {
     /// Makes snapshots when they are due, until Raft stops.
@@ -41,12 +39,14 @@ impl Consensus {
     }
 
     async fn make_each_snapshot(&self) {
+        let mut entries = self.snapshot_every;
         loop {
-            self.machine.snapshot_due(self.snapshot_every).await;
+            self.machine.snapshot_due(entries).await;
             if self.is_premature() {
-                tokio::time::sleep(LOOK).await;
+                entries += self.snapshot_every.div_ceil(16);
                 continue;
             }
+            entries = self.snapshot_every;
             match self.machine.make_snapshot().await {
                 Ok(()) => {
                     self.alarms.clear(Alarm::Snapshot);
