@@ -19,7 +19,7 @@ use veil_wire::client::{
     extension::{AnyAsked, ExtensionRequest, unpack},
 };
 
-use crate::{Client, ClientError};
+use crate::{Client, ClientError, Inner, batches::Batch};
 
 /// The timeout of a call if none is set.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,11 +46,14 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Call<'a, T> {
     client: &'a Client,
     request: Option<RequestId>,
+    /// Whether an id that the caller has not set is drawn from a [batch](crate::batches).
+    is_batched: bool,
     deadline: Option<Instant>,
     ask: Ask<'a, T>,
 }
 
-type Ask<'a, T> = Box<dyn FnOnce(Terms) -> BoxFuture<'a, Result<T, ClientError>> + Send + 'a>;
+type Ask<'a, T> =
+    Box<dyn FnOnce(Terms, Option<Arc<Batch>>) -> BoxFuture<'a, Result<T, ClientError>> + Send + 'a>;
 
 /// The request id and the deadline of a call.
 #[derive(Debug, Clone, Copy)]
@@ -64,10 +67,17 @@ impl<'a, T> Call<'a, T> {
     where
         F: Future<Output = Result<T, ClientError>> + Send + 'a,
     {
-        Self { client, request: None, deadline: None, ask: Box::new(|terms| Box::pin(ask(terms))) }
+        let ask: Ask<'a, T> = Box::new(|terms, batch| {
+            Box::pin(async move {
+                let _until_the_last_attempt = batch;
+                ask(terms).await
+            })
+        });
+        Self { client, request: None, is_batched: false, deadline: None, ask }
     }
 
-    /// Sets the request id, which must not have been used for another request. By default, a new one is drawn.
+    /// Sets the request id, which must not have been used for another request. By default, a new one is drawn, and
+    /// nodes may forget the answer once the call has ended. With an id that is set, they keep it for five minutes.
     ///
     /// ```
     /// # use veil::client::{Client, ClientError};
@@ -119,11 +129,15 @@ impl<'a, T> IntoFuture for Call<'a, T> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let Self { client, request, deadline, ask } = self;
-        ask(Terms {
-            request: request.unwrap_or_else(|| client.request_id()),
-            deadline: deadline.unwrap_or_else(|| Instant::now() + DEFAULT_TIMEOUT),
-        })
+        let Self { client, request, is_batched, deadline, ask } = self;
+        let Inner { batches, clock, entropy, .. } = &*client.inner;
+        let (request, batch) = match request {
+            Some(request) => (request, None),
+            None if is_batched => batches.draw(clock(), entropy),
+            None => (client.request_id(), None),
+        };
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + DEFAULT_TIMEOUT);
+        ask(Terms { request, deadline }, batch)
     }
 }
 
@@ -138,10 +152,13 @@ impl Client {
         C: UserRequest<Reply: FromReply> + Into<Change>,
     {
         let change = change.into();
-        Call::new(self, move |Terms { request, deadline }| async move {
+        // These name an image or an album by the request id, whose time has to be exact.
+        let is_batched = !matches!(change, Change::RecordImage(_) | Change::Describe(_));
+        let call = Call::new(self, move |Terms { request, deadline }| async move {
             let reply = self.ask_leader(Request::Execute { request, change }, deadline).await?;
             Ok(C::Reply::try_from(reply)?)
-        })
+        });
+        Call { is_batched, ..call }
     }
 
     /// Makes any change, and drops its result.

@@ -22,6 +22,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod account;
+mod batches;
 mod call;
 mod connect;
 mod deprecated;
@@ -117,6 +118,7 @@ struct Inner {
     reach: watch::Sender<Reach>,
     /// Notified whenever a node answers a watch.
     heard: watch::Sender<()>,
+    batches: batches::Batches,
     clock: UnixClock,
     entropy: Arc<Entropy>,
 }
@@ -147,6 +149,7 @@ impl Client {
             return Err(ClientError::NoNodes);
         }
         let Environment { network, clock, entropy } = environment.into();
+        let (batches, ended) = batches::Batches::new();
         let inner = Arc::new(Inner {
             links: Links::new(network, Link::Client, connections),
             leadership: watch::Sender::default(),
@@ -160,6 +163,7 @@ impl Client {
             turn: AtomicUsize::new(0),
             reach: watch::Sender::default(),
             heard: watch::Sender::default(),
+            batches,
             clock,
             entropy,
             nodes,
@@ -168,7 +172,12 @@ impl Client {
         for address in &inner.nodes {
             executor::spawn(follow::follow_leadership(Arc::downgrade(&inner), address.clone()));
         }
-        Ok(Self { inner, session: None, stale: None, open: 0, on_change: None })
+        executor::spawn(batches::acknowledge(Arc::downgrade(&inner), ended));
+        Ok(Self::of(inner))
+    }
+
+    fn of(inner: Arc<Inner>) -> Self {
+        Self { inner, session: None, stale: None, open: 0, on_change: None }
     }
 
     /// Returns a client for repeating a request whose outcome is unknown, for instance one that another process has

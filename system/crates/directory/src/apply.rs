@@ -28,6 +28,9 @@ impl Directory {
     /// The rates at which `actor` may make changes without exhausting the space for their answers.
     #[doc(hidden)]
     pub fn paces(&self, actor: Actor, action: &AnyAction) -> [Option<crate::Pace>; 2] {
+        if action.is_acknowledgement() {
+            return [None; 2];
+        }
         let identity = || self.identify(actor, self.clock_ms()).ok();
         let payer = || Some(Payer::of(&identity()?, action.base().and_then(Action::proven_user)));
         self.answers.paces(payer, self.quotas().answer_bytes)
@@ -61,8 +64,9 @@ impl Directory {
     }
 
     fn settle(&mut self, request: RequestId, at_ms: u64, actor: Actor, action: AnyAction) -> Applied {
-        // It can be repeated, so it needs neither the clock nor room for its answer.
-        if matches!(action.base(), Some(Action::RaiseClusterVersion(_))) && actor == Actor::Node {
+        // These are idempotent, so they need neither the clock nor room for their answers.
+        let raises_version = matches!(action.base(), Some(Action::RaiseClusterVersion(_)));
+        if (raises_version && actor == Actor::Node) || action.is_acknowledgement() {
             return action.execute(self, request);
         }
         let now_ms = match action.base() {

@@ -194,8 +194,8 @@ pub enum Refusal {
         /// The end of the period, in milliseconds since the Unix epoch.
         until_ms: u64,
     },
-    /// The request was answered before, but the answer is not released again: the session has ended since then, or the
-    /// image was withdrawn. This says nothing about the answer.
+    /// The request was answered before, but the answer is not released again: the session has ended since then, the
+    /// image was withdrawn, or the client has acknowledged the answer. This says nothing about the answer.
     #[error(
         "request {request} was answered before, and the answer is not repeated: the session has ended since, or the \
          image was withdrawn"

@@ -124,6 +124,8 @@ mutants! {
     DeposedRefusal breaks 6, needs Test: "a deposed leader refuses the stale reads of a session that it has missed";
     UnconfirmedKeyCheck breaks 6, needs Test: "a deposed leader checks keys without asking a majority";
     OvertakenReader breaks none, needs Test: "new requests of an address take the memory for which earlier ones wait";
+    AcknowledgedAgain breaks 3, needs Test: "an acknowledged batch leaves no tombstone: a late duplicate has a second effect";
+    EarlyAcknowledgement breaks 3, needs Test: "a client acknowledges a batch of requests while one is still in flight";
     LateRenewal breaks 10, needs Test: "the SQL store renews its lease only if no append waits";
 }
 

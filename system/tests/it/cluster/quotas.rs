@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::try_join_all;
 use veil::{
     alarm::Alarm,
     client::ClientError,
@@ -10,7 +11,7 @@ use veil::{
 };
 
 use super::{
-    harness::{Cluster, TIMEOUT, join, leader, log_in, name, register, soon},
+    harness::{Cluster, TIMEOUT, join, key, leader, log_in, name, register, soon},
     photo,
 };
 
@@ -113,4 +114,27 @@ async fn whoever_is_blocked_is_told_and_not_shown() {
     let other = zoe.seal(name("zoe"), BTreeMap::new(), photo()).deadline(soon()).await.unwrap();
     let refused = zoe.set_grant(SetGrant { image: other.image, ..grant(1) }).deadline(soon()).await;
     assert_eq!(refused.map(drop), Err(ClientError::Refused(Refusal::Blocked { user: name("anna") })));
+}
+
+/// The size of the deduplication cache after 3,000 writes, between which a request with an id of its own is repeated.
+async fn cache_after_many_writes(cluster: &Cluster) -> u64 {
+    let client = cluster.client();
+    let anna = join(&client, "anna").await;
+    let request = client.request_id();
+    let register_ben = || client.register(name("ben"), key("ben").public(), None).request(request);
+    register_ben().await.unwrap();
+    for _ in 0..30 {
+        let block = |_| anna.block_user(Block { user: name("anna"), blocked: name("ben") }).into_future();
+        try_join_all((0..100).map(block)).await.unwrap();
+    }
+    register_ben().await.unwrap();
+    client.operator().limits().await.unwrap().answer_bytes
+}
+
+#[test_support::simulated]
+async fn nodes_forget_acknowledged_answers_once_the_cluster_version_allows_it() {
+    let newest = Cluster::start(3, RaftConfig::default()).await;
+    let held = Cluster::held(3, RaftConfig::default(), BTreeMap::from([(2, 2)])).await;
+    let sizes = [cache_after_many_writes(&newest).await, cache_after_many_writes(&held).await];
+    assert!(sizes[0] < 1_024 * 140 && sizes[1] > 3_000 * 128, "{sizes:?}");
 }

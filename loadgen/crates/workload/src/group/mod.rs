@@ -61,24 +61,17 @@ impl Operation for Group {
 
     async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let client = state.client_of(self.action.user(), client);
-        let request = client.request_id();
         let done = match self.action.clone() {
-            Action::Found(create) => {
-                done(client.create_group(create).request(request).deadline(deadline).await)
-            }
-            Action::Ask(ask) => done(client.ask_to_join(ask).request(request).deadline(deadline).await),
-            Action::Answer(answer) => {
-                done(client.answer_join(answer).request(request).deadline(deadline).await)
-            }
-            Action::Leave(leave) => done(client.leave_group(leave).request(request).deadline(deadline).await),
-            Action::Remove(remove) => {
-                done(client.remove_from_group(remove).request(request).deadline(deadline).await)
-            }
+            Action::Found(create) => done(client.create_group(create).deadline(deadline).await),
+            Action::Ask(ask) => done(client.ask_to_join(ask).deadline(deadline).await),
+            Action::Answer(answer) => done(client.answer_join(answer).deadline(deadline).await),
+            Action::Leave(leave) => done(client.leave_group(leave).deadline(deadline).await),
+            Action::Remove(remove) => done(client.remove_from_group(remove).deadline(deadline).await),
             Action::List { user, group, .. } => {
                 client.group_members(user, group, None).deadline(deadline).await.map(recorded)
             }
             Action::Share(grant) => {
-                let granted = client.set_group_grant(grant).request(request).deadline(deadline).await;
+                let granted = client.set_group_grant(grant).deadline(deadline).await;
                 granted.map(|views_left| Reply::Granted { views_left })
             }
             // This outcome reveals nothing about the group.

@@ -70,7 +70,7 @@ impl Operation for Session {
 
     async fn perform(self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let Self { user, action } = self;
-        let (main, request) = (state.client_of(&user, client), client.request_id());
+        let main = state.client_of(&user, client);
         let token = |session| state.further_session(&user, session);
         let done = match action {
             Action::LogIn { session, key } => {
@@ -78,12 +78,7 @@ impl Operation for Session {
                 let token = token(session);
                 let session = NewSession { token, device: "loadgen".to_owned(), lifetime_ms: LIFETIME_MS };
                 // Without a session, as on a new device.
-                client
-                    .log_in(user.clone(), &credential, &session)
-                    .request(request)
-                    .deadline(deadline)
-                    .await
-                    .map(drop)
+                client.log_in(user.clone(), &credential, &session).deadline(deadline).await.map(drop)
             }
             // Two questions that check in different ways whether the session is valid.
             Action::Use { session } if session.is_multiple_of(2) => {
@@ -94,16 +89,12 @@ impl Operation for Session {
             }
             Action::End { session, .. } => {
                 let end = EndSession { user: user.clone(), session: token(session).id() };
-                main.end_session(end).request(request).deadline(deadline).await
+                main.end_session(end).deadline(deadline).await
             }
             Action::ChangeKey { key, new } => {
                 let (credential, new) =
                     (Credential::Key(key_pair(&user, key)), key_pair(&user, new).public());
-                main.set_key(user.clone(), new, &credential)
-                    .request(request)
-                    .deadline(deadline)
-                    .await
-                    .map(drop)
+                main.set_key(user.clone(), new, &credential).deadline(deadline).await.map(drop)
             }
         };
         let reply = match done {

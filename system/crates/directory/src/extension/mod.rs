@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod album;
+pub mod batch;
 pub mod device;
 pub mod dump;
 mod encoding;
@@ -57,6 +58,11 @@ impl AnyAction {
     /// See [`Action::check_supported`].
     pub fn check_supported(&self) -> Result<(), NewerCluster> {
         self.base().map_or(Ok(()), Action::check_supported)
+    }
+
+    /// Whether it acknowledges answers. It then needs no space for its own, because it is idempotent.
+    pub(crate) fn is_acknowledgement(&self) -> bool {
+        matches!(self, Self::Extension(ExtensionCommand::AcknowledgeBatch(_)))
     }
 
     /// Like [`Action::fingerprint`], it leaves out what a node draws anew for a retry.
@@ -173,6 +179,7 @@ commands! {
     album::SetGrants since 3,
     album::MovePhotos since 3,
     album::RenameAlbum since 3,
+    batch::AcknowledgeBatch since 3,
 }
 
 questions! {

@@ -4,6 +4,9 @@
 //! refused. So it is safe to forget their answers, and each command forgets a few. It is also safe if the clock is set
 //! back: requests from periods whose answers were forgotten are refused forever, see [`Forgotten`].
 //!
+//! A client can [acknowledge](Answers::acknowledge) a batch of answers earlier. One tombstone then stands for all of them,
+//! and refuses late duplicates.
+//!
 //! If there is no space for an answer, the request is refused before it has an effect. That refusal is not remembered,
 //! because it says nothing about earlier attempts. Every user has a share of the space, and the last quarter is
 //! reserved for users with few requests. Nodes [pace](Pace) requests, so that they seldom reach these limits.
@@ -12,10 +15,13 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
-use veil_types::{RequestId, UserName, codec};
+use veil_types::{
+    RequestId, UserName, codec,
+    mutant::{Mutant, is_planted},
+};
 
 use super::forgotten::Forgotten;
-use crate::{Applied, Identity, REQUEST_WINDOW_MS, Refusal};
+use crate::{Applied, Effect, Identity, REQUEST_WINDOW_MS, Refusal};
 
 /// The maximum number of answers that one command forgets. It is more than a command adds, but few enough to be quick.
 pub const FORGET_AT_ONCE: usize = 8;
@@ -27,6 +33,11 @@ const SHARE: u64 = 4;
 const SMALL_SHARE: u64 = 1_024;
 /// How many times slower a [`Pace`] becomes at its limit.
 const MAX_BRAKE: f64 = 16.0;
+
+/// The number of request ids in a batch. The first one is that of its tombstone.
+pub(crate) const BATCH_SIZE: u32 = 1 << 10;
+/// The fingerprint of a tombstone, which is otherwise stored like an answer.
+const TOMBSTONE: Fingerprint = *b"acked\0\0\0";
 
 pub type Fingerprint = [u8; 8];
 
@@ -108,11 +119,34 @@ impl Answers {
             true if request.unix_ms() > now_ms => Ok(()),
             // It does not matter whether its answer has been forgotten yet.
             true => in_time,
+            false if self.is_acknowledged(request) => Err(Refusal::AnsweredBefore { request }),
             false => match self.forgotten.until(request.unix_ms()) {
                 Some(until_ms) => in_time.and(Err(Refusal::RequestForgotten { request, until_ms })),
                 None => in_time,
             },
         }
+    }
+
+    fn is_acknowledged(&self, request: RequestId) -> bool {
+        self.all.get(&batch_of(request)).is_some_and(|first| first.fingerprint == TOMBSTONE)
+    }
+
+    /// The requests of a batch whose answers are remembered.
+    pub(crate) fn in_batch(&self, batch: RequestId) -> impl Iterator<Item = (&RequestId, &Remembered)> {
+        self.all.range(RequestId(batch.0 + 1)..=RequestId(batch.0 + u128::from(BATCH_SIZE - 1)))
+    }
+
+    /// Replaces the answers of a batch by a tombstone, and returns their number. The tombstone is charged like the first of
+    /// them, so no share grows.
+    pub(crate) fn acknowledge(&mut self, batch: RequestId) -> usize {
+        let requests: Vec<_> = self.in_batch(batch).map(|(request, first)| (*request, first.payer)).collect();
+        for (request, _) in &requests {
+            self.remove(*request);
+        }
+        if let Some((_, payer)) = requests.first().filter(|_| !is_planted(Mutant::AcknowledgedAgain)) {
+            self.remember(batch, TOMBSTONE, *payer, &Ok(Effect::Done));
+        }
+        requests.len()
     }
 
     /// If new requests from this time are refused, returns until when.
@@ -209,6 +243,12 @@ impl Answers {
         *self.shares.entry(payer).or_default() += bytes;
     }
 
+    fn remove(&mut self, request: RequestId) {
+        if let Some(forgotten) = self.all.remove(&request) {
+            self.release(&forgotten);
+        }
+    }
+
     fn release(&mut self, forgotten: &Remembered) {
         let bytes = forgotten.bytes();
         // As in `Accounts::release`, only tests stop at a bug.
@@ -227,13 +267,16 @@ impl Answers {
             let ends = [self.all.get_min(), self.all.get_max()].into_iter().flatten();
             let out_of_time = ends.map(|(request, _)| *request).find(|id| in_time(*id, now_ms).is_err());
             let Some(request) = out_of_time else { return forgotten };
-            if let Some(forgotten) = self.all.remove(&request) {
-                self.release(&forgotten);
-            }
+            self.remove(request);
             self.forgotten.add(request.unix_ms());
         }
         FORGET_AT_ONCE
     }
+}
+
+/// The id of the batch to which a request would belong.
+pub(crate) fn batch_of(request: RequestId) -> RequestId {
+    RequestId(request.0 & !u128::from(BATCH_SIZE - 1))
 }
 
 /// The size in bytes from which on only users with few answers get more. `room` is the total space.

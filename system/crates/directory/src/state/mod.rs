@@ -1,7 +1,7 @@
 //! The state of the directory, and changes that several commands have in common.
 
 mod albums;
-mod answers;
+pub(crate) mod answers;
 mod crowd;
 mod devices;
 mod ended_grants;

@@ -1,6 +1,7 @@
 //! Checks that a request has one effect, even if there is no room to remember more answers.
 
 use super::{fixture::Fixture, *};
+use crate::extension::batch::AcknowledgeBatch;
 
 /// Many small requests of one user, in the same minute.
 fn acknowledge(fixture: &mut Fixture, user: &str, number: u128) -> Applied {
@@ -183,4 +184,83 @@ proptest! {
         }
         fixture.assert_sound();
     }
+}
+
+/// Ben opens an image under the ids of a batch. Returns the commands.
+fn open_in_batch(fixture: &mut Fixture, batch: AcknowledgeBatch, count: u128) -> Vec<Command> {
+    let image = fixture.image("anna", &[("ben", 2_000)]);
+    let opening =
+        |number| Command { request: RequestId(batch.id().0 + number), ..command(0, open("ben", image)) };
+    let commands: Vec<_> = (1..=count).map(opening).collect();
+    for command in &commands {
+        fixture.directory.apply(command.clone()).unwrap();
+    }
+    commands
+}
+
+fn acknowledge_batch(fixture: &mut Fixture, batch: AcknowledgeBatch) {
+    let action = extension::AnyAction::Extension(batch.into());
+    let entry =
+        extension::LogEntry { request: request(5), at_ms: NOW, actor: Actor::Unauthenticated, action };
+    assert_eq!(fixture.directory.apply_entry(entry), Ok(Effect::Done));
+    assert!(fixture.directory.work() <= MAX_WORK);
+}
+
+const BATCH: AcknowledgeBatch = AcknowledgeBatch { unix_ms: NOW, secret: 7 };
+
+#[test]
+fn an_acknowledged_batch_takes_the_space_of_one_answer_and_its_duplicates_have_no_effect() {
+    let mut fixture = Fixture::of(&["anna", "ben"]);
+    let commands = open_in_batch(&mut fixture, BATCH, 1_022);
+    let before = fixture.directory.limits().answer_bytes;
+    acknowledge_batch(&mut fixture, BATCH);
+    assert!(fixture.directory.limits().answer_bytes < before / 100);
+    fixture.assert_sound();
+
+    let mut restored = sections::copy(&fixture.directory);
+    // The last one was given up by its client before it arrived.
+    let straggler = Command { request: RequestId(BATCH.id().0 + 1_023), ..commands[0].clone() };
+    for late in [&commands[0], &commands[1_021], &straggler] {
+        assert_eq!(restored.apply(late.clone()), Err(Refusal::AnsweredBefore { request: late.request }));
+    }
+    acknowledge_batch(&mut fixture, BATCH);
+    assert_eq!(restored, fixture.directory);
+
+    // The tombstone expires, and then the clock is set back.
+    let later = NOW + 2 * REQUEST_WINDOW_MS;
+    let at = |at_ms, number, action| Command {
+        request: RequestId::new(at_ms, number),
+        at_ms,
+        ..command(0, action)
+    };
+    for number in 0..3 {
+        let _ = restored.apply(at(later, number, quota(Quota::AnswerBytes, 1 << 30)));
+    }
+    assert!(!restored.has_answered(BATCH.id()));
+    restored.apply(at(NOW + 1_000, 9, Action::SetClock(SetClock { clock_ms: NOW + 1_000 }))).unwrap();
+    assert!(matches!(restored.apply(commands[0].clone()), Err(Refusal::RequestForgotten { .. })));
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_found() {
+    veil_types::mutant::assert_found_by(
+        veil_types::mutant::Mutant::AcknowledgedAgain,
+        an_acknowledged_batch_takes_the_space_of_one_answer_and_its_duplicates_have_no_effect,
+    );
+}
+
+#[test]
+fn only_the_secret_acknowledges_a_batch_and_it_does_so_when_the_space_is_full() {
+    let mut fixture = Fixture::of(&["anna", "ben"]);
+    open_in_batch(&mut fixture, BATCH, 1_023);
+    fixture.sets(Quota::AnswerBytes, 1 << 20);
+    let taken = (0..).find(|number| acknowledge(&mut fixture, "ben", *number).is_err()).unwrap();
+    let full = fixture.directory.clone();
+    for secret in [8, BATCH.id().0] {
+        acknowledge_batch(&mut fixture, AcknowledgeBatch { secret, ..BATCH });
+    }
+    assert_eq!(fixture.directory, full);
+    acknowledge_batch(&mut fixture, BATCH);
+    acknowledge(&mut fixture, "ben", taken).unwrap();
 }

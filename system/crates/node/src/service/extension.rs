@@ -8,7 +8,7 @@ use veil_directory::{
 };
 use veil_types::RequestId;
 use veil_wire::client::{
-    Answer, ServiceError,
+    Answer, Reply, ServiceError,
     extension::{ExtensionRequest, pack},
 };
 
@@ -39,6 +39,7 @@ impl ClientService {
         if self.leads() {
             self.allow(request, principal.actor, &command.permission()).await?;
         }
+        let command_version = command.cluster_version();
         match &mut command {
             ExtensionCommand::Reregister(reregister) => self.rewrap_receipt(&mut reregister.receipt)?,
             ExtensionCommand::Enrol(enrol) if principal.session() != Some(enrol.session) => {
@@ -50,6 +51,13 @@ impl ClientService {
                 let directory = self.consensus.directory().clone();
                 if !directory.has_answered(request) && !lock_out.is_proven(&directory, request) {
                     return Err(ServiceError::NotProven);
+                }
+            }
+            // Anybody may send this as well, so only one that has an effect reaches the log.
+            ExtensionCommand::AcknowledgeBatch(batch) => {
+                self.require_version(command_version).await?;
+                if !batch.frees_answers(&self.consensus.directory()) {
+                    return Ok(Reply::Done);
                 }
             }
             _ => {}
