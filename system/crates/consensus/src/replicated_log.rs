@@ -113,6 +113,12 @@ pub trait ReplicatedLog: Send + Sync {
     /// How long ago this node last heard from its leader; `None` if it never has.
     fn leader_silence(&self) -> Option<Duration>;
 
+    /// The highest index that another node has reported as applied while it led; 0 if that is not known.
+    #[doc(hidden)]
+    fn leader_index(&self) -> u64 {
+        0
+    }
+
     /// How long the most distant member may take to answer this node, by what was measured.
     fn round_trip(&self) -> Duration {
         Duration::ZERO

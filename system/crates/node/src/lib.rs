@@ -17,6 +17,7 @@ mod mailboxes;
 #[cfg(test)]
 mod memory_log;
 mod metrics;
+mod placement;
 pub(crate) mod pool;
 mod presence;
 mod process;
@@ -28,7 +29,7 @@ mod version_text;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt as _, future::BoxFuture};
-use tokio::task::JoinHandle;
+use tokio::{runtime::Handle, task::JoinHandle};
 
 use self::{coordinator::health, limits::quotas};
 
@@ -55,7 +56,7 @@ use veil_wire::{
     frame::Link,
     limits::Limits,
     links::Links,
-    server::{serve, serve_on},
+    server::{serve_among, serve_on},
 };
 
 use self::{
@@ -152,13 +153,15 @@ impl Node {
         held_at: Option<u16>,
     ) -> BoxFuture<'static, Result<Self, NodeError>> {
         // Boxed, so that nodes are compiled here, and not once more in every crate that starts one.
-        Self::start_all(config, environment, held_at).boxed()
+        Self::start_all(config, environment, held_at, Vec::new()).boxed()
     }
 
+    /// Clients are served on `client_runtimes`, if there are any.
     async fn start_all(
         config: NodeConfig,
         environment: Environment,
         held_at: Option<u16>,
+        client_runtimes: Vec<Handle>,
     ) -> Result<Self, NodeError> {
         config.check()?;
         let Environment {
@@ -241,6 +244,7 @@ impl Node {
             consensus.clone(),
             status_links.clone(),
         )));
+        tasks.push(executor::spawn(placement::watch(config.id, consensus.clone(), status_links.clone())));
         if let Some(quotas) = config.quotas.filter(|_| config.bootstrap) {
             let forwarder = Forwarder { consensus: consensus.clone() };
             tasks.push(executor::spawn(quotas::found(forwarder, entropy.clone(), quotas)));
@@ -268,7 +272,9 @@ impl Node {
         };
         let service = Arc::new(ClientService::new(parts, &config.sealing, &config.limits));
         let in_flight = service.in_flight.clone();
-        tasks.push(executor::spawn(serve(clients, Link::Client, service.clone(), of_clients.clone())));
+        let serving =
+            serve_among(client_runtimes, clients, Link::Client, service.clone(), of_clients.clone());
+        tasks.push(executor::spawn(serving));
         let address = http.as_ref().map(|listener| listener.local_address());
         if let Some(listener) = http {
             let pages = Arc::new(Pages { service, metrics, liveness, clients: of_clients });

@@ -16,6 +16,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 const LEAST_SILENCE: Duration = Duration::from_secs(1);
 /// How long a leader may have entries without committing any, in addition to a round trip.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A follower is unhealthy if its replication lag has not fallen for this long.
+const LAG_TIMEOUT: Duration = Duration::from_secs(15);
 /// The alarm is raised when the node has been unhealthy for this long, which is more than an election takes.
 const ALARM_AFTER: Duration = Duration::from_secs(3);
 /// The time between two checks for the alarm, while the node is healthy and while it is not.
@@ -35,6 +37,8 @@ pub(crate) enum NotServing {
     Unconfirmed(String),
     #[error("this node leads, but has committed no change for {} s: the disks of a majority may hang, or a follower that it needs is still catching up", .0.as_secs())]
     Stuck(Duration),
+    #[error("it is {0} log entries behind the leader, and has not gained for {timeout} s: its link or its disk may be too slow for the load, or a large snapshot is still arriving", timeout = LAG_TIMEOUT.as_secs())]
+    Lagging(u64),
 }
 
 /// Checks the health of this node.
@@ -45,6 +49,28 @@ pub(crate) struct Liveness {
     /// How long a follower may go without a message from its leader.
     pub(crate) timeout: Duration,
     backlog: Mutex<Backlog>,
+    lag: Mutex<Lag>,
+}
+
+/// Whether a follower gains on its leader, from one [`LAG_TIMEOUT`] to the next.
+#[derive(Default)]
+struct Lag {
+    /// When the current period began, the leader's index then, and the lag in entries.
+    period: Option<(Instant, u64, u64)>,
+    is_stuck: bool,
+}
+
+impl Lag {
+    /// The lag in entries, if the follower has neither reduced it in the last period nor reached where its leader was.
+    fn stuck(&mut self, applied: u64, leader_index: u64, now: Instant) -> Option<u64> {
+        let entries = leader_index.saturating_sub(applied);
+        let current = self.period.filter(|(_, goal, _)| applied < *goal);
+        if current.is_none_or(|(since, ..)| now - since >= LAG_TIMEOUT) {
+            self.is_stuck = current.is_some_and(|(.., before)| entries >= before);
+            self.period = Some((now, leader_index, entries));
+        }
+        self.is_stuck.then_some(entries)
+    }
 }
 
 /// The term and the applied index of this leader, and since when entries after it have been waiting.
@@ -69,6 +95,7 @@ impl Liveness {
             began: Instant::now(),
             timeout: LEAST_SILENCE.max(2 * lease),
             backlog: Mutex::default(),
+            lag: Mutex::default(),
         }
     }
 
@@ -82,7 +109,11 @@ impl Liveness {
             let lasting =
                 reason.filter(|_| failing_since.is_some_and(|since| since.elapsed() >= ALARM_AFTER));
             let message = lasting.map(|reason| {
-                format!("this node answers only stale reads: {reason}. Check that most nodes run and reach one another")
+                let advice = match reason {
+                    NotServing::Lagging(_) => "",
+                    _ => ". Check that most nodes run and reach one another",
+                };
+                format!("this node answers only stale reads: {reason}{advice}")
             });
             alarms.set(Alarm::NotServing, message);
             sleep(if failing_since.is_some() { SECOND_LOOK } else { LOOK }).await;
@@ -123,16 +154,40 @@ impl Liveness {
             };
         }
         let silence = self.consensus.leader_silence().unwrap_or_else(|| self.began.elapsed());
-        match silence <= self.timeout {
-            true => Ok(()),
-            false => Err(NotServing::Silent { leader, silence }),
+        if silence > self.timeout {
+            *self.lag.lock() = Lag::default();
+            return Err(NotServing::Silent { leader, silence });
         }
+        let applied = self.consensus.progress().applied;
+        let stuck = self.lag.lock().stuck(applied, self.consensus.leader_index(), Instant::now());
+        stuck.map_or(Ok(()), |entries| Err(NotServing::Lagging(entries)))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_follower_is_stuck_if_it_neither_gains_nor_reaches_where_its_leader_was() {
+        let mut lag = Lag::default();
+        let began = Instant::now();
+        // The second, the applied index and the leader's, and the result.
+        let looks = [
+            (0, 100, 200, None),
+            (15, 200, 400, None),
+            (29, 210, 900, None),
+            (30, 220, 900, Some(680)),
+            (31, 230, 900, Some(670)),
+            (45, 300, 900, None),
+            (60, 300, 900, Some(600)),
+            (61, 900, 950, None),
+        ];
+        for (second, applied, leader_index, stuck) in looks {
+            let now = began + Duration::from_secs(second);
+            assert_eq!(lag.stuck(applied, leader_index, now), stuck, "at {second} s");
+        }
+    }
 
     #[test]
     fn a_backlog_ages_only_while_nothing_is_applied_in_one_term() {

@@ -119,8 +119,9 @@ pub fn run_published(
     keep_no_core();
     let keys = config.cluster_keys()?;
     // Raft has its own thread, so that requests of clients never delay its heartbeats.
-    let raft = runtime("veil-raft", 1)?;
-    let serving = runtime("veil-serve", 2)?;
+    let raft = runtime("veil-raft")?;
+    let serving = runtime("veil-main")?;
+    let for_clients = [runtime("veil-serve")?, runtime("veil-serve")?];
     let folder = Folder::create(&config.data).and_then(|folder| folder.of(config.id));
     let folder = folder.map_err(|source| ProcessError::Data { path: config.data.clone(), source })?;
     let disk: Arc<dyn Disk> = match config.experiment.sync_delay {
@@ -152,7 +153,8 @@ pub fn run_published(
         }
         executor::spawn(keep_releasing_memory());
         let hung_up = hang_ups()?;
-        let node = Node::start_held(config.clone(), environment, held_at).await?;
+        let client_runtimes = for_clients.iter().map(|runtime| runtime.handle().clone()).collect();
+        let node = Node::start_all(config.clone(), environment, held_at, client_runtimes).await?;
         let listening = Listening { member: node.member(), http: node.http(), peer: &node.member().cluster };
         veil_env::info!(node = config.id, version = env!("CARGO_PKG_VERSION"), "this node has started");
         announce(&serde_json::to_string(&listening).map_err(io::Error::from)?);
@@ -185,8 +187,9 @@ async fn keep_releasing_memory() {
     }
 }
 
-fn runtime(name: &str, threads: usize) -> Result<Runtime, ProcessError> {
-    let built = Builder::new_multi_thread().worker_threads(threads).thread_name(name).enable_all().build();
+/// A runtime with one thread. With more, each wakes another one to steal its work, which costs more than a request.
+fn runtime(name: &str) -> Result<Runtime, ProcessError> {
+    let built = Builder::new_multi_thread().worker_threads(1).thread_name(name).enable_all().build();
     built.map_err(ProcessError::Runtime)
 }
 

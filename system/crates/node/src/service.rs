@@ -66,6 +66,8 @@ pub(crate) struct ClientService {
     pub(crate) presence: Mutex<Presence>,
     pub(crate) mailboxes: Mutex<Mailboxes>,
     pub(crate) pacing: Mutex<crate::limits::pacing::Pacing>,
+    /// Held while a part of a restore is committed.
+    pub(crate) restoring: tokio::sync::Mutex<()>,
     pub(crate) rewrapper: Rewrapper,
     pub(crate) newcomers: Newcomers,
     pub(crate) began: Instant,

@@ -3,7 +3,7 @@
 use std::{
     any::type_name,
     collections::HashMap,
-    io::{Cursor, ErrorKind},
+    io::{self, Cursor, ErrorKind},
     marker::PhantomData,
     sync::{
         Arc,
@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
@@ -21,7 +21,7 @@ use tokio::{
     sync::{mpsc, oneshot},
     time::Instant,
 };
-use tokio_util::codec::FramedRead;
+use tokio_util::codec::{Decoder, FramedRead};
 use veil_env::{executor, network::Network};
 use veil_types::{
     VersionRange,
@@ -42,6 +42,9 @@ use crate::{
 const WRITE_QUEUE: usize = 1024;
 /// Callers set their own time limits.
 const FOR_EVER: Duration = Duration::from_secs(1 << 20);
+
+/// Once more of an answer has arrived, its further bytes count as progress of a transfer.
+const LARGE: usize = 4 << 10;
 
 /// Why a request got no answer.
 #[derive(Debug, thiserror::Error)]
@@ -122,6 +125,7 @@ pub struct Connection<Q, A> {
     next: Arc<AtomicU64>,
     /// See [`round_trip`](Self::round_trip). In microseconds.
     fastest: Arc<AtomicU64>,
+    transfer: Transfer,
     outgoing: mpsc::Sender<Bytes>,
     /// The requests in flight. `None` once the connection has ended.
     waiting: Waiting<A>,
@@ -137,6 +141,7 @@ impl<Q, A> Clone for Connection<Q, A> {
             theirs: self.theirs,
             next: self.next.clone(),
             fastest: self.fastest.clone(),
+            transfer: self.transfer.clone(),
             outgoing: self.outgoing.clone(),
             waiting: self.waiting.clone(),
             asks: PhantomData,
@@ -176,12 +181,15 @@ where
         let (protocol, theirs) = (parts.codec.protocol(), parts.codec.theirs());
         let (from, to) = tokio::io::split(parts.io);
         // Start with what was received together with the hello.
-        let stream = FramedRead::new(Cursor::new(parts.read_buf).chain(from), parts.codec);
+        let transfer = Transfer::default();
+        let answers = Answers { frames: parts.codec, transfer: transfer.clone() };
+        let stream = FramedRead::new(Cursor::new(parts.read_buf).chain(from), answers);
         let (outgoing, queue) = mpsc::channel(WRITE_QUEUE);
         let waiting: Waiting<A> = Arc::new(Mutex::new(Some(HashMap::new())));
         // When the last clone is dropped, the writer ends and closes the stream. The other side then closes
         // it, too, which ends the reader. If the stream breaks, the reader ends all requests.
-        executor::spawn(write_frames(to, queue, FOR_EVER));
+        let sending = transfer.clone();
+        executor::spawn(write_frames(to, queue, FOR_EVER, move |by| sending.expect(by)));
         executor::spawn(read_answers(stream, waiting.clone()));
         Ok(Self {
             address: address.into(),
@@ -190,6 +198,7 @@ where
             theirs,
             next: Arc::new(AtomicU64::new(0)),
             fastest: Arc::new(AtomicU64::new(greeting.as_micros() as u64)),
+            transfer,
             outgoing,
             waiting,
             asks: PhantomData,
@@ -231,6 +240,12 @@ where
         Duration::from_micros(self.fastest.load(Ordering::Relaxed))
     }
 
+    /// Until when a large request or answer counts as making progress. A request that waits behind such a transfer, or is
+    /// one, should not time out before.
+    pub fn transfers_until(&self) -> Option<Instant> {
+        *self.transfer.0.lock()
+    }
+
     /// Checks that the connection speaks this version of the protocol, or a later one. Call this before a request that
     /// an earlier version does not have: a program without negotiation would close the connection, with all its requests.
     ///
@@ -269,6 +284,40 @@ where
     }
 }
 
+/// Until when a large frame counts as making progress. Clones share it.
+#[derive(Debug, Clone, Default)]
+struct Transfer(Arc<Mutex<Option<Instant>>>);
+
+impl Transfer {
+    fn advance(&self) {
+        let mut until = self.0.lock();
+        *until = until.max(Some(Instant::now()));
+    }
+
+    fn expect(&self, by: Instant) {
+        *self.0.lock() = Some(by);
+    }
+}
+
+/// Splits answers, and notes the progress of large ones.
+struct Answers {
+    frames: FrameCodec,
+    transfer: Transfer,
+}
+
+impl Decoder for Answers {
+    type Item = BytesMut;
+    type Error = io::Error;
+
+    fn decode(&mut self, arrived: &mut BytesMut) -> io::Result<Option<BytesMut>> {
+        let frame = self.frames.decode(arrived)?;
+        if frame.is_none() && arrived.len() > LARGE {
+            self.transfer.advance();
+        }
+        Ok(frame)
+    }
+}
+
 /// Removes a request from those in flight when it is dropped.
 struct Forget<'a, A> {
     waiting: &'a Waiting<A>,
@@ -291,7 +340,7 @@ fn read_answer<A: DeserializeOwned>(mut frame: &[u8]) -> Result<(u64, Result<A, 
 }
 
 async fn read_answers<A: DeserializeOwned>(
-    mut stream: FramedRead<impl AsyncRead + Unpin, FrameCodec>,
+    mut stream: FramedRead<impl AsyncRead + Unpin, Answers>,
     waiting: Waiting<A>,
 ) {
     while let Some(Ok(frame)) = stream.next().await {

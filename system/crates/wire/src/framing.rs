@@ -1,7 +1,7 @@
 //! Splits a stream into frames: a 4-byte big-endian length, followed by the content.
 //!
 //! A length beyond the limit of the connection is refused. Memory is only allocated as data arrives. A frame
-//! that arrives too slowly ends the connection.
+//! that stops arriving ends the connection. It may take any time as long as it makes progress.
 
 use std::{io, time::Duration};
 
@@ -14,26 +14,34 @@ use veil_types::VersionRange;
 pub const HEAD: usize = 4;
 /// Maximum amount of memory that is allocated ahead of the data, bytes.
 const AHEAD: usize = 64 << 10;
-/// How long a frame may take, in addition to the time that it needs at [`SLOWEST`].
+/// How long a frame may stall.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The minimum speed of the other side, bytes per second.
-pub(crate) const SLOWEST: f64 = 1e5;
+/// Less than this is no progress, bytes per second.
+const SLOWEST: f64 = 4e3;
 
 /// Splits a stream into frames of limited length.
 #[derive(Debug)]
 pub struct FrameCodec {
     limit: usize,
-    /// When the current frame began to arrive.
-    since: Option<Instant>,
+    /// The progress of the current frame.
+    arriving: Option<Arriving>,
     protocol: u16,
     /// The versions that the other side speaks.
     theirs: VersionRange,
 }
 
+/// A frame that is incomplete.
+#[derive(Debug, Clone, Copy)]
+struct Arriving {
+    bytes: usize,
+    /// When it is given up, unless more arrives.
+    deadline: Instant,
+}
+
 impl FrameCodec {
     /// Accepts frames of up to `limit` bytes.
     pub fn up_to(limit: usize) -> Self {
-        Self { limit, since: None, protocol: 0, theirs: VersionRange::only(0) }
+        Self { limit, arriving: None, protocol: 0, theirs: VersionRange::only(0) }
     }
 
     /// The version of the protocol on which the handshake has agreed; 0 before that.
@@ -70,28 +78,36 @@ impl FrameCodec {
 
     /// Starts the time limit of the next frame.
     pub(crate) fn begin(&mut self, now: Instant) {
-        self.since = Some(now);
+        self.arriving = Some(Arriving { bytes: 0, deadline: now + TIMEOUT });
     }
 
     /// Stops the time limit.
     pub(crate) fn end(&mut self) {
-        self.since = None;
+        self.arriving = None;
     }
 
-    /// When the current frame began to arrive.
-    pub(crate) fn began(&self) -> Option<Instant> {
-        self.since
+    /// When the current frame is given up, unless more of it arrives.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.arriving.map(|arriving| arriving.deadline)
+    }
+
+    /// Notes that `bytes` of the current frame have arrived so far. Fails if it has stalled.
+    pub(crate) fn advance(&mut self, bytes: usize) -> io::Result<()> {
+        let now = Instant::now();
+        let arriving = self.arriving.get_or_insert(Arriving { bytes, deadline: now + TIMEOUT });
+        let earned = Duration::from_secs_f64(bytes.saturating_sub(arriving.bytes) as f64 / SLOWEST);
+        *arriving = Arriving { bytes, deadline: (arriving.deadline + earned).min(now + TIMEOUT) };
+        if now <= arriving.deadline {
+            return Ok(());
+        }
+        let reason = format!("a frame has stalled after {bytes} bytes");
+        Err(io::Error::new(io::ErrorKind::TimedOut, reason))
     }
 }
 
 /// The length field of a frame with this many bytes. All limits are below 4 GiB.
 pub fn head_of(length: usize) -> [u8; HEAD] {
     (length as u32).to_be_bytes()
-}
-
-/// Time limit for a frame of this length.
-pub(crate) fn arrival_timeout(length: usize) -> Duration {
-    TIMEOUT + Duration::from_secs_f64(length as f64 / SLOWEST)
 }
 
 fn too_long(length: usize, limit: usize) -> io::Error {
@@ -107,29 +123,18 @@ impl Decoder for FrameCodec {
         if arrived.is_empty() {
             return Ok(None);
         }
-        let since = *self.since.get_or_insert_with(Instant::now);
         let Some(length) = self.length(arrived)? else {
-            return slow(since, HEAD).map(|()| None);
+            return self.advance(arrived.len()).map(|()| None);
         };
         let missing = (HEAD + length).saturating_sub(arrived.len());
         if missing > 0 {
             arrived.reserve(missing.min(AHEAD));
-            return slow(since, length).map(|()| None);
+            return self.advance(arrived.len()).map(|()| None);
         }
-        self.since = None;
+        self.end();
         arrived.advance(HEAD);
         Ok(Some(arrived.split_to(length)))
     }
-}
-
-/// Fails if a frame of this length is overdue.
-fn slow(since: Instant, length: usize) -> io::Result<()> {
-    let (waited, timeout) = (since.elapsed(), arrival_timeout(length));
-    if waited <= timeout {
-        return Ok(());
-    }
-    let reason = format!("a frame of {length} bytes has not arrived within {timeout:.0?}");
-    Err(io::Error::new(io::ErrorKind::TimedOut, reason))
 }
 
 impl Encoder<Bytes> for FrameCodec {
@@ -180,6 +185,18 @@ mod tests {
         let mut arrived = BytesMut::from(&b"\x05\x00\x00\x00"[..]);
         assert!(codec.decode(&mut arrived).unwrap().is_none());
         assert!(arrived.capacity() <= 2 * AHEAD, "{} bytes for nothing", arrived.capacity());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_frame_may_take_minutes_but_a_fast_start_does_not_excuse_a_stall() {
+        let mut codec = FrameCodec::up_to(80 << 20);
+        let mut arrived = BytesMut::from(&b"\x05\x00\x00\x00"[..]);
+        for bytes in [5_000; 600].into_iter().chain([40 << 20]) {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            arrived.put_bytes(0, bytes);
+            assert!(codec.decode(&mut arrived).unwrap().is_none());
+        }
+        assert_eq!(codec.deadline(), Some(Instant::now() + TIMEOUT));
     }
 
     #[tokio::test(start_paused = true)]

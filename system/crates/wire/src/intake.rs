@@ -1,18 +1,22 @@
 //! Reads frames from untrusted senders. It announces a large frame with its first bytes, so that the receiver
 //! can decide whether to read it.
 
-use std::io;
+use std::{io, time::Duration};
 
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::time::Instant;
 use tokio_util::codec::Decoder;
+use veil_directory::REQUEST_WINDOW_MS;
 
-use crate::framing::{FrameCodec, HEAD, arrival_timeout};
+use crate::framing::{FrameCodec, HEAD};
 
 /// Frames up to this length are read without an announcement, bytes.
 pub(crate) const UNASKED: usize = 4 << 10;
 /// Number of bytes shown in an announcement. They contain the session and the kind of the request.
 pub(crate) const BEGINNING: usize = 64;
+
+/// An announced frame holds memory, and its request id expires. So it has a limit on its total time, too.
+const LONGEST: Duration = Duration::from_millis(REQUEST_WINDOW_MS);
 
 /// What was received.
 #[derive(Debug)]
@@ -42,7 +46,7 @@ enum At {
     /// Between frames, or within a small one.
     Between,
     /// Within a large frame that is read, or was just announced.
-    Large { length: usize },
+    Large { until: Instant },
     /// Within a frame that is being skipped.
     Unwanted { length: usize, left: usize },
 }
@@ -64,13 +68,12 @@ impl Intake {
         self.frames.begin(Instant::now());
     }
 
-    /// When the large frame that is arriving must be complete.
+    /// When the large frame that is arriving is given up, unless more of it arrives.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         match self.at {
             At::Between => None,
-            At::Large { length } | At::Unwanted { length, .. } => {
-                self.frames.began().map(|began| began + arrival_timeout(length))
-            }
+            At::Large { until } => self.frames.deadline().map(|stalled| stalled.min(until)),
+            At::Unwanted { .. } => self.frames.deadline(),
         }
     }
 }
@@ -80,12 +83,12 @@ impl Decoder for Intake {
     type Error = io::Error;
 
     fn decode(&mut self, arrived: &mut BytesMut) -> io::Result<Option<Arrived>> {
-        if let At::Unwanted { left, .. } = &mut self.at {
+        if let At::Unwanted { length, left } = &mut self.at {
             let skipped = arrived.len().min(*left);
             arrived.advance(skipped);
             *left -= skipped;
             if *left > 0 {
-                return Ok(None);
+                return self.frames.advance(HEAD + *length - *left).map(|()| None);
             }
             self.frames.end();
             self.at = At::Between;
@@ -95,7 +98,7 @@ impl Decoder for Intake {
             && length > self.unasked
             && let Some(beginning) = arrived.get(HEAD..HEAD + length.min(BEGINNING))
         {
-            self.at = At::Large { length };
+            self.at = At::Large { until: Instant::now() + LONGEST };
             return Ok(Some(Arrived::Announced { length, beginning: Bytes::copy_from_slice(beginning) }));
         }
         let frame = self.frames.decode(arrived)?;
@@ -159,6 +162,21 @@ mod tests {
             assert!(arrived.len() < 5_000 && arrived.capacity() < 200_000, "{} bytes", arrived.capacity());
         }
         assert_eq!(seen, [7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn progress_extends_the_deadline_until_the_request_id_has_expired() {
+        let mut intake = Intake::new(FrameCodec::up_to(9_000_000), 100);
+        let mut arrived = BytesMut::from(&frame(9_000_000)[..100]);
+        let began = Instant::now();
+        intake.decode(&mut arrived).unwrap();
+        intake.read();
+        while intake.deadline() > Some(Instant::now()) {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            arrived.put_bytes(0, 5_000);
+            assert!(intake.decode(&mut arrived).unwrap().is_none());
+        }
+        assert_eq!(began.elapsed(), LONGEST);
     }
 
     #[test]

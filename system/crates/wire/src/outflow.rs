@@ -6,15 +6,18 @@ use bytes::Bytes;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt, BufWriter},
     sync::mpsc,
-    time::{Instant, timeout_at},
+    time::Instant,
 };
 
-use crate::framing::{HEAD, SLOWEST, head_of};
+use crate::framing::{HEAD, head_of};
 
 /// Size of the buffer for small frames, bytes.
 const GATHERED: usize = 16 << 10;
 /// Large frames are sent in pieces of this size, bytes.
 const PIECE: usize = 64 << 10;
+/// How long a piece may take on a slow link, and how many pieces the buffers on the way hold.
+const PIECE_TIME: Duration = Duration::from_secs(7);
+const BUFFERED: u32 = 4;
 
 /// A frame, and what must be kept until it has been sent.
 pub(crate) trait Outgoing {
@@ -29,12 +32,13 @@ impl Outgoing for Bytes {
 }
 
 /// Writes frames until the queue closes. Flushes whenever the queue is empty, so that several frames share a
-/// packet. Fails if the other side takes longer than `timeout` for a piece, or is slower than [`SLOWEST`]
-/// overall.
+/// packet. Fails if the other side takes longer than `timeout` for a piece. While it writes a large frame, it tells `expect` by when it
+/// expects the next progress: that of a piece, or that the frame has left the buffers on its way.
 pub(crate) async fn write_frames<T: Outgoing>(
     to: impl AsyncWrite + Unpin,
     mut queue: mpsc::Receiver<T>,
     timeout: Duration,
+    expect: impl Fn(Instant),
 ) -> io::Result<()> {
     let mut to = BufWriter::with_capacity(GATHERED, to);
     while let Some(first) = queue.recv().await {
@@ -47,10 +51,14 @@ pub(crate) async fn write_frames<T: Outgoing>(
                 to.write_all(frame).await?;
             } else {
                 tokio::time::timeout(timeout, to.write_all(&head_of(frame.len()))).await??;
-                let whole = Instant::now() + timeout + Duration::from_secs_f64(frame.len() as f64 / SLOWEST);
+                let mut slowest = Duration::ZERO;
                 for piece in frame.chunks(PIECE) {
-                    timeout_at(whole.min(Instant::now() + timeout), to.write_all(piece)).await??;
+                    let began = Instant::now();
+                    expect(began + PIECE_TIME);
+                    tokio::time::timeout(timeout, to.write_all(piece)).await??;
+                    slowest = slowest.max(began.elapsed());
                 }
+                expect(Instant::now() + BUFFERED * slowest.min(PIECE_TIME));
             }
             next = queue.try_recv().ok();
         }
@@ -75,7 +83,7 @@ mod tests {
         sender.send(Bytes::from(vec![7; 100 * PIECE])).await.unwrap();
         drop(sender);
         let began = Instant::now();
-        let writing = async { (write_frames(near, queue, TIMEOUT).await.is_ok(), began.elapsed()) };
+        let writing = async { (write_frames(near, queue, TIMEOUT, drop).await.is_ok(), began.elapsed()) };
         let reading = async {
             let mut piece = vec![0; PIECE];
             loop {
@@ -89,16 +97,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_takes_nothing_or_too_little_is_given_up() {
-        let needed = Duration::from_secs_f64(100.0 * PIECE as f64 / SLOWEST);
-        let (written, took) = write_to(needed / 200).await;
-        assert!(written, "given up after {took:?}");
+    async fn a_slow_reader_is_waited_for_and_one_that_stalls_is_given_up() {
         let second = Duration::from_secs(1);
-        for takes_one_in in [Duration::from_secs(9), Duration::from_secs(3_600)] {
-            let (written, took) = write_to(takes_one_in).await;
-            assert!(!written, "it was waited for");
-            let timeout = if takes_one_in < TIMEOUT { TIMEOUT + needed } else { TIMEOUT };
-            assert!(took <= timeout + second, "{took:?}");
-        }
+        let (written, took) = write_to(TIMEOUT - second).await;
+        assert!(written, "given up after {took:?}");
+        let (written, took) = write_to(TIMEOUT + second).await;
+        assert!(!written && took <= TIMEOUT + second, "{took:?}");
     }
 }

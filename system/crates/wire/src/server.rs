@@ -107,14 +107,7 @@ pub async fn serve<S: Service>(
     service: Arc<S>,
     connections: Connections,
 ) {
-    let serve_one = |opening, from: &str, entering| {
-        let (address, service) = (from.into(), service.clone());
-        async move {
-            let (entering, opened) = open(opening, entering).await?;
-            or_closed(serve_stream(opened, address, entering, link, service).await)
-        }
-    };
-    accept(listener, connections, serve_one).await;
+    serve_among(Vec::new(), listener, link, service, connections).await;
 }
 
 /// Like [`serve`], but only accepts connections and does handshakes on this runtime. Requests are answered on
@@ -126,10 +119,29 @@ pub async fn serve_on<S: Service>(
     service: Arc<S>,
     connections: Connections,
 ) {
+    serve_among(vec![runtime], listener, link, service, connections).await;
+}
+
+/// Like [`serve_on`], with each connection on the runtime that has the fewest tasks; on this one if there is none.
+#[doc(hidden)]
+pub async fn serve_among<S: Service>(
+    runtimes: Vec<Handle>,
+    listener: Box<dyn Listener>,
+    link: Link,
+    service: Arc<S>,
+    connections: Connections,
+) {
+    let runtimes: Arc<[Handle]> = runtimes.into();
     let serve_one = |opening, from: &str, entering| {
-        let (address, service, runtime): (Arc<str>, _, _) = (from.into(), service.clone(), runtime.clone());
+        let address: Arc<str> = from.into();
+        let service = service.clone();
+        let runtimes = runtimes.clone();
         async move {
             let (entering, (mut stream, standing)) = open(opening, entering).await?;
+            let Some(runtime) = runtimes.iter().min_by_key(|runtime| runtime.metrics().num_alive_tasks())
+            else {
+                return or_closed(serve_stream((stream, standing), address, entering, link, service).await);
+            };
             let serving = runtime.spawn(async move {
                 stream.move_here()?;
                 or_closed(serve_stream((stream, standing), address, entering, link, service).await)

@@ -157,3 +157,22 @@ async fn a_write_that_waits_for_slow_disks_does_not_delay_reads() {
     let (wrote, read) = tokio::join!(timed(write(&anna, "ben")), reading);
     assert!(wrote >= sync && read < sync / 8, "{wrote:?}, {read:?}");
 }
+
+#[test_support::simulated]
+async fn a_distant_leader_hands_over_once_and_equal_distances_move_nothing() {
+    let cluster = Cluster::start(3, RaftConfig::default()).await;
+    let anna = join(&cluster.client(), "anna").await;
+    let (term, distant) = anna.leader().await.unwrap();
+    cluster.wires.set_round_trip(Duration::from_millis(200));
+    sleep(Duration::from_secs(40)).await;
+    assert_eq!(anna.leader().await.unwrap().0, term);
+
+    let [one, other] = [0, 1].map(|offset| (distant.id + offset) % 3 + 1);
+    cluster.wires.make_near(one, other);
+    cluster.wires.make_near(other, one);
+    sleep(Duration::from_secs(150)).await;
+    let (later, near) = anna.leader().await.unwrap();
+    assert_eq!((later, near.id == distant.id), (term + 1, false));
+    let took = timed(write(&anna, "ben")).await;
+    assert!(took <= SYNCS, "{took:?}");
+}

@@ -3,6 +3,7 @@
 mod accepting;
 mod attack;
 mod backup;
+mod bandwidth;
 mod clocks;
 mod coordinating;
 mod damage;

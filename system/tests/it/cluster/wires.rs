@@ -29,6 +29,8 @@ struct State {
     round_trip: Duration,
     /// Ways that have no delay.
     near: HashSet<Way>,
+    /// The bandwidth of each connection of a node, bytes per second.
+    bandwidths: HashMap<u64, f64>,
     /// Nodes that speak protocol 13 at most.
     old: HashSet<u64>,
     /// How often something was sent.
@@ -73,6 +75,16 @@ impl Wires {
     /// Exempts the connections from one to the other from the round trip.
     pub fn make_near(&self, from: u64, to: u64) {
         self.state.lock().near.insert((from, to));
+    }
+
+    /// Limits each connection of a node to this many bytes per second.
+    pub fn set_bandwidth(&self, id: u64, bandwidth: f64) {
+        self.state.lock().bandwidths.insert(id, bandwidth);
+    }
+
+    fn bandwidth(&self, (from, to): Way) -> Option<f64> {
+        let bandwidths = &self.state.lock().bandwidths;
+        bandwidths.get(&from).or(bandwidths.get(&to)).copied()
     }
 
     fn round_trip(&self, way: Way) -> Duration {
@@ -147,8 +159,14 @@ impl Wires {
                 }
                 self.wait_until_whole(way).await;
                 self.wait_until_hears(receiver).await;
-                if to.write_all(&bytes).await.is_err() {
-                    return;
+                let bandwidth = self.bandwidth(way);
+                for packet in bytes.chunks(bandwidth.map_or(usize::MAX, |_| 1_500)) {
+                    if let Some(bandwidth) = bandwidth {
+                        sleep(Duration::from_secs_f64(packet.len() as f64 / bandwidth)).await;
+                    }
+                    if to.write_all(packet).await.is_err() {
+                        return;
+                    }
                 }
             }
         };

@@ -65,7 +65,8 @@ impl Inner {
         let called = tokio::select! {
             biased;
             called = connection.call(request) => called,
-            _ = tokio::time::timeout(timeout, timeouts::runs_out(&connection, request)) => {
+            _ = tokio::time::timeout(timeout, timeouts::runs_out(&connection, request, attempts.timeouts())) => {
+                attempts.times_out();
                 self.forget_leader(address);
                 let silent = format!("{address} did not answer within {:.1?}", asked.elapsed());
                 return Attempted::again(silent, Next::Now);

@@ -2,12 +2,13 @@
 //!
 //! A node that is silent must be given up soon. But a request that waits in the queue of a busy node must not: the node
 //! would do the work all the same, and then once more for the next attempt. It would get ever busier, and finish nothing
-//! that anybody still waits for.
+//! that anybody still waits for. Nor must a request whose data is still on a slow link.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout_at};
 use veil_election::balance::HealthSample;
+use veil_types::codec;
 use veil_wire::{
     client::{Answer, Reply, Request, extension::AnyAsked},
     connection::Connection,
@@ -17,29 +18,48 @@ use veil_wire::{
 pub(super) const ATTEMPT: Duration = Duration::from_millis(1_000);
 /// How many round trips are added, too: to the node, and, if the nodes are as far apart, to the leader and to a majority.
 const ROUND_TRIPS: u32 = 3;
-/// The minimum speed at which a file is expected to be transferred and sealed, in bytes per second.
-const SLOWEST: f64 = 1e6;
+/// The speed at which a request is expected to leave the buffers on its way and to be processed, in bytes per second. After
+/// each attempt that timed out, a quarter of it is expected, down to the second figure.
+const FIRST_SPEED: f64 = 1e6;
+const SLOWEST: f64 = 4e3;
 /// How long before the end of an attempt the node is asked whether it is at work.
 const PROBE: Duration = Duration::from_millis(500);
 
-/// Completes when an attempt that begins now is to be given up. A request that needs a sealing thread gets another
-/// [`ATTEMPT`] whenever the node shows on the same connection that these threads make progress.
-pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked) {
-    let held_back = Duration::from_millis(request.timeout_ms());
-    let request = request.request.base();
-    let transfer = Duration::from_secs_f64(request.map_or(0, Request::payload) as f64 / SLOWEST);
-    let mut end = Instant::now() + ATTEMPT + ROUND_TRIPS * connection.round_trip() + transfer + held_back;
+/// Completes when an attempt that begins now is to be given up, after `timeouts` earlier ones were. The time counts from the
+/// last progress of a transfer on the connection. A request that needs a sealing thread gets another [`ATTEMPT`] whenever
+/// the node shows on the same connection that these threads make progress.
+pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked, timeouts: u32) {
+    let limit = ATTEMPT + ROUND_TRIPS * connection.round_trip() + transfer_time(request, timeouts);
+    let mut end = Instant::now() + limit + Duration::from_millis(request.timeout_ms());
+    let takes_thread = request.request.base().is_some_and(Request::takes_thread);
     let mut progress = Progress::default();
-    while request.is_some_and(Request::takes_thread) {
-        sleep_until(end - PROBE).await;
-        // Boxed, because it is rarely needed and would make the future of every request larger.
-        let load = Box::pin(ask_load(connection, end)).await;
-        if !load.is_some_and(|load| progress.goes_on(&load, Instant::now())) {
-            break;
+    loop {
+        if takes_thread {
+            sleep_until(end - PROBE).await;
+            // Boxed, because it is rarely needed and would make the future of every request larger.
+            let load = Box::pin(ask_load(connection, end)).await;
+            if load.is_some_and(|load| progress.goes_on(&load, Instant::now())) {
+                end += ATTEMPT;
+                continue;
+            }
         }
-        end += ATTEMPT;
+        sleep_until(end).await;
+        match connection.transfers_until().map(|at| at + limit) {
+            Some(later) if later > end => end = later,
+            _ => return,
+        }
     }
-    sleep_until(end).await;
+}
+
+/// The time that the size of a request adds to an attempt.
+fn transfer_time(request: &AnyAsked, timeouts: u32) -> Duration {
+    let bytes = match request.request.base().map_or(0, Request::payload) {
+        // Encoding it again is only worth it now.
+        0 if timeouts > 0 => codec::encode(request).map_or(0, |encoded| encoded.len()),
+        payload => payload,
+    };
+    let speed = (FIRST_SPEED / 4_f64.powf(timeouts.into())).max(SLOWEST);
+    Duration::from_secs_f64(bytes as f64 / speed)
 }
 
 /// The load of the node, if it tells before `end`.

@@ -28,6 +28,8 @@ pub(super) struct Attempts {
     has_effect: bool,
     /// The number of attempts that may have taken effect, or may still do so.
     open: AtomicU32,
+    /// The number of attempts that were not answered in time.
+    timeouts: AtomicU32,
     /// Why the last attempt failed.
     pub(super) last: String,
 }
@@ -43,6 +45,7 @@ impl Attempts {
             redirects: 0,
             has_effect: request.has_effect(),
             open: AtomicU32::new(open),
+            timeouts: AtomicU32::new(0),
             last: "no node was reached".to_owned(),
         }
     }
@@ -59,6 +62,15 @@ impl Attempts {
     /// Notes that an attempt had no effect, and will have none.
     pub(super) fn closes(&self) {
         self.open.fetch_sub(self.has_effect.into(), Ordering::Relaxed);
+    }
+
+    /// Notes that an attempt was not answered in time.
+    pub(super) fn times_out(&self) {
+        self.timeouts.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn timeouts(&self) -> u32 {
+        self.timeouts.load(Ordering::Relaxed)
     }
 
     pub(super) fn open(&self) -> u32 {

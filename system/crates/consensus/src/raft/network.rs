@@ -58,7 +58,7 @@ use super::{
 };
 use crate::Stages;
 
-/// Time limit for a piece of a snapshot. After the last one, the receiver also installs the snapshot.
+/// Time limit for a piece of a snapshot, in addition to its transfer. After the last one, the receiver also installs the snapshot.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for opening a connection, in addition to its three round trips.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -23,6 +23,17 @@ pub struct Tcp {
     pub routes: HashMap<String, String>,
 }
 
+/// How much unsent data the kernel takes, bytes. With its default of megabytes, a writer would not see a slow link's progress.
+#[cfg(target_os = "linux")]
+const MAX_UNSENT: u32 = 128 << 10;
+
+fn configure(stream: &TcpStream) -> io::Result<()> {
+    // Sandboxes may lack the option.
+    #[cfg(target_os = "linux")]
+    let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(MAX_UNSENT);
+    stream.set_nodelay(true)
+}
+
 impl Network for Tcp {
     fn dial(&self, address: &str) -> BoxFuture<'static, io::Result<BoxedStream>> {
         let address = self.routes.get(address).map_or(address, String::as_str).to_owned();
@@ -31,7 +42,7 @@ impl Network for Tcp {
                 Ok(socket) => TcpStream::connect(socket).await?,
                 Err(_) => first_of(look_up(&address).await?, TcpStream::connect::<SocketAddr>).await?,
             };
-            stream.set_nodelay(true)?;
+            configure(&stream)?;
             Ok(Box::new(stream) as BoxedStream)
         })
     }
@@ -146,7 +157,7 @@ impl Listener for TcpListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Opening, String)>> {
         Box::pin(async move {
             let (stream, from) = TcpListener::accept(self).await?;
-            stream.set_nodelay(true)?;
+            configure(&stream)?;
             Ok((opened(Box::new(stream)), from.to_string()))
         })
     }

@@ -88,6 +88,7 @@ impl ClientService {
             presence: Mutex::default(),
             mailboxes: Mutex::default(),
             pacing: Mutex::default(),
+            restoring: tokio::sync::Mutex::default(),
             rewrapper: Rewrapper {
                 consensus: consensus.clone(),
                 keys: keys.clone(),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 use veil_consensus::{ProposeError, WriteStage};
 use veil_crypto::{
@@ -9,7 +10,9 @@ use veil_crypto::{
     identity::{InvitationId, WrappedKey},
 };
 use veil_directory::{
-    Action, Actor, Change, Effect, InvitedRegistration, OpenView, Permission, Refusal, extension::AnyAction,
+    Action, Actor, Applied, Change, Effect, InvitedRegistration, OpenView, Permission, REQUEST_WINDOW_MS,
+    Refusal,
+    extension::{AnyAction, ExtensionCommand, LogEntry},
 };
 use veil_types::{ImageId, RequestId};
 use veil_wire::client::{Answer, Reply, ServiceError};
@@ -22,6 +25,8 @@ use crate::failure::{done_without_result, not_taken, refused};
 
 /// How long a change may wait for its commit before the client is told that its outcome is unknown.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for a part of a restore: as long as its id is valid.
+const RESTORE_TIMEOUT: Duration = Duration::from_millis(REQUEST_WINDOW_MS);
 
 impl ClientService {
     pub(super) async fn execute(&self, principal: &Principal, request: RequestId, change: Change) -> Answer {
@@ -66,9 +71,15 @@ impl ClientService {
                 tokio::time::sleep(wait).await;
             }
         }
-        let proposal = self.consensus.propose_any(request, actor, action);
-        let Ok(proposed) = tokio::time::timeout(COMMIT_TIMEOUT, proposal).await else {
-            let reason = format!("not committed within {COMMIT_TIMEOUT:?}");
+        let (limit, proposal) = match action {
+            AnyAction::Base(Action::Restore(_))
+            | AnyAction::Extension(ExtensionCommand::RestoreExtensions(_)) => {
+                (RESTORE_TIMEOUT, self.propose_once(request, actor, action).boxed())
+            }
+            _ => (COMMIT_TIMEOUT, self.consensus.propose_any(request, actor, action)),
+        };
+        let Ok(proposed) = tokio::time::timeout(limit, proposal).await else {
+            let reason = format!("not committed within {limit:?}");
             return Err(ServiceError::OutcomeUnknown(reason));
         };
         let answer = match proposed {
@@ -96,6 +107,24 @@ impl ClientService {
             // No change that clients can request has this effect.
             Effect::Rewrapped { .. } => Err(done_without_result(&"the answer belongs to another change")),
         }
+    }
+
+    /// Proposes a part of a restore, unless an earlier attempt has an answer. On slow links, each retry would otherwise queue
+    /// megabytes behind the last one, and none would ever be answered.
+    async fn propose_once(
+        &self,
+        request: RequestId,
+        actor: Actor,
+        action: AnyAction,
+    ) -> Result<Applied, ProposeError> {
+        let _one_at_a_time = self.restoring.lock().await;
+        let mut copy = self.consensus.directory().clone();
+        if copy.has_answered(request) {
+            let at_ms = self.consensus.time().now_ms;
+            return Ok(copy.apply_entry(LogEntry { request, at_ms, actor, action }));
+        }
+        drop(copy);
+        self.consensus.propose_any(request, actor, action).await
     }
 
     /// Refuses a request that needs a higher cluster version. Only the leader does, because it may be about to raise it.

@@ -17,7 +17,7 @@ use veil_wire::{
 };
 
 use super::{
-    BadManifest, SignedThumbnail, TransferRefusal,
+    BadManifest, PIECE_LEN, SignedThumbnail, TransferRefusal,
     protocol::{Request, SourceAnswer, Want},
 };
 
@@ -173,12 +173,16 @@ impl Connection {
         self.frames.next().now_or_never().is_none()
     }
 
-    /// Waits for the next frame.
+    /// Waits for the next frame. A long one may take the time of a piece for each piece of its length.
     async fn receive(&mut self) -> Result<Bytes, SourceError> {
-        let frame = timeout(self.timeout(), self.frames.next()).await;
-        match frame.map_err(|_| SourceError::Silent(self.timeout()))? {
-            None => Err(WireError::Closed.into()),
-            Some(frame) => frame.map(BytesMut::freeze).map_err(broken),
+        loop {
+            let before = self.frames.read_buffer().len();
+            match timeout(self.timeout(), self.frames.next()).await {
+                Ok(None) => return Err(WireError::Closed.into()),
+                Ok(Some(frame)) => return frame.map(BytesMut::freeze).map_err(broken),
+                Err(_) if self.frames.read_buffer().len() >= before + PIECE_LEN => {}
+                Err(_) => return Err(SourceError::Silent(self.timeout())),
+            }
         }
     }
 

@@ -103,7 +103,7 @@ pub(super) async fn serve_stream<S: Service>(
 
     // The connection ends as soon as either direction does.
     tokio::select! {
-        ended = write_frames(to, queue, WRITE_TIMEOUT) => Ok(ended?),
+        ended = write_frames(to, queue, WRITE_TIMEOUT, drop) => Ok(ended?),
         ended = asking.read(stream) => ended,
         () = slot.given_up() => Err(WireError::GivenUp),
     }

@@ -31,7 +31,7 @@ use self::{
     index::{Index, StoredEntry},
     pace::Pace,
     tail::{Held, Tail},
-    writer::{Flushed, Write, write_orders},
+    writer::{Flushed, Order, Write, write_orders},
 };
 use super::types::{DiskId, Entry, LogId};
 use crate::stages::Stages;
@@ -58,7 +58,7 @@ pub struct LogStore {
     memory: Arc<RwLock<Tail>>,
     stages: Stages,
     pace: Arc<Mutex<Pace>>,
-    writer: mpsc::UnboundedSender<Write>,
+    writer: mpsc::UnboundedSender<Order>,
 }
 
 /// Completes, with an error, when the log is closed and can be opened again.
@@ -125,7 +125,10 @@ impl LogStore {
     }
 
     fn order(&self, write: Write) -> io::Result<()> {
-        self.writer.send(write).map_err(|_| io::Error::other("the log's writer thread has ended"))
+        let committed = self.memory.write().unsent_commit.take();
+        self.writer
+            .send(Order { write, committed })
+            .map_err(|_| io::Error::other("the log's writer thread has ended"))
     }
 
     async fn order_and_wait(&self, write: impl FnOnce(Flushed) -> Write) -> io::Result<()> {

@@ -128,9 +128,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
-        let Some(log_id) = committed else { return Ok(()) };
-        self.memory.write().committed = committed;
-        self.order(Write::Committed(log_id))
+        if committed.is_some() {
+            let mut tail = self.memory.write();
+            tail.committed = committed;
+            tail.unsent_commit = committed;
+        }
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {

@@ -21,6 +21,8 @@ const BATCH_BYTES: usize = 4 << 20;
 pub(super) struct Tail {
     pub vote: Option<Vote>,
     pub committed: Option<LogId>,
+    /// The same, until it is passed to the writer with the next order.
+    pub unsent_commit: Option<LogId>,
     pub purged: Option<LogId>,
     /// The last entry that was dropped from memory.
     removed: Option<LogId>,

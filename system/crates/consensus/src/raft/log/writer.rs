@@ -45,6 +45,14 @@ impl Encoded {
 pub(super) type Flushed = oneshot::Sender<io::Result<()>>;
 
 /// An order to the writer thread. Orders are carried out in sequence.
+pub(super) struct Order {
+    pub write: Write,
+    /// A new commit index, which is not worth waking the thread for. If it is lost, the node only applies some entries later
+    /// after a restart.
+    pub committed: Option<LogId>,
+}
+
+/// A change of the log.
 pub(super) enum Write {
     Append {
         entries: Encoded,
@@ -61,34 +69,24 @@ pub(super) enum Write {
     },
     /// Removes the entries up to and including this one.
     Purge(LogId),
-    /// Written together with the next order. If it is lost, the node only has to apply more entries after a
-    /// restart.
-    Committed(LogId),
 }
 
 /// Carries out orders until all senders are dropped.
 pub(super) async fn write_orders(
     journal: &mut Journal,
     memory: &RwLock<Tail>,
-    mut orders: UnboundedReceiver<Write>,
+    mut orders: UnboundedReceiver<Order>,
     stages: &Stages,
     pace: &Mutex<Pace>,
 ) {
-    let mut committed = None;
-    let (mut waiting, mut batch) = (Vec::new(), Vec::new());
+    let mut waiting = Vec::new();
+    let mut batch = Vec::new();
     while orders.recv_many(&mut waiting, usize::MAX).await > 0 {
-        for write in waiting.drain(..) {
-            match write {
-                Write::Committed(log_id) => committed = Some(log_id),
-                write => batch.push(write),
-            }
-        }
-        if batch.is_empty() {
-            continue;
-        }
+        let committed = waiting.iter().rev().find_map(|order| order.committed);
+        batch.extend(waiting.drain(..).map(|order| order.write));
         mark(stages, Moment::Writing, &batch);
         pace.lock().begin(Instant::now());
-        let outcome = commit(journal, &batch, committed.take());
+        let outcome = commit(journal, &batch, committed);
         executor::catch_up().await;
         pace.lock().end(Instant::now());
         journal.take_syncs().for_each(|took| stages.record(WriteStage::Sync, took));
@@ -114,7 +112,7 @@ pub(super) async fn write_orders(
                     // The caller may have been stopped.
                     let _ = flushed.send(outcome);
                 }
-                Write::Purge(_) | Write::Committed(_) => {}
+                Write::Purge(_) => {}
             }
         }
     }
@@ -141,8 +139,6 @@ fn commit(journal: &mut Journal, batch: &[Write], committed: Option<LogId>) -> i
             Write::Vote { vote, .. } => journal.push(&LogRecord::Vote(*vote))?,
             Write::Truncate { last_kept, .. } => journal.push(&LogRecord::Last(*last_kept))?,
             Write::Purge(last_removed) => journal.push(&LogRecord::Purged(*last_removed))?,
-            // These were taken out of the batch before.
-            Write::Committed(_) => {}
         }
     }
     if let Some(log_id) = committed {

@@ -7,6 +7,7 @@ use openraft::{
     errors::{StreamingError, Unreachable},
     raft::SnapshotResponse,
 };
+use tokio::time::Instant;
 use veil_env::executor;
 use veil_wire::alarm::Alarm;
 
@@ -77,8 +78,15 @@ impl MemberLink {
                 }
             };
             outgoing = Ok(kept);
+            let size = bytes.len();
+            let timeout = PIECE_TIMEOUT + self.bandwidth.lock().allowance(size);
+            let began = Instant::now();
             let piece = SnapshotPiece { vote, transfer, offset, bytes: bytes.into(), last };
-            match self.rpc(RaftMessage::Snapshot(piece), PIECE_TIMEOUT).await? {
+            let answer = self.rpc(RaftMessage::Snapshot(piece), timeout).await;
+            if answer.is_err() && began.elapsed() >= timeout {
+                self.bandwidth.lock().timed_out(size, timeout);
+            }
+            match answer? {
                 ClusterAnswer::MoreSnapshot if !last => {}
                 ClusterAnswer::Snapshot(answer) => return Ok(answer),
                 answer => return Err(unexpected(&answer).into()),

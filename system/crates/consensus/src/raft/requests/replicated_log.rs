@@ -94,6 +94,10 @@ impl ReplicatedLog for Consensus {
         self.round_trip().bound()
     }
 
+    fn leader_index(&self) -> u64 {
+        self.leader_index()
+    }
+
     fn timing(&self) -> NodeTiming {
         self.timing()
     }

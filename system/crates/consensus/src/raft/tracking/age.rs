@@ -116,6 +116,11 @@ impl Consensus {
         self.reports.lock().reached(applied).map(|at| at.elapsed())
     }
 
+    /// The highest index that a leader has reported as acknowledged.
+    pub(crate) fn leader_index(&self) -> u64 {
+        self.reports.lock().furthest
+    }
+
     /// If this node leads, its answer to a question that arrived at `asked`.
     pub(crate) fn report(&self, asked: Instant) -> Option<Report> {
         // In this order, a pause between the steps makes the report older, never younger.
