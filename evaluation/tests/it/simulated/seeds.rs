@@ -241,3 +241,11 @@ fn a_hanging_disk_does_not_hold_up_an_election_once_the_former_leader_is_back() 
     let summary = json(&evaluation(folder.path(), scenario, "run", &[]));
     assert_eq!(summary["verdict"], "pass", "{summary:#}");
 }
+
+#[test]
+fn a_node_catches_up_over_a_slow_link() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = include_str!("../../../../loadgen/scenarios/default.toml");
+    let output = evaluation(folder.path(), scenario, "simulate", &["--seeds", "1..2", "--backlog"]);
+    assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
+}

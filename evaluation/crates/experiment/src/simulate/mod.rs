@@ -2,6 +2,7 @@
 //!
 //! Every seed has a process of its own: only a process that has done nothing before repeats a simulation exactly.
 
+mod backlog;
 mod liveness;
 mod runner;
 mod seed;
@@ -58,12 +59,22 @@ pub struct SimulateArgs {
     /// Vary the load by seed: some seeds only read, and some idle for up to three minutes before a stage.
     #[arg(long)]
     vary_load: bool,
+    /// Replace load and faults: a node misses up to 10,000 writes, and must catch up over a link of 16 kB/s to 2 MB/s.
+    #[arg(long, conflicts_with_all = ["vary_load", "liveness"])]
+    backlog: bool,
     /// The folder in which the run directory is created.
     #[arg(short, long, alias = "out", default_value = "reports", value_name = "DIR")]
     output: PathBuf,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
+}
+
+impl SimulateArgs {
+    /// The flag that makes the seed change the scenario, if one is set.
+    fn drawing_flag(&self) -> Option<&'static str> {
+        self.backlog.then_some("--backlog").or(self.vary_load.then_some("--vary-load"))
+    }
 }
 
 /// Seeds, both ends included.
@@ -102,6 +113,10 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
         !args.vary_load || scenario.load.arrival != Arrival::Closed,
         "--vary-load: a closed loop has no idle periods; expected load.arrival = \"poisson\" or \"constant\""
     );
+    anyhow::ensure!(
+        !args.backlog || (scenario.load.arrival != Arrival::Closed && scenario.cluster.nodes > 1),
+        "--backlog: expected three or five nodes, and load.arrival = \"poisson\" or \"constant\""
+    );
     if !scenario.pass.limits.is_empty() {
         console::aside(
             "warning: `simulate` judges the checks, and no limits; `run --driver simulated` judges both",
@@ -134,7 +149,7 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
     }
     console::print(&match args.json {
         true => serde_json::to_string_pretty(&summary)? + "\n",
-        false => summary.in_words(args.scenario.file.as_deref(), args.liveness, args.vary_load),
+        false => summary.in_words(args.scenario.file.as_deref(), args.liveness, args.drawing_flag()),
     })?;
     ended.transpose()?;
     Ok(summary.verdict().into())

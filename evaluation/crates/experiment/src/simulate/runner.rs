@@ -16,7 +16,7 @@ use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::{process::Command, time::timeout};
 
-use super::{SeedResult, SimulateArgs, vary};
+use super::{SeedResult, SimulateArgs, backlog, vary};
 use crate::search::this_program;
 
 /// The variable in which `cargo run` passes the path of the source tree. Asking git for the commit takes longer than
@@ -41,18 +41,26 @@ pub(super) struct Runner {
     liveness: bool,
     /// Whether seeds vary the load.
     vary_load: bool,
+    /// Whether seeds draw a backlog, and check that every node catches up.
+    backlog: bool,
 }
 
 impl Runner {
     pub(super) fn new(args: &SimulateArgs) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
-        let SimulateArgs { twice, liveness, vary_load, .. } = *args;
-        Ok(Self { folder, count: Cell::new(0), twice, liveness, vary_load })
+        let SimulateArgs { twice, liveness, vary_load, backlog, .. } = *args;
+        Ok(Self { folder, count: Cell::new(0), twice, liveness, vary_load, backlog })
     }
 
     /// The scenario of a seed.
     pub(super) fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Scenario, ScenarioError> {
-        if self.vary_load { vary::draw(scenario, seed) } else { Ok(Scenario { seed, ..scenario.clone() }) }
+        if self.backlog {
+            backlog::draw(scenario, seed)
+        } else if self.vary_load {
+            vary::draw(scenario, seed)
+        } else {
+            Ok(Scenario { seed, ..scenario.clone() })
+        }
     }
 
     /// Runs a scenario with this seed.
@@ -70,7 +78,7 @@ impl Runner {
         fs::create_dir(&out).with_context(|| out.display().to_string())?;
         let mut command = this_program()?;
         command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
-        command.args(self.liveness.then_some("--liveness"));
+        command.args(self.liveness.then_some("--liveness")).args(self.backlog.then_some("--catch-up"));
         // In a group of its own, it does not get Ctrl-C, which would look like the end of its simulation.
         command.arg("--parent").arg(process::id().to_string()).process_group(0);
         let limit = hung_after(scenario);

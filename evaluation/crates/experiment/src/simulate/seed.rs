@@ -20,7 +20,10 @@ use loadgen_run::{
 use loadgen_scenario::{Driver, Scenario};
 use serde::{Deserialize, Serialize};
 
-use super::liveness::{self, Liveness};
+use super::{
+    backlog,
+    liveness::{self, Liveness},
+};
 
 /// The command line of the hidden subcommand that runs one seed.
 #[derive(Debug, Args)]
@@ -37,6 +40,9 @@ pub struct SeedArgs {
     /// Check liveness, too.
     #[arg(long)]
     liveness: bool,
+    /// Check that every node has caught up by the end of the load.
+    #[arg(long)]
+    catch_up: bool,
 }
 
 /// The result of a seed.
@@ -187,12 +193,12 @@ fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedRes
     };
     let run = simulate(options, reseed).and_then(|folder| Ok(RunDirectory::open(&folder)?));
     match run {
-        Ok(run) => examine(&run, args.liveness),
+        Ok(run) => examine(&run, args),
         Err(error) => SeedResult::nothing(seed, console::sentence(&error)),
     }
 }
 
-fn examine(run: &RunDirectory, with_liveness: bool) -> SeedResult {
+fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
     let (mut findings, mut undecided) = (Vec::new(), Vec::new());
     for report in evaluation_check::run_all(run) {
         let by = report.check.name().to_owned();
@@ -208,12 +214,18 @@ fn examine(run: &RunDirectory, with_liveness: bool) -> SeedResult {
             CheckResult::Pass | CheckResult::Inconclusive { .. } => {}
         }
     }
-    match with_liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
+    match args.liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
         Some(Liveness::Violated(violations, example)) => {
             findings.push(Finding { by: liveness::NAME.to_owned(), violations, example });
         }
         Some(Liveness::Undecided) => undecided.push(liveness::NAME.to_owned()),
         Some(Liveness::Holds) | None => {}
+    }
+    if args.catch_up {
+        let laggards = backlog::laggards(&run.scenario, &run.nodes);
+        let violations = laggards.len() as u64;
+        let by = backlog::NAME.to_owned();
+        findings.extend(laggards.into_iter().next().map(|example| Finding { by, violations, example }));
     }
     let silent = run.readback.iter().flat_map(|readback| &readback.silent);
     let silent =

@@ -101,7 +101,7 @@ impl Summary {
     }
 
     /// The result for a terminal. `scenario` is the file that was run, with these flags.
-    pub(super) fn in_words(&self, scenario: Option<&Path>, liveness: bool, vary_load: bool) -> String {
+    pub(super) fn in_words(&self, scenario: Option<&Path>, liveness: bool, drawing: Option<&str>) -> String {
         let Self { seeds, seconds, operations, faults, broken, undecided, .. } = self;
         let rate = *seeds as f64 * 60.0 / seconds.max(0.001);
         let mut text = format!("{seeds} seeds in {seconds:.0} s, {rate:.0} a minute: {broken} broken\n");
@@ -122,17 +122,20 @@ impl Summary {
         }
         // `run` neither checks liveness nor varies the load.
         let seed = format!("--seed {}{}", result.seed, if liveness { " --liveness" } else { "" });
+        let scenario = scenario.map(|path| format!(" {}", path.display())).unwrap_or_default();
+        let again = match (liveness, drawing) {
+            (_, Some(flag)) => format!("evaluation simulate{scenario} {seed} {flag}"),
+            (true, None) => format!("evaluation simulate{scenario} {seed}"),
+            (false, None) => format!("evaluation run{scenario} --driver simulated {seed}"),
+        };
+        let from_scratch = format!("again, with the same options: {again}\n");
         let Some(Kept { run, faults, least }) = kept else {
-            let scenario = scenario.map(|path| format!(" {}", path.display())).unwrap_or_default();
-            let again = match (liveness, vary_load) {
-                (_, true) => format!("evaluation simulate{scenario} {seed} --vary-load"),
-                (true, false) => format!("evaluation simulate{scenario} {seed}"),
-                (false, false) => format!("evaluation run{scenario} --driver simulated {seed}"),
-            };
-            return text + &format!("again, with the same options: {again}\n");
+            return text + &from_scratch;
         };
         let drawn = run.join("scenario.toml");
         text += &match liveness {
+            // Only the flag that draws a backlog checks it.
+            _ if result.findings.iter().any(|finding| finding.by == super::backlog::NAME) => from_scratch,
             true => format!("again: evaluation simulate {} {seed}\n", drawn.display()),
             false => format!("again: evaluation run {}\n", drawn.display()),
         };
@@ -185,7 +188,7 @@ mod tests {
     fn the_first_finding_of_a_check_is_shown_and_other_seeds_are_listed() {
         let seeds =
             [broken(1, "run"), undecided(2), broken(3, "run"), broken(4, "inbox"), broken(5, "quota")];
-        let text = of(seeds).in_words(None, false, false);
+        let text = of(seeds).in_words(None, false, None);
         for line in
             ["seed 4: inbox (1): so it is\n", "other broken seeds: 1, 3, 5\n", "everything: 2 (quota)\n"]
         {
@@ -196,17 +199,17 @@ mod tests {
     #[test]
     fn the_command_that_repeats_a_seed_checks_liveness_and_varies_the_load_once() {
         let mut summary = of([broken(4, "liveness")]);
-        let text = summary.in_words(Some(Path::new("a.toml")), true, true);
+        let text = summary.in_words(Some(Path::new("a.toml")), true, Some("--vary-load"));
         assert!(text.contains("evaluation simulate a.toml --seed 4 --liveness --vary-load\n"), "{text}");
         summary.first.as_mut().unwrap().kept = Some(Kept { run: "b".into(), faults: 0, least: "c".into() });
-        let text = summary.in_words(Some(Path::new("a.toml")), true, true);
+        let text = summary.in_words(Some(Path::new("a.toml")), true, Some("--vary-load"));
         assert!(text.contains("evaluation simulate b/scenario.toml --seed 4 --liveness\n"), "{text}");
     }
 
     #[test]
     fn long_lists_say_how_many_seeds_they_leave_out() {
         let summary = of((1..=300).map(|seed| broken(seed, "quota")).chain((301..=450).map(undecided)));
-        let text = summary.in_words(None, false, false);
+        let text = summary.in_words(None, false, None);
         assert!(
             text.contains(" 101 and 199 more\n") && text.contains(" 400 (quota) and 50 more\n"),
             "{text}"
