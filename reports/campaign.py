@@ -3,7 +3,7 @@
 
     reports/campaign.py [--output DIR] [--resume RUNS]
 
-It takes 35 minutes, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
+It takes 50 minutes, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
 loadgen/scenarios/campaign, and docs/performance.md explains the method.
 """
 
@@ -34,6 +34,7 @@ SCENARIOS = {
     "cut": CUT,
     "distance": ["discover.p50", "grant.p50", *PAUSE],
     "throughput": ["goodput", "p99", "cpu", "generator cpu"],
+    "sustained": ["goodput", "last minute", "p99", "cpu", "memory"],
 }
 PLOTS = "figures/experiment-ecdf*.png"
 # What reports/reference keeps of a run directory; the rest is large.
@@ -82,22 +83,43 @@ def keep(folder: Path, to: Path, patterns: tuple[str, ...]) -> None:
         shutil.copyfile(path, copy)
 
 
-def generator_cpu(experiment: Path) -> dict[str, float]:
-    """The processor time in ms that the load generator needs for an operation, by combination."""
-    times: dict[str, list[float]] = defaultdict(list)
+def generator_cpu(folder: Path, goodput: float) -> float:
+    """The CPU time in ms that the load generator of a run needs for an operation."""
+    manifest = json.loads((folder / "run.json").read_text())
+    # The seconds after the first, which is the warm-up.
+    machine = [one for one in rows(folder / "machine.csv") if one["metric"] == "own_cpu_percent"]
+    whole = [float(one["value"]) for one in machine if 1.5 < float(one["to_s"]) < manifest["load_s"] + 0.1]
+    nodes = [one for one in rows(folder / "nodes.csv") if 1.5 < float(one["at_s"]) < manifest["load_s"] + 0.1]
+    percent: float = mean(whole) * manifest["machine"]["cores"]
+    percent -= mean(float(one["cpu_percent"]) for one in nodes) * len(manifest["nodes"])
+    return 10 * percent / goodput
+
+
+def last_minute(folder: Path, _goodput: float) -> float:
+    """The throughput in the last minute of a run, in percent of that in the first."""
+    end_s = json.loads((folder / "run.json").read_text())["load_s"]
+    series = [(float(row["from_s"]), float(row["ok"])) for row in rows(folder / "timeseries.csv")]
+    first, last = (mean(ok for at_s, ok in series if begin <= at_s < begin + 60) for begin in (0, end_s - 60))
+    return 100 * last / first
+
+
+def memory(folder: Path, _goodput: float) -> float:
+    """The most memory that one node of a run has used, in MB."""
+    return max(int(row["memory_bytes"]) for row in rows(folder / "nodes.csv")) / 1e6
+
+
+# The figures that experiment.csv lacks, with their units.
+DERIVED = {"generator cpu": (generator_cpu, "ms"), "last minute": (last_minute, "%"), "memory": (memory, "MB")}
+
+
+def derive(figure: str, experiment: Path) -> dict[str, str]:
+    """The mean of such a figure, by combination."""
+    of_run, unit = DERIVED[figure]
+    values: dict[str, list[float]] = defaultdict(list)
     for row in rows(experiment / "runs.csv"):
-        if row["figure"] != "goodput":
-            continue
-        folder = experiment / "runs" / row["run"]
-        manifest = json.loads((folder / "run.json").read_text())
-        # The seconds after the first, which is the warm-up.
-        machine = [one for one in rows(folder / "machine.csv") if one["metric"] == "own_cpu_percent"]
-        whole = [float(one["value"]) for one in machine if 1.5 < float(one["to_s"]) < manifest["load_s"] + 0.1]
-        nodes = [one for one in rows(folder / "nodes.csv") if 1.5 < float(one["at_s"]) < manifest["load_s"] + 0.1]
-        percent = mean(whole) * manifest["machine"]["cores"]
-        percent -= mean(float(one["cpu_percent"]) for one in nodes) * len(manifest["nodes"])
-        times[row["combination"]].append(10 * percent / float(row["value"]))
-    return {combination: mean(all_runs) for combination, all_runs in times.items()}
+        if row["figure"] == "goodput":
+            values[row["combination"]].append(of_run(experiment / "runs" / row["run"], float(row["value"])))
+    return {combination: f"{number(mean(all_runs))} {unit}" for combination, all_runs in values.items()}
 
 
 def section(name: str, experiment: Path) -> str:
@@ -107,9 +129,9 @@ def section(name: str, experiment: Path) -> str:
         interval = f" ({number(row['low'])} to {number(row['high'])})" if row["low"] else ""
         cells[row["combination"]][row["figure"]] = f"{number(row['value'])} {row['unit']}{interval}"
     figures = SCENARIOS[name]
-    if "generator cpu" in figures:
-        for combination, time_ms in generator_cpu(experiment).items():
-            cells[combination]["generator cpu"] = f"{number(time_ms)} ms"
+    for figure in DERIVED.keys() & figures:
+        for combination, cell in derive(figure, experiment).items():
+            cells[combination][figure] = cell
     body = [[f"`{label}`", *(found.get(figure, "") for figure in figures)] for label, found in cells.items()]
     verdict = (experiment / "experiment.md").read_text().splitlines()[0].removeprefix("# ")
     plots = "".join(f"\n![{plot.stem}]({name}/figures/{plot.name})\n" for plot in sorted(experiment.glob(PLOTS)))

@@ -76,6 +76,9 @@ pub(crate) fn servers(
             ("initial-cluster-state", "new".to_owned()),
             ("heartbeat-interval", settings.heartbeat.as_millis().to_string()),
             ("election-timeout", settings.election.as_millis().to_string()),
+            // Otherwise it keeps every revision, and a long run measures their cost.
+            ("auto-compaction-mode", "periodic".to_owned()),
+            ("auto-compaction-retention", "1m".to_owned()),
             ("logger", "zap".to_owned()),
             ("log-level", "warn".to_owned()),
         ];
