@@ -32,18 +32,20 @@ pub(crate) async fn watch(id: NodeId, consensus: Arc<dyn ReplicatedLog>, nodes: 
     let mut streak = Streak::default();
     let mut next_survey = Instant::now();
     loop {
-        let applied_before = consensus.progress().applied;
+        let before = consensus.progress();
         sleep(INTERVAL).await;
         let now = Instant::now();
         led.extend(consensus.leadership().borrow().leader.as_ref().map(|leader| (leader.id, now)));
         led.retain(|_, at| now - *at < HOLD_DOWN);
         let Progress { last_log, applied, .. } = consensus.progress();
-        own.note(consensus.timing().round_trips_us, last_log.saturating_sub(applied));
+        // A large entry is in flight from one check to the next.
+        let is_loaded = last_log > applied + MAX_IN_FLIGHT || applied < before.last_log;
+        own.note(consensus.timing().round_trips_us, is_loaded);
         if !consensus.leads() || own.0.values().all(|micros| Duration::from_micros(*micros) <= MARGIN) {
             streak = Streak::default();
             next_survey = now;
         } else if now >= next_survey {
-            let distances = survey(id, &own.0, applied_before, &*consensus, &nodes).await.unwrap_or_default();
+            let distances = survey(id, &own.0, before.applied, &*consensus, &nodes).await.unwrap_or_default();
             let better = better_placed(id, &distances, |voter| !led.contains_key(&voter));
             if let Some(to) = streak.confirm(&better) {
                 let [from_here, from_there] = [id, to].map(|voter| distances[&voter]);
@@ -73,13 +75,14 @@ type RoundTrips = BTreeMap<NodeId, u64>;
 struct Unloaded(RoundTrips);
 
 impl Unloaded {
-    fn note(&mut self, mut measured: RoundTrips, entries_in_flight: u64) {
-        if entries_in_flight > MAX_IN_FLIGHT {
-            for (member, micros) in &mut measured {
-                *micros = self.0.get(member).map_or(*micros, |before| *before.min(micros));
-            }
+    fn note(&mut self, measured: RoundTrips, is_loaded: bool) {
+        // Under load, a missing member keeps its figure: the queue may have broken its connection.
+        if !is_loaded {
+            self.0.clear();
         }
-        self.0 = measured;
+        for (member, micros) in measured {
+            self.0.entry(member).and_modify(|least| *least = micros.min(*least)).or_insert(micros);
+        }
     }
 }
 
@@ -164,14 +167,13 @@ mod tests {
     #[test]
     fn under_load_a_round_trip_can_only_fall() {
         let mut own = Unloaded::default();
-        let mut note = |micros, in_flight| {
-            own.note([(2, micros)].into(), in_flight);
+        let mut note = |micros: Option<u64>, is_loaded| {
+            own.note(micros.map(|micros| (2, micros)).into_iter().collect(), is_loaded);
             own.0[&2]
         };
-        assert_eq!(
-            [note(900, 500), note(500, 500), note(90_000, 500), note(80_000, 1)],
-            [900, 500, 500, 80_000]
-        );
+        let loaded = [Some(900), Some(500), None, Some(90_000)].map(|micros| note(micros, true));
+        assert_eq!(loaded, [900, 500, 500, 500]);
+        assert_eq!(note(Some(80_000), false), 80_000);
     }
 
     #[test]

@@ -151,7 +151,10 @@ pub fn run_published(
         if let (Some(files), Some(tls)) = (files, tls) {
             executor::spawn(files.keep_up(tls, hang_ups()?));
         }
-        executor::spawn(keep_releasing_memory());
+        // Each thread has a heap of its own.
+        for runtime in for_clients.iter().chain([&serving]) {
+            runtime.spawn(keep_releasing_memory());
+        }
         let hung_up = hang_ups()?;
         let client_runtimes = for_clients.iter().map(|runtime| runtime.handle().clone()).collect();
         let node = Node::start_all(config.clone(), environment, held_at, client_runtimes).await?;

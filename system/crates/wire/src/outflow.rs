@@ -15,8 +15,10 @@ use crate::framing::{HEAD, head_of};
 const GATHERED: usize = 16 << 10;
 /// Large frames are sent in pieces of this size, bytes.
 const PIECE: usize = 64 << 10;
-/// How long a piece may take on a slow link, and how many pieces the buffers on the way hold.
-const PIECE_TIME: Duration = Duration::from_secs(7);
+/// How long a piece may take before the link is known to be slow, and at most.
+const FIRST_PIECE_TIME: Duration = Duration::from_secs(3);
+const MAX_PIECE_TIME: Duration = Duration::from_secs(10);
+/// How many pieces the buffers on the way hold.
 const BUFFERED: u32 = 4;
 
 /// A frame, and what must be kept until it has been sent.
@@ -54,11 +56,11 @@ pub(crate) async fn write_frames<T: Outgoing>(
                 let mut slowest = Duration::ZERO;
                 for piece in frame.chunks(PIECE) {
                     let began = Instant::now();
-                    expect(began + PIECE_TIME);
+                    expect(began + (2 * slowest).clamp(FIRST_PIECE_TIME, MAX_PIECE_TIME));
                     tokio::time::timeout(timeout, to.write_all(piece)).await??;
                     slowest = slowest.max(began.elapsed());
                 }
-                expect(Instant::now() + BUFFERED * slowest.min(PIECE_TIME));
+                expect(Instant::now() + BUFFERED * slowest.min(MAX_PIECE_TIME));
             }
             next = queue.try_recv().ok();
         }

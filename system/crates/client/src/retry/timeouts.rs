@@ -25,12 +25,13 @@ const SLOWEST: f64 = 4e3;
 /// How long before the end of an attempt the node is asked whether it is at work.
 const PROBE: Duration = Duration::from_millis(500);
 
-/// Completes when an attempt that begins now is to be given up, after `timeouts` earlier ones were. The time counts from the
-/// last progress of a transfer on the connection. A request that needs a sealing thread gets another [`ATTEMPT`] whenever
+/// Completes when an attempt that begins now is to be given up, after `timeouts` earlier ones were. It lasts while a transfer
+/// on the connection makes progress. A request that needs a sealing thread gets another [`ATTEMPT`] whenever
 /// the node shows on the same connection that these threads make progress.
 pub(super) async fn runs_out(connection: &Connection<AnyAsked, Answer>, request: &AnyAsked, timeouts: u32) {
-    let limit = ATTEMPT + ROUND_TRIPS * connection.round_trip() + transfer_time(request, timeouts);
-    let mut end = Instant::now() + limit + Duration::from_millis(request.timeout_ms());
+    let limit = ATTEMPT + ROUND_TRIPS * connection.round_trip();
+    let held_back = Duration::from_millis(request.timeout_ms());
+    let mut end = Instant::now() + limit + transfer_time(request, timeouts) + held_back;
     let takes_thread = request.request.base().is_some_and(Request::takes_thread);
     let mut progress = Progress::default();
     loop {
