@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use veil_directory::{
-    Query, UserRequest,
+    Query, Refusal, UserRequest,
     extension::{Extended, ExtensionCommand, ExtensionQuestion},
 };
 use veil_types::RequestId;
@@ -52,6 +52,7 @@ pub struct Call<'a, T> {
     ask: Ask<'a, T>,
 }
 
+/// The future keeps the batch of its id until its last attempt has ended.
 type Ask<'a, T> =
     Box<dyn FnOnce(Terms, Option<Arc<Batch>>) -> BoxFuture<'a, Result<T, ClientError>> + Send + 'a>;
 
@@ -67,12 +68,7 @@ impl<'a, T> Call<'a, T> {
     where
         F: Future<Output = Result<T, ClientError>> + Send + 'a,
     {
-        let ask: Ask<'a, T> = Box::new(|terms, batch| {
-            Box::pin(async move {
-                let _until_the_last_attempt = batch;
-                ask(terms).await
-            })
-        });
+        let ask: Ask<'a, T> = Box::new(|terms, _| Box::pin(ask(terms)));
         Self { client, request: None, is_batched: false, deadline: None, ask }
     }
 
@@ -154,11 +150,25 @@ impl Client {
         let change = change.into();
         // These name an image or an album by the request id, whose time has to be exact.
         let is_batched = !matches!(change, Change::RecordImage(_) | Change::Describe(_));
-        let call = Call::new(self, move |Terms { request, deadline }| async move {
-            let reply = self.ask_leader(Request::Execute { request, change }, deadline).await?;
-            Ok(C::Reply::try_from(reply)?)
+        let ask: Ask<'_, C::Reply> = Box::new(move |Terms { request, deadline }, batch| {
+            Box::pin(async move {
+                let mut asked = self.asked(Request::Execute { request, change });
+                loop {
+                    let answer = self.send_asked(&asked, deadline).await;
+                    match (&mut asked.request, answer) {
+                        // The id has the time of its batch. If only that is wrong, it had no effect, and a new one helps.
+                        (
+                            Extended::Base(Request::Execute { request: id, .. }),
+                            Err(ClientError::Refused(
+                                Refusal::RequestForgotten { .. } | Refusal::RequestOutOfTime { .. },
+                            )),
+                        ) if batch.is_some() && *id == request => *id = self.request_id(),
+                        (_, answer) => return Ok(C::Reply::try_from(answer?)?),
+                    }
+                }
+            })
         });
-        Call { is_batched, ..call }
+        Call { client: self, request: None, is_batched, deadline: None, ask }
     }
 
     /// Makes any change, and drops its result.
@@ -225,10 +235,13 @@ impl Client {
         request: Extended<Request, ExtensionRequest>,
         deadline: Instant,
     ) -> Result<Reply, ClientError> {
-        let asked = AnyAsked { session: self.session.clone(), request };
-        let answer = self.inner.ask_leader(&asked, self.open, deadline).await;
+        self.send_asked(&AnyAsked { session: self.session.clone(), request }, deadline).await
+    }
+
+    async fn send_asked(&self, asked: &AnyAsked, deadline: Instant) -> Result<Reply, ClientError> {
+        let answer = self.inner.ask_leader(asked, self.open, deadline).await;
         if let Some(call) = self.on_change.as_ref().filter(|_| answer.is_ok() && asked.has_effect()) {
-            call(&asked);
+            call(asked);
         }
         answer.map_err(|error| self.inner.explain(error))
     }
