@@ -38,7 +38,7 @@ use self::{members::changes, requests::read_index};
 #[cfg(feature = "sql")]
 pub(crate) use self::members::identity::who_answers_nodes;
 use self::{
-    election::{attendance::Doubts, leadership::watch_leadership},
+    election::{leadership::watch_leadership, pings::LeaderChecks},
     error::Ending,
     log::{
         Closed,
@@ -83,7 +83,7 @@ pub struct Consensus {
     /// Set when this node must stop.
     ending: Ending,
     contacts: Contacts,
-    doubts: Arc<Doubts>,
+    leader_checks: Arc<LeaderChecks>,
     promises: Promises,
     clocks: Clocks,
     ballots: Ballots,
@@ -214,7 +214,7 @@ impl Consensus {
             former,
             ending,
             contacts,
-            doubts: Arc::default(),
+            leader_checks: Arc::default(),
             promises,
             clocks,
             ballots,

@@ -133,7 +133,7 @@ impl Consensus {
                 wait.clamp(REFUSED_PAUSE, Attention::STEP)
             } else {
                 given_up = None;
-                // While the leader rests, only news can change the verdict.
+                // While the leader is quiesced, only news can change the verdict.
                 Attention::STEP
                     .max(heard.map_or(Duration::ZERO, |heard| heard.saturating_duration_since(now)))
             };
@@ -269,7 +269,7 @@ impl Consensus {
     /// and ends this node's term as leader.
     ///
     /// [`LONGEST_ELECTION`]: crate::raft::types::LONGEST_ELECTION
-    pub(crate) fn lets_go(&self) -> bool {
+    pub(crate) fn is_stepping_down(&self) -> bool {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         metrics.state == ServerState::Leader && (self.has_stepped_back(metrics.vote) || self.is_silent())
@@ -280,7 +280,7 @@ impl Consensus {
         *self.leaving.lock() == Some(vote)
     }
 
-    /// Answers a Pre-Vote while this node [lets go](Self::lets_go) of its leadership, which openraft does not
+    /// Answers a Pre-Vote while this node [steps down](Self::is_stepping_down), which openraft does not
     /// support. The answer is not binding; openraft decides about the vote itself.
     pub(crate) fn would_vote(&self, asked: &VoteRequest<TypeConfig>) -> VoteResponse<TypeConfig> {
         let vote = self.raft.server_metrics().borrow_watched().vote;

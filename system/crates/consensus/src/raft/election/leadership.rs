@@ -118,7 +118,7 @@ impl Consensus {
     pub(crate) async fn transfer_to(&self, to: NodeId) -> Result<Leadership, TransferFailure> {
         let stopped = |error: &dyn std::fmt::Display| TransferFailure::Stopped(error.to_string());
         let (id, began) = (*self.raft.node_id(), Instant::now());
-        self.contacts.rest.wake();
+        self.contacts.quiescence.wake();
         let distance = ROUND_TRIPS * self.round_trip().bound();
         match timeout(CATCH_UP_TIMEOUT + distance, self.caught_up_since(to, began)).await {
             Ok(caught_up) => caught_up?,
@@ -135,7 +135,7 @@ impl Consensus {
     }
 
     /// Stops leading and tells all nodes to elect `to`. If it does not take over, others can be elected: see
-    /// [`lets_go`](Self::lets_go).
+    /// [`is_stepping_down`](Self::is_stepping_down).
     pub(crate) async fn step_back_for(&self, to: NodeId) -> Result<(), Fatal<TypeConfig>> {
         let vote = self.raft.server_metrics().borrow_watched().vote;
         *self.leaving.lock() = Some(vote);

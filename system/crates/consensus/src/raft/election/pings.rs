@@ -1,6 +1,6 @@
 //! An idle cluster is quiet, and a waiting user is what makes the followers look for their leader.
 //!
-//! An idle leader announces a *rest*, in which the followers expect no heartbeats. A follower that learns of a waiting user
+//! An idle leader announces a period of *quiescence*, in which the followers expect no heartbeats. A follower that learns of a waiting user
 //! *pings* the leader, and gives it up if nothing comes back in time. That is evidence of one node, like the end of the lease:
 //! an election still needs the Pre-Vote of a majority. What a client says is no evidence at all.
 
@@ -31,11 +31,11 @@ use crate::raft::{
     types::{MemberRecord, Vote},
 };
 
-/// The first version of the protocol with pings and rests.
+/// The first version of the protocol with pings and quiescence.
 const PROTOCOL: u16 = 14;
-/// How long a rest lasts.
-pub(crate) const REST: Duration = Duration::from_secs(1);
-/// How often the leader renews its rest. The remainder is for the round trip.
+/// How long quiescence lasts.
+pub(crate) const QUIESCENCE: Duration = Duration::from_secs(1);
+/// How often the leader renews its quiescence. The remainder is for the round trip.
 pub(crate) const RENEWAL: Duration = Duration::from_millis(500);
 /// The wait for a ping's answer is counted in such steps. A step counts as twice this at most, because the answer may be in
 /// the socket of a node that was not running.
@@ -45,7 +45,7 @@ const PING_PAUSE: Duration = Duration::from_millis(5);
 
 /// Requests to check the leader.
 #[derive(Default)]
-pub(crate) struct Doubts {
+pub(crate) struct LeaderChecks {
     raised: Notify,
     /// Whether one of them allows a shorter timeout than the lease.
     urgent: AtomicBool,
@@ -55,24 +55,24 @@ impl Consensus {
     /// See [`ReplicatedLog::check_leader`](crate::ReplicatedLog::check_leader).
     pub(crate) fn check_leader(&self, urgent: bool) {
         if urgent {
-            self.doubts.urgent.store(true, Ordering::Relaxed);
-        } else if !self.contacts.evidence(|evidence| evidence.leader_rests(Instant::now())) {
+            self.leader_checks.urgent.store(true, Ordering::Relaxed);
+        } else if !self.contacts.evidence(|evidence| evidence.is_leader_quiesced(Instant::now())) {
             // The lease is running anyway.
             return;
         }
-        self.doubts.raised.notify_one();
+        self.leader_checks.raised.notify_one();
     }
 
-    /// Pings the leader whenever it is in doubt. Returns when Raft has stopped.
+    /// Pings the leader whenever a check is requested. Returns when Raft has stopped.
     pub(crate) async fn ping_on_demand(&self) {
         let mut metrics = self.raft.server_metrics();
         loop {
             tokio::select! {
-                () = self.doubts.raised.notified() => {}
+                () = self.leader_checks.raised.notified() => {}
                 changed = metrics.changed() => if changed.is_err() { return } else { continue },
             }
             let Some((vote, leader)) = self.followed() else {
-                self.doubts.urgent.store(false, Ordering::Relaxed);
+                self.leader_checks.urgent.store(false, Ordering::Relaxed);
                 continue;
             };
             let replaced = async {
@@ -95,8 +95,8 @@ impl Consensus {
         Some((metrics.vote, metrics.membership_config.get_node(&leader)?.clone()))
     }
 
-    /// The open connection to a member that knows pings and rests.
-    fn attendant(&self, record: &MemberRecord) -> Option<ClusterConnection> {
+    /// The open connection to a member that knows pings and quiescence.
+    fn ping_connection(&self, record: &MemberRecord) -> Option<ClusterConnection> {
         self.contacts.get(record.member.id, record).filter(|contact| contact.require(PROTOCOL).is_ok())
     }
 
@@ -118,8 +118,9 @@ impl Consensus {
             round_trip = round_trip.max(self.contacts.evidence(|all| all.round_trip_among(&[id])).bound());
             if ping.is_none() {
                 unanswered = Duration::ZERO;
-                ping =
-                    self.attendant(leader).map(|contact| async move { contact.call(request).await }.boxed());
+                ping = self
+                    .ping_connection(leader)
+                    .map(|contact| async move { contact.call(request).await }.boxed());
             }
             let slept = Instant::now();
             let answer = tokio::select! {
@@ -132,7 +133,7 @@ impl Consensus {
                     self.contacts.record(|evidence| evidence.set_overdue(None));
                     if !matches!(answer, ClusterAnswer::Noted) {
                         // It runs, but does not lead any more.
-                        self.contacts.end_rest();
+                        self.contacts.end_quiescence();
                     }
                     break;
                 }
@@ -145,10 +146,10 @@ impl Consensus {
             }
             let listened = slept.elapsed().min(2 * STEP);
             (silence, unanswered) = (silence + listened, unanswered + listened);
-            urgent |= self.doubts.urgent.swap(false, Ordering::Relaxed);
+            urgent |= self.leader_checks.urgent.swap(false, Ordering::Relaxed);
             if !shared && silence > self.heartbeat + round_trip {
                 shared = true;
-                self.share_doubt(vote, id);
+                self.ask_followers_to_check(vote, id);
             }
             let is_late = urgent && ping.is_some() && unanswered >= self.ping_timeout() + round_trip;
             if !overdue && (is_late || silence > self.lease + round_trip) {
@@ -156,25 +157,26 @@ impl Consensus {
                 self.contacts.report_overdue(id, term, began);
             }
         }
-        self.doubts.urgent.store(false, Ordering::Relaxed);
+        self.leader_checks.urgent.store(false, Ordering::Relaxed);
         if unanswered == silence {
             self.contacts.note_stall(began.elapsed().saturating_sub(round_trip));
         }
     }
 
     /// Makes the other followers check the leader, too. The user may have told only this one.
-    fn share_doubt(&self, vote: Vote, leader: NodeId) {
+    fn ask_followers_to_check(&self, vote: Vote, leader: NodeId) {
         for (record, contact) in self.contacts.all() {
             if record.member.id != leader && contact.require(PROTOCOL).is_ok() {
                 let ping = self.contacts.addressed(&record, RaftMessage::Ping(vote));
-                executor::spawn(async move { drop(timeout(REST, contact.call(&ping)).await) });
+                executor::spawn(async move { drop(timeout(QUIESCENCE, contact.call(&ping)).await) });
             }
         }
     }
 
     /// Answers a follower's ping.
     pub(crate) fn answer_ping(&self, vote: Vote) -> ClusterAnswer {
-        match self.leads() && self.leadership.borrow().term == vote.leader_id.term && !self.lets_go() {
+        match self.leads() && self.leadership.borrow().term == vote.leader_id.term && !self.is_stepping_down()
+        {
             true => ClusterAnswer::Noted,
             false => {
                 self.check_leader(false);
@@ -183,14 +185,14 @@ impl Consensus {
         }
     }
 
-    /// Rests while this node leads and is idle. Returns when Raft has stopped.
-    pub(crate) async fn rest_when_idle(&self) {
+    /// Quiesces while this node leads and is idle. Returns when Raft has stopped.
+    pub(crate) async fn quiesce_when_idle(&self) {
         let mut metrics = self.raft.server_metrics();
         loop {
             let began = Instant::now();
-            if timeout_at(began + REST, self.announce_rest()).await == Ok(Some(true)) {
+            if timeout_at(began + QUIESCENCE, self.announce_quiescence()).await == Ok(Some(true)) {
                 // The followers count from a later time.
-                self.contacts.rest.begin(began + REST);
+                self.contacts.quiescence.begin(began + QUIESCENCE);
             }
             tokio::select! {
                 () = sleep_until(began + RENEWAL) => {}
@@ -199,12 +201,13 @@ impl Consensus {
         }
     }
 
-    /// Whether all members have agreed to a rest. One that expects heartbeats would give up this node.
-    async fn announce_rest(&self) -> Option<bool> {
-        let (vote, _) = self.leading_vote().filter(|_| self.contacts.rest.is_idle() && !self.lets_go())?;
+    /// Whether all members have agreed to quiesce. One that expects heartbeats would give up this node.
+    async fn announce_quiescence(&self) -> Option<bool> {
+        let (vote, _) =
+            self.leading_vote().filter(|_| self.contacts.quiescence.is_idle() && !self.is_stepping_down())?;
         let membership = self.raft.server_metrics().borrow_watched().membership_config.clone();
         let others = membership.nodes().filter(|(id, _)| *id != self.raft.node_id());
-        let others = others.map(|(_, record)| Some((record, self.attendant(record)?)));
+        let others = others.map(|(_, record)| Some((record, self.ping_connection(record)?)));
         let telling = others.collect::<Option<Vec<_>>>()?.into_iter().map(|(record, contact)| async move {
             let answer = contact.call(&self.contacts.addressed(record, RaftMessage::Rest(vote))).await;
             matches!(answer, Ok(ClusterAnswer::Noted))
@@ -212,18 +215,18 @@ impl Consensus {
         Some(join_all(telling).await.into_iter().all(|agreed| agreed))
     }
 
-    /// Answers the announcement of a rest, which came on `connection`.
-    pub(crate) fn answer_rest(&self, vote: Vote, connection: u64) -> ClusterAnswer {
+    /// Answers the announcement of quiescence, which came on `connection`.
+    pub(crate) fn answer_quiescence(&self, vote: Vote, connection: u64) -> ClusterAnswer {
         // A follower that cannot ping its leader needs the heartbeats.
         let followed =
-            self.followed().filter(|(own, leader)| *own == vote && self.attendant(leader).is_some());
+            self.followed().filter(|(own, leader)| *own == vote && self.ping_connection(leader).is_some());
         let Some((_, leader)) = followed else {
             return ClusterAnswer::Failed("this node has no connection to that leader".to_owned());
         };
-        let (id, until) = (leader.member.id, Instant::now() + REST);
+        let (id, until) = (leader.member.id, Instant::now() + QUIESCENCE);
         self.contacts.hear(id, connection);
-        self.contacts.record(|evidence| evidence.allow_rest(id, vote.leader_id.term, until));
-        self.contacts.rest.begin(until);
+        self.contacts.record(|evidence| evidence.allow_quiescence(id, vote.leader_id.term, until));
+        self.contacts.quiescence.begin(until);
         ClusterAnswer::Noted
     }
 }

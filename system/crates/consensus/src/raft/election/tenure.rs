@@ -15,7 +15,7 @@ use crate::{
     TransferFailure,
     raft::{
         Consensus,
-        election::attendance::{RENEWAL, REST},
+        election::pings::{QUIESCENCE, RENEWAL},
         network::message::RaftMessage,
         tracking::suspicion::Attention,
         types::{Acting, Vote},
@@ -60,7 +60,7 @@ impl Consensus {
                 Some(current) if current.vote == vote => current,
                 _ => {
                     self.speak();
-                    self.contacts.rest.wake();
+                    self.contacts.quiescence.wake();
                     self.ballots.victory();
                     Tenure {
                         vote,
@@ -79,7 +79,7 @@ impl Consensus {
             }
             let pause = if current.resigned.is_some() { SECOND_LOOK } else { Attention::STEP };
             tokio::select! {
-                () = self.contacts.rest.pause(Instant::now(), pause, REST) => {}
+                () = self.contacts.quiescence.pause(Instant::now(), pause, QUIESCENCE) => {}
                 changed = metrics.changed() => if changed.is_err() { return },
             }
         }
@@ -98,7 +98,7 @@ impl Consensus {
                 return;
             }
             tokio::select! {
-                () = self.contacts.rest.pause(Instant::now(), self.heartbeat, RENEWAL) => {}
+                () = self.contacts.quiescence.pause(Instant::now(), self.heartbeat, RENEWAL) => {}
                 changed = metrics.changed() => if changed.is_err() { return },
             }
         }
@@ -117,8 +117,8 @@ impl Consensus {
     fn listen(&self, tenure: &mut Tenure, voters: &[NodeId], now: Instant) {
         let own = *self.raft.node_id();
         let heard = self.contacts.evidence(|evidence| evidence.heard_majority(own, voters, now));
-        // During a rest, nobody is asked.
-        let asking_since = tenure.since.max(self.contacts.rest.until());
+        // During quiescence, nobody is asked.
+        let asking_since = tenure.since.max(self.contacts.quiescence.until());
         let silence = tenure.attention.look(heard.max(Some(asking_since)), now);
         if silence <= self.resign_timeout() {
             if tenure.resigned.take().is_some() {

@@ -75,7 +75,7 @@ impl Consensus {
             self.stand_once_member(founding).boxed(),
             self.look_after_leadership().boxed(),
             self.send_heartbeats().boxed(),
-            self.rest_when_idle().boxed(),
+            self.quiesce_when_idle().boxed(),
             self.ping_on_demand().boxed(),
             self.run_housekeeping().boxed(),
             self.make_snapshots().boxed(),

@@ -204,17 +204,17 @@ impl Consensus {
                 None => {
                     // This flag makes openraft ignore the leader's lease. openraft still compares the logs
                     // and writes the vote to disk.
-                    vote.leadership_transfer |= self.lets_go();
+                    vote.leadership_transfer |= self.is_stepping_down();
                     self.vote(vote).await
                 }
             },
             RaftMessage::PreVote(vote) => match self.defend_leader().await.or_else(|| self.contest(&vote)) {
                 Some(refused) => refused,
-                None if self.lets_go() => ClusterAnswer::Vote(self.would_vote(&vote)),
+                None if self.is_stepping_down() => ClusterAnswer::Vote(self.would_vote(&vote)),
                 None => or_failed(self.raft.pre_vote(vote).await, ClusterAnswer::Vote),
             },
             RaftMessage::TransferLeader(transfer) => {
-                self.contacts.end_rest();
+                self.contacts.end_quiescence();
                 // The other nodes are only told, so that they no longer wait for the old leader.
                 if transfer.to_node_id() == self.raft.node_id() {
                     if let Judgement::Wrong { off_ms, against } = self.clock() {
@@ -246,7 +246,7 @@ impl Consensus {
                 ClusterAnswer::Resigned
             }
             RaftMessage::Ping(vote) => self.answer_ping(vote),
-            RaftMessage::Rest(vote) => self.answer_rest(vote, connection),
+            RaftMessage::Rest(vote) => self.answer_quiescence(vote, connection),
         }
     }
 

@@ -184,7 +184,7 @@ where
         let end = request.entries.last().map_or(before, |entry| Some(entry.log_id));
         let bytes = size_of_entries(&request.entries);
         if brings {
-            self.link.contacts.rest.wake();
+            self.link.contacts.quiescence.wake();
             self.link.announce(&request);
             self.bytes = self.bytes.saturating_add(bytes);
         }

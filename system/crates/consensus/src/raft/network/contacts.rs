@@ -33,7 +33,7 @@ use crate::raft::{
         age::{Confirmations, Reports},
         clocks::Clocks,
         promise::Promises,
-        rest::Rest,
+        quiescence::Quiescence,
         suspicion::Evidence,
     },
     types::{Entry, MemberRecord, ServerMetrics, Vote},
@@ -43,8 +43,8 @@ use crate::raft::{
 /// answer may take. If it takes longer, the connection is replaced. That alone is no evidence that the node has died.
 pub(crate) const HOLD: Duration = Duration::from_millis(50);
 const GRACE: Duration = Duration::from_millis(300);
-/// How often the other side is asked while this node rests.
-const RESTING_HOLD: Duration = Duration::from_secs(1);
+/// How often the other side is asked while this node is quiesced.
+const QUIESCED_HOLD: Duration = Duration::from_secs(1);
 /// Time limits for opening a connection, used in turn. Three round trips of the last connection are added. The short limit
 /// retries soon after a network failure, and the long one reaches a distant node that was not measured yet.
 const OPEN_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
@@ -68,7 +68,7 @@ pub(crate) struct Contacts {
     /// What the other members have promised.
     pub(crate) promises: Promises,
     pub(crate) confirmations: Confirmations,
-    pub(crate) rest: Rest,
+    pub(crate) quiescence: Quiescence,
     /// How often another node refused this node's Pre-Vote.
     refusals: Arc<AtomicU64>,
     /// Wakes [`campaign`](crate::raft::election::campaign) when there is new evidence.
@@ -89,7 +89,7 @@ impl Contacts {
             promises,
             network,
             confirmations: Confirmations::default(),
-            rest: Rest::default(),
+            quiescence: Quiescence::default(),
             open: Arc::default(),
             evidence: Arc::default(),
             refusals: Arc::default(),
@@ -128,12 +128,12 @@ impl Contacts {
     /// `leader` has announced that it no longer leads in this term.
     pub(crate) fn resign(&self, leader: NodeId, term: u64) {
         self.evidence.lock().resign(leader, term, Instant::now());
-        self.end_rest();
+        self.end_quiescence();
     }
 
-    /// The leader does not continue, so its rest no longer excuses its silence.
-    pub(crate) fn end_rest(&self) {
-        self.evidence.lock().end_rest(Instant::now());
+    /// The leader does not continue, so its quiescence no longer excuses its silence.
+    pub(crate) fn end_quiescence(&self) {
+        self.evidence.lock().end_quiescence(Instant::now());
         self.news.send_replace(());
     }
 
@@ -153,7 +153,7 @@ impl Contacts {
 
     /// The leader has sent entries.
     pub(crate) fn expect_entries(&self, entries: &[Entry]) {
-        self.rest.wake();
+        self.quiescence.wake();
         self.evidence.lock().stalls.expect(size_of_entries(entries), Instant::now());
     }
 
@@ -249,7 +249,7 @@ impl Contacts {
         asked.push(ask());
         loop {
             let (at, before, answer) = tokio::select! {
-                () = self.rest.pause(last, HOLD, RESTING_HOLD) => {
+                () = self.quiescence.pause(last, HOLD, QUIESCED_HOLD) => {
                     last = Instant::now();
                     asked.push(ask());
                     continue;
@@ -290,7 +290,7 @@ impl Contacts {
                     (pause, failures) = (PAUSE_MIN, 0);
                     self.hold(id, &record, &connection).await;
                     round_trip = connection.round_trip();
-                    self.rest.wake();
+                    self.quiescence.wake();
                     // Reconnect without a pause: the question is whether the node still accepts connections.
                 }
                 Err(error) => {

@@ -107,11 +107,11 @@ impl ReplicatedLog for Consensus {
     }
 
     fn wake(&self) {
-        self.contacts.rest.wake();
+        self.contacts.quiescence.wake();
     }
 
     fn rests(&self) -> bool {
-        self.contacts.rest.until() > Instant::now()
+        self.contacts.quiescence.until() > Instant::now()
     }
 
     fn is_gone(&self, node: NodeId) -> bool {

@@ -3,7 +3,7 @@
 pub(crate) mod age;
 pub(super) mod clocks;
 pub(crate) mod promise;
-pub(super) mod rest;
+pub(super) mod quiescence;
 pub(super) mod stalls;
 pub(super) mod suspicion;
 pub(super) mod voter_logs;

@@ -1,4 +1,4 @@
-//! Whether this node rests: nobody uses the cluster, so the node asks and checks less often.
+//! Whether this node is quiesced: nobody uses the cluster, so the node asks and checks less often.
 
 use std::time::Duration;
 
@@ -7,29 +7,29 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-/// A node may rest when it was not used for this long.
+/// A node may quiesce when it was not used for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 
 struct State {
     /// When the node was last used.
     used: Instant,
-    /// When the last rest has ended, or will end.
+    /// When the last quiescence has ended, or will end.
     until: Instant,
 }
 
 /// Clones share state.
 #[derive(Clone)]
-pub(crate) struct Rest(watch::Sender<State>);
+pub(crate) struct Quiescence(watch::Sender<State>);
 
-impl Default for Rest {
+impl Default for Quiescence {
     fn default() -> Self {
         let now = Instant::now();
         Self(watch::Sender::new(State { used: now, until: now }))
     }
 }
 
-impl Rest {
-    /// The node is used. This ends a rest.
+impl Quiescence {
+    /// The node is used. This ends quiescence.
     pub(crate) fn wake(&self) {
         let now = Instant::now();
         self.0.send_if_modified(|state| {
@@ -54,17 +54,17 @@ impl Rest {
         });
     }
 
-    /// When the last rest has ended, or will end.
+    /// When the last quiescence has ended, or will end.
     pub(crate) fn until(&self) -> Instant {
         self.0.borrow().until
     }
 
-    /// Waits until `awake` after `since`, and while the node rests, until `resting` after it.
-    pub(crate) async fn pause(&self, since: Instant, awake: Duration, resting: Duration) {
+    /// Waits until `awake` after `since`, and while the node is quiesced, until `quiesced` after it.
+    pub(crate) async fn pause(&self, since: Instant, awake: Duration, quiesced: Duration) {
         sleep_until(since + awake).await;
         let mut state = self.0.subscribe();
         loop {
-            let until = state.borrow_and_update().until.min(since + resting);
+            let until = state.borrow_and_update().until.min(since + quiesced);
             if until <= Instant::now() {
                 return;
             }

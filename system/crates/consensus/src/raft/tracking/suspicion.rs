@@ -34,7 +34,7 @@ pub(crate) const UNANSWERED_PAUSE: Duration = Duration::from_millis(15);
 
 /// Delay before a resignation is acted on. If a busy machine kept the processor from all nodes, the answers
 /// that the leader missed are in its sockets, and it withdraws its resignation as soon as it has read them.
-const SECOND_THOUGHTS: Duration = Duration::from_millis(10);
+const RESIGN_GRACE_PERIOD: Duration = Duration::from_millis(10);
 
 /// What a follower concludes about its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,8 +70,8 @@ pub(crate) struct Evidence {
     round_trips: BTreeMap<NodeId, RoundTrip>,
     /// The nodes whose last round trip was far longer than usual.
     outliers: BTreeSet<NodeId>,
-    /// The leader that rests, with its term, and until when.
-    rest: Option<((NodeId, u64), Instant)>,
+    /// The leader that is quiesced, with its term, and until when.
+    quiescence: Option<((NodeId, u64), Instant)>,
     /// The leader that has not answered a ping in time, with its term.
     overdue: Option<(NodeId, u64)>,
     /// The last term in which this node stood, and for whom the others have voted in it.
@@ -111,23 +111,23 @@ impl Evidence {
     }
 
     /// `leader` need not send anything until then.
-    pub(crate) fn allow_rest(&mut self, leader: NodeId, term: u64, until: Instant) {
-        self.rest = Some(((leader, term), until));
+    pub(crate) fn allow_quiescence(&mut self, leader: NodeId, term: u64, until: Instant) {
+        self.quiescence = Some(((leader, term), until));
     }
 
-    /// The lease of a resting leader runs from now.
-    pub(crate) fn end_rest(&mut self, now: Instant) {
-        self.rest = self.rest.map(|(of, until)| (of, until.min(now)));
+    /// The lease of a quiesced leader runs from now.
+    pub(crate) fn end_quiescence(&mut self, now: Instant) {
+        self.quiescence = self.quiescence.map(|(of, until)| (of, until.min(now)));
     }
 
-    pub(crate) fn leader_rests(&self, now: Instant) -> bool {
-        self.rest.is_some_and(|(_, until)| until > now)
+    pub(crate) fn is_leader_quiesced(&self, now: Instant) -> bool {
+        self.quiescence.is_some_and(|(_, until)| until > now)
     }
 
-    /// From when the silence of `leader` counts. During a rest, that is in the future.
+    /// From when the silence of `leader` counts. During quiescence, that is in the future.
     pub(crate) fn silent_since(&self, leader: NodeId, term: u64) -> Option<Instant> {
-        let rest = self.rest.filter(|(of, _)| *of == (leader, term));
-        self.last_heard(leader).max(rest.map(|(_, until)| until))
+        let quiescence = self.quiescence.filter(|(of, _)| *of == (leader, term));
+        self.last_heard(leader).max(quiescence.map(|(_, until)| until))
     }
 
     /// Whether this node may ask for Pre-Votes for `term`. If so, that is under way until `until`.
@@ -322,7 +322,7 @@ impl Evidence {
         }
         let resigned = self.resigned.get(&leader).filter(|resigned| resigned.term == term);
         if resigned.is_some_and(|resigned| {
-            now.saturating_duration_since(resigned.first) >= SECOND_THOUGHTS
+            now.saturating_duration_since(resigned.first) >= RESIGN_GRACE_PERIOD
                 && now.saturating_duration_since(resigned.last) <= lease
         }) {
             return Verdict::Resigned;

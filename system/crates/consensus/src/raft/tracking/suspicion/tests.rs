@@ -79,7 +79,7 @@ fn a_leader_that_has_resigned_is_given_up_for_a_lease_although_it_is_heard() {
     evidence.hear(1, 10, now + LEASE);
     assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE), Verdict::Resigned);
     assert_eq!(evidence.verdict(1, TERM, LEASE, now + LEASE + ms(1)), Verdict::Alive);
-    assert_eq!(evidence.verdict(2, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Silent, "another one");
+    assert_eq!(evidence.verdict(2, TERM, LEASE, now + RESIGN_GRACE_PERIOD), Verdict::Silent, "another one");
     // A repeated announcement takes effect at once, without another delay.
     let again = now + LEASE + ms(1);
     evidence.resign(1, TERM, again);
@@ -93,12 +93,12 @@ fn a_resignation_may_be_taken_back_before_anybody_acts_on_it_and_after() {
     evidence.hear(1, 10, now);
     evidence.resign(1, TERM, now);
     assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-    assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS - ms(1)), Verdict::Alive);
-    assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Resigned);
+    assert_eq!(evidence.verdict(1, TERM, LEASE, now + RESIGN_GRACE_PERIOD - ms(1)), Verdict::Alive);
+    assert_eq!(evidence.verdict(1, TERM, LEASE, now + RESIGN_GRACE_PERIOD), Verdict::Resigned);
     evidence.lead_on(1, TERM - 1);
-    assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Resigned, "an old word");
+    assert_eq!(evidence.verdict(1, TERM, LEASE, now + RESIGN_GRACE_PERIOD), Verdict::Resigned, "an old word");
     evidence.lead_on(1, TERM);
-    assert_eq!(evidence.verdict(1, TERM, LEASE, now + SECOND_THOUGHTS), Verdict::Alive);
+    assert_eq!(evidence.verdict(1, TERM, LEASE, now + RESIGN_GRACE_PERIOD), Verdict::Alive);
     // After that, a new resignation counts from its own time.
     evidence.resign(1, TERM, now + ms(50));
     assert_eq!(evidence.verdict(1, TERM, LEASE, now + ms(50)), Verdict::Alive);
@@ -153,7 +153,7 @@ fn a_rest_excuses_silence_in_its_term_but_no_unanswered_ping() {
     let now = Instant::now();
     let (mut evidence, until) = (Evidence::default(), now + ms(1_000));
     evidence.hear(1, 10, now);
-    evidence.allow_rest(1, TERM, until);
+    evidence.allow_quiescence(1, TERM, until);
     assert_eq!(evidence.verdict(1, TERM, LEASE, until + LEASE), Verdict::Alive);
     assert_eq!(evidence.verdict(1, TERM, LEASE, until + LEASE + ms(1)), Verdict::Silent);
     assert_eq!(evidence.verdict(1, TERM + 1, LEASE, until), Verdict::Silent);
@@ -162,7 +162,7 @@ fn a_rest_excuses_silence_in_its_term_but_no_unanswered_ping() {
     assert_eq!(evidence.verdict(1, TERM + 1, LEASE, now), Verdict::Alive);
     evidence.hear(1, 10, now);
     assert_eq!(evidence.verdict(1, TERM, LEASE, now), Verdict::Alive);
-    evidence.end_rest(now + ms(500));
+    evidence.end_quiescence(now + ms(500));
     assert_eq!(evidence.verdict(1, TERM, LEASE, now + ms(500) + LEASE), Verdict::Alive);
     assert_eq!(evidence.verdict(1, TERM, LEASE, until), Verdict::Silent);
 }
