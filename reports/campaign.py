@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the headline figures of Veil beside etcd, and writes their tables and plots to reports/reference.
 
-    reports/campaign.py [--output DIR] [--resume RUNS]
+    reports/campaign.py [--output DIR] [--resume RUNS] [--only SCENARIO]
 
 It takes 50 minutes, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
 loadgen/scenarios/campaign, and docs/performance.md explains the method.
@@ -190,38 +190,57 @@ def idle(name: str, commands: list[list[str]]) -> list[str]:
     return [name, *used, *(f"{number(size * 1024 / 1e6)} MB" for size in sizes)]
 
 
+def conditions(run_folder: Path) -> str:
+    """The commit, the version of etcd, the date and the machine of a run."""
+    manifest = json.loads((run_folder / "run.json").read_text())
+    machine = manifest["machine"]
+    etcd = output_of("etcd", "--version").splitlines()[0].split()[-1]
+    return (
+        f"Commit {manifest['commit']}, etcd {etcd}, {manifest['started'][:10]}. {machine['cpu']}, {machine['cores']} "
+        f"cores, {machine['memory_bytes'] / 2**30:.0f} GiB, {machine['os']}.\n"
+    )
+
+
+def update(page: str, name: str, experiment: Path) -> str:
+    """Replaces the section of one scenario, or adds it. It then states its own conditions."""
+    head, *sections = page.split("\n## ")
+    by_name = {text.split("\n")[0]: f"\n## {text}" for text in sections}
+    by_name[name] = f"{section(name, experiment)}\n{conditions(next((experiment / 'runs').iterdir()))}"
+    return head + "".join(by_name.get(title, "") for title in [*SCENARIOS, "idle"])
+
+
 def main() -> None:
     """Runs the campaign."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--output", type=Path, default=ROOT / "reports/reference", metavar="DIR")
     parser.add_argument("--resume", type=Path, metavar="RUNS", help="run only the scenarios that this folder lacks")
+    parser.add_argument("--only", choices=SCENARIOS, help="run one scenario, and replace only its section")
     arguments = parser.parse_args()
     output: Path = arguments.output
     if shutil.which("etcd") is None:
         sys.exit("campaign: etcd is not in PATH; on Debian, install etcd-server")
-    etcd = output_of("etcd", "--version").splitlines()[0].split()[-1]
-    subprocess.run(["cargo", "build", "--release", "-p", "evaluation"], cwd=ROOT, check=True)
     # Not in /tmp, which may be memory: a sync costs nothing there.
     runs = Path(arguments.resume or tempfile.mkdtemp(prefix="campaign-", dir=ROOT / "reports")).resolve()
+    tables = output / "campaign/README.md"
 
-    experiments = {name: run(f"loadgen/scenarios/campaign/{name}.toml", runs / name) for name in SCENARIOS}
-    example = run("leader-kill", runs / "leader-kill")
-    manifest = json.loads((example / "run.json").read_text())
-    resting = [idle("Veil", veil_commands(runs / "veil")), idle("etcd", etcd_commands(runs / "etcd"))]
-
-    machine = manifest["machine"]
-    page = (
-        "# Campaign\n\nGenerated from the runs of `reports/campaign.py`. Intervals are at 95 %.\n\n"
-        f"Commit {manifest['commit']}, etcd {etcd}, {manifest['started'][:10]}. {machine['cpu']}, {machine['cores']} "
-        f"cores, {machine['memory_bytes'] / 2**30:.0f} GiB, {machine['os']}.\n"
-    )
-    page += "".join(section(name, experiment) for name, experiment in experiments.items())
-    page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "PSS", "RSS"], resting)
-    keep(example, output / "leader-kill", KEPT)
+    names = [arguments.only] if arguments.only else SCENARIOS
+    experiments = {name: run(f"loadgen/scenarios/campaign/{name}.toml", runs / name) for name in names}
+    page = "# Campaign\n\nGenerated from the runs of `reports/campaign.py`. Intervals are at 95 %.\n"
+    if arguments.only:
+        page = update(tables.read_text() if tables.exists() else page, arguments.only, experiments[arguments.only])
+    else:
+        subprocess.run(["cargo", "build", "--release", "-p", "evaluation"], cwd=ROOT, check=True)
+        example = run("leader-kill", runs / "leader-kill")
+        resting = [idle("Veil", veil_commands(runs / "veil")), idle("etcd", etcd_commands(runs / "etcd"))]
+        page += f"\n{conditions(example)}"
+        page += "".join(section(name, experiment) for name, experiment in experiments.items())
+        page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "PSS", "RSS"], resting)
+        keep(example, output / "leader-kill", KEPT)
     for name, experiment in experiments.items():
         keep(experiment, output / "campaign" / name, ("experiment.csv", "outages.csv", PLOTS))
-    (output / "campaign/README.md").write_text(page)
-    print(f"tables: {output / 'campaign/README.md'}\nruns: {runs}")
+    tables.parent.mkdir(parents=True, exist_ok=True)
+    tables.write_text(page)
+    print(f"tables: {tables}\nruns: {runs}")
 
 
 if __name__ == "__main__":
