@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 use loadgen_record::Readback;
-use loadgen_scenario::Implied;
+use loadgen_scenario::{Implied, When};
 
 use crate::{
     failover::Failover,
@@ -134,8 +134,12 @@ pub(crate) fn judge_by(
     }
     for (index, fault) in run.scenario.faults.iter().enumerate() {
         if !failovers.iter().any(|f| f.index == index) {
+            let cause = match fault.when {
+                When::Healthy => "; it is set to wait for a healthy cluster",
+                When::Due => "",
+            };
             doubts.push(format!(
-                "fault {index} of the scenario ({} of {} at {} s) was never injected",
+                "fault {index} of the scenario ({} of {} at {} s) was never injected{cause}",
                 fault.definition().name(),
                 fault.selector(),
                 fault.at.as_secs_f64(),

@@ -16,7 +16,7 @@ pub struct NodeSample {
     pub at_s: f64,
     /// The id of the node.
     pub node: u64,
-    /// The processor time of the node's process, in percent of one core.
+    /// The CPU time of the node's process, in percent of one core.
     pub cpu_percent: f32,
     /// The resident memory of the node's process, in bytes.
     pub memory_bytes: u64,
@@ -49,7 +49,7 @@ pub struct NodeSample {
     /// The size of these messages, in bytes.
     #[serde(default)]
     pub election_bytes: Option<u64>,
-    /// The processor time in use on the node's machine, or in its container if that has a limit, in percent. Runs of earlier
+    /// The CPU time in use on the node's machine, or in its container if that has a limit, in percent. Runs of earlier
     /// versions lack this and the following columns.
     #[serde(default)]
     pub machine_cpu_percent: Option<f32>,

@@ -308,7 +308,7 @@ fn state(
         ("health_score", "How busy the node is; lower is healthier", f64::from(health.score())),
         (
             "machine_cpu_percent",
-            "Processor time in use on the machine, or in the container if that has a limit",
+            "CPU time in use on the machine, or in the container if that has a limit",
             f64::from(health.machine_cpu_percent),
         ),
         (
@@ -346,6 +346,6 @@ fn state(
     registry.register_with_unit("resident_memory", "Memory of the process", Unit::Bytes, memory);
     let used = clock_gettime(ClockId::ProcessCPUTime);
     let cpu = ConstCounter::new(used.tv_sec as f64 + used.tv_nsec as f64 / 1e9);
-    registry.register_with_unit("cpu", "Processor time of the process", Unit::Seconds, cpu);
+    registry.register_with_unit("cpu", "CPU time of the process", Unit::Seconds, cpu);
     registry
 }

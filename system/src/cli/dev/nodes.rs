@@ -54,7 +54,7 @@ impl Nodes {
         let ((id, log, status), ..) = select_all(waiting).await;
         match status {
             Ok(status) => {
-                anyhow::anyhow!("n{id} has ended by itself ({}), {}", manner(status), last_words(log))
+                anyhow::anyhow!("n{id} exited unexpectedly ({}), {}", manner(status), last_words(log))
             }
             Err(error) => anyhow::anyhow!("n{id} cannot be watched: {error}"),
         }

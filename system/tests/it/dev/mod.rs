@@ -268,7 +268,7 @@ fn a_node_that_ends_is_told_of_and_takes_the_others_with_it() {
     assert_eq!(dev.wait().code(), Some(1));
     let complaint = dev.complaint();
     assert!(
-        complaint.starts_with("error: n3 has ended by itself (signal 9), and its last output was"),
+        complaint.starts_with("error: n3 exited unexpectedly (signal 9), and its last output was"),
         "{complaint}"
     );
     assert!(dev.is_gone() && !dev.folder.exists());
@@ -287,7 +287,7 @@ fn a_node_that_cannot_start_says_why() {
     assert_eq!(wait(&mut child).code(), Some(1));
     let mut complaint = String::new();
     child.stderr.take().unwrap().read_to_string(&mut complaint).unwrap();
-    assert!(complaint.contains("n2 has ended by itself (exit code 1)"), "{complaint}");
+    assert!(complaint.contains("n2 exited unexpectedly (exit code 1)"), "{complaint}");
     assert!(complaint.contains("n2/cluster.key"), "{complaint}");
 }
 

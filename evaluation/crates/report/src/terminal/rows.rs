@@ -39,7 +39,7 @@ pub(super) fn all(
         ("violation", violations(&assessment.checks, detail)),
         ("limits", limits(assessment, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
-        ("note", notes(assessment)),
+        ("note", notes(assessment, failed)),
     ]
 }
 
@@ -247,10 +247,17 @@ fn limits(assessment: &Assessment, detail: Detail) -> Vec<String> {
     entries
 }
 
-fn notes(assessment: &Assessment) -> Vec<String> {
+/// `failed` is the run, if that is its verdict.
+fn notes(assessment: &Assessment, failed: Option<&RunDirectory>) -> Vec<String> {
     let inconclusive = (assessment.judgement.verdict == Verdict::Inconclusive)
         .then(|| "no check or limit failed, but there is too little evidence for a pass".to_owned());
-    [inconclusive, words::stalls(assessment), assessment.caveat.map(str::to_owned)]
+    // Otherwise a limit's count seems to contradict the total.
+    let in_warmup = failed.filter(|_| assessment.total.failed > 0).and_then(|run| {
+        let later = run.rows_after_warmup().filter(|operation| operation.outcome == OutcomeKind::Failed);
+        let count = assessment.total.failed.saturating_sub(later.count() as u64);
+        (count > 0).then(|| format!("{} of the failed requests were in the warm-up", thousands(count)))
+    });
+    [inconclusive, in_warmup, words::stalls(assessment), assessment.caveat.map(str::to_owned)]
         .into_iter()
         .flatten()
         .collect()

@@ -77,3 +77,14 @@ fn a_fault_without_effect_is_inconclusive_but_hides_no_violation() {
     run.readback.as_mut().unwrap().nodes[0].images.clear();
     assert_summary(&run, "fail: ", &evidence);
 }
+
+#[test]
+fn a_failure_says_how_many_failed_requests_were_in_the_warm_up() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.scenario.pass.limits[0].value = 1.0;
+    let phases = run.phases();
+    let early = run.history.operations.iter_mut().find(|operation| operation.due_s() > 1.0).unwrap();
+    assert!(phases.is_warmup(early.due_s()));
+    early.outcome = loadgen_scenario::OutcomeKind::Failed;
+    assert_summary(&run, "fail: ", &["1 of the failed requests were in the warm-up"]);
+}

@@ -213,7 +213,8 @@ async fn health_checks_are_answered_among_slow_connections() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn handshakes_on_the_nodes_port_are_not_rafts_business() {
     Victim::withstands("2,000 handshakes on the nodes' port", async |victim| {
-        let before = [victim.processor_time("veil-raft"), victim.processor_time("veil-main")];
+        let serving = || victim.processor_time("veil-main") + victim.processor_time("veil-serve");
+        let before = [victim.processor_time("veil-raft"), serving()];
         for _ in 0..40 {
             let shaking = (0..50).map(|_| async {
                 let network = victim.network(None);
@@ -226,7 +227,7 @@ async fn handshakes_on_the_nodes_port_are_not_rafts_business() {
         }
         // The handshakes take most of the node's processor time, but none of the Raft thread's.
         let raft = victim.processor_time("veil-raft") - before[0];
-        let serving = victim.processor_time("veil-main") - before[1];
+        let serving = serving() - before[1];
         assert!(raft < serving / 2, "Raft's thread took {raft} ticks, those that serve {serving}");
     })
     .await;

@@ -18,7 +18,7 @@ pub struct Candidate {
     pub trust: f32,
     /// The number of tasks that were assigned to the node after the measurement.
     pub assigned: u32,
-    /// The processor time of the node's process in the last seconds, in percent of one core.
+    /// The CPU time of the node's process in the last seconds, in percent of one core.
     pub cpu_average: f32,
 }
 
@@ -52,7 +52,7 @@ pub enum PolicyName {
     RoundRobin,
     /// A random node.
     Random,
-    /// The node whose process has used the least processor time in the last seconds.
+    /// The node whose process has used the least CPU time in the last seconds.
     CpuLoadAverage,
 }
 
@@ -106,7 +106,7 @@ fn place(random: u64, count: usize) -> usize {
 #[cfg(test)]
 mod tests;
 
-/// Chooses the lowest processor time in the last seconds for each sealing thread, and ignores everything else. By
+/// Chooses the lowest CPU time in the last seconds for each sealing thread, and ignores everything else. By
 /// default, a node has one thread for each processor that it may use, even in a container. So a small node is not
 /// mistaken for an idle one.
 ///
