@@ -249,3 +249,16 @@ fn a_node_catches_up_over_a_slow_link() {
     let output = evaluation(folder.path(), scenario, "simulate", &["--seeds", "1..2", "--backlog"]);
     assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
 }
+
+#[test]
+fn killing_a_node_that_has_exited_on_a_disk_error_finds_no_crash() {
+    let scenario = "version = 1
+        load = { clients = 2, mix = { grant = 1 }, stages = [{ for = '3s', rate = 20 }] }
+        fault = [
+            { at = '500ms', do = 'disk_error', target = 'n1', heal = '2s' },
+            { at = '1500ms', do = 'kill', target = 'n1', heal = '200ms' },
+        ]";
+    let folder = tempfile::tempdir().unwrap();
+    let output = evaluation(folder.path(), scenario, "simulate", &["--seed", "1"]);
+    assert_eq!(output.status.code(), Some(0), "{:#}", json(&output));
+}

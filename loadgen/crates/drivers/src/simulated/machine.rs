@@ -119,12 +119,13 @@ impl Machine {
         Ok(Some(listening))
     }
 
-    /// Cuts the power of the machine. Fails if the node is already down, or has ended by itself.
+    /// Cuts the power of the machine. Fails if the node is already down, or has exited although its disk gave it no reason.
     pub(super) fn lose_power(&mut self) -> Result<(), &'static str> {
         let process = self.process.take().ok_or("it is not running")?;
+        let has_crashed = process.has_ended() && !self.files.has_failed();
         // Nothing that the process does while it is dropped reaches the disk.
         self.files = self.files.lose_power(process.now());
-        if process.has_ended() { Err("it exited unexpectedly") } else { Ok(()) }
+        if has_crashed { Err("it exited unexpectedly") } else { Ok(()) }
     }
 
     /// Fails if the node is ending by itself, or has ended, and its disk gave it no reason. A fault that starts it again
