@@ -34,7 +34,7 @@ SCENARIOS = {
     "cut": CUT,
     "distance": ["discover.p50", "grant.p50", *PAUSE],
     "throughput": ["goodput", "p99", "cpu", "generator cpu"],
-    "sustained": ["goodput", "last minute", "p99", "cpu", "memory"],
+    "sustained": ["goodput", "last minute", "p99", "cpu", "node RSS"],
 }
 PLOTS = "figures/experiment-ecdf*.png"
 # What reports/reference keeps of a run directory; the rest is large.
@@ -109,7 +109,7 @@ def memory(folder: Path, _goodput: float) -> float:
 
 
 # The figures that experiment.csv lacks, with their units.
-DERIVED = {"generator cpu": (generator_cpu, "ms"), "last minute": (last_minute, "%"), "memory": (memory, "MB")}
+DERIVED = {"generator cpu": (generator_cpu, "ms"), "last minute": (last_minute, "%"), "node RSS": (memory, "MB")}
 
 
 def derive(figure: str, experiment: Path) -> dict[str, str]:
