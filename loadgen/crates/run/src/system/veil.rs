@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{DriverError, StartOptions};
 use loadgen_record::{Readback, StageSample};
-use loadgen_scenario::{Distance, Stage};
+use loadgen_scenario::{Distance, Scenario, Stage, fault::FaultKind};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader_within};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
@@ -22,6 +22,18 @@ use crate::{
 
 /// How long a node of an existing cluster may take to report its number.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The number of operations by which simulated nodes space their snapshots. If a link stays slow, every second seed spaces
+/// them like real nodes: a node that is behind would otherwise always get a snapshot, and never a long log.
+fn snapshot_spacing(scenario: &Scenario) -> u64 {
+    let mut lasting = scenario.faults.iter().filter(|fault| fault.heal.is_none());
+    let stays_slow =
+        lasting.any(|fault| matches!(fault.kind, FaultKind::Link(link) if link.quality.rate.is_some()));
+    if stays_slow && scenario.seed % 2 == 1 {
+        return u64::MAX;
+    }
+    scenario.load.stages.iter().map(Stage::operations).sum::<f64>() as u64
+}
 
 pub(super) struct Veil {
     network: Arc<dyn Network>,
@@ -58,7 +70,7 @@ impl SystemUnderTest for Veil {
                     ..SealingConfig::default()
                 },
                 seed: scenario.seed,
-                operations: scenario.load.stages.iter().map(Stage::operations).sum::<f64>() as u64,
+                operations: snapshot_spacing(scenario),
                 links: placing.links,
                 tls: wanted.tls,
                 limits: wanted.limits,
