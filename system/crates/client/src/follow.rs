@@ -40,12 +40,12 @@ pub(crate) struct Denial {
     at: Instant,
 }
 
-/// Follows one node's view of the leadership as long as the client exists. Requests that wait for a leader continue as
-/// soon as any node reports one.
+/// Follows one node's view of the leadership as long as a client or another subscriber exists. Requests that wait for a
+/// leader continue as soon as any node reports one.
 pub(crate) async fn follow_leadership(client: Weak<Inner>, address: String) {
     let mut seen = Leadership::default();
     loop {
-        let Some(inner) = client.upgrade() else { return };
+        let Some(inner) = client.upgrade().filter(|inner| !inner.leadership.is_closed()) else { return };
         let request = AnyAsked::new(None, Request::WatchLeadership { seen: seen.clone() });
         let answer = inner.ask_once(&address, &request, WATCH_TIMEOUT).await;
         if answer.is_ok() {

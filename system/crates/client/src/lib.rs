@@ -81,6 +81,8 @@ use veil_wire::{
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
+    /// The background tasks, which keep `inner` alive, end when the leadership has no subscriber.
+    _subscription: watch::Receiver<Leadership>,
     /// The session in which requests are sent.
     session: Option<SessionToken>,
     /// Set if reads may be stale: records how old the answers were.
@@ -169,15 +171,17 @@ impl Client {
             nodes,
             met: Mutex::default(),
         });
+        let client = Self::of(inner.clone());
         for address in &inner.nodes {
             executor::spawn(follow::follow_leadership(Arc::downgrade(&inner), address.clone()));
         }
         executor::spawn(batches::acknowledge(Arc::downgrade(&inner), ended));
-        Ok(Self::of(inner))
+        Ok(client)
     }
 
     fn of(inner: Arc<Inner>) -> Self {
-        Self { inner, session: None, stale: None, open: 0, on_change: None }
+        let _subscription = inner.leadership.subscribe();
+        Self { inner, _subscription, session: None, stale: None, open: 0, on_change: None }
     }
 
     /// Returns a client for repeating a request whose outcome is unknown, for instance one that another process has

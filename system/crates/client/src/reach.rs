@@ -225,6 +225,26 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_client_of_several_nodes_is_freed_with_its_last_subscriber() {
+        let network = Pipes::default();
+        let nodes = vec!["n1".to_owned(), "n2".to_owned()];
+        for address in &nodes {
+            let listener = network.listen(address).await.unwrap();
+            tokio::spawn(serve(listener, Link::Client, Arc::new(Node::default()), Connections::default()));
+        }
+        let client = Client::new(Arc::new(network), nodes, 1).unwrap();
+        client.leader().await.unwrap();
+        let inner = Arc::downgrade(&client.inner);
+        let subscriber = client.leadership();
+        drop(client);
+        sleep(Duration::from_secs(60)).await;
+        assert!(subscriber.has_changed().is_ok());
+        drop(subscriber);
+        sleep(Duration::from_secs(60)).await;
+        assert_eq!(inner.strong_count(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn whoever_waits_for_news_soon_notices_that_no_node_answers() {
         let (network, node) = (Pipes::default(), Arc::new(Node::default()));
         let listener = network.listen("n1").await.unwrap();
