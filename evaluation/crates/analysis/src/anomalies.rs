@@ -100,7 +100,7 @@ pub fn headline(run: &RunDirectory, faults: &[Failover], check: &CheckReport) ->
     let others = episodes[1..].iter().filter(|other| other.name() == first.name());
     let more = match others.map(|other| other.anomalies.len() as u64).sum() {
         0 => String::new(),
-        more => format!(", and {} more", thousands(more)),
+        more => format!(", and {} more at other times", thousands(more)),
     };
     let symptom = first.anomalies[0].symptom();
     let name = if symptom.contains(&first.name()) { String::new() } else { format!(" ({})", first.name()) };

@@ -101,7 +101,7 @@ pub fn or_noise(stretch: &Unavailable, names: OperationNames) -> String {
     }
 }
 
-/// *unavailable* in words, with the kind of operation if others were answered sooner: `8.0 s (grant)`.
+/// *unavailable* in words, with the kind of operation if others were answered sooner: `8.0 s (grant requests)`.
 pub fn with_operation(stretch: &Unavailable) -> String {
     with_name(stretch, OperationNames::default())
 }
@@ -110,7 +110,7 @@ pub fn with_operation(stretch: &Unavailable) -> String {
 #[doc(hidden)]
 pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
     match stretch.operation {
-        Some(kind) => format!("{} ({})", unavailable(stretch), names.of(kind)),
+        Some(kind) => format!("{} ({} requests)", unavailable(stretch), names.of(kind)),
         None => unavailable(stretch),
     }
 }

@@ -122,7 +122,7 @@ fn slowest(assessment: &Assessment, detail: Detail, names: OperationNames) -> Ve
     };
     let entries = assessment.waits.iter().take(count).map(|wait| {
         format!(
-            "{} ({}), {}: {}",
+            "{} ({} request), {}: {}",
             time(wait.longest_ms),
             names.of(wait.operation),
             wait.cause.words(),
