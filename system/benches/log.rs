@@ -198,7 +198,7 @@ fn main() {
     // The target folder is on a real disk, while the system's temporary folder may be in memory.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     println!(
-        "| entries a commit | log | commits/s | entries/s | p50 | p99 | worst | writes | bytes | syncs |"
+        "| entries per commit | log | commits/s | entries/s | p50 | p99 | max | writes | bytes | syncs |"
     );
     println!("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |");
     for entries in [1, 16, 256] {

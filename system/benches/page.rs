@@ -150,16 +150,16 @@ fn list(page: &Page, peer: &Child) -> Vec<Measured> {
     let thumbnails = began.elapsed();
     vec![
         Measured { name: "page", value: text.len() as f64 / 1e3, budget: AtMost(120.0), unit: "kB" },
-        Measured { name: "page is there", value: answered, budget: AtMost(100.0), unit: "ms" },
+        Measured { name: "page load time", value: answered, budget: AtMost(100.0), unit: "ms" },
         Measured { name: "thumbnails", value: bytes as f64 / 1e6, budget: AtMost(8.0), unit: "MB" },
         Measured {
-            name: "thumbnails are there, one after the other",
+            name: "thumbnail load time, sequential",
             value: thumbnails.as_secs_f64() * 1e3,
             budget: AtMost(2_000.0),
             unit: "ms",
         },
         Measured {
-            name: "memory for all that",
+            name: "memory for page and thumbnails",
             value: peak(peer) - before,
             budget: AtMost(32.0),
             unit: "MB",
@@ -194,10 +194,10 @@ fn browse(page: &Page, scene: &Scene) -> Vec<Measured> {
     vec![
         Measured { name: "first paint in a browser", value: painted, budget: AtMost(500.0), unit: "ms" },
         Measured {
-            name: "events that an open page takes",
+            name: "event throughput of an open page",
             value: rate,
             budget: AtLeast(50.0),
-            unit: "a second",
+            unit: "per second",
         },
     ]
 }
@@ -230,13 +230,13 @@ fn drop_photo(page: &Page, scene: &Scene, peer: &Child) -> Vec<Measured> {
     let sent = median(|| sent.next().unwrap());
     vec![
         Measured { name: "a photo of 4 MB is sealed", value: sealed, budget: AtMost(1_000.0), unit: "ms" },
+        Measured { name: "the same photo is delivered", value: sent, budget: AtMost(2_000.0), unit: "ms" },
         Measured {
-            name: "the same photo is at its viewer's",
-            value: sent,
-            budget: AtMost(2_000.0),
-            unit: "ms",
+            name: "memory for the photo",
+            value: peak(peer) - before,
+            budget: AtMost(128.0),
+            unit: "MB",
         },
-        Measured { name: "memory for that", value: peak(peer) - before, budget: AtMost(128.0), unit: "MB" },
     ]
 }
 
@@ -258,7 +258,7 @@ fn size() -> Vec<Measured> {
     let files = files.map(|file| file.unwrap().metadata().unwrap().len());
     let all = sizes.into_values().sum::<u64>() + files.sum::<u64>();
     vec![Measured {
-        name: "part of the executable",
+        name: "size in the executable",
         value: all as f64 / 1e3,
         budget: AtMost(1_000.0),
         unit: "kB",

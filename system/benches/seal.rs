@@ -229,7 +229,7 @@ fn seal(c: &mut Criterion) {
         worker.seal(&original, &standard);
         let read = SealedFile::read(&worker.png).expect("it was just written");
         println!(
-            "{len} B: a file of {} B, {} x {} pixels, {} bits a channel",
+            "{len} B: a file of {} B, {} x {} pixels, {} bits per channel",
             worker.png.len(),
             read.geometry.width(),
             read.geometry.height(),

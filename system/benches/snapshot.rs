@@ -53,10 +53,8 @@ fn main() {
 
     let before = memory();
     let (directory, took) = timed(|| brought_in(users, images));
-    println!(
-        "{users} users, {images} images of {GRANTS} grants: {items} items, brought in within {took:.1?}"
-    );
-    println!("memory as it grew: {} bytes an item", memory().saturating_sub(before) / items);
+    println!("{users} users, {images} images of {GRANTS} grants: {items} items, loaded in {took:.1?}");
+    println!("memory after loading: {} bytes per item", memory().saturating_sub(before) / items);
 
     let (chunks, took) = timed(|| {
         let mut chunks = Chunks::default();
@@ -77,7 +75,7 @@ fn main() {
         (import.finish(), taken)
     });
     println!("import: {took:.2?}, of which {taken:.2?} for the records, {}", a_million(took, images));
-    println!("memory after the import: {} bytes an item", memory().saturating_sub(before) / items);
+    println!("memory after the import: {} bytes per item", memory().saturating_sub(before) / items);
     assert_eq!(import.hash().unwrap(), hash);
 }
 
@@ -88,7 +86,7 @@ fn timed<T>(what: impl FnOnce() -> T) -> (T, Duration) {
 }
 
 fn a_million(took: Duration, images: u32) -> String {
-    format!("{:.2?} a million images", took * 1_000 / (images / 1_000).max(1))
+    format!("{:.2?} per million images", took * 1_000 / (images / 1_000).max(1))
 }
 
 /// Memory of this process in bytes, without what the allocator keeps for later.

@@ -361,7 +361,7 @@ fn rates(runtime: &Runtime) -> io::Result<()> {
     println!("median: {:.0} % of TLS alone", median(of_tls));
     let [tls, files, veil] = processor.map(median);
     println!(
-        "processor seconds per GB: TLS alone {tls:.2}; reading, hashing and writing alone {files:.2}; Veil {veil:.2}"
+        "CPU seconds per GB: TLS alone {tls:.2}; reading, hashing and writing alone {files:.2}; Veil {veil:.2}"
     );
     Ok(())
 }

@@ -27,11 +27,11 @@ const FILE_LIMIT: u64 = 64 << 10;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsFiles {
-    /// The node's certificate, followed by the authority's.
+    /// The node's certificate, followed by the CA certificate.
     pub certificate: PathBuf,
     /// The private key of the certificate.
     pub key: PathBuf,
-    /// The certificate of the cluster's authority.
+    /// The cluster's CA certificate.
     pub authority: PathBuf,
 }
 

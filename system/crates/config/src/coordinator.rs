@@ -12,7 +12,7 @@ use crate::{ConfigError, settings::duration};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CoordinatorConfig {
-    /// How the coordinator is chosen. The other settings do not concern `raft`.
+    /// How the coordinator is chosen. With `raft`, the other settings do not apply.
     pub strategy: Strategy,
     /// How nodes notice that the coordinator has failed.
     pub detect: Detection,

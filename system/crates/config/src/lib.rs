@@ -37,14 +37,14 @@ pub const CONFIG_FORMAT: StoredFormat = StoredFormat { name: "node.toml", oldest
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// The number of this node, unique in the cluster and never reused.
+    /// The node ID, unique in the cluster and never reused.
     pub id: NodeId,
     /// The folder for log and snapshots. A relative path starts at the folder of this file.
     pub data: PathBuf,
     /// The file with the cluster's keys, which is the same for all nodes. A relative path starts at the
     /// folder of this file.
     pub cluster_key: PathBuf,
-    /// Whether this node founds the cluster if its data folder is empty. Set it on exactly one node.
+    /// Whether this node bootstraps the cluster if its data folder is empty. Set it on exactly one node.
     #[serde(default)]
     pub bootstrap: bool,
     /// Lets a supervisor hold the ports while the node is down (`SO_REUSEPORT`).
@@ -62,7 +62,7 @@ pub struct NodeConfig {
     /// The files for TLS. Required unless `plain` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TlsFiles>,
-    /// All founding members, including this node.
+    /// The initial cluster members, including this node.
     #[serde(default, rename = "member")]
     pub members: Vec<Member>,
     /// Addresses of other nodes that are reached through another address, such as a proxy.
@@ -80,7 +80,7 @@ pub struct NodeConfig {
     /// Limits for clients.
     #[serde(default, skip_serializing_if = "LimitsConfig::is_default")]
     pub limits: LimitsConfig,
-    /// What the cluster may store, if this node founds it. Later, use `veil cluster limits --set`.
+    /// The initial quotas, if this node bootstraps the cluster. Later, use `veil cluster limits --set`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quotas: Option<Quotas>,
     /// Artificial delays for experiments.

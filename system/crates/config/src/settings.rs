@@ -16,17 +16,17 @@ pub struct RaftConfig {
     /// The interval of the leader's heartbeats.
     #[serde(with = "duration")]
     pub heartbeat: Duration,
-    /// The leader's lease: a follower that has heard nothing for this long gives the leader up.
+    /// The leader's lease: a follower that has heard nothing for this long considers the leader failed.
     #[serde(with = "duration")]
     pub lease: Duration,
-    /// A snapshot is made after this many log entries; of a large state, after more.
+    /// The number of log entries between snapshots. The interval is longer if the state is large.
     pub snapshot_every: u64,
-    /// The log keeps up to this many entries for nodes that lack them. A node that lacks more gets a
+    /// The log keeps up to this many entries for lagging nodes. A node that is further behind gets a
     /// snapshot.
     pub keep_entries: u64,
     /// The same limit in bytes.
     pub keep_bytes: u64,
-    /// A leader with a write that has not finished for this long transfers the leadership.
+    /// A leader transfers the leadership if a disk write stalls for this long.
     #[serde(with = "duration")]
     pub disk_timeout: Duration,
 }
@@ -76,15 +76,15 @@ impl RaftConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SealingConfig {
-    /// Number of images that are sealed at the same time. The default is one per processor.
+    /// Number of images that are sealed at the same time. The default is one per CPU.
     pub threads: usize,
     /// Number of images that may wait for a thread. Further ones are answered *busy*.
     pub queue: usize,
-    /// Whether users may seal images on their own devices. What counts is the setting of the leader.
+    /// Whether users may seal images on their own devices. The leader's setting applies.
     pub on_devices: bool,
-    /// How a node is chosen to seal an image. What counts is the setting of the coordinator.
+    /// How a node is chosen to seal an image. The coordinator's setting applies.
     pub policy: PolicyName,
-    /// How much longer each image occupies its thread, without using the processor. For experiments.
+    /// How much longer each image occupies its thread, without using the CPU. For experiments.
     #[serde(with = "duration")]
     pub simulated_work: Duration,
 }
@@ -196,7 +196,7 @@ impl LimitsConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ExperimentConfig {
-    /// Delays every sync of the disk by this much.
+    /// Delays every fsync by this much.
     #[serde(with = "duration")]
     pub sync_delay: Duration,
 }
@@ -244,7 +244,7 @@ pub struct Timing {
     /// The leader's lease. A follower that has heard nothing for this long stands for election when it is its
     /// turn. If it has evidence that the leader is dead, it does not wait.
     pub lease: Duration,
-    /// A snapshot is made after this many log entries; of a large state, after more.
+    /// The number of log entries between snapshots. The interval is longer if the state is large.
     pub snapshot_every: u64,
     /// The log keeps up to this many entries for members that lack them. A member that lacks more gets a
     /// snapshot.

@@ -75,7 +75,7 @@ impl Quota {
             Self::ImagesToStranger => "number of your images for a user who has never dealt with you",
             Self::Users => "number of users of the cluster",
             Self::Bytes => "size of all records of the cluster",
-            Self::AnswerBytes => "size of all remembered answers",
+            Self::AnswerBytes => "size of the deduplication cache",
         };
         match user {
             Some(user) => format!("{what} of {user}"),

@@ -53,7 +53,7 @@ pub enum Refusal {
     #[error("you have no such session")]
     UnknownSession,
     /// The id of the session is in use.
-    #[error("this session already exists: draw another token")]
+    #[error("this session already exists: generate a new token")]
     SessionTaken,
     /// The password or the key was changed after the proof was checked.
     #[error("the password or key of {user} has just been changed")]
@@ -162,9 +162,7 @@ pub enum Refusal {
     },
     /// There is no space to remember the answer, so the command was not executed. This refusal is not remembered: the
     /// request can be repeated later.
-    #[error(
-        "too many answers are remembered: they take {value} bytes, the limit is {limit}; ask again later"
-    )]
+    #[error("the deduplication cache is full: it has {value} bytes, the limit is {limit}; try again later")]
     AnswersFull {
         /// The size of all remembered answers, in bytes.
         value: u64,

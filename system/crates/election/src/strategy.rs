@@ -50,7 +50,7 @@ pub enum Detection {
     /// By its missing heartbeats.
     #[default]
     Heartbeat,
-    /// In addition, as the followers of a leader do: all connections to it are closed, and a new one is refused.
+    /// Also by connection loss: all connections to it are closed, and a new one is refused.
     Suspicion,
 }
 

@@ -37,7 +37,7 @@ pub(crate) enum NotServing {
     Unconfirmed(String),
     #[error("this node leads, but has committed no change for {} s: the disks of a majority may hang, or a follower that it needs is still catching up", .0.as_secs())]
     Stuck(Duration),
-    #[error("it is {0} log entries behind the leader, and has not gained for {timeout} s: its link or its disk may be too slow for the load, or a large snapshot is still arriving", timeout = LAG_TIMEOUT.as_secs())]
+    #[error("it is {0} log entries behind the leader, and the lag has not shrunk for {timeout} s: its link or its disk may be too slow for the load, or a large snapshot is still arriving", timeout = LAG_TIMEOUT.as_secs())]
     Lagging(u64),
 }
 

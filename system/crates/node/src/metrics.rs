@@ -89,11 +89,11 @@ impl Metrics {
         let durations = Family::<OfKind, Histogram, fn() -> Histogram>::new_with_constructor(histogram);
         let (leaders, sealing) = (Counter::default(), histogram());
         let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("build", "The program", version);
-        registry.register("requests", "Answered requests of clients", answered.clone());
+        registry.register("build", "Build information", version);
+        registry.register("requests", "Completed client requests", answered.clone());
         registry.register_with_unit(
             "request_duration",
-            "From a client's request to its answer",
+            "Latency of client requests",
             Unit::Seconds,
             durations.clone(),
         );
@@ -140,13 +140,13 @@ impl Metrics {
         let mut of_stages = Registry::with_prefix("veil");
         of_stages.register_with_unit(
             "write_stage_duration",
-            "Duration of a stage of a write while this node led",
+            "Duration of each write stage on the leader",
             Unit::Seconds,
             StageDurations(stages.histograms(&STAGE_BUCKETS)),
         );
         encode_registry(&mut text, &of_stages)?;
         let mut of_links = Registry::with_prefix("veil");
-        let help = "How long a node took to answer this one, including the way there and back";
+        let help = "Response time of another node, including the network round trip";
         of_links.register_with_unit("link_delay", help, Unit::Seconds, Times("node", delays));
         let help = "How old the latest measurement of a node's load is";
         of_links.register_with_unit("health_age", help, Unit::Seconds, Times("node", ages));
@@ -156,7 +156,7 @@ impl Metrics {
         let timeouts = Times::of_micros("kind", timing.timeouts_us);
         of_links.register_with_unit(
             "timeout",
-            "A timeout of Raft as it is in force now",
+            "The current value of a Raft timeout",
             Unit::Seconds,
             timeouts,
         );
@@ -289,16 +289,20 @@ fn state(
     let gauges = [
         ("is_leader", "1 if this node leads, else 0", u64::from(leader == Some(status.node)) as f64),
         ("leader_id", "The leader, as far as this node knows; 0 if none", leader.unwrap_or(0) as f64),
-        ("term", "The term of Raft", status.leadership.term as f64),
+        ("term", "The current Raft term", status.leadership.term as f64),
         ("is_coordinator", "1 if this node assigns sealing tasks, else 0", f64::from(coordination.is_own)),
         ("coordinator_id", "The coordinator, as far as this node knows; 0 if none", epoch.node as f64),
-        ("coordinator_epoch", "The number of the coordinator's epoch", epoch.number as f64),
+        ("coordinator_epoch", "The coordinator's epoch", epoch.number as f64),
         ("log_first_index", "The first entry that is still in the log", status.first_log as f64),
         ("log_last_index", "The last entry of the log", status.last_log as f64),
-        ("log_applied_index", "The last entry that the directory reflects", status.applied as f64),
+        ("log_applied_index", "Index of the last applied log entry", status.applied as f64),
         ("log_snapshot_index", "The last entry that a snapshot covers", status.snapshot as f64),
         ("cluster_version", "The version of the cluster", f64::from(versions.cluster)),
-        ("cluster_version_allowed", "The highest one that this node allows", f64::from(versions.allowed())),
+        (
+            "cluster_version_allowed",
+            "The highest cluster version that this node allows",
+            f64::from(versions.allowed()),
+        ),
         ("members", "Members of the cluster", status.members.len() as f64),
         ("users", "Users in the directory", status.users as f64),
         ("images", "Images in the directory", status.images as f64),
@@ -318,7 +322,7 @@ fn state(
         ),
         (
             "client_connections",
-            "Open connections of clients and of other nodes that ask as clients do",
+            "Open client connections, including those from other nodes",
             clients.open() as f64,
         ),
     ];
@@ -343,7 +347,7 @@ fn state(
     let help = "Moving average of how long seals took, including the time in the queue";
     registry.register_with_unit("seal_latency", help, Unit::Seconds, latency);
     let memory = ConstGauge::new(health.memory_bytes as f64);
-    registry.register_with_unit("resident_memory", "Memory of the process", Unit::Bytes, memory);
+    registry.register_with_unit("resident_memory", "Resident memory of the process", Unit::Bytes, memory);
     let used = clock_gettime(ClockId::ProcessCPUTime);
     let cpu = ConstCounter::new(used.tv_sec as f64 + used.tv_nsec as f64 / 1e9);
     registry.register_with_unit("cpu", "CPU time of the process", Unit::Seconds, cpu);

@@ -133,7 +133,7 @@ mod tests {
             ),
             (
                 Event::NotAccepted { subject: subject.clone() },
-                "\"Lake\" of anna is not fetched by itself. You can fetch it under For me.",
+                "\"Lake\" of anna is not fetched automatically. You can fetch it under For me.",
             ),
             (Event::Progress { subject, verified: 1, total: 4 }, "Lake: 25 %"),
         ] {

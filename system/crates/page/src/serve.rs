@@ -38,7 +38,7 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 pub enum PageError {
     /// No port of this machine can be used.
-    #[error("no port can be used on this machine")]
+    #[error("cannot listen on a local port")]
     Listen(#[from] io::Error),
     /// The file with the address of the page cannot be written.
     #[error(transparent)]

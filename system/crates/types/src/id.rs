@@ -90,7 +90,7 @@ pub type NodeId = u64;
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
 pub struct Member {
-    /// The number of the node.
+    /// The node ID.
     pub id: NodeId,
     /// The address for clients.
     pub client: String,

@@ -99,7 +99,7 @@ pub enum UserError {
         waited: Duration,
     },
     /// Too many changes wait for the cluster.
-    #[error("{limit} changes wait for the cluster already: `veil queue` lists them")]
+    #[error("{limit} changes are already queued: `veil queue` lists them")]
     QueueFull {
         /// How many can wait.
         limit: usize,
@@ -111,7 +111,7 @@ pub enum UserError {
     #[error("{}: {reason}", shown(path))]
     BadRules { path: PathBuf, reason: String },
     /// The request could not be written to a file first, so it was not sent.
-    #[error("a request cannot be noted in {}", shown(folder))]
+    #[error("cannot save the pending request in {}", shown(folder))]
     NotNoted {
         /// The folder for these files.
         folder: PathBuf,

@@ -132,16 +132,16 @@ pub enum WireError {
     #[error("closed in favour of newer connections: too many were open")]
     GivenUp,
     /// A frame arrived too slowly.
-    #[error("a frame has not arrived in time")]
+    #[error("timed out waiting for a frame")]
     Slow,
     /// The runtime that served the connection has ended.
-    #[error("its runtime has ended")]
+    #[error("its async runtime has shut down")]
     Ended,
     /// No further connection is possible at the moment.
     #[error("too many connections are open")]
     Crowded,
     /// The other side sent no hello in time.
-    #[error("no hello within {0:?}")]
+    #[error("no handshake within {0:?}")]
     Silent(std::time::Duration),
 }
 

@@ -10,7 +10,7 @@ const BASE_PORT: u64 = 7100;
 #[derive(Debug, Default, Args)]
 pub(crate) struct PublishedArgs {
     /// The host at which clients reach all nodes: port 7101 leads to node 1, 7102 to node 2, and so on. A cluster that is
-    /// founded or restored with it names it in invitations.
+    /// bootstrapped or restored with this option advertises the host in invitations.
     #[arg(long, env = "VEIL_PUBLISHED_HOST", value_name = "HOST", value_parser = parse)]
     published_host: Option<String>,
 }

@@ -40,7 +40,7 @@ const ATTEMPTS: usize = 3;
 
 /// Back up a running cluster to one file.
 ///
-/// The file has the directory, the cluster's keys, its authority and the nodes' settings, and is checked before it is
+/// The file has the directory, the cluster's keys, its CA and the nodes' settings, and is checked before it is
 /// written. Whoever has it can open every image and act as the cluster: keep it as safe as ca.key.
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {

@@ -156,7 +156,7 @@ impl<'a> Handout<'a> {
             };
             anyhow::ensure!(
                 text::decode_pem(read(&path)?.as_bytes()).contains(authority),
-                "{} is of another authority than {}, whose certificates would be rejected: nothing was changed. Restore this \
+                "{} is from a different CA than {}, whose certificates would be rejected: nothing was changed. Restore this \
                  cluster's {AUTHORITY} and {AUTHORITY_KEY}",
                 shown(&path),
                 shown(&self.0.join(AUTHORITY))
@@ -179,7 +179,7 @@ impl<'a> Handout<'a> {
             let targets: Vec<_> = files.iter().filter_map(|path| fs::canonicalize(path).ok()).collect();
             anyhow::ensure!(
                 BTreeSet::from_iter(&targets).len() == targets.len(),
-                "{} and {} must be two files, and not those of the authority: nothing was changed",
+                "{} and {} must be two files, and not those of the CA: nothing was changed",
                 shown(&certificate),
                 shown(&key)
             );

@@ -56,7 +56,7 @@ fn print(limits: &QuotaStatus, json: bool) -> Result<(), Unprinted> {
         let used = limits.used(quota).map_or(String::new(), |used| used.to_string());
         say(format!("{:20}  {limit:>14}  {used:>14}", quota.name()).trim_end())?;
     }
-    say(format_args!("{} images, {} remembered answers", limits.images, limits.answers))
+    say(format_args!("{} images, {} deduplication cache entries", limits.images, limits.answers))
 }
 
 #[cfg(test)]

@@ -49,7 +49,7 @@ const RESTORED: [&str; 6] = ["id", "data", "cluster_key", "bootstrap", "tls", "m
 
 /// Restore a cluster from a backup, with all users and images.
 ///
-/// Creates DIR as `veil cluster init` does, but with the old authority, keys and addresses, and with the directory in
+/// Creates DIR as `veil cluster init` does, but with the old CA, keys and addresses, and with the directory in
 /// each node's data folder. Start all nodes from there; users then log in again. Never start the old nodes again.
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {

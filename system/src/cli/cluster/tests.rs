@@ -179,7 +179,7 @@ fn renewed_files_keep_their_access_and_their_links() {
         symlink(at(target), at("n1").join(link)).unwrap();
     }
     let before = fs::read(at("ca.key")).unwrap();
-    assert!(renew().unwrap_err().to_string().contains("not those of the authority"));
+    assert!(renew().unwrap_err().to_string().contains("not those of the CA"));
     assert_eq!(fs::read(at("ca.key")).unwrap(), before);
 }
 
@@ -195,7 +195,7 @@ fn files_of_another_cluster_are_noticed_before_anything_is_changed() {
     let read = || ["n1/node.pem", "n3/cluster.key"].map(|file| fs::read(ours.path().join(file)).unwrap());
     let before = read();
     let refused = renew(&RenewArgs { folder: ours.path().to_owned(), made: made_args() }).unwrap_err();
-    assert!(refused.to_string().contains("n1/ca.pem is of another authority"), "{refused}");
+    assert!(refused.to_string().contains("n1/ca.pem is from a different CA"), "{refused}");
     let refused = rotate::add_key(&rotate::AddKeyArgs::of(ours.path())).unwrap_err();
     assert!(refused.to_string().contains("n3/cluster.key differ"), "{refused}");
     assert_eq!(read(), before);

@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Run a cluster on this machine, to try things out.
 ///
 /// Starts three nodes with TLS, waits until they serve, and prints the commands to type next. Runs until
-/// Ctrl-C, SIGTERM, or the end of its terminal, and then removes everything. If a node exits unexpectedly, prints
+/// Ctrl-C, SIGTERM or a terminal hangup, and then removes everything. If a node exits unexpectedly, prints
 /// the reason and exits with 1.
 #[derive(Debug, Args)]
 pub(super) struct DevArgs {

@@ -25,7 +25,7 @@ use crate::cli::{
 /// List albums, share them, and see who has looked.
 ///
 /// `veil seal --album NAME` makes an album. Views are counted for each of its photos. A change of its viewers
-/// is atomic for up to 50,000 grants (photos times viewers), and names any access that remains.
+/// is atomic for up to 50,000 grants (photos times viewers). The command reports any access that remains.
 #[derive(Debug, Args)]
 pub(crate) struct AlbumArgs {
     #[command(subcommand)]

@@ -44,8 +44,8 @@ use crate::cli::{
 /// command within five minutes to get the same image.
 ///
 /// Of several files, or a folder with its subfolders, those that are not photos are skipped. If a photo cannot be sealed, the
-/// others are, and the command exits with 1. It can be repeated at any time: a photo that was sealed before only gets the
-/// grants that it never had.
+/// others are, and the command exits with 1. It can be repeated at any time: a photo is not sealed twice, and only
+/// grants that it never had are added.
 #[derive(Debug, Args)]
 pub(crate) struct SealArgs {
     /// Photos of up to 50 MiB (JPEG, HEIC, PNG, AVIF, WebP, GIF or TIFF), or folders; - for standard input.

@@ -29,7 +29,7 @@ pub(crate) const DUMP_LIMIT: u64 = 4 << 30;
 /// The file contains all users, groups, images, grants, requests and inboxes as JSON, but no sessions: after
 /// a restore, everybody has to log in again. Content keys in it are encrypted with the cluster's
 /// key-encryption keys, so a new cluster needs the same cluster.key. Passwords are hashed.
-/// `veil cluster backup` keeps a dump together with the keys and the authority.
+/// `veil cluster backup` keeps a dump together with the keys and the CA.
 #[derive(Debug, Args)]
 pub(crate) struct DirectoryArgs {
     #[command(subcommand)]

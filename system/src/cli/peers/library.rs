@@ -17,7 +17,7 @@ use crate::cli::{
 
 /// List the sealed images and originals that are stored on this device.
 ///
-/// Titles and views are those of the cluster. If it does not answer, only files are listed.
+/// Titles and view counts come from the cluster. If it does not answer, only files are listed.
 #[derive(Debug, Args)]
 pub(crate) struct LibraryArgs {
     #[command(flatten)]

@@ -30,7 +30,7 @@ use crate::cli::{
 
 /// Run your peer, which sends and receives sealed images automatically.
 ///
-/// Runs until Ctrl-C, SIGTERM or the end of the terminal. Images that are granted to you arrive by themselves, and
+/// Runs until Ctrl-C, SIGTERM or a terminal hangup. Images that are granted to you arrive by themselves, and
 /// `veil view` opens them. What you seal goes to the viewers' peers at once, or as soon as they are online.
 #[derive(Debug, Args)]
 pub(crate) struct PeerArgs {

@@ -237,10 +237,7 @@ fn line() -> anyhow::Result<String> {
 }
 
 fn ask_for_name() -> anyhow::Result<UserName> {
-    anyhow::ensure!(
-        std::io::stdin().is_terminal(),
-        "which name do you want to have there? `veil join INVITATION NAME`"
-    );
+    anyhow::ensure!(std::io::stdin().is_terminal(), "a user name is required: `veil join INVITATION NAME`");
     // Standard output is reserved for the answer.
     let mut terminal = std::io::stderr();
     terminal.write_all(b"Your name in this cluster: ").and_then(|()| terminal.flush())?;

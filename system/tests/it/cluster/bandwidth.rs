@@ -82,7 +82,7 @@ async fn a_follower_that_does_not_gain_raises_an_alarm_until_it_has_caught_up() 
         }
     };
     let lagging = async {
-        while !alarmed(&client, &cluster, slow, Some(Alarm::NotServing)).await.contains("has not gained") {
+        while !alarmed(&client, &cluster, slow, Some(Alarm::NotServing)).await.contains("has not shrunk") {
             sleep(Duration::from_secs(1)).await;
         }
     };

@@ -30,7 +30,7 @@ fn the_page_of_node_keys_is_up_to_date() {
     defaults["limits"] = json!(config.limits);
     defaults["experiment"] = json!(config.experiment);
     let body = fields::node_keys(root(), |key| match key {
-        "sealing.threads" => Some("processors".to_owned()),
+        "sealing.threads" => Some("CPU count".to_owned()),
         _ => defaults.pointer(&format!("/{}", key.replace('.', "/"))).map(|value| format!("`{value}`")),
     });
     generated("node-keys", "Node keys", "the definitions in `system/crates/config`", &body);

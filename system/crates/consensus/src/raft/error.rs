@@ -42,7 +42,7 @@ pub enum StartError {
         reason: String,
     },
     /// Raft rejects the configured timing.
-    #[error("raft timing refused: {0}")]
+    #[error("invalid Raft timing: {0}")]
     Config(String),
     /// Raft stopped while it was starting.
     #[error("raft stopped: {0}")]

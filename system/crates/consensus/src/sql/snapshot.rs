@@ -35,9 +35,9 @@ pub(super) enum SnapshotError {
     Replaced,
     #[error("the log in the database no longer has what the snapshot covers")]
     NotInLog,
-    #[error("the thread for the snapshot has ended")]
+    #[error("the snapshot thread has exited")]
     Stopped,
-    #[error("no thread for the snapshot: {0}")]
+    #[error("cannot start the snapshot thread: {0}")]
     Thread(#[from] io::Error),
 }
 

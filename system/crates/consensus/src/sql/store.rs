@@ -62,7 +62,7 @@ pub(super) trait Store: Send + Sync {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum StoreError {
     /// There was a conflict with another transaction. This one had no effect, and can be repeated.
-    #[error("another transaction was in the way: {0}")]
+    #[error("transaction conflict: {0}")]
     Conflict(String),
     /// The database has refused, or has not answered. In the second case, the transaction may have taken effect, or may
     /// still do so.

@@ -144,7 +144,7 @@ mod tests {
         assert!(
             message(&answers)
                 .unwrap()
-                .contains("remembered answers is 1048576 of 1048576 (100 % of the quota")
+                .contains("deduplication cache is 1048576 of 1048576 (100 % of the quota")
         );
         // Some requests are refused long before the space is used up.
         answers.answer_bytes = (1 << 20) / 4 * 3;

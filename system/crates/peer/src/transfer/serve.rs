@@ -67,7 +67,7 @@ pub enum ServeError {
     #[error(transparent)]
     Wire(#[from] WireError),
     /// The caller does not accept what it has requested.
-    #[error("the other side has accepted nothing for {0:?}")]
+    #[error("sending to the other side has stalled for {0:?}")]
     Stalled(Duration),
     /// A request has too long a permit.
     #[error("the permit has {bytes} bytes, the limit is {MAX_PERMIT}")]

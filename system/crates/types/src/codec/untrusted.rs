@@ -30,7 +30,7 @@ const VARIANT: &str = "variant";
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// The value is incomplete.
-    #[error("the bytes end early: {needed} more are needed, {left} are left")]
+    #[error("unexpected end of input: {needed} more bytes are needed, {left} are left")]
     Ended {
         /// Number of bytes that are needed.
         needed: u64,

@@ -158,7 +158,7 @@ pub enum MemberError {
     #[error("node {} is already a member, at {} for clients and {} for nodes", known.id, known.client, known.cluster)]
     OtherAddress { known: Member },
     /// The node is a member, but its disk is not the one with which it joined.
-    #[error("node {id} is a member, but with another disk than it has now: remove it, then add it again")]
+    #[error("node {id} is a member, but its disk ID has changed: remove it, then add it again")]
     OtherDisk { id: NodeId },
     /// Another node answers at the cluster address.
     #[error("the node at {cluster} is node {found}, not node {expected}")]
@@ -284,7 +284,7 @@ pub enum PresenceError {
         limit: u64,
     },
     /// The leader has no memory left for another peer.
-    #[error("too many peers are online: {bytes} bytes are needed to remember them, the limit is {limit}")]
+    #[error("too many peers are online: tracking them needs {bytes} bytes, the limit is {limit}")]
     TooMany {
         /// The memory that all peers would need, in bytes.
         bytes: u64,

@@ -28,7 +28,7 @@ pub enum Untrusted {
     #[error("{0}")]
     Changed(String),
     /// The authority's certificate is missing.
-    #[error("the certificate of its authority is missing")]
+    #[error("its CA certificate is missing")]
     NoAuthority,
     /// It was signed by somebody else, has expired, is not valid yet, or is malformed.
     #[error("its certificate is not valid: {}", in_words(.0))]

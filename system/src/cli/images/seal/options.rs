@@ -39,7 +39,7 @@ pub(crate) struct SealOptions {
     /// Use file names as titles in spite of --strip-metadata. Some cameras write the time into them.
     #[arg(long)]
     keep_names: bool,
-    /// Like --keep-names, except for names that may contain a date or time. The page does this by default.
+    /// Like --keep-names, except for names that may contain a date or time. The web UI does this by default.
     #[arg(long, conflicts_with = "keep_names")]
     keep_undated_names: bool,
     /// The cover picture that everybody else sees, PNG or JPEG. The default is the standard cover. Implies

@@ -10,7 +10,7 @@ use super::HealthSample;
 /// A node that can do a task.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Candidate {
-    /// The number of the node.
+    /// The node ID.
     pub node: NodeId,
     /// Its latest measurement.
     pub sample: HealthSample,
