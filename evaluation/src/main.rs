@@ -119,7 +119,7 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
-    /// Search for a bug with many short runs, each with other faults.
+    /// Search for a bug with many short runs, each with different faults.
     ///
     /// The scenario needs only nodes, a client and a workload. Injects every fault that this machine supports and a
     /// correct system must survive, until a run shows a wrong answer, a crash, a leak or a failure to recover. Then
@@ -208,7 +208,7 @@ enum Command {
     Regress(Box<RegressArgs>),
     /// Run deterministic simulations with many seeds, until one breaks an invariant.
     ///
-    /// Every seed is another run, with other users, delays and, with [chaos], other faults. The run directory of the first
+    /// Each seed gives different users, delays and, with [chaos], faults. The run directory of the first
     /// seed that breaks an invariant is kept, and its faults are shrunk to a minimal failing scenario.
     #[command(after_help = SIMULATE_EXIT_CODES)]
     Simulate(Box<SimulateArgs>),

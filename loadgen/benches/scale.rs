@@ -114,7 +114,7 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
     let keys = ClusterKeys::from_text(&std::fs::read_to_string(cluster.cluster_key())?)?;
     fill(&client, keys.ring(), users, images).await?;
     println!(
-        "{nodes} nodes, {users} users, {images} images, {} grants: brought in within {:.1?}",
+        "{nodes} nodes, {users} users, {images} images, {} grants: loaded in {:.1?}",
         u64::from(images) * u64::from(GRANTS),
         began.elapsed()
     );
@@ -130,10 +130,10 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
         let serving = start_again(&cluster, &client, member.id, goal).await?;
         println!("n{}: stopped within {stopped:.1?}, serving {serving:.1?} after its start", member.id);
     }
-    report_memory("memory of a node, started again", &empty, &client, users, images).await?;
+    report_memory("memory of a node after a restart", &empty, &client, users, images).await?;
 
     let writes = write_through_snapshots(&client, rate, time).await?;
-    for (name, during) in [("between snapshots", false), ("while one is made", true)] {
+    for (name, during) in [("between snapshots", false), ("during a snapshot", true)] {
         let latencies = writes.iter().filter(|write| write.during == during).map(|write| write.took);
         report_latencies(name, latencies.collect());
     }
@@ -141,7 +141,7 @@ async fn measure(Sizes { nodes, users, images, rate, time }: Sizes) -> anyhow::R
     if nodes > 1 {
         come_back(&cluster, &client, rate).await?;
     }
-    report_memory("memory of a node after all of that", &empty, &client, users, images).await?;
+    report_memory("memory of a node at the end", &empty, &client, users, images).await?;
     cluster.end().await;
     Ok(())
 }
@@ -421,7 +421,7 @@ async fn write_through_snapshots(client: &Client, rate: u32, time: Duration) -> 
     let made = snapshots.windows(2).filter(|pair| pair[0].1 && !pair[1].1).count();
     let busy: Duration =
         snapshots.windows(2).filter(|pair| pair[0].1).map(|pair| pair[1].0 - pair[0].0).sum();
-    println!("{made} times nodes made a snapshot, {:.1?} each, all three at once", busy / made.max(1) as u32);
+    println!("{made} snapshots, {:.1?} each, all three at once", busy / made.max(1) as u32);
     let during = |from: Instant, to: Instant| {
         let slack = 2 * LOOK;
         snapshots.iter().any(|(at, busy)| *busy && *at + slack >= from && *at <= to + slack)

@@ -45,7 +45,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Parser)]
 #[command(
-    about = "Measures durable writes, linearizable reads and seals a second of clusters on this machine"
+    about = "Measures durable writes, linearizable reads and seals per second of clusters on this machine"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -129,7 +129,7 @@ async fn measure_all(arguments: &Arguments) -> anyhow::Result<()> {
     let wanted =
         all.into_iter().flatten().filter(|(kind, ..)| arguments.only.is_none_or(|only| only == *kind));
     if !arguments.json {
-        println!("{:<34} {:>10} {:>10} {:>10}", "", "a second", "p50 ms", "p99 ms");
+        println!("{:<34} {:>10} {:>10} {:>10}", "", "per second", "p50 ms", "p99 ms");
     }
     for (kind, nodes, clients) in wanted {
         let measured = match kind {
@@ -210,7 +210,7 @@ async fn write(fixture: Arc<Fixture>, client: u64, number: u64) -> anyhow::Resul
 async fn read(fixture: Arc<Fixture>, client: u64, _number: u64) -> anyhow::Result<()> {
     let details =
         fixture.client.image(fixture.owner.clone(), fixture.image(client)).deadline(deadline()).await?;
-    anyhow::ensure!(details.description.len() == VALUE, "the image was described otherwise: {details:?}");
+    anyhow::ensure!(details.description.len() == VALUE, "unexpected image details: {details:?}");
     Ok(())
 }
 

@@ -122,7 +122,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
 fn measure_all(arguments: &Arguments) -> anyhow::Result<()> {
     let cores = cores()?;
     let [generators, targets, ..] = cores[..] else {
-        anyhow::bail!("there is one processor; generator and target need one each");
+        anyhow::bail!("there is one CPU; generator and target need one each");
     };
     let print = |row: &Row| {
         if !arguments.json {
@@ -230,8 +230,8 @@ fn measure_one(core: usize, load: &Load) -> anyhow::Result<Row> {
 }
 
 const HEAD: &str = "\
-                          a second         CPU us     send-time error, us      due to answered, us   resident
-             users   offered      done  an oper.     p50     p99      max     p50     p99      max         MB";
+                        per second         CPU us       generator lag, us              latency, us   resident
+             users   offered      done    per op     p50     p99      max     p50     p99      max         MB";
 
 fn line(row: &Row) -> String {
     let Row { tls, program, users, offered, done, cpu_us, resident_mb, send_error_us, answered_us, .. } = row;

@@ -41,7 +41,7 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
         }
     }
     if let Some(limits) = &m.limits {
-        facts.push(("limits of a node", limits_of_a_node(limits)));
+        facts.push(("limits per node", limits_of_a_node(limits)));
     }
     if let Some(links) = &m.links {
         facts.push(("links", links.clone()));

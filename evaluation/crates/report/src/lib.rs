@@ -70,12 +70,12 @@ pub mod file {
 pub fn files() -> impl Iterator<Item = (&'static str, &'static str)> {
     let (derived, recorded) = FILES.split_at(5);
     let tables = [
-        (file::WAITS, "the long waits, with their causes and the evidence"),
-        (file::ERRORS, "why operations were not answered, by operation and message"),
+        (file::WAITS, "latency spikes, with their causes and the evidence"),
+        (file::ERRORS, "errors, by operation and message"),
         (file::ANOMALIES, "each anomaly with its time, node and nearest fault; only if a check has failed"),
     ];
     let machine =
-        (recorded::MACHINE, "the probe's syncs and timers, and the kernel's pressure; not of simulated runs");
+        (recorded::MACHINE, "host fsync latency, timer delay and pressure (PSI); not for simulated runs");
     let evidence = (recorded::EVIDENCE, "what each fault did; only of runs with faults");
     derived.iter().copied().chain(tables).chain(recorded.iter().copied()).chain([machine, evidence])
 }
@@ -86,7 +86,7 @@ pub const FILES: [(&str, &str); 15] = [
     (file::MARKDOWN, "the same in short, for CI summaries"),
     (file::SUMMARY, "verdict, counts, latencies, faults, checks and limits, for scripts"),
     (file::FAILOVER, "the failover figures, one row per fault"),
-    (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per tenth of a second"),
+    (file::TIMESERIES, "offered, ok, failed, unknown, shed and latency, one row per 100 ms"),
     ("figures/", "every figure as PNG and SVG"),
     (recorded::SCENARIO, "the scenario as it ran, with all defaults"),
     (recorded::MANIFEST, "what ran where: versions, machine, seed, nodes"),

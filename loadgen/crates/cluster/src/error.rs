@@ -33,9 +33,9 @@ impl DriverError {
 pub enum LocalError {
     #[error("{path}: {source}")]
     Io { path: PathBuf, source: io::Error },
-    #[error("cannot make certificates for the nodes: {reason}")]
+    #[error("cannot generate certificates for the nodes: {reason}")]
     Certificates { reason: String },
-    #[error("cannot speak TLS to the nodes: {0}")]
+    #[error("cannot set up TLS for the nodes: {0}")]
     Tls(#[source] TlsError),
     #[error("cannot reserve a port on {address}: {source}")]
     Port { address: IpAddr, source: io::Error },
@@ -45,7 +45,7 @@ pub enum LocalError {
     StillRunning { node: NodeId },
     #[error("{}: {reason}", who(*.node))]
     Signal { node: NodeId, reason: String },
-    #[error("the link from n{from} to n{to} cannot be disturbed: it does not go through the link proxy")]
+    #[error("cannot inject a network fault from n{from} to n{to}: it does not go through the link proxy")]
     NotProxied { from: NodeId, to: NodeId },
     #[error("the database for the nodes: {reason}")]
     Database { reason: String },

@@ -34,7 +34,7 @@ pub struct Event {
     pub event: EventKind,
     /// The number of the fault in the scenario, from 0; `None` for [`EventKind::Leader`].
     pub fault: Option<usize>,
-    /// The number of the affected node; from [`FIRST_PEER`](loadgen_cluster::FIRST_PEER) on, another process
+    /// The ID of the affected node; from [`FIRST_PEER`](loadgen_cluster::FIRST_PEER) on, another process
     /// (see [`process_name`](loadgen_cluster::process_name)).
     pub node: u64,
     /// The Raft term, only for [`EventKind::Leader`].

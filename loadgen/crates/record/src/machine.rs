@@ -20,19 +20,19 @@ pub enum MachineMetric {
     SyncMedianMs,
     /// How late one timer fired. Recorded like [`Self::SyncMs`].
     TimerLateMs,
-    /// The share of the time in which some task waited for a processor.
+    /// The share of the time in which some task waited for a CPU.
     CpuPressurePercent,
     /// The share of the time in which some task waited for I/O.
     IoPressurePercent,
-    /// The share of all processors that the hypervisor gave to others.
+    /// The share of all CPUs that the hypervisor gave to others.
     StealPercent,
     /// How fast all programs wrote to disk, MiB/s.
     WriteMibS,
-    /// The share of all processors that the run and its child processes used.
+    /// The share of all CPUs that the run and its child processes used.
     OwnCpuPercent,
     /// How fast the run and its child processes wrote to disk, MiB/s.
     OwnWriteMibS,
-    /// The share of all processors that other processes used, including containers, or that was stolen.
+    /// The share of all CPUs that other processes used, including containers, or that was stolen.
     #[doc(hidden)]
     OtherCpuPercent,
     /// A metric of a later version.

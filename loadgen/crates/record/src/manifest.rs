@@ -81,7 +81,7 @@ pub struct Manifest {
     /// this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stood_still_s: Option<f64>,
-    /// How wrong times of load generators on other hosts may be, in seconds, after their clocks were compared with that of
+    /// The maximum clock error of load generators on other hosts, in seconds, after their clocks were compared with that of
     /// the run; `None` if all shared one clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_error_s: Option<f64>,

@@ -175,7 +175,7 @@ fn needs(kind: &str, capability: Capability) -> bool {
 fn contradiction(injection: &Event, answers: u64, may_fail_over: bool) -> EvidenceRow {
     let name = process_name(injection.node);
     let failover = match may_fail_over {
-        true => "If the client turns to other nodes by itself, set client.failover = true. ",
+        true => "If the client fails over to other nodes, set client.failover = true. ",
         false => "",
     };
     let remedy = match needs(&injection.detail, Capability::Network) {

@@ -154,7 +154,7 @@ tables! {
         "from": choice(Origin::ALL.map(Origin::name)), "\"outside\"", "inside, generators run [in containers](../testing/docker-driver.md#load-from-outside-or-inside)";
         "arrival": choice(Arrival::ALL.map(Arrival::name)), "\"poisson\"", "exponential gaps, equal gaps, or a [closed loop](scenarios.md#closed-loop)";
         "max_in_flight": number(), "4096", "further operations are `shed`; up to 1,000,000";
-        "timeout": text(), "\"2s\"", "how long after its due time an operation may be answered";
+        "timeout": text(), "\"2s\"", "the request timeout, counted from the scheduled time";
         "stages": list(table("STAGE")), REQUIRED, "1 to 1000 [stages](scenarios.md#stages); at most 24 h and 50,000,000 operations, or 400,000,000 without history checks";
         "mix": either(choice(["everything"]), map(number())), "", "a weight of 0 to 1,000,000 for each [operation](scenarios.md#operations), or `\"everything\"`";
         "images": text(), "\"photos\"", "twelve generated photos, or the PNG and JPEG files in a folder and its subfolders: 16 MiB each, 1 GiB in all";
@@ -183,15 +183,15 @@ tables! {
         "share": number(), "0.1", "`throttle`: of one CPU, 0.05 to 1";
         "stall": text(), "\"1500ms\"", "`disk_hang`: how long a write hangs, at most 10 s. `slow_sync`: the same for a sync, by default 100 ms";
         "delay": text(), "\"0s\"", "`link`: fixed delay in each direction";
-        "jitter": text(), "\"0s\"", "`link`: random delay up to this for each piece";
-        "loss": number(), "0", "`link`: share of pieces that arrive 200 ms late";
-        "resets": number(), "0", "`link`: share of pieces at which the connection breaks";
+        "jitter": text(), "\"0s\"", "`link`: random delay up to this for each chunk of data";
+        "loss": number(), "0", "`link`: fraction of chunks that arrive 200 ms late";
+        "resets": number(), "0", "`link`: fraction of chunks at which the connection breaks";
         "rate": text(), "no limit", "`link`: for all its connections together, in each direction";
         "links": choice(["all", "nodes"]), "\"all\"", "`link`: with or without the links to clients";
-        "ahead": text(), "\"0s\"", "`clock`: error of the time of day";
+        "ahead": text(), "\"0s\"", "`clock`: offset of the wall clock";
         "behind": text(), "\"0s\"", "`clock`: the same in the other direction";
         "speed": number(), "1", "`clock`: how fast time passes, 0.1 to 10; simulated nodes only";
-        "stopped": flag(), "false", "`clock`: the time of day stands still; timers go on";
+        "stopped": flag(), "false", "`clock`: the wall clock is frozen; timers keep running";
         "groups": json!({ "anyOf": [list(list(text())), text()] }), "", "`groups`: who still [reaches whom](scenarios.md#partitions): `[[\"n1\", \"n2\"], [\"n3\"]]` or `\"n1+n2/n3\"`";
         "files": text(), "\"*\"", "`bit_rot`: a glob pattern for the files in the data folder. Without `/`, it matches their names";
         "bits": number(), "1", "`bit_rot`: how many bits flip in each of them";
@@ -297,7 +297,7 @@ tables! {
         "insecure": flag(), "false", "accept any certificate";
         "server_name": text(), "the node's host", "the name that certificates must have";
         "route": choice(["any", "fixed", "leader"]), "\"fixed\"", "which node is asked";
-        "failover": flag(), "false", "whether a client turns to other nodes by itself, so that it may succeed [while its node is down](run-directory.md#fault-evidence)";
+        "failover": flag(), "false", "whether a client fails over to other nodes, so that it may succeed [while its node is down](run-directory.md#fault-evidence)";
         "timeouts": table("TIMEOUTS"), "", "[time limits](time-limits.md) outside the load";
     }
     TIMEOUTS "`[client.timeouts]`" {

@@ -350,7 +350,7 @@ fn window_of(metric: Metric, name: &str) -> Result<Window, LimitError> {
     let of_the_whole_run = match metric {
         Metric::Fault { .. } | Metric::Faults { .. } => Some("a figure of a fault"),
         Metric::Elections => Some("the number of elections"),
-        Metric::Distinguishable => Some("the number of distinguishable faults"),
+        Metric::Distinguishable => Some("the number of faults with downtime above noise"),
         Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => None,
     };
     match (name, of_the_whole_run) {

@@ -100,7 +100,7 @@ pub enum SystemError {
         system: &'static str,
     },
     /// No ports are left for its servers.
-    #[error("no {count} ports are free on this machine")]
+    #[error("cannot find {count} free ports on this machine")]
     NoPorts {
         /// The number of ports that are needed.
         count: usize,

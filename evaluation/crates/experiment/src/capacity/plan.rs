@@ -45,7 +45,7 @@ impl Plan {
     pub(super) fn new(mut base: Scenario, options: StageOptions, is_running: bool) -> anyhow::Result<Self> {
         ensure!(
             base.cluster.driver != Driver::Simulated,
-            "work takes no time in a simulation, so it has no capacity; use --driver process or docker"
+            "a simulation does not model CPU time, so it cannot measure capacity; use --driver process or docker"
         );
         ensure!(
             base.load.arrival != Arrival::Closed,
@@ -144,7 +144,7 @@ fn range(load: &Load, options: StageOptions, step: Duration) -> anyhow::Result<R
 /// Makes the faults begin early in the warm-up, and last until the load ends. Returns a note if that drops a schedule.
 fn hold_faults(scenario: &mut Scenario, warmup: Duration) -> anyhow::Result<Option<String>> {
     const REMEDY: &str = "use --no-faults, and name those that are to last, such as --fault kill:follower";
-    ensure!(scenario.chaos.is_none(), "[chaos] would give each step other faults; {REMEDY}");
+    ensure!(scenario.chaos.is_none(), "[chaos] would give each step different faults; {REMEDY}");
     let Some(last) = scenario.faults.last().map(|fault| fault.at) else { return Ok(None) };
     ensure!(!warmup.is_zero(), "faults are injected during the warm-up, and --warmup is 0s");
     let is_scheduled = scenario.faults.iter().any(|fault| !fault.at.is_zero() || fault.heal.is_some());

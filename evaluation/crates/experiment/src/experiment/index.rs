@@ -113,7 +113,7 @@ impl Index {
     pub(super) fn ensure_same(&self, program: &Path) -> anyhow::Result<()> {
         anyhow::ensure!(
             fingerprint(program)? == self.program,
-            "the experiment was begun with another build of this program: continue with that one, or begin anew"
+            "the experiment was begun with another build of this program: resume with that build, or start over"
         );
         let Machine { cpu, cores, kernel, .. } = describe_machine();
         let then = &self.machine;

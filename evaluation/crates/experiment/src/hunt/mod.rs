@@ -1,4 +1,4 @@
-//! Searches for a failure with many short runs, each with other faults and another load.
+//! Searches for a failure with many short runs, each with different faults and another load.
 
 mod attempt;
 mod episode;

@@ -119,7 +119,7 @@ impl Calibration {
         let pairs = decision.pairs;
         anyhow::ensure!(
             !metrics.is_empty(),
-            "{scenario}: {pairs} pairs cannot show any change: raise --at-most"
+            "{scenario}: {pairs} pairs are too few to detect a change: raise --at-most"
         );
         let percent = |part: f64| format!("{:.1} %", part * 100.0);
         let rows = metrics.iter().map(|(name, Resolution { noise, smallest_change })| {
@@ -190,6 +190,6 @@ mod tests {
         let refused = Calibration::default()
             .add("steady", Facts::new(), &decision, OperationNames::default())
             .unwrap_err();
-        assert_eq!(refused.to_string(), "steady: 0 pairs cannot show any change: raise --at-most");
+        assert_eq!(refused.to_string(), "steady: 0 pairs are too few to detect a change: raise --at-most");
     }
 }

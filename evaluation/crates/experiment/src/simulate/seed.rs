@@ -158,10 +158,7 @@ pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitC
     // A simulation that hangs would otherwise keep a processor busy for ever.
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
-    anyhow::ensure!(
-        args.parent.is_none_or(|parent| parent == parent_id()),
-        "nobody waits for this seed any more"
-    );
+    anyhow::ensure!(args.parent.is_none_or(|parent| parent == parent_id()), "this seed was cancelled");
     let mut scenario = Scenario { seed: args.seed, ..Scenario::load(&args.scenario)? };
     scenario.cluster.driver = Driver::Simulated;
     let result = judge(scenario, args, reseed);

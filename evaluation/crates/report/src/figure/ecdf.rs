@@ -75,8 +75,7 @@ fn caption(kinds: &[KindFigures]) -> String {
         format!("{}, {} faults: {}", kind.kind, kind.faults, marks.join(", "))
     });
     format!(
-        "The share of faults of one type whose outage was at most that long, and the share after which another node \
-         led within that time. Downtime: {}.",
+        "CDF of downtime and election time, by fault type. Downtime: {}.",
         sentences.collect::<Vec<_>>().join("; ")
     )
 }

@@ -77,7 +77,7 @@ pub(super) fn sketches(lines: &[Line]) -> Vec<Sketch> {
         Sketch::new("experiment-load", caption, drawing)
     });
     let outages = outages(lines, &labels).map(|drawing| {
-        let caption = "The share of faults of one type whose outage was at most that long. \
+        let caption = "CDF of downtime, by fault type. \
                        Bars are 95 % intervals of the medians.";
         Sketch::new("experiment-ecdf", caption, drawing)
     });

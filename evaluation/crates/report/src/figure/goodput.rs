@@ -44,9 +44,9 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let best = points.iter().max_by(|a, b| a.answered.total_cmp(&b.answered));
     let most = best.map_or_else(String::new, |best| {
         let [answered, offered] = [best.answered, best.offered].map(|rate| thousands(rate as u64));
-        format!(" At most {answered} a second were answered, of {offered} offered.")
+        format!(" Peak goodput: {answered} requests/s, of {offered} offered.")
     });
-    let caption = format!("How many operations were answered at each offered rate.{most}");
+    let caption = format!("Successful requests per second at each offered rate.{most}");
     vec![Sketch::new("goodput", caption, draw(&points))]
 }
 
@@ -77,7 +77,7 @@ fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
 fn draw(points: &[Point]) -> Drawing {
     let mut drawing = Drawing::new();
     drawing.head("Goodput against offered load", (LEFT, 28.0), 15.0);
-    let mut legend = vec![(Mark::Dashes, palette::OFFERED, "ideal"), (Mark::Dot, palette::P50, "a second")];
+    let mut legend = vec![(Mark::Dashes, palette::OFFERED, "ideal"), (Mark::Dot, palette::P50, "1 s sample")];
     if points.iter().any(|point| point.disturbed) {
         legend.push((Mark::Dot, palette::FAULT, "during a fault"));
     }

@@ -123,7 +123,7 @@ pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintEr
         ),
     ];
     if let Some(drawing) = overlay::ecdf(traces) {
-        let caption = "The share of faults of one type that took at most that long, one line per run.";
+        let caption = "CDF of failover time by fault type, one line per run.";
         sketches.push(Sketch::new("overlay-ecdf", caption, drawing));
     }
     let caveat = traces.iter().find_map(|trace| trace.run.scenario.load.arrival.caveat());

@@ -33,7 +33,7 @@ pub struct Fault {
     pub unavailable: Outage,
     /// The longest outage after that, until it had settled.
     pub healing: Option<Outage>,
-    /// Whether one of them is distinguishable from noise.
+    /// Whether one of these outages is above noise.
     pub distinguishable: Option<bool>,
     /// *unavailable* of each operation.
     pub unavailable_by_operation: BTreeMap<&'static str, Outage>,
@@ -83,7 +83,7 @@ pub struct Outage {
     pub next_answer_s: f64,
     /// The longest outages in intervals of the same length without a fault.
     pub noise: Option<Noise>,
-    /// Whether it is longer than noise.
+    /// Whether it is above noise.
     pub distinguishable: Option<bool>,
     /// The kind of operation that was not answered; `null` if no operation of any kind was.
     pub operation: Option<&'static str>,
@@ -115,7 +115,7 @@ pub struct Kind {
     pub n: usize,
     /// The time to elect a new leader, of those that affected the leader.
     pub elect_ms: OverFaults,
-    /// For how many of them an outage is distinguishable from noise.
+    /// For how many of them an outage is above noise.
     pub distinguishable: usize,
     /// For how many there was nothing to compare with.
     pub not_compared: usize,

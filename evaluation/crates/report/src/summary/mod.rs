@@ -55,7 +55,7 @@ pub struct Summary<F = Fault, K = Kind> {
     /// Latencies of answered operations from their due time: of all at the top, and of each operation
     /// under its name.
     pub latency_ms: WithEach<Quantiles>,
-    /// How long after it was due each operation was sent, of all at the top, and of each operation under its name.
+    /// Load generator lag, from the scheduled time to sending: of all at the top, and of each operation under its name.
     pub send_error_ms: WithEach<Quantiles>,
     /// Every fault, in order of time.
     pub faults: Vec<F>,

@@ -45,7 +45,7 @@ pub struct LimitReport {
     pub implied: Option<Implied>,
     /// Whether the limit is met. A limit without samples is not.
     pub holds: bool,
-    /// It could not be observed whether the limit holds: the run ended too early, or the limit is within the range of
+    /// It could not be observed whether the limit is met: the run ended too early, or the limit is within the range of
     /// the measured value. The cluster is not to blame for this.
     pub undecided: bool,
     /// The measured value: milliseconds for times, otherwise counts and ratios. For several faults, the worst lower

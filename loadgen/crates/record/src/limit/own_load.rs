@@ -36,7 +36,7 @@ pub fn own_load(machine: &[MachineSample], nodes: &[NodeSample], manifest: &Mani
     machine.iter().filter(is_busy).map(|sample| (sample.from_s, sample.to_s)).collect()
 }
 
-/// The share of all processors that the nodes' containers used, percent, by the end of the second.
+/// The share of all CPUs that the nodes' containers used, percent, by the end of the second.
 fn container_cpu(nodes: &[NodeSample], manifest: &Manifest) -> BTreeMap<i64, f64> {
     // A node's sample is about the second before it, and in percent of one core.
     let mut containers = BTreeMap::<i64, f64>::new();

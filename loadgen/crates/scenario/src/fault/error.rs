@@ -35,13 +35,13 @@ pub enum FaultError {
         node: NodeId,
     },
     /// The nodes have no simulated machines that could be broken.
-    #[error("node n{node}: its machine cannot be broken, because it runs on this one")]
+    #[error("node n{node}: cannot inject a machine fault, because it runs on this host")]
     NoMachine {
         /// The node whose machine was to be broken.
         node: NodeId,
     },
     /// The client that checks the nodes' health could not be created.
-    #[error("the nodes cannot be asked whether they are healthy: {0}")]
+    #[error("cannot check the health of the nodes: {0}")]
     NoAddress(#[source] ClientError),
     /// The other nodes could not remove the node, or add it again.
     #[error("node n{node} cannot be replaced: cannot {what}: {source}")]

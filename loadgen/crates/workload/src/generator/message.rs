@@ -131,7 +131,7 @@ pub enum TalkError {
     #[error(transparent)]
     Broken(#[from] tokio_util::codec::LinesCodecError),
     /// The other side has sent an invalid message.
-    #[error("it said {line:?}: {reason}")]
+    #[error("invalid message {line:?}: {reason}")]
     Garbled {
         /// The beginning of the message.
         line: String,

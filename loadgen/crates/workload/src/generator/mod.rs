@@ -90,7 +90,7 @@ pub enum GenerateError {
     #[error(transparent)]
     Clock(#[from] ClockMismatch),
     /// The timer could not be created.
-    #[error("no timer: {0}")]
+    #[error("cannot create a timer: {0}")]
     Timer(std::io::Error),
     /// Something cannot be recorded.
     #[error(transparent)]
