@@ -81,7 +81,7 @@ fn check_jpeg(file: &[u8]) -> Result<(), FormatError> {
 /// Which kind of JPEG a marker begins that is not supported, if it does. The sample's precision follows the length.
 fn jpeg_kind(marker: u8, precision: Option<u8>) -> Option<&'static str> {
     Some(match marker {
-        0xc0..=0xc2 if precision == Some(12) => "a JPEG of 12 bits a channel",
+        0xc0..=0xc2 if precision == Some(12) => "a JPEG of 12 bits per channel",
         0xc3 | 0xcb => "a lossless JPEG",
         0xc5..=0xc7 | 0xcd..=0xcf | 0xde => "a hierarchical JPEG",
         // The second is the table that such a picture begins with.

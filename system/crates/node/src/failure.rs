@@ -16,7 +16,7 @@ use crate::pool::PoolError;
 pub(crate) fn refused(refusal: Refusal) -> ServiceError {
     match refusal {
         Refusal::AnswersFull { value, limit } => {
-            ServiceError::busy("bytes of remembered answers", value, limit)
+            ServiceError::busy("bytes in the deduplication cache", value, limit)
         }
         refusal if refusal.is_remembered() => ServiceError::Refused(refusal),
         refusal => ServiceError::Declined(refusal),

@@ -56,7 +56,7 @@ pub(crate) fn run(args: &CapacityArgs) -> anyhow::Result<()> {
         true => say("too small to carry anything as it is")?,
         false => say(format_args!(
             "{:<16} {:>14} {:>14} {:>10}",
-            "bits a channel", "bytes that fit", "bytes of file", "likeness"
+            "bits per channel", "payload bytes", "file bytes", "PSNR"
         ))?,
     }
     for Row { density, fits, full } in rows {

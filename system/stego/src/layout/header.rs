@@ -96,7 +96,7 @@ impl Header {
             return Err(bad("the format version", version.into(), "2 or 3"));
         }
         let density =
-            Density::from_bits(bits).ok_or_else(|| bad("bits a channel", bits.into(), "1, 2 or 4"))?;
+            Density::from_bits(bits).ok_or_else(|| bad("bits per channel", bits.into(), "1, 2 or 4"))?;
         let kind = Kind::ALL.into_iter().find(|known| known.number() == kind);
         let kind = kind.ok_or_else(|| bad("what is hidden", bytes[6].into(), "1 or 2"))?;
         let zeros = bytes[7] != 0 || bytes[20..28] != [0; 8];

@@ -30,7 +30,7 @@ impl Pacing {
                 // Otherwise exempt users could build up a debt that stops the others for long.
                 wait if one.is_exempt => *pace = pace.filter(|_| wait <= MAX_WAIT / 2),
                 wait if wait > MAX_WAIT => {
-                    return Err(ServiceError::busy("bytes of remembered answers", one.used, one.limit));
+                    return Err(ServiceError::busy("bytes in the deduplication cache", one.used, one.limit));
                 }
                 wait => longest = longest.max(wait),
             }

@@ -107,8 +107,8 @@ fn what_is_not_supported_is_called_that() {
     let header = [0, 0, 0, 1, 0, 0, 0, 1, 8, 2, 0, 0, 0];
     for (kind, file) in [
         ("a PNG of Apple's own kind (CgBI)", png_of(&[(b"CgBI", &[0x50, 0, 0x20, 2]), (b"IHDR", &header)])),
-        ("a JPEG of 12 bits a channel", jpeg(0xc1, 12, 3)),
-        ("a JPEG of 12 bits a channel", jpeg(0xc2, 12, 1)),
+        ("a JPEG of 12 bits per channel", jpeg(0xc1, 12, 3)),
+        ("a JPEG of 12 bits per channel", jpeg(0xc2, 12, 1)),
         ("a lossless JPEG", jpeg(0xc3, 8, 3)),
         ("a lossless JPEG", jpeg(0xcb, 16, 1)),
         ("a hierarchical JPEG", jpeg(0xc5, 8, 3)),
