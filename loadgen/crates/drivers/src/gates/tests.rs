@@ -32,13 +32,22 @@ async fn gates(outside: IpAddr) -> (Gates, Vec<Placement>, JoinSet<()>) {
     (Gates::open(&mut placements, 1).await.unwrap(), placements, servers)
 }
 
-/// Starts a process of a node, which alone has this socket.
-fn hold(gates: &Gates, node: NodeId, socket: OwnedFd) -> Child {
-    let mut command = Command::new("sleep");
-    command.arg("60").stdin(socket).stdout(Stdio::null()).stderr(Stdio::null());
-    let child = command.kill_on_drop(true).spawn().unwrap();
+fn start(gates: &Gates, node: NodeId, command: &mut Command) -> Child {
+    let child = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
     gates.assign(node, pid_of(&child).unwrap());
     child
+}
+
+/// Starts a process of a node that has this socket.
+fn hold(gates: &Gates, node: NodeId, socket: OwnedFd) -> Child {
+    start(gates, node, Command::new("sleep").arg("60").stdin(socket))
+}
+
+/// Starts a process of a node that opens its own connection. A socket of this process would also belong to the children
+/// of other tests until their `exec`, and those count as clients.
+fn connect(gates: &Gates, node: NodeId, to: SocketAddr) -> Child {
+    let script = format!("exec sleep 60 3<>/dev/tcp/{}/{}", to.ip(), to.port());
+    start(gates, node, Command::new("bash").args(["-c", &script]).stdin(Stdio::null()))
 }
 
 #[tokio::test]
@@ -71,7 +80,7 @@ async fn at_either_gate_a_cut_hits_the_node_and_not_the_client() {
         let gate = SocketAddr::new(ip, placements[1].ports[0].1);
         gates.links().change(&[(1, 2)], &|shape| shape.cuts += 1);
         // The gate does not run before the next `await`.
-        let _node = hold(&gates, 1, std::net::TcpStream::connect(gate).unwrap().into());
+        let _node = connect(&gates, 1, gate);
         let blocked = async {
             while gates.traffic((1, 2)).await.unwrap().blocked_connections == 0 {
                 sleep(Duration::from_millis(5)).await;
