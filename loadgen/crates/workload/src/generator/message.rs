@@ -207,7 +207,7 @@ mod tests {
         }
         writer.say(&"hello").await.unwrap();
         let error = reader.next::<Order>().await.unwrap_err().to_string();
-        assert!(error.starts_with(r#"it said "\"hello\"": unknown variant `hello`"#), "{error}");
+        assert!(error.starts_with(r#"invalid message "\"hello\"": unknown variant `hello`"#), "{error}");
         drop(writer);
         assert_eq!(reader.next::<Order>().await.unwrap(), None);
     }
