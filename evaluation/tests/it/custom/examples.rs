@@ -132,7 +132,7 @@ fn replicated_servers_show_their_known_anomalies_only_with_the_unsafe_setting() 
     ] {
         let probe = format!("{{ command -v {server} || test -e {server}; }} && python3 -c 'import {module}'");
         if !std::process::Command::new("sh").args(["-c", &probe]).output().unwrap().status.success() {
-            test_support::announce_skip(format_args!("{name} needs {server} and Python's {module}"));
+            test_support::skip(format_args!("{name} needs {server} and Python's {module}"));
             continue;
         }
         let project = example(name);

@@ -42,7 +42,7 @@ fn survives_only_with_syncs(database: &str) {
     for mode in ["sync", "nosync"] {
         let Some(on) = Mounted::new() else { return };
         if !on.python(&format!("import {database}")).status().is_ok_and(|status| status.success()) {
-            return test_support::announce_skip(format!("Python has no {database}"));
+            return test_support::skip(format!("Python has no {database}"));
         }
         let loss = first_loss(&on, database, mode);
         assert_eq!(loss.is_none(), mode == "sync", "{mode}: {loss:?}");
