@@ -142,6 +142,7 @@ fn backlog(buckets: &[Bucket]) -> Option<String> {
     let offered = count(|bucket| bucket.offered);
     let ended = count(|bucket| bucket.ok + bucket.failed + bucket.unknown + bucket.shed);
     let is_behind = offered - ended > (BACKLOG_SHARE * offered).max(BACKLOG_REQUESTS);
+    let gap_ms = buckets.len() as f64 * BUCKET_S * 1e3 / offered;
     [(0, "median"), (1, "p99")].into_iter().find_map(|(column, name)| {
         let [first, middle, last] = [0, 1, 2].map(|part| {
             let part = &buckets[part * third..(part + 1) * third];
@@ -150,7 +151,8 @@ fn backlog(buckets: &[Bucket]) -> Option<String> {
         let [from, between, to] = [first.quantile(0.5)?, middle.quantile(0.5)?, last.quantile(0.5)?];
         // A single stall or a sudden change raises only one of the two halves.
         let rises = (between - from).min(to - between) > BACKLOG_SLOPE * elapsed_ms / 2.0;
-        let is_beyond_noise = last.quantile(0.25)? > first.quantile(0.75)?;
+        // By Little's law, each further request in the queue adds the gap between two requests.
+        let is_beyond_noise = to - from >= gap_ms && last.quantile(0.25)? > first.quantile(0.75)?;
         ((rises && is_beyond_noise) || (is_behind && to > BACKLOG_RISE * from))
             .then(|| format!("the backlog grew: the {name} latency rose from {} to {}", time(from), time(to)))
     })
@@ -166,7 +168,7 @@ mod tests {
         let bucket = |place: u32| {
             let from_s = f64::from(place) * BUCKET_S;
             let [p50, p99] = latency_ms(from_s).map(Some);
-            Bucket { from_s, latency_ms: [p50, p99, p99], ..Bucket::default() }
+            Bucket { from_s, offered: 10, ok: 10, latency_ms: [p50, p99, p99], ..Bucket::default() }
         };
         backlog(&Vec::from_iter((0..50).map(bucket))).is_some()
     }
@@ -178,6 +180,18 @@ mod tests {
         assert!(!grows(|s| [10.0 + s; 2]));
         assert!(!grows(|s| [if s > 3.0 { 900.0 } else { 10.0 }; 2]));
         assert!(!grows(|s| [20.0 * s + (s * 7919.0) % 1000.0; 2]));
+    }
+
+    #[test]
+    fn a_rise_that_queues_less_than_one_request_is_no_backlog() {
+        let grows = |offered| {
+            let bucket = |place: u32| {
+                let latency_ms = [Some(2.0 + 2.0 * f64::from(place)); 3];
+                Bucket { offered, ok: offered, latency_ms, ..Bucket::default() }
+            };
+            backlog(&Vec::from_iter((0..10).map(bucket))).is_some()
+        };
+        assert_eq!([grows(2), grows(200)], [false, true]);
     }
 
     #[test]
