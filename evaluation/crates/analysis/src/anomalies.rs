@@ -96,13 +96,18 @@ pub fn headline(run: &RunDirectory, faults: &[Failover], check: &CheckReport) ->
     let CheckResult::Fail { violations, .. } = check.result else { return check.status().to_owned() };
     let total = format!("(check {}: {})", check.check.name(), counted(violations, "violation"));
     let episodes = if check.check == HistoryCheck::Consistency { episodes(run, faults) } else { Vec::new() };
-    let Some(first) = episodes.first() else { return format!("{} {total}", check.symptom()) };
-    let others = episodes[1..].iter().filter(|other| other.name() == first.name());
-    let more = match others.map(|other| other.anomalies.len() as u64).sum() {
+    let Some(largest) = episodes.first() else { return format!("{} {total}", check.symptom()) };
+    let alike = episodes.iter().filter(|episode| episode.name() == largest.name());
+    // A wrong value is read again and again, so its onset points to the cause.
+    let earliest = alike.clone().min_by(|a, b| a.span_s().0.total_cmp(&b.span_s().0));
+    let first = earliest.filter(|_| !largest.anomalies[0].is_loss()).unwrap_or(largest);
+    let onset = if first.fault.is_none() && !faults.is_empty() { ", before any fault" } else { "" };
+    let count: usize = alike.map(|episode| episode.anomalies.len()).sum();
+    let more = match (count - first.anomalies.len()) as u64 {
         0 => String::new(),
         more => format!(", and {} more at other times", thousands(more)),
     };
     let symptom = first.anomalies[0].symptom();
     let name = if symptom.contains(&first.name()) { String::new() } else { format!(" ({})", first.name()) };
-    format!("{symptom}{name}: {}{more} {total}", first.describe())
+    format!("{symptom}{name}: {}{onset}{more} {total}", first.describe())
 }

@@ -55,6 +55,19 @@ fn unique_ids() {
 }
 
 #[test]
+fn the_headline_blames_no_fault_for_anomalies_that_began_before_it() {
+    let Some(project) = Project::with(&format!("{SCENARIO}{PROGRAM}workload.name = 'unique-ids'")) else {
+        return;
+    };
+    fs::write(project.path().join("models.py"), include_str!("models.py")).unwrap();
+    // Most anomalies come after the fault.
+    let stages = "--set=load.stages=[{ for = '4s', rate = 40 }, { for = '2s', rate = 200 }]";
+    project
+        .run(&["--set=vars.mode=buggy", stages, "--fault=pause:n1@4s+100ms"])
+        .shows(1, " s, before any fault, and ");
+}
+
+#[test]
 fn rw_register() {
     only_the_buggy_service_fails(
         PROGRAM,
