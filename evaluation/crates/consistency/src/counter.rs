@@ -64,7 +64,7 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
             findings.add(name, || {
                 let bounds = if low == high { low.to_string() } else { format!("between {low} and {high}") };
                 let why = format!(
-                    "A read{} returned {value}, but the sum of the adds, of which the last is shown, was {bounds}.",
+                    "A read{} returned {value}, but the sum of the adds so far was {bounds}.",
                     object.of_key()
                 );
                 (why, add.into_iter().chain([read]).map(|op| object.show(op)).collect())

@@ -58,10 +58,12 @@ pub(crate) fn statuses<'a>(counts: impl IntoIterator<Item = &'a StatusCount>) ->
 /// How much the machine stalled, and whether limits left that out; `None` if it did not.
 pub fn stalls(assessment: &Assessment) -> Option<String> {
     let stalls = &assessment.stalls;
-    let (length, share) = (time(stalls.excluded_s() * 1e3), percent(stalls.share()));
-    (stalls.excluded_s() > 0.0).then(|| {
-        format!("the machine stalled for {length} ({share} of the run); \"@ unstalled\" limits exclude that")
-    })
+    let length = time(stalls.excluded_s() * 1e3);
+    let share = percent(stalls.share());
+    let is_excluded = assessment.limits.iter().any(|limit| limit.text.to_lowercase().contains("unstalled"));
+    let excluded = if is_excluded { "; \"@ unstalled\" limits exclude that" } else { "" };
+    (stalls.excluded_s() > 0.0)
+        .then(|| format!("the machine stalled for {length} in total ({share} of the run){excluded}"))
 }
 
 /// By which rules a run of an earlier release is judged, and what they do not check; `None` for other runs.

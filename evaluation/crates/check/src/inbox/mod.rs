@@ -160,10 +160,10 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
         _ => format!("{} by {} and ", counted(reads as u64, "inbox read"), counted(users as u64, "user")),
     };
     let mut effort = format!(
-        "{} from {replies}the final state of {}; {} expected",
+        "{} from {replies}the final state of {}; checked the delivery of {}",
         counted(notices as u64, "notice"),
         counted(nodes as u64, "node"),
-        thousands(due.due),
+        counted(due.due, "change"),
     );
     if due.given_way > 0 {
         effort += &format!(", and {} of them may have been displaced", thousands(due.given_way));

@@ -299,7 +299,7 @@ fn run_until_clear(
             if comparison.decision.verdict != Verdict::Inconclusive || pairs == last {
                 break comparison;
             }
-            console::remark(format_args!("{name}: not clear after {pairs} pairs"));
+            console::remark(format_args!("{name}: undecided after pair {pairs}"));
         }
     };
     comparison.versions = Some(runner.labels.clone());

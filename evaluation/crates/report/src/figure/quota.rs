@@ -111,7 +111,7 @@ fn draw(grants: &Grants) -> Drawing {
     let label = match grants.step {
         1 => "views granted (x) and used (y); the line is the quota".to_owned(),
         step => {
-            format!("views granted, in steps of {} (x) and used (y); the line is the quota", thousands(step))
+            format!("views granted (x) and used (y), in bins of {}; the line is the quota", thousands(step))
         }
     };
     drawing.say(label, ((LEFT + RIGHT) / 2.0, top + HEIGHT + 38.0), Anchor::Middle, palette::QUIET);
