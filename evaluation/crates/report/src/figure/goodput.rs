@@ -23,7 +23,7 @@ const APART: f64 = 1.1;
 /// The maximum number of points. In long runs, each point covers several seconds.
 const MAX_POINTS: f64 = 1000.0;
 
-/// One stretch of time after the warm-up, a second each.
+/// One sampling interval after the warm-up.
 struct Point {
     scheduled: f64,
     offered: f64,
@@ -47,12 +47,17 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
         format!(" Peak goodput: {answered} requests/s, of {offered} offered.")
     });
     let caption = format!("Successful requests per second at each offered rate.{most}");
-    vec![Sketch::new("goodput", caption, draw(&points))]
+    vec![Sketch::new("goodput", caption, draw(&points, width_s(run)))]
+}
+
+/// The length of a sampling interval.
+fn width_s(run: &RunDirectory) -> f64 {
+    (run.end_s() / MAX_POINTS).ceil().max(1.0)
 }
 
 fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
     let end_s = run.end_s();
-    let width_s = (end_s / MAX_POINTS).ceil().max(1.0);
+    let width_s = width_s(run);
     // Only whole stretches have a rate.
     let mut counts = vec![(0u64, 0u64); (end_s / width_s + 1e-9) as usize];
     for operation in run.rows() {
@@ -74,10 +79,12 @@ fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
     counts.into_iter().enumerate().filter_map(point).collect()
 }
 
-fn draw(points: &[Point]) -> Drawing {
+fn draw(points: &[Point], width_s: f64) -> Drawing {
     let mut drawing = Drawing::new();
     drawing.head("Goodput against offered load", (LEFT, 28.0), 15.0);
-    let mut legend = vec![(Mark::Dashes, palette::OFFERED, "ideal"), (Mark::Dot, palette::P50, "1 s sample")];
+    let sample = format!("{width_s} s sample");
+    let mut legend =
+        vec![(Mark::Dashes, palette::OFFERED, "ideal"), (Mark::Dot, palette::P50, sample.as_str())];
     if points.iter().any(|point| point.disturbed) {
         legend.push((Mark::Dot, palette::FAULT, "during a fault"));
     }

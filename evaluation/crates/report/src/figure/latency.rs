@@ -11,7 +11,7 @@ use evaluation_drawing::{
     palette::{self, Ink},
 };
 use evaluation_run::RunDirectory;
-use loadgen_record::quantity::duration;
+use loadgen_record::quantity::{counted, duration};
 
 use super::{
     plot::{self, Mark, Plot},
@@ -33,7 +33,8 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
         (line, label, ink)
     });
     let map = map(run, end_s);
-    let mut legend: Vec<(Mark, Ink, &str)> = Vec::new();
+    let scale = colour_scale(&map);
+    let mut legend: Vec<_> = scale.iter().map(|(ink, label)| (Mark::Fill, *ink, label.as_str())).collect();
     if map.columns.iter().any(|column| column.unanswered > 0) {
         legend.push((Mark::Fill, palette::FAULT, "errors"));
     }
@@ -65,13 +66,27 @@ fn map(run: &RunDirectory, end_s: f64) -> HeatMap {
     map
 }
 
+/// The number of requests in the fullest cell.
+fn max_count(map: &HeatMap) -> u64 {
+    map.columns.iter().flat_map(|column| column.answered).max().map_or(0, u64::from)
+}
+
+/// The two ends of the colour scale, with their labels.
+fn colour_scale(map: &HeatMap) -> Vec<(Ink, String)> {
+    let most = max_count(map);
+    let mut ends = vec![most.min(1), most];
+    ends.dedup();
+    let entry = |count| Some((palette::heat(count, most)?, counted(count, "request")));
+    ends.into_iter().filter_map(entry).collect()
+}
+
 /// Draws all cells that contain operations. Neighbours of the same colour become one shape.
 fn cells(drawing: &mut Drawing, plot: &Plot, map: &HeatMap) {
     let Some((low, high)) = map.used_rows() else { return };
-    let most = map.columns.iter().flat_map(|column| column.answered).max().unwrap_or(1);
+    let most = max_count(map);
     for row in low..high {
         let (bottom, top) = (plot.y.at(edge_ms(row)), plot.y.at(edge_ms(row + 1)));
-        let inks = map.columns.iter().map(|column| palette::heat(column.answered[row].into(), most.into()));
+        let inks = map.columns.iter().map(|column| palette::heat(column.answered[row].into(), most));
         runs(inks, |from, to, ink| {
             let [left, right] = [from, to].map(|column| plot.x.at(column as f64 * map.width_s));
             drawing.rect(left, top, right, bottom, ink);

@@ -303,6 +303,26 @@ fn goodput_is_drawn_against_offered_load_if_three_rates_were_measured() {
 }
 
 #[test]
+fn the_goodput_legend_names_the_sampling_interval() {
+    for (stage_s, label) in [(15, "1 s sample"), (400, "2 s sample")] {
+        let mut plan = SyntheticRun::leader_kill();
+        plan.stages = [10.0, 20.0, 30.0].map(|rate| stage(stage_s, rate, false)).into();
+        let run = plan.run();
+        let figures = paint_all(goodput::sketch(&run, &assess(&run))).unwrap();
+        assert!(says(&figures[0], label), "{label}");
+    }
+}
+
+#[test]
+fn the_heatmap_labels_both_ends_of_its_colour_scale() {
+    let timeline = &figures(&SyntheticRun::leader_kill().run())[0];
+    assert!(says(timeline, "1 request"));
+    let is_count =
+        |text: &&Text| text.text.strip_suffix(" requests").is_some_and(|n| n.parse::<u32>().is_ok());
+    assert!(texts(timeline).iter().any(is_count));
+}
+
+#[test]
 fn a_run_without_faults_samples_or_answers_has_figures_too() {
     let mut quiet = SyntheticRun::leader_kill();
     quiet.events.clear();
