@@ -173,10 +173,12 @@ fn timers(sink: &Sink) -> io::Result<()> {
 
 /// Records how fast each counter of the kernel grows. Those that this kernel lacks are left out.
 fn counters(sink: &Sink, nodes: &Mutex<Sampled>) -> io::Result<()> {
-    let (mut before, mut since) = (Counters::read(nodes), Instant::now());
+    let mut before = Counters::read(nodes);
+    let mut since = Instant::now();
     while sink.is_open() {
         thread::sleep(SECOND);
-        let (after, now) = (Counters::read(nodes), Instant::now());
+        let after = Counters::read(nodes);
+        let now = Instant::now();
         let rates = after.rates(&before, now.duration_since(since).as_secs_f64());
         sink.push(rates.into_iter().map(|(metric, value)| sink.sample(metric, since, now, value)));
         (before, since) = (after, now);

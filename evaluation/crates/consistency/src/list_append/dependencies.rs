@@ -70,7 +70,8 @@ impl Check<'_> {
             }
         }
         for (key, tail) in tails.iter().enumerate().filter(|(key, _)| self.is_ordered[*key]) {
-            let (mut version, mut last) = (lists.version(lists.roots[key]), NONE);
+            let mut version = lists.version(lists.roots[key]);
+            let mut last = NONE;
             while let Some(next) = lists.versions.get(version.child as usize) {
                 if let Some(next_writer) = writer(next.append) {
                     graph.link(last, next_writer, Ww, next.append);

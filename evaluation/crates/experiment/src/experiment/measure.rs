@@ -170,7 +170,9 @@ impl Measured {
 
 /// The load without warm-up: one step for each stage, and several for a ramp.
 fn steps(run: &RunDirectory) -> Vec<Step> {
-    let (operations, mut from_s, mut steps) = (run.rows(), 0.0, Vec::new());
+    let operations = run.rows();
+    let mut from_s = 0.0;
+    let mut steps = Vec::new();
     for stage in &run.scenario.load.stages {
         let Stage { length, rate_from, rate_to, warmup } = stage;
         let length_s = length.as_secs_f64();

@@ -203,7 +203,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let member = Member { id: 1, client: "127.0.0.1:1".to_owned(), cluster: "127.0.0.1:2".to_owned() };
         let first_run = Some(FirstRun { arguments: Vec::new(), input: String::new() });
-        let (arguments, starter) = (Vec::new(), Vec::new());
+        let arguments = Vec::new();
+        let starter = Vec::new();
         let options = ServerOptions {
             folder: folder.path().to_owned(),
             // As a supervisor does when its command fails.

@@ -324,7 +324,8 @@ async fn a_request_for_any_node_waits_for_a_silent_one_once_whatever_other_reque
     begin(&network, "n2", Voter { id: 2, leadership, asked: Arc::default(), stuck: false }).await;
     let client = Client::new(Arc::new(network), vec!["n1".to_owned(), "n2".to_owned()], 1).unwrap();
 
-    let (began, request) = (Instant::now(), AnyAsked::new(None, Request::Status));
+    let began = Instant::now();
+    let request = AnyAsked::new(None, Request::Status);
     let asking = (0..30).map(|_| client.inner.ask_anybody(&request, began + 20 * ATTEMPT));
     try_join_all(asking).await.unwrap();
     assert!((ATTEMPT..2 * ATTEMPT).contains(&began.elapsed()), "{:?}", began.elapsed());

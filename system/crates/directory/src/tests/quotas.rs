@@ -228,7 +228,8 @@ pub(super) fn take_step(
             Ok(Effect::Done)
         }
         17 => {
-            let (title, description) = ("t".repeat(number as usize * 9), String::new());
+            let title = "t".repeat(number as usize * 9);
+            let description = String::new();
             fixture.does(Action::Describe(Describe { owner: name(a), image, title, description }))
         }
         18 => fixture.does(SetKeepers { user: name(a), keepers: vec![name(b)] }.into()),

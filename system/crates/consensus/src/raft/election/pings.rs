@@ -223,7 +223,8 @@ impl Consensus {
         let Some((_, leader)) = followed else {
             return ClusterAnswer::Failed("this node has no connection to that leader".to_owned());
         };
-        let (id, until) = (leader.member.id, Instant::now() + QUIESCENCE);
+        let id = leader.member.id;
+        let until = Instant::now() + QUIESCENCE;
         self.contacts.hear(id, connection);
         self.contacts.record(|evidence| evidence.allow_quiescence(id, vote.leader_id.term, until));
         self.contacts.quiescence.begin(until);

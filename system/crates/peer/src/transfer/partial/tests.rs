@@ -112,7 +112,8 @@ fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone()
 
         let library = crate::Library::at(folder.path());
         let path = library.path_for(image, "newer");
-        let (part, info) = (beside(&path, ".part"), beside(&path, ".part.info"));
+        let part = beside(&path, ".part");
+        let info = beside(&path, ".part.info");
         fs::write(&part, "pieces").unwrap();
         fs::write(&info, b"VEILPART\x02").unwrap();
         let error = PartialFile::open(&path, image, &owner, 1).unwrap_err().to_string();
