@@ -37,7 +37,7 @@ x-node: &node
     retries: 3
 
 services:
-  # Makes the cluster's keys and certificates, once. Each node reads the volume of its own; none the authority's key.
+  # Makes the cluster's keys and certificates, once. Each node reads the volume of its own; none the CA's key.
   init:
     <<: *veil
     profiles: [init]

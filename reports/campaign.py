@@ -169,7 +169,7 @@ def etcd_commands(folder: Path) -> list[list[str]]:
 
 
 def counters(pids: list[int]) -> tuple[int, int]:
-    """The processor time of some processes in ns, and the packets on loopback."""
+    """The CPU time of some processes in ns, and the packets on loopback."""
     threads = [thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()]
     loopback = next(line for line in Path("/proc/net/dev").read_text().splitlines() if line.split()[0] == "lo:")
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads), int(loopback.split()[2])
@@ -234,7 +234,7 @@ def main() -> None:
         resting = [idle("Veil", veil_commands(runs / "veil")), idle("etcd", etcd_commands(runs / "etcd"))]
         page += f"\n{conditions(example)}"
         page += "".join(section(name, experiment) for name, experiment in experiments.items())
-        page += "\n## idle\n\n" + table(["three nodes", "of a core", "packets a second", "PSS", "RSS"], resting)
+        page += "\n## idle\n\n" + table(["three nodes", "CPU", "packets per second", "PSS", "RSS"], resting)
         keep(example, output / "leader-kill", KEPT)
     for name, experiment in experiments.items():
         keep(experiment, output / "campaign" / name, ("experiment.csv", "outages.csv", PLOTS))

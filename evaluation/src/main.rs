@@ -108,8 +108,8 @@ enum Command {
         #[command(flatten)]
         run: Box<RunArgs>,
         /// Search for the highest rate at which the limits are met, with many short runs. --rate is the first rate, or
-        /// A..B the range; --duration is the length of each step. Faults last throughout, and need no time:
-        /// --fault kill:follower.
+        /// A..B the range; --duration is the length of each step. A fault is injected during each step's warm-up and
+        /// lasts until the step ends, so it needs no time: --fault kill:follower.
         #[arg(long)]
         capacity: bool,
         /// Print summary.json instead of a short summary.
@@ -121,9 +121,10 @@ enum Command {
     },
     /// Search for a bug with many short runs, each with different faults.
     ///
-    /// The scenario needs only nodes, a client and a workload. Injects every fault that this machine supports and a
-    /// correct system must survive, until a run shows a wrong answer, a crash, a leak or a failure to recover. Then
-    /// shrinks the faults, and writes the report and the smallest failing scenario.
+    /// The scenario needs only nodes, a client and a workload. The hunt chooses the faults and the length of each run,
+    /// and judges only the limits on resources. Injects every fault that this machine supports and a correct system
+    /// must survive, until a run shows a wrong answer, a crash, a leak or a failure to recover. Then shrinks the
+    /// faults, and writes the report and the smallest failing scenario.
     #[command(after_help = HUNT_EXIT_CODES)]
     Hunt(Box<HuntArgs>),
     /// Make one run of `hunt`, and print the result.
@@ -202,8 +203,8 @@ enum Command {
     /// A version is a git commit, a folder, or a value of a variable. Your own system is built with the scenario's
     /// node.prepare or with Compose.
     ///
-    /// Examines the results after --at-most pairs of runs, and if they are unclear, after as many again.
-    /// docs/testing/regression.md states the rule.
+    /// Runs a round of --at-most pairs, each with one run of the base and one of the head. If the result is
+    /// inconclusive, runs a second round. docs/testing/regression.md states the rule.
     #[command(after_help = REGRESS_EXIT_CODES)]
     Regress(Box<RegressArgs>),
     /// Run deterministic simulations with many seeds, until one breaks an invariant.

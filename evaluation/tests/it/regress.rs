@@ -91,7 +91,7 @@ fn two_pairs_are_run_and_are_too_few_to_decide() {
     let printed = String::from_utf8(finished.stderr).unwrap();
     assert_eq!(finished.status.code(), Some(3), "{printed}");
     assert!(
-        printed.contains("::warning file=tiny.toml,title=tiny::goodput may be worse by any amount"),
+        printed.contains("::warning file=tiny.toml,title=tiny::goodput may be worse by an unknown amount"),
         "{printed}"
     );
     let json: serde_json::Value = serde_json::from_slice(&finished.stdout).unwrap();

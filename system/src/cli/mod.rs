@@ -75,7 +75,7 @@ static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
     veil_node::version_text(of_users.into_iter().chain(of_peers))
 });
 
-/// Share images, and decide who may view them, and how often.
+/// Share images, and decide who may view them, and how many times.
 ///
 /// The owner hides a photo in a cover picture and grants views of it. Viewers open the sealed file. The
 /// cluster counts every view; when the views are used up, the cover is all they see.

@@ -130,7 +130,7 @@ pub(crate) fn judge_by(
         None => {}
     }
     if run.rows().is_empty() {
-        doubts.push("no operation was offered".to_owned());
+        doubts.push("the run has no requests".to_owned());
     }
     for (index, fault) in run.scenario.faults.iter().enumerate() {
         if !failovers.iter().any(|f| f.index == index) {

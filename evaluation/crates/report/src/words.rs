@@ -89,11 +89,9 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
                 thousands(total.offered)
             )
         }
-        [] => format!(
-            "no faults, {} of {} operations were answered",
-            thousands(total.ok),
-            thousands(total.offered)
-        ),
+        [] => {
+            format!("no faults, {} of {} requests succeeded", thousands(total.ok), thousands(total.offered))
+        }
         [fault] if fault.nodes.len() == 1 && fault.elect != Elect::NotLeader => {
             format!("leader {}", participle(fault))
         }

@@ -198,15 +198,18 @@ pub(crate) fn flaw(found: &Counted, manifest: &Manifest) -> Option<String> {
     let Some(recorded) = &manifest.history else {
         // The first release did not ask for a count.
         let is_needed = Release::of(manifest) != Some(Release::First);
-        return is_needed.then(|| "the version that made the run did not count its records".to_owned());
+        return is_needed.then(|| "the release that made the run did not count its records".to_owned());
     };
     if let Some(missing) = recorded.missing(manifest.generators) {
         return Some(missing);
     }
     if found.records != recorded.whole.records {
-        Some(format!("{} records were made, and {} are there", recorded.whole.records, found.records))
+        Some(format!(
+            "{} records were written, but the history has {}",
+            recorded.whole.records, found.records
+        ))
     } else if found.blake3 != recorded.whole.blake3 {
-        Some("the records that are there are not those that were made".to_owned())
+        Some("the records in the history differ from those that were written".to_owned())
     } else {
         None
     }

@@ -97,7 +97,7 @@ pub enum RunDirectoryError {
         path: PathBuf,
     },
     /// The run has not ended yet.
-    #[error("{path} is still being written: the run goes on, and is judged when it has ended")]
+    #[error("{path} is still being written: wait until the run has ended")]
     StillRunning {
         /// What was given.
         path: PathBuf,

@@ -64,13 +64,13 @@ fn a_history_that_was_cut_or_exchanged_is_missed() {
         last
     };
     std::fs::write(&path, &whole[..last]).unwrap();
-    assert!(flaw().unwrap().contains("records were made"), "{:?}", flaw());
+    assert!(flaw().unwrap().contains("records were written, but"), "{:?}", flaw());
     // A name in a record, which is as readable when it is another.
     let mut other = whole.clone();
     let name = other.windows(4).position(|bytes| bytes == b"anna").unwrap();
     other[name + 3] = b'e';
     std::fs::write(&path, &other).unwrap();
-    assert!(flaw().unwrap().contains("not those that were made"), "{:?}", flaw());
+    assert!(flaw().unwrap().contains("differ from those that were written"), "{:?}", flaw());
     std::fs::write(&path, &whole).unwrap();
     let mut manifest = run.manifest.clone();
     manifest.history = None;

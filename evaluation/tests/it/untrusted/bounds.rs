@@ -111,7 +111,7 @@ fn what_a_node_holds_is_looked_at_once() {
         let mut readback = small::readback();
         change(&mut readback.nodes[0], image(&["ben"]));
         readback.write(&small.file(file::READBACK)).unwrap();
-        says(&refused(&small.path()), &["readback.bin", what, "not in order"]);
+        says(&refused(&small.path()), &["readback.bin", what, "not sorted"]);
     }
 }
 

@@ -72,7 +72,7 @@ impl<'a> Bounds<'a> {
         if is_so {
             Ok(())
         } else {
-            Err(RecordError::malformed(self.path, format!("{of} are not in order, each once")))
+            Err(RecordError::malformed(self.path, format!("{of} are not sorted, or have duplicates")))
         }
     }
 

@@ -46,7 +46,7 @@ impl HistoryCount {
         } else if let Some(place) = empty {
             Some(format!("load generator {} has recorded nothing", place + 1))
         } else if parts != u128::from(self.whole.records) {
-            Some(format!("{parts} records were made, and {} are in the history", self.whole.records))
+            Some(format!("{parts} records were written, but the history has {}", self.whole.records))
         } else {
             None
         }
@@ -184,6 +184,8 @@ mod tests {
         assert_eq!(tally(10, &[4, 6]).missing(2), None);
         assert!(tally(4, &[4]).missing(2).unwrap().contains("1 of 2"));
         assert!(tally(4, &[4, 0]).missing(2).unwrap().contains("load generator 2"));
-        assert!(tally(9, &[4, 6]).missing(2).unwrap().contains("10 records were made, and 9"));
+        assert!(
+            tally(9, &[4, 6]).missing(2).unwrap().contains("10 records were written, but the history has 9")
+        );
     }
 }

@@ -102,7 +102,7 @@ fn unpack(coded: &str) -> Result<Vec<u8>, String> {
     };
     let (length, digits, low, high) = (number(4..8), number(12..16), number(16..24), number(24..32));
     if (digits, low, high) != (u64::from(LATENCY_DIGITS), 1, MAX_LATENCY_NS) {
-        return Err(format!("a histogram of {low} to {high} with {digits} digits, which is none of a run"));
+        return Err(format!("a histogram of {low} to {high} with {digits} digits, which no run writes"));
     }
     if length > (unpacked.len() - HEAD.min(unpacked.len())) as u64 {
         return Err(format!("a histogram that says it has {length} bytes, and has {}", unpacked.len()));

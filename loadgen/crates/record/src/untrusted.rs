@@ -71,7 +71,7 @@ pub fn open_inside(folder: &Path, way: &Path) -> io::Result<File> {
         let file = File::from(openat(&place, name, flags, Mode::empty())?);
         return if file.metadata()?.is_file() { Ok(file) } else { Err(io::Error::other("not a file")) };
     }
-    Err(io::Error::other("not a way inside of the folder"))
+    Err(io::Error::other("not a relative path inside the folder"))
 }
 
 fn check_type(path: &Path, about: &Metadata) -> Result<(), RecordError> {

@@ -38,7 +38,7 @@ pub(crate) fn gather(
         let left = Counted::of(&folder.join(file::HISTORY))?;
         match &counted {
             Some(told) if *told != left => flaws.push(format!(
-                "load generator {part} has recorded {} records, and what is left of them are {}, not the same",
+                "load generator {part} wrote {} records, but its history has {} and does not match them",
                 told.records, left.records
             )),
             Some(_) | None => {}
@@ -100,12 +100,10 @@ mod tests {
         fs::write(&history, &bytes[..bytes.len() - 3]).unwrap();
         let gathered =
             gather(run.path(), &parts, counted, SystemTime::now(), OperationNames::default()).unwrap();
+        assert!(gathered.flaws[0].starts_with("load generator g2 wrote 3 records"), "{:?}", gathered.flaws);
         assert!(
-            gathered.flaws[0].starts_with("load generator g2 has recorded 3 records"),
-            "{:?}",
-            gathered.flaws
+            gathered.history.missing(2).unwrap().contains("6 records were written, but the history has 5")
         );
-        assert!(gathered.history.missing(2).unwrap().contains("6 records were made, and 5"));
     }
 
     #[test]

@@ -62,7 +62,7 @@ pub enum GeneratorError {
         waited: Duration,
     },
     /// The order to start arrived too late.
-    #[error("load generator {generator} was told of the start {by_ms:.1} ms late")]
+    #[error("load generator {generator} received the start time {by_ms:.1} ms late")]
     Late {
         /// The name of the load generator.
         generator: String,

@@ -76,7 +76,7 @@ fn sentence(code: i32, system: &str) -> String {
         ErrorKind::TimedOut => "no answer in time",
         ErrorKind::HostUnreachable => "that machine cannot be reached",
         ErrorKind::NetworkUnreachable => "that network cannot be reached",
-        ErrorKind::BrokenPipe => "nobody reads any more",
+        ErrorKind::BrokenPipe => "broken pipe",
         _ => return lower_case(system),
     };
     known.to_owned()

@@ -56,7 +56,7 @@ fn complaint(judgement: &Judgement) -> Option<String> {
         Judgement::Right { .. } => None,
         Judgement::Wrong { off_ms, against } => {
             let (off, nodes) = (Off(*off_ms), listed(against));
-            Some(format!("this node's clock is {off} the clocks of nodes {nodes}: set it right"))
+            Some(format!("this node's clock is {off} the clocks of nodes {nodes}: correct it"))
         }
         Judgement::Unknown { apart } => {
             let (nodes, offs): (Vec<NodeId>, Vec<_>) =
@@ -64,8 +64,7 @@ fn complaint(judgement: &Judgement) -> Option<String> {
             let off = offs.first()?;
             let nodes = listed(&nodes);
             Some(format!(
-                "this node's clock is {off} that of node {nodes}, and no majority says which one is wrong: \
-                 set them right"
+                "this node's clock is {off} that of node {nodes}, and no majority says which one is wrong: correct them"
             ))
         }
     }

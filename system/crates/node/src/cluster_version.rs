@@ -84,7 +84,7 @@ impl ClusterVersion {
         if self.consensus.members().iter().any(|known| known.id == member.id) {
             return Ok(steady);
         }
-        let silent = || ServiceError::Unconfirmed(format!("node {} does not tell its version", member.id));
+        let silent = || ServiceError::Unconfirmed(format!("node {} does not report its version", member.id));
         let newest = self.of(member).await.ok_or_else(silent)?.supported.newest;
         if newest < cluster {
             let field =

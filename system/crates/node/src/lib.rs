@@ -320,7 +320,7 @@ impl Node {
         self.consensus.hand_over().await;
         let unanswered = self.in_flight.end(ANSWER_TIMEOUT).await;
         if unanswered > 0 {
-            veil_env::warn!(unanswered, "stopping before everything is answered");
+            veil_env::warn!(unanswered, "stopping with requests still in flight");
         }
         tokio::time::sleep(FAREWELL).await;
         self.tasks.iter().for_each(JoinHandle::abort);

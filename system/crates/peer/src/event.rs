@@ -211,7 +211,7 @@ impl fmt::Display for Event {
             Self::Failing { subject, reason } => write!(f, "{subject} comes later: {reason}"),
             Self::Banned { user, address, reason, lasts } => {
                 let minutes = lasts.as_secs() / 60;
-                write!(f, "{user} at {address} is not asked for {minutes} minutes: {reason}")
+                write!(f, "{user} at {address} is skipped for {minutes} minutes: {reason}")
             }
             Self::NotAccepted { subject } => {
                 write!(f, "{subject} can be fetched: `veil fetch {}`", subject.image)

@@ -78,7 +78,7 @@ impl Archive {
 
     /// Reads an archive into memory. The names of its entries are never used as paths.
     pub(super) fn read(from: impl Read) -> anyhow::Result<Self> {
-        const OTHER: &str = "not a whole backup of `veil cluster backup`";
+        const OTHER: &str = "not a complete archive of `veil cluster backup`";
         let mut files = BTreeMap::new();
         for entry in tar::Archive::new(from).entries()?.take(MAX_ENTRIES) {
             let entry = entry.ok().context(OTHER)?;
@@ -140,7 +140,7 @@ mod tests {
         let read = Archive::read(text.as_bytes()).unwrap();
         assert_eq!((read.members, read.configs, read.dump), (archive.members, archive.configs, archive.dump));
         let message = |text: &str| Archive::read(text.as_bytes()).err().unwrap().to_string();
-        assert!(message(&text[..=text.find("{ }").unwrap()]).starts_with("not a whole backup"));
+        assert!(message(&text[..=text.find("{ }").unwrap()]).starts_with("not a complete archive"));
         assert!(message(&text.replace("\"version\":2", "\"version\":3")).contains("is 3"));
     }
 }

@@ -108,14 +108,14 @@ pub(super) async fn run(args: BackupArgs) -> anyhow::Result<()> {
     drop(archive);
     verify(&bytes, &folder).await.context("no backup was written, because a trial restore failed")?;
     output.write_all(&bytes).with_context(|| format!("{} cannot be written", output.name()))?;
-    let text = format!("{users} users, {images} images, the keys and the authority are in {}", output.name());
+    let text = format!("{users} users, {images} images, the keys and the CA are in {}", output.name());
     let report =
         json!({ "file": in_json(output.path()), "users": users, "images": images, "consistent": consistent });
     let stream = output.beside();
     output.finish()?;
     if !consistent {
         complain(
-            "the directory was changed while it was read: the backup can be restored, but is not of one moment",
+            "the directory was changed while it was read: the backup can be restored, but is not a point-in-time copy",
         );
     }
     Ok(Form::json_if(json).say_done(stream, text, &report)?)
@@ -139,7 +139,7 @@ async fn dump(
             Ok(_) => return Ok(found),
             Err(_) if !dumped.consistent && attempt < ATTEMPTS => attempt += 1,
             Err(refusal) => {
-                return Err(refusal).context("the records do not fit together: try again with less traffic");
+                return Err(refusal).context("the records are inconsistent: try again with less traffic");
             }
         }
     }

@@ -111,11 +111,10 @@ pub enum ClusterCommand {
     List(joined::ListArgs),
     /// Use another cluster that was joined on this device.
     Use(joined::UseArgs),
-    /// Set the directory's clock to that of the nodes.
+    /// Reset the cluster's replicated clock to the nodes' system time.
     ///
-    /// Use this if the clocks of nodes and clients were wrong together, and the directory has taken over a
-    /// time in the future; `veil status` reports that. First correct the clocks of the nodes. Needs
-    /// --operator.
+    /// Use this if the clocks of nodes and clients were all ahead, so that the replicated clock is now in the future;
+    /// `veil status` reports that. First correct the clocks of the nodes. Needs --operator.
     SetClock(set_clock::SetClockArgs),
     /// Continue with a single node after a majority of the disks was lost for good.
     ///
@@ -233,11 +232,8 @@ fn init(InitArgs { folder, size, hosts, made }: &InitArgs) -> anyhow::Result<()>
         .map(|node| (shown(node), format!("`veil node --config {}`", shown(&node.join("node.toml")))));
     let others = [
         (at("operator"), "operator's certificate, for --operator; nobody else should read it".to_owned()),
-        (at("ca.pem"), "authority's certificate, for --ca; clients can use --fingerprint instead".to_owned()),
-        (
-            at("ca.key"),
-            "authority's key, signs certificates: keep it away from the nodes, and keep a copy".to_owned(),
-        ),
+        (at("ca.pem"), "CA certificate, for --ca; clients can use --fingerprint instead".to_owned()),
+        (at("ca.key"), "CA key, signs certificates: keep it away from the nodes, and keep a copy".to_owned()),
     ];
     let rows: Vec<_> = rows.chain(others).collect();
     let width = rows.iter().map(|(path, _)| path.len()).max().unwrap_or_default();

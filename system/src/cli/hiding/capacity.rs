@@ -13,8 +13,8 @@ use crate::cli::{COVER_LIMIT, read_file, say, say_json, terminal::escape::shown}
 
 /// Show how much data fits into a cover picture.
 ///
-/// For each density, shows how many bytes fit, the size of the full file, and its similarity to the cover.
-/// From 40 dB on, both look the same. For more data, the cover is enlarged.
+/// For each number of bits per colour channel, shows how many bytes fit, and the file size and PSNR when the picture is
+/// full. At 40 dB or more, it looks the same as the cover. For more data, the cover is enlarged.
 #[derive(Debug, Args)]
 pub(crate) struct CapacityArgs {
     /// The cover picture, PNG or JPEG; - for standard input. The default is the standard cover.

@@ -37,11 +37,11 @@ use crate::cli::{
 
 /// Seal photos and grant views of them.
 ///
-/// This device encrypts each photo and hides it in a cover picture. The cluster gets the key, but not the
-/// photo, unless it requires sealing on its nodes. The result is a PNG that you can pass to viewers. If you have ever
-/// run `veil peer`, it is also put into your library, and your peer sends it to them. Users who are granted
-/// views are notified (`veil inbox`). If there was no answer, or the file could not be saved, repeat the
-/// command within five minutes to get the same image.
+/// This device encrypts each photo and hides it in a cover picture. The cluster gets the key, but not the photo, unless
+/// it requires sealing on its nodes. The result is a PNG that you can pass to viewers. If you have ever run `veil
+/// peer`, it is also put into your library, and your peer sends it to them. Users who are granted views are notified
+/// (`veil inbox`). If there was no answer, or the file could not be saved, repeat the command within five minutes: the
+/// retry creates no second image.
 ///
 /// Of several files, or a folder with its subfolders, those that are not photos are skipped. If a photo cannot be sealed, the
 /// others are, and the command exits with 1. It can be repeated at any time: a photo is not sealed twice, and only

@@ -184,14 +184,14 @@ fn lacks_viewer(media: Media) -> bool {
 fn wait_until_seen() {
     if !io::stdin().is_terminal() {
         complain(format_args!(
-            "the viewer has ended at once: if another program shows the picture, its file is removed in {STAYS:?}"
+            "the viewer exited immediately: if another program shows the picture, its file is removed in {STAYS:?}"
         ));
         std::thread::sleep(STAYS);
         return;
     }
     complain(format_args!(
-        "the viewer has ended at once, and another program may show the picture: press Enter when you have seen it, and \
-         its file is removed (or in {} minutes)",
+        "the viewer exited immediately, and another program may show the picture: press Enter when you have seen \
+         it, and its file is removed (or in {} minutes)",
         MAX_LIFETIME.as_secs() / 60
     ));
     let (tell, told) = mpsc::channel();

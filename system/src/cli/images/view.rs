@@ -38,9 +38,9 @@ use crate::cli::{
 /// Open a sealed image. Uses one view.
 ///
 /// Writes the original photo beside the sealed file, or into the current folder if the sealed file is in your library.
-/// Updates the permissions in the sealed file. No view is used if the cluster did not sign the file's permissions, if the
-/// photo cannot be written, or if its file already exists. If there was no answer, or the photo could not be saved, repeat
-/// the command within five minutes to get the same view.
+/// Updates the permissions in the sealed file. No view is used if the cluster did not sign the file's permissions, if
+/// the photo cannot be written, or if its file already exists. If there was no answer, or the photo could not be saved,
+/// repeat the command within five minutes: the retry uses no second view.
 ///
 /// Your own images open without the cluster if you have sealed or opened them on this device before.
 ///

@@ -34,10 +34,11 @@ use crate::cli::{
 /// `veil view` opens them. What you seal goes to the viewers' peers at once, or as soon as they are online.
 #[derive(Debug, Args)]
 pub(crate) struct PeerArgs {
-    /// The folder with your library. It is remembered. The default is library/NAME in the home folder.
+    /// The folder with your library. It is remembered. The default is library/NAME in the folder of --home.
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// Where to listen for other peers. The default is a free port, where the nodes of the cluster could reach you.
+    /// Where to listen for other peers. The default is a free port on all interfaces, or on loopback if the cluster is
+    /// reached over loopback.
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
     /// Advertise this address to other peers instead of the detected ones, for instance if your router forwards a

@@ -116,7 +116,7 @@ pub(crate) async fn run(args: SendArgs) -> anyhow::Result<()> {
                 who.cluster.done(sentence(image, viewer, delivery), json)?;
             }
             SendProgress::Unknown(error) => {
-                complain(format_args!("it is not known who has what: {}", with_causes(error)));
+                complain(format_args!("cannot check which viewers have the images: {}", with_causes(error)));
             }
         }
         anyhow::Ok(())

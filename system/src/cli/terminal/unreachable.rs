@@ -73,9 +73,7 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
 
 /// What to add to the final error, unless it was already said.
 pub(crate) fn hint(error: &anyhow::Error) -> String {
-    if IS_JOINED.load(Ordering::Relaxed)
-        && format!("{error:#}").contains("from an authority with the fingerprint")
-    {
+    if IS_JOINED.load(Ordering::Relaxed) && format!("{error:#}").contains("from a CA with the fingerprint") {
         return format!("; {NEW_AUTHORITY}");
     }
     let unreachable =

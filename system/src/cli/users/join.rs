@@ -97,7 +97,7 @@ impl Joining {
             true => {
                 let named = name.map(|name| clusters.find(Some(&name))).transpose()?.flatten();
                 let JoinedCluster { name, .. } = named.or_else(|| earlier.clone()).context(
-                    "no cluster with another authority was joined at these addresses: name the one to replace with --as",
+                    "no cluster with another CA was joined at these addresses: name the one to replace with --as",
                 )?;
                 JoinedCluster { name, nodes: invitation.nodes.clone(), fingerprint: invitation.authority }
             }
@@ -187,7 +187,7 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
     let (done, key, session) = entering.await.inspect_err(|_| {
         if let Some(JoinedCluster { name, .. }) = earlier.as_ref().filter(|_| !replace) {
             complain(format_args!(
-                "cluster {name} was at these addresses, with another authority. If its operator has set it up again, \
+                "cluster {name} was at these addresses, with another CA. If its operator has set it up again, \
                  `veil join INVITATION {user} --replace` keeps your account"
             ));
         }

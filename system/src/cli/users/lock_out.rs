@@ -31,9 +31,10 @@ pub(crate) struct DevicesArgs {
 enum DevicesCommand {
     /// Lock a device out of your account.
     ///
-    /// Replaces your key, and cancels your password, recovery code and pairing codes, which the device may know. Devices
-    /// that were paired with this one get the new key by themselves, unless that was through the lost one. The command names
-    /// the others, which have to be paired again. It needs your password only if your key is not on this device.
+    /// Replaces your key, and cancels your password, recovery code and pairing codes, which the device may know.
+    /// Devices that were paired with this one get the new key automatically, unless they were paired through the lost
+    /// device. The command names the others, which have to be paired again. It needs your password only if your key is
+    /// not on this device.
     LockOut(LockOutArgs),
 }
 

@@ -47,5 +47,5 @@ async fn certificates_are_renewed_under_a_cluster_that_goes_on() {
     let stranger = client(&super::secured::authority(), &nodes);
     let refused =
         stranger.node(&nodes[0].node.member().client).status(TIMEOUT).await.unwrap_err().to_string();
-    assert!(refused.contains("not of this cluster's authority"), "{refused}");
+    assert!(refused.contains("not signed by this cluster's CA"), "{refused}");
 }

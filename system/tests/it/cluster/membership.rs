@@ -211,8 +211,8 @@ async fn an_address_at_which_the_node_is_not_is_refused_before_anything_changes(
             ("n4:client", "n5:client"),
             "the address for nodes, n5:client, does not belong to node 4: that address is for clients",
         ),
-        (("n6:client", "n4:cluster"), "nobody answers clients there"),
-        (("n4:client", "n6:cluster"), "nobody answers nodes there"),
+        (("n6:client", "n4:cluster"), "nothing answers at that client address"),
+        (("n4:client", "n6:cluster"), "nothing answers at that cluster address"),
     ] {
         let refused = add(at).await;
         assert!(refused.contains(message), "{at:?}: {refused}");

@@ -369,7 +369,7 @@ fn whoever_lies_is_banned_and_the_file_comes_from_another_peer() {
         liar.tells(lie);
         let ended = scene.run(["fetch", &image, "--user", "ben", "-o", &format!("{number}.png")]);
         assert_eq!(ended.code, Some(0), "{}: {ended:?}", lie.told);
-        let banned = format!("anna at {} is not asked for 10 minutes: ", liar.address());
+        let banned = format!("anna at {} is skipped for 10 minutes: ", liar.address());
         assert!(ended.err.contains(&banned) && ended.err.contains(lie.told), "{}: {ended:?}", lie.told);
         assert!(ended.out.contains("dora at 127.0.0.1:"), "{}: {ended:?}", lie.told);
         assert_eq!(fs::read(scene.at(format!("{number}.png"))).unwrap().len(), liar.bytes());

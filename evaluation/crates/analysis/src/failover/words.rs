@@ -115,12 +115,12 @@ pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
     }
 }
 
-/// An outage as a part of a sentence: `no waiting user was answered for 8.0 s`.
+/// An outage as a part of a sentence: `no request succeeded for 8.0 s`.
 pub fn not_answered(stretch: &Unavailable) -> String {
     let length = unavailable(stretch);
     match stretch.operation {
-        Some(kind) => format!("the worst kind of operation, {}, was not answered for {length}", kind.name()),
-        None => format!("no waiting user was answered for {length}"),
+        Some(kind) => format!("no {} request succeeded for {length}", kind.name()),
+        None => format!("no request succeeded for {length}"),
     }
 }
 

@@ -147,7 +147,7 @@ pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: 
             ));
         }
         if !for_good.is_empty() {
-            shown.push_str(", and nobody was answered after faults had affected every node");
+            shown.push_str(", and no request succeeded after faults had affected every node");
         }
         Found {
             holds: (is_few(share) || share.ratio() >= HALF) && all.ratio() >= TWENTIETH,
@@ -197,7 +197,7 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         }
         let is_proven =
             end.last_s - bad_from_s.max(should_serve_s) >= DECIDING_S && end.owed >= MIN_UNANSWERED;
-        let so = if is_proven { "it was never answered reliably again" } else { TOO_SOON };
+        let so = if is_proven { "it never recovered" } else { TOO_SOON };
         let shown = format!(
             "{ok} of {offered} for {} from {bad_from_s:.1} s on: {so}",
             run.scenario.operation_name(kind)

@@ -213,7 +213,7 @@ impl Explanation {
     fn words(&self) -> String {
         let Self { setting, least, most } = self;
         let range = if least == most { format!("{least}") } else { format!("{least} to {most}") };
-        format!("{range} if the last word is: {}", setting.words())
+        format!("{range} if the count was last set when {}", setting.words())
     }
 }
 

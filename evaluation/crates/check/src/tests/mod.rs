@@ -293,7 +293,7 @@ fn a_history_that_has_lost_records_accuses_nobody() {
     };
     assert_eq!(carl(None), "fail");
     // His registration was the last record.
-    assert_eq!(carl(Some("6 records were made, and 4 are there")), "inconclusive");
+    assert_eq!(carl(Some("6 records were written, but the history has 4")), "inconclusive");
 }
 
 #[test]

@@ -225,7 +225,7 @@ impl<S: Clone + Eq + std::hash::Hash> Longest<S> {
             for place in &self.stuck {
                 let Some(answer) = &all[*place].answer else { continue };
                 lines.push(format!(
-                    "  stuck at: {}, which was answered \"{}\" where there was: {}",
+                    "  stuck at: {}, which returned \"{}\" in the state: {}",
                     number(&all[*place].source),
                     model.reply_words(&answer.reply),
                     model.state_words(state)

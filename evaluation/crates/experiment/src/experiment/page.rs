@@ -23,8 +23,8 @@ pub(super) fn html(made: &Made, figures: &[Figure], folder: &Path) -> String {
     let body = html! {
         h1 { (title) }
         p.quiet {
-            "Every combination ran once, in random order, before any ran again. Intervals hold the true value "
-            "with a probability of 95 %, as far as runs are independent. A single run has none."
+            "Every combination ran once, in random order, before any ran again. Ranges are 95 % confidence "
+            "intervals, which assume independent runs. A single run has none."
         }
         @if !warnings.is_empty() {
             div.warning { ul { @for warning in &warnings { li { (warning) } } } }

@@ -10,6 +10,8 @@ const MAX_LISTED: usize = 5;
 /// The names of two facts.
 pub(super) const DRIVER: &str = "the driver";
 const BUILD: &str = "the build";
+/// A stored key, which messages show as "the CPU".
+const CPU: &str = "the processor";
 
 /// Everything that must be the same: the scenario with its seed, the driver, and the machine.
 pub fn facts(scenario: &Scenario, manifest: &Manifest) -> Facts {
@@ -25,7 +27,7 @@ pub fn expected(scenario: &Scenario, machine: &Machine) -> Facts {
     let others = [
         (DRIVER, scenario.cluster.driver.name().to_owned()),
         // The names of stored history files contain a hash of these labels.
-        ("the processor", format!("{}, {} cores", machine.cpu, machine.cores)),
+        (CPU, format!("{}, {} cores", machine.cpu, machine.cores)),
         ("the kernel", machine.kernel.clone()),
     ];
     settings(scenario).into_iter().chain(others.map(|(name, value)| (name.to_owned(), value))).collect()
@@ -44,7 +46,10 @@ pub fn unlike(first: &Facts, other: &Facts) -> Vec<String> {
     let value = |facts: &Facts, name: &String| facts.get(name).map_or("absent".to_owned(), Clone::clone);
     names
         .filter(|name| *name != FOLDER && first.get(*name) != other.get(*name))
-        .map(|name| format!("{name} is {} and {}", value(first, name), value(other, name)))
+        .map(|name| {
+            let label = if name == CPU { "the CPU" } else { name.as_str() };
+            format!("{label} is {} and {}", value(first, name), value(other, name))
+        })
         .take(MAX_LISTED)
         .collect()
 }

@@ -32,7 +32,7 @@ pub(super) fn broken(pairs: &Whole<'_>, p: f64) -> Broken {
         if head == 0 {
             continue;
         }
-        let told = format!("limit {limit:?} was broken in {head} of {} runs of the head", pairs.len());
+        let told = format!("limit {limit:?} was not met in {head} of {} runs of the head", pairs.len());
         // Recorded runs may have had other limits.
         if runs(0).chain(runs(1)).any(|is_broken| is_broken.is_none()) {
             broken.notes.push(format!("{told}; not all runs have it"));
@@ -52,7 +52,8 @@ pub(super) fn broken(pairs: &Whole<'_>, p: f64) -> Broken {
 pub(super) fn broken_by(head: &Numbers) -> Option<String> {
     let broken = head.limits.iter().filter(|(_, is_broken)| **is_broken);
     let broken: Vec<String> = broken.map(|(limit, _)| format!("{limit:?}")).collect();
-    (!broken.is_empty()).then(|| format!("{}, of the head, broke {}", head.run.display(), broken.join(", ")))
+    (!broken.is_empty())
+        .then(|| format!("{}, a run of the head, did not meet {}", head.run.display(), broken.join(", ")))
 }
 
 /// What could not be observed in more runs of the head than chance explains; or in some of them, although every run of

@@ -204,7 +204,7 @@ pub fn decide(
     notes.extend(too_rare(&rows, limits));
     if !in_turns {
         let why = "a slower machine would look like a slower program";
-        doubts.push(format!("the runs of base and head did not take turns: {why}"));
+        doubts.push(format!("the runs of base and head were not interleaved: {why}"));
     }
     // A pass says something about latency, however coarse the runs are.
     let is_median = |row: &Row| matches!(row.metric, Metric::Median(_));
@@ -214,7 +214,7 @@ pub fn decide(
             format!("{} may be worse by {}; the limit is {}", name(row), row.interval(), percent(row.limit));
         match limits.requires(&row.metric) || row.worse.low > 0.0 || (is_median(row) && !has_latency) {
             true => doubts.push(doubt),
-            false => notes.push(format!("{doubt}. It is measured too coarsely to count")),
+            false => notes.push(format!("{doubt}. It is too noisy to affect the verdict")),
         }
     }
     let verdict = match (failures.is_empty(), doubts.is_empty()) {
@@ -239,7 +239,7 @@ fn too_rare(rows: &[Row], limits: &Limits) -> Option<String> {
     let own = limits.profile.names.own().filter(|(kind, _)| limits.profile.sent.contains(kind));
     let rare = own.filter(|(kind, _)| rows.iter().all(|row| row.metric != Metric::Median(*kind)));
     let rare: Vec<&str> = rare.map(|(_, name)| name).collect();
-    (!rare.is_empty()).then(|| format!("too few answers to compare the latency of {}", rare.join(", ")))
+    (!rare.is_empty()).then(|| format!("too few samples to compare the latency of {}", rare.join(", ")))
 }
 
 /// The metrics that were not compared, although they should have been.
@@ -250,7 +250,7 @@ fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row], limits: &Limi
     } else if rows.is_empty() {
         unseen.push("the runs have no metric in common".to_owned());
     } else if limits.profile.is_custom && !rows.iter().any(|row| matches!(row.metric, Metric::Median(_))) {
-        unseen.push("no request was answered often enough to compare its latency".to_owned());
+        unseen.push("no request type has enough samples to compare its latency".to_owned());
     }
     unseen.extend(blind(whole));
     let missing = missing(whole).filter(|metric| limits.requires(metric));
@@ -285,7 +285,7 @@ impl Row {
         match (self.worse.low.is_finite(), self.worse.high.is_finite()) {
             (true, true) => format!("{low:+.digits$} to {high:+.digits$} %"),
             (true, false) => format!("{low:+.digits$} % or more"),
-            _ => "any amount".to_owned(),
+            _ => "an unknown amount".to_owned(),
         }
     }
 }
@@ -330,7 +330,11 @@ fn notes(pairs: &[[Numbers; 2]]) -> Vec<String> {
     }));
     let wrong = pairs.iter().map(|pair| &pair[0]).filter(|run| !run.violations.is_empty());
     notes.extend(wrong.map(|run| {
-        format!("{}, of the base: a check found violations: {}", run.run.display(), run.violations.join(", "))
+        format!(
+            "{}, a run of the base: a check found violations: {}",
+            run.run.display(),
+            run.violations.join(", ")
+        )
     }));
     // Runs that can be compared have the same load.
     notes.extend(pairs.first().and_then(|pair| pair[0].caveat).map(str::to_owned));

@@ -170,7 +170,7 @@ impl Summary {
         });
         let ended = ended.map(|words| Finding {
             witness: Witness::Node,
-            by: "node ended by itself".to_owned(),
+            by: "node crashed".to_owned(),
             violations: 0,
             example: words,
         });
@@ -247,8 +247,7 @@ mod tests {
         };
         let found: Vec<_> =
             findings.iter().map(|f| (f.by.as_str(), f.violations, f.example.as_str())).collect();
-        let expected =
-            [("quota", 2, "one"), ("recovered", 0, "0 of 1"), ("node ended by itself", 0, "panicked")];
+        let expected = [("quota", 2, "one"), ("recovered", 0, "0 of 1"), ("node crashed", 0, "panicked")];
         assert_eq!(found, expected);
         assert_eq!(summary("pass", "pass", true, false).fate(None), Fate::Survived);
         let unseen = summary("inconclusive", "inconclusive", false, true).fate(None);

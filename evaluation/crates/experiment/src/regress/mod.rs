@@ -99,7 +99,7 @@ struct GateArgs {
     /// folder has your sources, recorded runs, or Veil's executable `loadgen` or `evaluation`.
     #[arg(long, value_name = "REF|DIR|KEY=VALUE", required = true)]
     base: Option<String>,
-    /// The version to test, given like --base. With uncommitted changes, it is `.`, the working tree.
+    /// The version to test, given like --base. To test uncommitted changes, give `.`, the working tree.
     #[arg(long, value_name = "REF|DIR|KEY=VALUE", required = true)]
     head: Option<String>,
     /// The scenarios to run. Not needed for recorded runs.

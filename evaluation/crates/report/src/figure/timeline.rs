@@ -46,8 +46,8 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let latencies = &assessment.total.latencies;
     let told = |q| latencies.quantile_ms(q).map_or_else(|| "–".to_owned(), time);
     let caption = format!(
-        "Throughput, latency, and any faults and leaders on one time axis. {} operations were offered and \
-         {} answered, half of them within {} and 99 % within {}.",
+        "Throughput, latency, and any faults and leaders on one time axis. Of {} requests, \
+         {} succeeded, with a p50 of {} and a p99 of {}.",
         thousands(assessment.total.offered),
         thousands(assessment.total.ok),
         told(0.5),

@@ -48,7 +48,7 @@ impl Handle for JoinSet<Option<String>> {
                 Some(Ok(error)) => error.unwrap_or_else(|| "it is done".to_owned()),
                 // A bug in this program.
                 Some(Err(failed)) if failed.is_panic() => std::panic::resume_unwind(failed.into_panic()),
-                Some(Err(_)) | None => "it was called off".to_owned(),
+                Some(Err(_)) | None => "it was cancelled".to_owned(),
             }
         })
     }

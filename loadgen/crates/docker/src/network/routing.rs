@@ -114,7 +114,7 @@ impl Proxy {
         for placement in &mut *placements {
             if placement.direct == here {
                 return Err(DriverError::new(
-                    "network faults need the link proxy on a machine that is none of the hosts",
+                    "network faults need the link proxy on a machine that is not one of the hosts",
                 ));
             }
             placement.host = here;

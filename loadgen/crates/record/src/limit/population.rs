@@ -234,7 +234,7 @@ impl Population {
                 };
                 // They only differ for a histogram.
                 let Some((lower, upper)) = bounds_ms(&asked.waits) else {
-                    return Measured::Nothing(format!("no {name} was answered in this window"));
+                    return Measured::Nothing(format!("no {name} succeeded in this window"));
                 };
                 let samples = asked.waits.count();
                 // The latency of an operation that timed out has no upper bound.
@@ -255,7 +255,7 @@ impl Population {
                 Measured::Between { value, shown, samples: samples as u64 }
             }
             Metric::Fault { .. } | Metric::Faults { .. } | Metric::Elections | Metric::Distinguishable => {
-                Measured::Nothing("it is not a figure of operations".to_owned())
+                Measured::Nothing("it is not a request metric".to_owned())
             }
         }
     }

@@ -37,7 +37,7 @@ pub struct ScenarioArgs {
     /// Number of simulated users.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     clients: Option<String>,
-    /// Relative weights of the operations, for instance view=60,seal=10; or everything.
+    /// Relative weights of the operations, for instance view=60,seal=10; or `everything`, a preset for Veil.
     #[arg(long, value_name = "OPERATION=N,...", help_heading = HEADING)]
     mix: Option<String>,
     /// The arrival process: constant or poisson (open loop), or closed (no rate: each client waits for a response

@@ -63,7 +63,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         None => Ok(ExitCode::from(3)),
         Some(Ok(())) => {
             console::print(&format!(
-                "ok: every operation was answered as expected; next: `evaluation run {}`\n",
+                "ok: every operation got the expected response; next: `evaluation run {}`\n",
                 file.display()
             ))?;
             Ok(ExitCode::SUCCESS)

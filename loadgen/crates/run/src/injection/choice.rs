@@ -66,15 +66,14 @@ impl Choice {
         match &self.selector {
             role @ (Selector::Follower | Selector::Target(Target::Leader | Target::Coordinator)) => {
                 format!(
-                    "no {role} could take it until the load ended; lengthen load.stages, or target a node"
+                    "no {role} was available before the load ended; lengthen load.stages, or target a node"
                 )
             }
             Selector::Others => {
-                "the previous fault has spared no node that could take it; give that one fewer targets"
-                    .to_owned()
+                "the previous fault left no other node to target; give that one fewer targets".to_owned()
             }
             target => format!(
-                "another fault kept it from its target ({target}) until the load ended; heal that one sooner"
+                "another fault blocked it (target: {target}) until the load ended; heal that one sooner"
             ),
         }
     }

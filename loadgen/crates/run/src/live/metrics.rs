@@ -27,27 +27,27 @@ impl Model {
     pub fn metrics(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("loadgen");
         let ended = || Ended(self.total.clone(), self.names);
-        registry.register("operations", "Operations that ended", ended());
-        let help = "From when an operation was due to its answer";
+        registry.register("operations", "Completed requests", ended());
+        let help = "Request latency, from the scheduled time to the response";
         registry.register_with_unit(
             "operation_duration",
             help,
             Unit::Seconds,
             Durations(self.total.clone(), self.names),
         );
-        let help = "How much later than due operations were sent";
+        let help = "Load generator lag: how late requests were sent";
         registry.register_with_unit("send_delay", help, Unit::Seconds, Late(self.total.late.clone()));
         let active: BTreeSet<_> = self.nodes.keys().filter(|node| !self.active(**node).is_empty()).collect();
         let injected = self.faults.iter().filter(|event| event.event == EventKind::Fault).count();
         for (name, help, value) in [
-            ("in_flight", "Operations that were sent and have not ended", self.now.counts.in_flight as f64),
+            ("in_flight", "Requests in flight", self.now.counts.in_flight as f64),
             (
                 "scheduled_rate",
-                "Operations per second that the scenario asks for now",
+                "The scenario's current rate, in requests per second",
                 self.load.rate_at(self.now.at),
             ),
-            ("nodes_with_faults", "Nodes that a fault affects now", active.len() as f64),
-            ("injections", "Faults that were injected so far, each node counted", injected as f64),
+            ("nodes_with_faults", "Nodes with an active fault", active.len() as f64),
+            ("injections", "Faults injected so far, counted once per affected node", injected as f64),
         ] {
             registry.register(name, help, ConstGauge::new(value));
         }

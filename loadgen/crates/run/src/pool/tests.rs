@@ -146,7 +146,7 @@ async fn one_that_misses_the_start_is_told_of_and_goes_on() {
         })
     };
     let (wrong, _) = script(generators, stop).await;
-    assert_eq!(wrong, ["load generator g2 was told of the start 12.3 ms late"]);
+    assert_eq!(wrong, ["load generator g2 received the start time 12.3 ms late"]);
 }
 
 #[tokio::test(start_paused = true)]

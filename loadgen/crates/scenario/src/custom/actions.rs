@@ -69,7 +69,7 @@ fn fault_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'static str, I
         && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
     if !is_plain || name.len() > MAX_NAME {
         let expected = format!("up to {MAX_NAME} ASCII letters, digits, _ and -, with a letter first");
-        return Err(item.invalid("is not a possible name", expected));
+        return Err(item.invalid("is not a valid name", expected));
     }
     match taken.iter().find(|other| keyword(other) == keyword(name)) {
         Some(other) => Err(item.invalid(format!("there already is a fault {other}"), "another name")),

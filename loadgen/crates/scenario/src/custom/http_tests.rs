@@ -77,7 +77,7 @@ fn the_rarest_of_many_names_are_reported_together() {
 #[test]
 fn mistakes_in_requests_are_named() {
     for (tables, why) in [
-        ("client.http.'a b'.request = 'GET /'", "is not a possible name"),
+        ("client.http.'a b'.request = 'GET /'", "is not a valid name"),
         ("client.http.max.request = 'GET /'", "is the name of a metric"),
         ("client.http.a = { request = 'GET /', weight = 0 }", "has no request for the load"),
         ("client.http.a = { request = 'GET /', headers = { a = '', A = '' } }", "is the same header as a"),

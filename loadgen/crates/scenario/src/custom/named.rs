@@ -117,7 +117,7 @@ pub(super) fn check_name(item: &Item, name: &str, taken: &[&str]) -> Result<&'st
         && name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c));
     if !is_plain || name.chars().count() > MAX_NAME {
         let expected = format!("up to {MAX_NAME} letters, digits, _ and -, such as list_orders");
-        return Err(item.invalid("is not a possible name", expected));
+        return Err(item.invalid("is not a valid name", expected));
     }
     if RESERVED.split(' ').any(|word| word == folded(name)) {
         return Err(item.invalid("is the name of a metric", format!("another name, such as get_{name}")));

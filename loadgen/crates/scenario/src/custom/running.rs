@@ -64,10 +64,10 @@ impl Endpoint {
     fn parse(text: &str, ports: &[(String, Option<u16>)]) -> Result<Self, String> {
         let url = parse_url(text, "tcp")?;
         if url.password().is_some() || !url.username().is_empty() {
-            return Err("has a user's name, which belongs into a header or the client's settings".to_owned());
+            return Err("has a user name, which belongs in a header or the client's settings".to_owned());
         }
         if url.query().is_some() {
-            return Err("has a query, which belongs into each request".to_owned());
+            return Err("has a query, which belongs in each request".to_owned());
         }
         let tls = match url.scheme() {
             "tcp" => None,

@@ -110,7 +110,7 @@ fn what_cannot_work_is_refused_before_the_run() {
         ("[load]", "[node.upgrade]\n[load]".to_owned(), "changes nothing"),
         ("[load]", "[node.upgrade]\nimage = 'a'\n[load]".to_owned(), "cannot be combined with node.command"),
         ("[load]", "[node.faults.Power-Cut]\n[load]".to_owned(), "already is a fault power_cut"),
-        ("[load]", "[node.faults.'../<b>']\n[load]".to_owned(), "is not a possible name"),
+        ("[load]", "[node.faults.'../<b>']\n[load]".to_owned(), "is not a valid name"),
         ("[load]", "[node.faults.drain]\n[load]".to_owned(), "node.faults.drain.inject: missing"),
         ("[load]", fault("do = \"kill\""), "is the leader, and none is known"),
     ] {

@@ -96,7 +96,7 @@ pub enum Report {
 /// The numbers of operations of the load.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Operations that were sent and have not ended.
+    /// Requests in flight.
     pub in_flight: u64,
     /// Ended operations by outcome, in the order of [`OutcomeKind::ALL`].
     ended: [u64; OutcomeKind::ALL.len()],

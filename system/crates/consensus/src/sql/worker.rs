@@ -192,7 +192,7 @@ impl Worker {
             Duty::GiveWay => {
                 self.tenure = None;
                 self.log.end(format!(
-                    "another process was started as node {id}: each node needs a number of its own"
+                    "another process was started as node {id}: each node needs its own node ID"
                 ));
             }
         }

@@ -94,7 +94,7 @@ impl Newcomers {
                 Err(_) => format!("no answer from {}", member.client),
             };
             if Instant::now() >= until {
-                let reason = format!("nobody answers clients there: {silent}");
+                let reason = format!("nothing answers at that client address: {silent}");
                 return Err(MemberError::NotCaughtUp { id: member.id, waited: timeout, reason });
             }
             sleep(PAUSE).await;

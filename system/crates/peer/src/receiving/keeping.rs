@@ -73,7 +73,10 @@ impl Keeping {
                     owners.extend(members);
                 }
                 Err(error) => {
-                    veil_env::debug!("whom to keep for in {group} is not known: {}", with_causes(&error));
+                    veil_env::debug!(
+                        "cannot list the members of {group} whose images this peer keeps: {}",
+                        with_causes(&error)
+                    );
                 }
             }
         }

@@ -195,7 +195,7 @@ fn compare(
     if let Some(path) = path.filter(|_| delivered != before)
         && let Err(error) = secret::replace(&path, &String::from_iter(delivered), PRIVATE)
     {
-        veil_env::debug!("deliveries are not remembered: {error}");
+        veil_env::debug!("cannot save the delivery status: {error}");
     }
     lacking.into_iter().map(|((reason, user), images)| Undelivered { user, reason, images }).collect()
 }
@@ -244,7 +244,7 @@ pub async fn follow(
                 }
             }
             Ok((_, false)) => pause = SHORTEST_PAUSE,
-            Err(error) => veil_env::debug!("what is undelivered is not known: {error}"),
+            Err(error) => veil_env::debug!("cannot list the undelivered images: {error}"),
         }
         sleep(LONGEST_REST.min(began.elapsed() * REST)).await;
         // Continue even without a hint.

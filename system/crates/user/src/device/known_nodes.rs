@@ -99,7 +99,7 @@ impl KnownFile {
             None => Ok(false),
             Some((_, _, known)) if known == authority => Ok(true),
             Some((number, _, known)) => Err(Untrusted::Changed(format!(
-                "this is not the cluster that was at {address} before: its authority has the fingerprint {authority}, \
+                "this is not the cluster that was at {address} before: its CA has the fingerprint {authority}, \
                  but {}, line {number} says {known}. Somebody may be intercepting the connection. If the cluster was \
                  set up again, remove that line",
                 shown(&self.path)

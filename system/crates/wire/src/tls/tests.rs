@@ -130,7 +130,7 @@ async fn whoever_is_no_node_is_refused_on_the_link_of_nodes() {
 async fn a_node_of_another_cluster_is_refused_both_ways() {
     let mut scene = Scene::new(1);
     let (ours, theirs) = (scene.cluster(1), scene.other().cluster(1));
-    let untrusted = "its certificate is not valid: it is not of this cluster's authority".to_owned();
+    let untrusted = "its certificate is not valid: it is not signed by this cluster's CA".to_owned();
     assert_eq!(meet(&ours, &theirs).await.1, Err(untrusted.clone()));
     assert_eq!(meet(&theirs, &ours).await.1, Err(untrusted.clone()));
 
@@ -238,8 +238,7 @@ async fn a_fingerprint_is_enough_to_know_a_cluster_by() {
     assert_eq!(meet(&node, &client).await.1, Ok(()));
     let found = scene.other().trusted().fingerprint();
     let impostor = scene.other().clients(1);
-    let message =
-        format!("its certificate is from an authority with the fingerprint {found}, expected {expected}");
+    let message = format!("its certificate is from a CA with the fingerprint {found}, expected {expected}");
     assert_eq!(meet(&impostor, &client).await.1, Err(message));
     // An impostor that presents our authority's certificate without having its key.
     let mut other = scene.other();
@@ -249,7 +248,7 @@ async fn a_fingerprint_is_enough_to_know_a_cluster_by() {
     let shown = Arc::new(Presented::new(read(&issued)));
     let impostor = NodeTls { authority: scene.trusted(), shown };
     let impostor = Tls::clients(scene.inner(), &impostor).unwrap();
-    let message = "its certificate is not valid: it is not of this cluster's authority";
+    let message = "its certificate is not valid: it is not signed by this cluster's CA";
     assert_eq!(meet(&impostor, &client).await.1, Err(message.to_owned()));
 }
 

@@ -17,7 +17,7 @@ use super::PROVIDER;
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Untrusted {
     /// It belongs to another authority.
-    #[error("its certificate is from an authority with the fingerprint {found}, expected {expected}")]
+    #[error("its certificate is from a CA with the fingerprint {found}, expected {expected}")]
     Fingerprint {
         /// The fingerprint of its authority.
         found: Fingerprint,
@@ -44,7 +44,7 @@ pub enum Untrusted {
 /// Describes an error of rustls for users.
 fn in_words(error: &Error) -> String {
     let known = match error {
-        Error::InvalidCertificate(CertificateError::UnknownIssuer) => "it is not of this cluster's authority",
+        Error::InvalidCertificate(CertificateError::UnknownIssuer) => "it is not signed by this cluster's CA",
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
             "it has expired, or the clock here is ahead"
         }

@@ -72,7 +72,7 @@ fn golden_drawing() {
   operation 4  ben views  10.000 to 14.000 ms        |-----------------|         11 left
   operation 5  ben views  11.000 to 13.000 ms              |-----|               3 left
   the longest order that was tried: operation 4 (11 left)
-  stuck at: operation 5, which was answered "3 left" where there was: 11 left"#;
+  stuck at: operation 5, which returned "3 left" in the state: 11 left"#;
     assert_eq!(drawing, expected, "\n{drawing}");
 }
 

@@ -83,7 +83,9 @@ fn a_limit_that_the_head_broke_is_always_named() {
             }
         }
         let decision = decided(&pairs);
-        assert!(show::text("a", &decision).contains(&format!("was broken in {head} of 12 runs of the head")));
+        assert!(
+            show::text("a", &decision).contains(&format!("was not met in {head} of 12 runs of the head"))
+        );
         decision.verdict
     };
     assert_eq!([with(1, 10), with(1, 7), with(3, 3)], [Verdict::Fail, Verdict::Inconclusive, Verdict::Pass]);

@@ -26,7 +26,7 @@ fn a_limit_that_only_the_head_breaks_fails_and_one_that_both_break_does_not() {
     };
     let all = break_in(0, 12);
     assert_eq!(all.verdict, Verdict::Fail);
-    let message = "limit \"ok_ratio >= 0.99\" was broken in 12 of 12 runs of the head, and in 0 of the base";
+    let message = "limit \"ok_ratio >= 0.99\" was not met in 12 of 12 runs of the head, and in 0 of the base";
     assert_eq!(all.reasons, [message]);
     assert_eq!(break_in(0, 1).verdict, Verdict::Inconclusive, "one may be chance, and holds nothing");
     assert_eq!(break_in(3, 4).verdict, Verdict::Pass);

@@ -197,7 +197,7 @@ fn a_version_that_was_only_measured_later_is_not_judged_by_the_clock() {
     let regressed: Vec<&Metric> =
         decision.rows.iter().filter(|row| row.finding == Finding::Regressed).map(|row| &row.metric).collect();
     assert_eq!(regressed, [&Metric::Syncs]);
-    assert!(decision.reasons[1].contains("did not take turns"), "{:?}", decision.reasons);
+    assert!(decision.reasons[1].contains("were not interleaved"), "{:?}", decision.reasons);
 }
 
 #[test]

@@ -208,7 +208,7 @@ async fn a_fault_that_waits_until_the_load_is_over_says_why() {
     ];
     let log = stage.run_until(&faults, 2).await;
     assert_eq!(log.failures.len(), 1, "{log:?}");
-    assert!(log.failures[0].contains("another fault kept it from its target (n1)"), "{log:?}");
+    assert!(log.failures[0].contains("another fault blocked it (target: n1)"), "{log:?}");
 }
 
 #[tokio::test]

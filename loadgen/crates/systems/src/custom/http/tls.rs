@@ -96,7 +96,7 @@ fn certificates(
 pub(super) fn explain(error: &std::io::Error) -> String {
     let remedy = match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::Other(_))) => {
-            return "the server's certificate is not trusted; name its authority with --cacert or client.ca, or skip \
+            return "the server's certificate is not trusted; name its CA with --cacert or client.ca, or skip \
                     the check with --insecure or client.insecure"
                 .to_owned();
         }

@@ -70,7 +70,8 @@ impl Consensus {
                     vote_since.insert((situation.vote, now)).1
                 }
             };
-            let (term, ranks) = (situation.vote.leader_id.term, situation.turns.len() as u32);
+            let term = situation.vote.leader_id.term;
+            let ranks = situation.turns.len() as u32;
             last_leader = situation.leader.or(last_leader);
             let (verdict, heard) = match situation.leader {
                 Some(leader) => self.contacts.evidence(|evidence| {
@@ -112,7 +113,7 @@ impl Consensus {
                 let began = match given_up {
                     Some((vote, began)) if vote == situation.vote => began,
                     _ => {
-                        veil_env::info!(leader = ?situation.leader, ?verdict, "the leader is given up");
+                        veil_env::info!(leader = ?situation.leader, ?verdict, "no usable leader: becoming a candidate");
                         given_up.insert((situation.vote, now)).1
                     }
                 };

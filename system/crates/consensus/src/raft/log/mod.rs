@@ -78,7 +78,7 @@ impl LogStore {
         let length = segments.short().map_or(SEGMENT, ShortSegments::bytes);
         let mut journal = Journal::open(segments, fresh, length)?;
         let state = journal.state().clone();
-        let disk = state.disk.ok_or_else(|| io::Error::other("the log has no disk number"))?;
+        let disk = state.disk.ok_or_else(|| io::Error::other("the log has no disk ID"))?;
         let (index, former) = (journal.index(), state.recovered.as_slice().into());
         let memory = Arc::new(RwLock::new(load_tail(&state, &index.read())?));
         let (writer, orders) = mpsc::unbounded_channel();

@@ -130,7 +130,7 @@ pub(crate) async fn who_answers_nodes(
             },
         };
         if Instant::now() >= until {
-            let reason = format!("nobody answers nodes there: {silent}");
+            let reason = format!("nothing answers at that cluster address: {silent}");
             return Err(MemberError::NotCaughtUp { id: member.id, waited: timeout, reason });
         }
         sleep(GREET_PAUSE).await;

@@ -125,7 +125,7 @@ impl Consensus {
     fn forbids(&self, asked: &VoteRequest<TypeConfig>, binding: bool) -> Option<ClusterAnswer> {
         let candidate = asked.vote.leader_id.voted_for;
         let reason = match self.promises.is_known_to_lack(candidate, asked.last_log_id) {
-            true => format!("node {candidate} was restored from a copy, and once had more than now"),
+            true => format!("node {candidate} was restored from a copy, and has lost committed log entries"),
             false => self.promises.forbids(&asked.vote, asked.last_log_id, binding)?,
         };
         veil_env::debug!("no vote for node {candidate}: {reason}");

@@ -214,7 +214,7 @@ impl Promises {
         let debt = self.debt()?;
         if candidates_last < debt.last() {
             return Some(
-                "this node was restored from a copy, and once had more than the candidate".to_owned(),
+                "this node was restored from a copy, and was ahead of the candidate before that".to_owned(),
             );
         }
         // This node may have voted in that term. A Pre-Vote does not bind it.

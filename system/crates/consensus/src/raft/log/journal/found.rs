@@ -100,7 +100,7 @@ impl Found {
                     return Err(sense("the segment before it does not say that the log goes on here"));
                 }
                 if !matches!(batch.records.first(), Some((_, LogRecord::Disk(_)))) {
-                    return Err(sense("it does not begin with the number of the disk"));
+                    return Err(sense("it does not begin with the disk ID"));
                 }
                 self.index.add_file(segment.clone());
             }
