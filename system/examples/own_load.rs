@@ -33,7 +33,8 @@ async fn main() -> anyhow::Result<()> {
         rate.parse().with_context(|| format!("{rate:?} is not a number of requests per second"))?;
     anyhow::ensure!(rate > 0, "the rate must be above 0");
     let nodes = std::env::var("VEIL_NODES").context("VEIL_NODES: the addresses of the nodes")?;
-    let authority = std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's CA")?;
+    let authority =
+        std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's authority")?;
     let authority = AuthorityCertificate::from_pem(&std::fs::read(authority)?)?;
     let client = Client::connect(&nodes, Trust::Authority(authority)).await?;
 

@@ -22,7 +22,8 @@ async fn main() -> anyhow::Result<()> {
     let photo = std::env::args().nth(1).context("which picture? Name a PNG or JPEG file")?;
     let photo = std::fs::read(&photo).context(photo)?;
     let nodes = std::env::var("VEIL_NODES").context("VEIL_NODES: the addresses of the nodes")?;
-    let authority = std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's CA")?;
+    let authority =
+        std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's authority")?;
     let authority = AuthorityCertificate::from_pem(&std::fs::read(authority)?)?;
     let client = Client::connect(&nodes, Trust::Authority(authority)).await?;
 

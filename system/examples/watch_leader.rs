@@ -13,7 +13,8 @@ use veil::client::{AuthorityCertificate, Client, Trust};
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let nodes = std::env::var("VEIL_NODES").context("VEIL_NODES: the addresses of the nodes")?;
-    let authority = std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's CA")?;
+    let authority =
+        std::env::var("VEIL_CA").context("VEIL_CA: the certificate of the cluster's authority")?;
     let authority = AuthorityCertificate::from_pem(&std::fs::read(authority)?)?;
     let client = Client::connect(&nodes, Trust::Authority(authority)).await?;
 
