@@ -196,10 +196,11 @@ fn faults_of_processes_and_links_reach_every_process_of_a_node() {
     let faults = [
         "partition:n2@1s+1s",
         "pause:n1@3s+1s",
-        "kill:n1@5s+300ms",
-        "stop:n2@7s+300ms",
-        "throttle:n2@9s+500ms",
-        "link:n2@10s+500ms,delay=20ms",
+        "link:n2@5s+500ms,delay=20ms",
+        "throttle:n2@6s+500ms",
+        // Last, because a restart can take seconds, during which the link has no traffic.
+        "kill:n1@7s+300ms",
+        "stop:n2@9s+300ms",
     ];
     let mut options = vec![
         "--duration",
