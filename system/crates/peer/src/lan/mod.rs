@@ -5,7 +5,11 @@
 mod found;
 mod name;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use mdns_sd::{IfKind, Receiver, ServiceDaemon, ServiceEvent, ServiceInfo};
 use parking_lot::Mutex;
@@ -47,8 +51,9 @@ impl Lan {
     /// If the system does not allow it.
     pub fn join(cluster: PublicKey, listening: &str, clock: UnixClock) -> Result<Self, PeerError> {
         let failed = |reason: String| PeerError::Lan { reason };
-        let listening = listening.parse().map_err(|_| failed(format!("{listening} is not an IP address")))?;
-        let daemon = ServiceDaemon::new().map_err(|error| failed(error.to_string()))?;
+        let listening: SocketAddr =
+            listening.parse().map_err(|_| failed(format!("{listening} is not an IP address")))?;
+        let daemon = daemon_at(listening.ip()).map_err(|error| failed(error.to_string()))?;
         let (device, found) = (Entropy::from_system().bits() as u64, Mutex::default());
         Ok(Self(Arc::new(Inner { daemon, cluster, listening, device, clock, found })))
     }
@@ -162,5 +167,52 @@ impl Lan {
         if let Ok(ended) = self.0.daemon.shutdown() {
             let _ = timeout(FAREWELL, ended.recv_async()).await;
         }
+    }
+}
+
+/// Starts a daemon that announces and searches only on the interfaces on which a listener at `ip` accepts connections.
+fn daemon_at(ip: IpAddr) -> mdns_sd::Result<ServiceDaemon> {
+    let interfaces = match ip.to_canonical() {
+        IpAddr::V4(ip) if ip.is_unspecified() => IfKind::IPv4,
+        // Such a socket also accepts IPv4.
+        IpAddr::V6(ip) if ip.is_unspecified() => IfKind::All,
+        // The interface lists only 127.0.0.1, but has all of 127.0.0.0/8.
+        IpAddr::V4(ip) if ip.is_loopback() => IfKind::LoopbackV4,
+        ip => IfKind::Addr(ip),
+    };
+    let daemon = ServiceDaemon::new()?;
+    daemon.disable_interface(IfKind::All)?;
+    daemon.enable_interface(interfaces)?;
+    Ok(daemon)
+}
+
+#[cfg(test)]
+mod tests {
+    use mdns_sd::DaemonStatus;
+    use veil_crypto::identity::KeyPair;
+
+    use super::*;
+
+    /// The addresses of the interfaces that a peer would use. It does not run, so it announces nothing.
+    fn used_by(listening: &str) -> Vec<IpAddr> {
+        let lan =
+            Lan::join(KeyPair::from_seed([1; 32]).public(), listening, veil_env::system_clock()).unwrap();
+        let status = lan.0.daemon.status().unwrap().recv().unwrap();
+        lan.0.daemon.shutdown().unwrap();
+        let DaemonStatus::Running(state) = status else { panic!("{status:?}") };
+        let memberships = state.enabled_intfs().iter().flat_map(|one| [one.ipv4(), one.ipv6()]).flatten();
+        memberships.flat_map(|one| one.addrs().to_vec()).collect()
+    }
+
+    #[test]
+    fn a_peer_uses_only_the_interfaces_on_which_it_listens() {
+        let loopback = IpAddr::from([127, 0, 0, 1]);
+        for listening in ["127.0.0.1:1", "127.0.0.2:1", "[::ffff:127.0.0.1]:1"] {
+            assert_eq!(used_by(listening), [loopback], "{listening}");
+        }
+        assert!(used_by("[::1]:1").iter().all(IpAddr::is_ipv6));
+        let ipv4 = used_by("0.0.0.0:1");
+        assert!(ipv4.contains(&loopback) && ipv4.iter().all(IpAddr::is_ipv4), "{ipv4:?}");
+        assert!(used_by("[::]:1").contains(&loopback));
     }
 }
