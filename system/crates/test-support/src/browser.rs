@@ -18,6 +18,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(25);
 /// Parts of the browser's own window, which take as long to load as a test's pages.
 const UNUSED: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,InitialWebUI,SpareRendererForSitePerProcess";
+/// No name is resolved, except one for tests of DNS rebinding. A proxy would resolve names itself.
+const OFFLINE: [&str; 2] = [
+    "--host-resolver-rules=MAP evil.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    "--no-proxy-server",
+];
 /// Chromium without its user interface, where Debian installs it. It takes less processor time.
 const HEADLESS_SHELL: &str = "/usr/lib/chromium/chromium-headless-shell";
 
@@ -52,7 +57,7 @@ impl Driver {
     /// A browser with these arguments, besides those that all have. With `--narrow`, pages are as wide as on a phone.
     pub async fn browser(&self, arguments: &[&str]) -> Client {
         let all = ["--headless=new", "--no-sandbox", "--window-size=1280,900", "--disable-gpu", UNUSED];
-        let mut arguments = [&all[..], arguments].concat();
+        let mut arguments = [&all[..], &OFFLINE, arguments].concat();
         if arguments.contains(&"--force-dark-mode") {
             // The headless shell has no theme for pages to follow.
             arguments.push("--blink-settings=preferredColorScheme=0");

@@ -279,11 +279,22 @@ async fn another_site_whose_name_leads_here_gets_nothing() {
     let Some(driver) = Driver::start() else { return };
     let scene = Scene::new();
     let (_anna, _) = Peer::start(&scene, "anna", &[]);
-    let browser = driver.browser(&["--host-resolver-rules=MAP evil.example 127.0.0.1"]).await;
+    let browser = driver.browser(&[]).await;
     open(&browser, &scene, "anna").await;
     let own = browser.current_url().await.unwrap();
     browser.goto(&own.as_str().replace("127.0.0.1", "evil.example")).await.unwrap();
     assert_eq!(text(&browser, "body", |_| true).await, "misdirected");
+    browser.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn the_browser_of_the_tests_resolves_no_other_name() {
+    let Some(driver) = Driver::start() else { return };
+    let browser = driver.browser(&[]).await;
+    // Chromium would resolve this one without DNS, so nothing leaves the machine if the test fails.
+    let url = format!("http://other.localhost:{}", test_support::ports::reserve());
+    let error = browser.goto(&url).await.unwrap_err().to_string();
+    assert!(error.contains("ERR_NAME_NOT_RESOLVED"), "{error}");
     browser.close().await.unwrap();
 }
 
