@@ -18,6 +18,7 @@ impl Deployment {
     fn new() -> Self {
         let name = format!("veil-compose-{}", std::process::id());
         let mut this = Self { name, folder: tempfile::tempdir().unwrap(), host: String::new() };
+        // Neither network can be internal: the test is about published ports.
         let outside = docker(&["network", "create", &format!("{}-outside", this.name)]).unwrap();
         this.host =
             docker(&["network", "inspect", "--format", "{{(index .IPAM.Config 0).Gateway}}", &outside])

@@ -53,7 +53,7 @@ impl Drop for DockerImage {
     }
 }
 
-/// Builds the image for a test, and a folder for its `/etc/veil`, if there is a Docker engine.
+/// Builds the image and the network for a test, and a folder for its `/etc/veil`, if there is a Docker engine.
 fn build(test: &str) -> Option<(DockerImage, TempDir)> {
     if let Err(error) = docker(&["version"]) {
         test_support::skip(error);
@@ -64,6 +64,7 @@ fn build(test: &str) -> Option<(DockerImage, TempDir)> {
     let script = super::docker::path("build.sh");
     let built = Command::new(script).args(["--tag", name, env!("CARGO_BIN_EXE_veil")]).output().unwrap();
     assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    docker(&["network", "create", "--internal", name]).unwrap();
 
     let folder = tempfile::tempdir().unwrap();
     // The container has a user of its own.
@@ -86,7 +87,6 @@ fn a_node_in_the_image_becomes_healthy_and_tells_its_metrics() {
     let Some((image, folder)) = build("metrics") else { return };
     let name = image.0.as_str();
     let config = format!("--volume={}:/etc/veil:ro", folder.path().display());
-    docker(&["network", "create", name]).unwrap();
     docker(&[
         "run",
         "--detach",

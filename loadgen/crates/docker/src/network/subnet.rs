@@ -71,6 +71,8 @@ impl Subnet {
             let request = NetworkCreateRequest {
                 name: name.to_owned(),
                 driver: Some("bridge".to_owned()),
+                // Not the default, because an internal network publishes no ports.
+                internal: Some(std::env::var_os("VEIL_DOCKER_INTERNAL").is_some_and(|value| value == "1")),
                 ipam: Some(Ipam { config: Some(vec![addresses]), ..Ipam::default() }),
                 labels: Some(labels.clone()),
                 ..NetworkCreateRequest::default()
