@@ -90,7 +90,8 @@ fn picture(display: &str, file: &OsStr) {
 #[test]
 fn the_window_shows_the_page_of_the_peer() {
     let mut screen = Command::new("Xvfb");
-    let screen = screen.args(["-displayfd", "1", "-screen", "0", "1280x900x24"]);
+    // Only an abstract socket: in a network namespace every display looks free, and a file would replace the user's own.
+    let screen = screen.args(["-displayfd", "1", "-nolisten", "unix", "-screen", "0", "1280x900x24"]);
     let Some(mut screen) = Running::start(screen.stdout(Stdio::piped()).stderr(Stdio::null())) else {
         eprintln!("\n*** SKIPPED, NOT TESTED: there is no Xvfb\n");
         return;

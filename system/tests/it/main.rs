@@ -5,6 +5,7 @@
 mod architecture;
 mod cluster;
 mod commands;
+mod confinement;
 mod dev;
 mod http;
 mod manual;

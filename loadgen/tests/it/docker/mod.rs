@@ -262,6 +262,16 @@ fn inspect(container: &str, what: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_network_of_a_test_is_internal() {
+    let Some(cluster) = Containers::start(StartOptions { nodes: 1, founders: 1, ..options() }).await else {
+        return;
+    };
+    let name = cluster.describe().container_names[&1].clone();
+    let network = inspect(&name, "{{range .NetworkSettings.Networks}}{{.NetworkID}}{{end}}");
+    assert_eq!(inspect(&network, "{{.Internal}}"), "true");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_container_has_an_end() {
     let limits = NodeLimits { disk_bytes: Some(32 << 20), ..NodeLimits::default() };
     let Some(cluster) = Containers::start(StartOptions { limits, ..options() }).await else { return };
