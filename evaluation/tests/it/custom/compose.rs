@@ -33,7 +33,7 @@ fn a_project_is_private_unless_it_shares_its_bind_mounts() {
     let run_with =
         |setting| project.output(&[&["run", "scenario.toml", "--set", setting], &short[..]].concat());
 
-    project.run(&short).shows(0, "cas-register: linearizable").has_removed_its_containers();
+    project.run(&short).is_consistent("cas-register: linearizable").has_removed_its_containers();
     assert!(!data.join("member").exists());
     assert!(!Command::new("docker").args(["inspect", "veil-test-fixed"]).output().unwrap().status.success());
 

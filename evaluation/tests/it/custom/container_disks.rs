@@ -38,7 +38,10 @@ for version in 1 2; do
 done
 "#;
 
-const COMPOSE: &str = "services: { app: { image: 'registers-test:1', environment: [SYNC] } }";
+const COMPOSE: &str = "
+services: { app: { image: 'registers-test:1', environment: [SYNC] } }
+networks: { default: { internal: true } }
+";
 
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
@@ -61,9 +64,9 @@ fn a_power_cut_loses_what_a_container_or_a_service_has_not_synced() {
         write("scenario.toml", &format!("{SCENARIO}{source}"));
         // Twice, because another program may sync all file systems just before a cut.
         let run = project.run(&[cut, "--fault=power_cut:n1@6s+500ms", "--set=node.env.SYNC='0'"]);
-        run.shows(1, "lost_bytes").shows(1, "cas-register: ");
+        run.is_inconsistent("cas-register: not linearizable").has_evidence("lost_bytes");
         let run = project.run(&[cut, "--fault=upgrade:n1@5s"]);
-        run.shows(0, "cas-register: linearizable");
+        run.is_consistent("cas-register: linearizable");
         let log = fs::read_to_string(run.folder.join("nodes/n1/log.txt")).unwrap();
         assert_eq!(log, "version 1\nversion 1\nversion 2\n");
     }

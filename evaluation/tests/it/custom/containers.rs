@@ -85,6 +85,6 @@ fn containers_of_an_image_take_faults_of_nodes_disks_and_links() {
     ];
     options.extend(faults.into_iter().flat_map(|fault| ["--fault", fault]));
     let run = project.run(&options);
-    run.shows(0, "cas-register: linearizable").has_removed_its_containers();
+    run.is_consistent("cas-register: linearizable").has_removed_its_containers();
     assert_eq!(run.summary["faults"].as_array().unwrap().len(), faults.len());
 }

@@ -19,7 +19,7 @@ fn run(scenario: &str, faults: &[&str]) -> Option<(Run, String)> {
 fn a_node_that_refuses_damaged_files_gets_them_back() {
     let rot = "[[fault]]\nat = '1s'\ndo = 'bit_rot'\nfiles = 'jour*'\ntruncate = '5B'\nheal = '500ms'";
     let Some((run, evidence)) = run(&format!("{STORE}{rot}"), &[]) else { return };
-    run.shows(0, "bit_rot");
+    run.exits(0).shows("faults.kind", "bit_rot");
     for row in ["truncated_bytes,5.0,journal", "refused", "repaired_bytes,5.0"] {
         assert!(evidence.contains(row), "{evidence}");
     }
@@ -35,7 +35,7 @@ fn a_node_that_survives_a_full_disk_is_left_running() {
 fn data_outside_the_data_folder_makes_a_power_cut_inconclusive() {
     let scenario = STORE.replace("{{ data }}", "{{ dir }}");
     let Some((run, _)) = run(&scenario, &["power_cut:n1@1s+200ms"]) else { return };
-    run.shows(3, "journal, outside its data folder");
+    run.exits(3).shows("reasons", "journal, outside its data folder");
 }
 
 #[test]

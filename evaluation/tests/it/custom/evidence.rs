@@ -8,7 +8,7 @@ use super::{Project, STORE};
 fn every_report_shows_what_a_fault_did() {
     let Some(project) = Project::with(STORE) else { return };
     let run = project.run(&["--fault", "pause:n2@1s+500ms"]);
-    run.shows(0, "paused_processes");
+    run.exits(0).has_evidence("paused_processes");
     assert_eq!(run.summary["faults"][0]["evidence"][0]["amount"], 1.0);
     for report in ["report.md", "report.html"] {
         assert!(
@@ -26,6 +26,10 @@ fn an_answer_for_a_paused_node_is_no_pass_unless_the_client_fails_over() {
     );
     let Some(project) = Project::with(&asks_n1) else { return };
     let pause = "--fault=pause:n2@1s+1500ms";
-    project.run(&[pause]).shows(3, "to n2 succeeded during the fault").shows(3, "client.failover = true");
-    project.run(&[pause, "--set", "client.failover=true"]).shows(0, "paused_processes");
+    project
+        .run(&[pause])
+        .exits(3)
+        .shows("reasons", "to n2 succeeded during the fault")
+        .shows("reasons", "client.failover = true");
+    project.run(&[pause, "--set", "client.failover=true"]).exits(0).has_evidence("paused_processes");
 }

@@ -32,11 +32,11 @@ fn the_http_service_loses_an_update_unless_it_locks() {
         return;
     }
     let project = example("http-service");
-    project.run(&options(&["--duration", "6s"])).shows(1, "too low");
+    project.run(&options(&["--duration", "6s"])).is_inconsistent("too low");
     let templates = r#"client={ http = { add = { request = "POST /counter", body = "{{ value }}" }, read = { request = "GET /counter" } } }"#;
     for client in [&[][..], &["--set", templates]] {
         let locked = [&["--duration", "6s", "--set", "vars.locked=true"], client].concat();
-        project.run(&options(&locked)).shows(0, "every read is within its bounds");
+        project.run(&options(&locked)).is_consistent("every read is within its bounds");
     }
 }
 
@@ -47,8 +47,8 @@ fn redis_loses_writes_in_a_failover_and_none_on_one_server() {
         return;
     }
     let project = example("redis-sentinel");
-    project.run(&options(&["--duration", "17s"])).shows(1, "set: lost (");
-    project.run_file("single.toml", &options(&["--duration", "6s"])).shows(0, "no element is lost");
+    project.run(&options(&["--duration", "17s"])).is_inconsistent("set: lost (");
+    project.run_file("single.toml", &options(&["--duration", "6s"])).is_consistent("no element is lost");
 }
 
 #[test]
@@ -65,7 +65,8 @@ fn postgres_is_only_serializable_at_that_level() {
     ] {
         project
             .run(&options(&["--duration", "8s", "--set", &format!("vars.isolation={level}")]))
-            .shows(code, text);
+            .exits(code)
+            .concludes(if code == 0 { "pass" } else { "fail" }, text);
     }
 }
 
@@ -77,11 +78,13 @@ fn etcd_under_compose_has_stale_reads_only_if_they_are_serializable() {
     }
     let _shared = crate::ENGINE.blocking_read();
     let project = example("etcd-compose");
+    fs::write(project.path().join("compose.override.yaml"), "networks: { default: { internal: true } }")
+        .unwrap();
     let short = ["--duration", "9s", "--set", "fault[0].at=2s", "--set", "fault[0].heal=5s"];
-    project.run(&options(&short)).shows(1, "not linearizable").has_removed_its_containers();
+    project.run(&options(&short)).is_inconsistent("not linearizable").has_removed_its_containers();
     project
         .run(&options(&[&short[..], &["--set", "vars.serializable=false"]].concat()))
-        .shows(0, "cas-register: linearizable");
+        .is_consistent("cas-register: linearizable");
 }
 
 #[test]
@@ -92,17 +95,23 @@ fn databases_lose_writes_in_a_power_cut_unless_they_sync() {
     }
     let cuts =
         "fault=[{ every = '4s', between = ['2s', '8s'], do = 'power_cut', target = 'all', heal = '200ms' }]";
-    for (name, file, unsafe_setting, safe_setting) in [
-        ("redis-sentinel", "power-cut.toml", "vars.appendfsync=no", "vars.appendfsync=always"),
-        ("postgres", "power-cut.toml", "vars.synchronous_commit=off", "vars.synchronous_commit=on"),
-        ("etcd", "scenario.toml", "vars.fsync=false", "vars.fsync=true"),
+    for (name, file, unsafe_setting, safe_setting, anomaly) in [
+        ("redis-sentinel", "power-cut.toml", "vars.appendfsync=no", "vars.appendfsync=always", "lost ("),
+        (
+            "postgres",
+            "power-cut.toml",
+            "vars.synchronous_commit=off",
+            "vars.synchronous_commit=on",
+            "list-append: not ",
+        ),
+        ("etcd", "scenario.toml", "vars.fsync=false", "vars.fsync=true", "not linearizable"),
     ] {
         let project = example(name);
         let run = |setting| {
             project.run_file(file, &options(&["--duration", "12s", "--set", cuts, "--set", setting]))
         };
-        run(unsafe_setting).shows(1, "lost_bytes");
-        run(safe_setting).shows(0, "power_cut");
+        run(unsafe_setting).is_inconsistent(anomaly).has_evidence("lost_bytes");
+        run(safe_setting).is_consistent("operations checked").shows("faults.kind", "power_cut");
     }
 }
 
@@ -114,8 +123,8 @@ fn the_buggy_store_survives_a_crash_of_all_nodes_unless_a_bug_is_switched_on() {
     let project = example("buggy-store");
     let run =
         |bug| project.run(&options(&["--duration", "3s", "--fault", "kill:all@1s+100ms", "--set", bug]));
-    run("vars.bug=none").shows(0, "cas-register: linearizable");
-    run("vars.bug=stale-lock").shows(1, "did not start again");
+    run("vars.bug=none").is_consistent("cas-register: linearizable");
+    run("vars.bug=stale-lock").exits(1).shows("reasons", "did not start again");
 }
 
 #[test]
@@ -136,7 +145,7 @@ fn replicated_servers_show_their_known_anomalies_only_with_the_unsafe_setting() 
             continue;
         }
         let project = example(name);
-        project.run(&ANY_SPEED).shows(1, anomaly);
-        project.run(&options(&["--set", safe_setting])).shows(0, "operations checked");
+        project.run(&ANY_SPEED).is_inconsistent(anomaly);
+        project.run(&options(&["--set", safe_setting])).is_consistent("operations checked");
     }
 }

@@ -30,7 +30,7 @@ fn nodes_with_the_same_port_find_each_other_by_name_and_are_partitioned() {
     let Some(project) = isolated(&STORE.replace("nodes[0].host", "nodes[0].name")) else { return };
     let ready = r#"node.ready.command=["python3", "-c", "from socket import *; create_connection((gethostname(), 7000))"]"#;
     let run = project.run(&["--set", ready, "--generators", "2", "--fault", "partition:n2@1s+1s"]);
-    run.shows(0, "no element is lost");
+    run.is_consistent("no element is lost");
 }
 
 #[test]

@@ -29,6 +29,15 @@ fn run(project: &Project, server: &Server, options: &[&str]) -> Run {
     project.run(&[&SHORT[..], &["--url", &server.url], options].concat())
 }
 
+impl Run {
+    #[track_caller]
+    fn got_only_200(&self) {
+        let mut statuses = self.exits(0).values("statuses.status");
+        statuses.dedup();
+        assert_eq!(statuses, [200]);
+    }
+}
+
 #[track_caller]
 fn refuses(project: &Project, arguments: &[&str], why: &str) {
     let (code, printed) = project.output(&[&["run"], arguments].concat());
@@ -41,7 +50,7 @@ fn a_url_gets_exactly_the_requests_that_curl_would_send() {
     let project = Project::empty();
     let options =
         ["-X", "put", "-H", "x-a: {{ 1 }}", "-H", "HOST: shop", "-d", "{% a=\"é b\"", "-u", "anna:a b"];
-    load(&project, &format!("{}/a b?c=d", server.url), &options).shows(0, r#""status":200"#);
+    load(&project, &format!("{}/a b?c=d", server.url), &options).got_only_200();
     let seen = server.take();
     assert_eq!(seen.len(), 50);
     let headers = ["x-a", "host", "authorization", "content-type"].map(|name| &seen[0].headers()[name]);
@@ -51,7 +60,7 @@ fn a_url_gets_exactly_the_requests_that_curl_would_send() {
         r#"PUT /a%20b?c=d b"{% a=\"\xc3\xa9 b\"""#
     );
 
-    load(&project, &server.url, &["-X", "POST"]).shows(0, "post");
+    load(&project, &server.url, &["-X", "POST"]).exits(0).shows("statuses.operation", "post");
     assert_eq!(server.take()[0].headers()["content-length"], "0");
 }
 
@@ -61,13 +70,13 @@ fn errors_and_timeouts_count_as_failed_and_only_timeouts_as_slow() {
     let project = Project::empty();
     let limits = ["--limit", "failed == 0", "--limit", "p99 < 9s"];
     let run = load(&project, &format!("{}/flaky", server.url), &limits);
-    run.shows(1, "is not met: 10 of 50").shows(1, "503 Service Unavailable");
+    run.exits(1).shows("reasons", "is not met: 10 of 50").shows("errors.example", "503 Service Unavailable");
     assert_eq!(run.summary["limits"][1]["holds"], true);
     let statuses = fs::read_to_string(run.folder.join("statuses.csv")).unwrap();
     assert_eq!(statuses, "operation,status,count\nget,200,40\nget,500,5\nget,503,5\n");
 
     let run = load(&project, &format!("{}/silent", server.url), &[&limits[..], &["-m", "3"]].concat());
-    run.shows(1, "with an unknown outcome").shows(1, "timed out");
+    run.exits(1).shows("reasons", "with an unknown outcome").shows("limits.shown", "timed out");
 }
 
 #[test]
@@ -77,7 +86,7 @@ fn errors_of_a_checked_workload_count_as_failed_and_keep_their_unknown_outcome()
         "workload.name = 'cas-register'\nload.mix = { read = 1 }\nload.timeout = '20s'\nclient.http.read.request = 'GET /flaky'",
     );
     let run = run(&project, &server, &["--limit", "failed == 0", "--limit", "p99 < 19s"]);
-    run.shows(1, "10 of 50, 10 of them with an unknown outcome");
+    run.exits(1).shows("reasons", "10 of 50, 10 of them with an unknown outcome");
     assert_eq!(run.summary["limits"][1]["holds"], true);
 }
 
@@ -86,9 +95,11 @@ fn redirects_are_followed_on_request() {
     let server = Server::start(None);
     let project = Project::empty();
     let url = format!("{}/moved", server.url);
-    load(&project, &url, &["--limit", "failed == 0"]).shows(1, "--location or client.redirects follows it");
+    load(&project, &url, &["--limit", "failed == 0"])
+        .exits(1)
+        .shows("errors.example", "--location or client.redirects follows it");
     server.take();
-    load(&project, &url, &["--limit", "failed == 0", "-L", "-d", "a"]).shows(0, "200");
+    load(&project, &url, &["--limit", "failed == 0", "-L", "-d", "a"]).got_only_200();
     let seen: BTreeSet<_> =
         server.take().iter().map(|one| format!("{} {} {:?}", one.method(), one.uri(), one.body())).collect();
     assert_eq!(Vec::from_iter(seen), [r#"GET / b"""#, r#"POST /moved b"a""#]);
@@ -108,11 +119,11 @@ fn https_verifies_the_server_presents_a_certificate_and_negotiates_the_version()
     let other_name = ["--cacert", "server.pem", "--set", "client.server_name=shop.example"];
     refuses(&project, &[&url[..], &other_name].concat(), "not valid for name");
     let limit = "--limit=failed == 0";
-    load(&project, &server.url, &[limit, "--cacert=server.pem"]).shows(1, "50 of 50");
+    load(&project, &server.url, &[limit, "--cacert=server.pem"]).exits(1).shows("reasons", "50 of 50");
     for (options, version) in
         [(&["--cacert=server.pem"][..], Version::HTTP_2), (&["-k", "--http1.1"], Version::HTTP_11)]
     {
-        load(&project, &server.url, &[&[limit, "--cert=client.pem"], options].concat()).shows(0, "200");
+        load(&project, &server.url, &[&[limit, "--cert=client.pem"], options].concat()).got_only_200();
         assert_eq!(server.take()[0].version(), version);
     }
 }
@@ -149,7 +160,7 @@ fn each_client_logs_in_and_requests_keep_their_names_and_values() {
         "--limit=List.p50 < 9s",
     ];
     let run = run(&project, &server, &options);
-    run.shows(0, "view.failed");
+    run.exits(0).shows("limits.text", "view.failed");
     let seen = server.take();
     let (logins, rest) = seen.split_at(4);
     let users: BTreeSet<_> =
@@ -180,7 +191,7 @@ fn sequential_rows_are_used_once_each_beside_other_requests() {
     );
     let rows: Vec<_> = (0..50).map(|id| id.to_string()).collect();
     fs::write(project.path().join("ids.csv"), format!("id\n{}", rows.join("\n"))).unwrap();
-    run(&project, &server, &[]).shows(0, "200");
+    run(&project, &server, &[]).got_only_200();
     let mut ids: Vec<usize> =
         server.take().iter().filter_map(|one| one.uri().path()[1..].parse().ok()).collect();
     ids.sort_unstable();
@@ -193,7 +204,7 @@ fn a_response_that_a_rule_cannot_read_is_an_error_and_the_verdict_names_it() {
     let project =
         project("[client.http.a]\nrequest = 'GET /'\nresponses = [{ when = 'body.items | length == 0' }]");
     let run = project.run(&[&SHORT[..3], &["--url", &server.url]].concat());
-    run.shows(1, "too many requests failed, 50 of a with: the response was `200 OK: null`");
+    run.exits(1).shows("reasons", "too many requests failed, 50 of a with: the response was `200 OK: null`");
     assert_eq!(server.take().len(), 50);
 }
 
@@ -228,7 +239,7 @@ fn secrets_are_sent_and_not_written_even_if_the_service_quotes_them() {
         &server,
         &["--set=vars.token=hush 2", "-H", "X-Api-Key: hush-4", "--fault=tell:n1@100ms"],
     );
-    run.shows(0, "[redacted]");
+    run.exits(0).shows("errors.example", "[redacted]");
     assert_eq!(files_with(&run.folder, "hush"), [""; 0]);
     let first = format!("{:?}", server.take()[0]);
     assert!(
@@ -267,7 +278,10 @@ fn the_example_logs_in_and_meets_its_limit_on_errors() {
         return;
     }
     let project = example("http-load");
-    project.run(&[&SHORT[..], &["--set", "pass.limits=['failed == 0']"]].concat()).shows(0, "search");
+    project
+        .run(&[&SHORT[..], &["--set", "pass.limits=['failed == 0']"]].concat())
+        .exits(0)
+        .shows("statuses.operation", "search");
     let (code, printed) = project.output(&["try"]);
     assert!(code == 0 && printed.contains("POST /orders") && !printed.contains("correct horse"), "{printed}");
 }

@@ -27,6 +27,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
+    slice,
 };
 
 use serde_json::Value;
@@ -115,16 +116,61 @@ impl Project {
 }
 
 impl Run {
-    /// Asserts the exit code, and that the summary has this text.
+    /// The values of a field of the summary, such as `faults.kind`, from all elements of the arrays on its path.
+    fn values(&self, field: &str) -> Vec<&Value> {
+        field.split('.').fold(vec![&self.summary], |values, key| {
+            let values = values.into_iter().filter_map(|value| value.get(key));
+            values.flat_map(|value| value.as_array().map_or(slice::from_ref(value), Vec::as_slice)).collect()
+        })
+    }
+
     #[track_caller]
-    fn shows(&self, code: i32, text: &str) -> &Self {
-        let Self { summary, .. } = self;
-        let shown = [&summary["reasons"], &summary["checks"], &summary["errors"]].map(Value::to_string);
-        assert!(
-            self.code == code && summary.to_string().contains(text),
-            "{}, not {code} and {text}: {shown:#?}",
-            self.code
-        );
+    fn exits(&self, code: i32) -> &Self {
+        let shown = ["reasons", "checks", "errors"].map(|key| self.summary[key].to_string());
+        assert_eq!(self.code, code, "{shown:#?}");
+        self
+    }
+
+    /// Asserts that a value of this field contains the text.
+    #[track_caller]
+    fn shows(&self, field: &str, text: &str) -> &Self {
+        let values = self.values(field);
+        let is_shown = values.iter().filter_map(|value| value.as_str()).any(|value| value.contains(text));
+        assert!(is_shown, "no {text:?} in {field}: {values:#?}");
+        self
+    }
+
+    /// Asserts that the run and its consistency check pass, with this text in the check's conclusion.
+    #[track_caller]
+    fn is_consistent(&self, text: &str) -> &Self {
+        self.exits(0).concludes("pass", text)
+    }
+
+    /// The same for a run that fails this check.
+    #[track_caller]
+    fn is_inconsistent(&self, text: &str) -> &Self {
+        self.exits(1).concludes("fail", text)
+    }
+
+    #[track_caller]
+    fn concludes(&self, result: &str, text: &str) -> &Self {
+        let check = self.values("checks").into_iter().find(|check| check["name"] == "consistency").unwrap();
+        let has_text = check["examined"].as_str().is_some_and(|examined| examined.contains(text));
+        assert!(check["result"] == result && has_text, "{check:#}\n{:#}", self.summary["reasons"]);
+        self
+    }
+
+    /// The amounts of one measurement in the evidence of all faults.
+    fn evidence(&self, what: &str) -> Vec<f64> {
+        let rows = self.values("faults.evidence").into_iter().filter(|row| row["what"] == what);
+        rows.filter_map(|row| row["amount"].as_f64()).collect()
+    }
+
+    /// Asserts that one of them is above zero.
+    #[track_caller]
+    fn has_evidence(&self, what: &str) -> &Self {
+        let is_measured = self.evidence(what).iter().any(|amount| *amount > 0.0);
+        assert!(is_measured, "no {what}: {:#?}", self.values("faults.evidence"));
         self
     }
 }
@@ -179,7 +225,7 @@ fn assert_passes_and_exports(models: &[&str]) {
         let (code, printed) = project.output(&["try", "--set", &workload]);
         assert!(code == 0 && printed.contains("n1 → {\"id\":") && printed.contains("n1 ← "), "{printed}");
         let run = project.run(&["--set", &workload, "--duration", "2s", "--rate", "100"]);
-        run.shows(0, &format!("{model}: "));
+        run.is_consistent(&format!("{model}: "));
         for file in ["edn", "jsonl"].map(|ending| format!("{model}.{ending}")) {
             assert_eq!(project.output(&["export", run.folder.to_str().unwrap(), "-o", &file]).0, 0);
             let (code, printed) = project.output(&["check", &file, "--model", model]);
@@ -214,7 +260,7 @@ fn faults_of_processes_and_links_reach_every_process_of_a_node() {
     ];
     options.extend(faults.into_iter().flat_map(|fault| ["--fault", fault]));
     let run = project.run(&options);
-    run.shows(0, "no element is lost");
+    run.is_consistent("no element is lost");
     let errors = fs::read_to_string(run.folder.join("errors.csv")).unwrap();
     assert!(errors.contains("disconnected"), "{errors}");
     assert!(
@@ -235,7 +281,7 @@ fn a_cut_that_the_nodes_bypass_or_never_use_is_no_pass() {
         (unconnected, "touched nothing: no traffic on its links"),
     ] {
         let Some(project) = Project::with(&scenario) else { return };
-        project.run(&["--fault", "partition:n2@1s+1s"]).shows(3, reason);
+        project.run(&["--fault", "partition:n2@1s+1s"]).exits(3).shows("reasons", reason);
     }
 }
 
@@ -243,7 +289,9 @@ fn a_cut_that_the_nodes_bypass_or_never_use_is_no_pass() {
 fn an_element_that_one_node_lacks_is_lost_and_drawn() {
     let Some(project) = Project::with(&format!("{STORE}[node.n1]\nvars.defect = \"forget\"")) else { return };
     let run = project.run(&["--set", "client.timeouts.convergence=2s"]);
-    run.shows(1, "but the last read lacks it").shows(1, " on n1: read");
+    run.exits(1)
+        .shows("checks.details", "but the last read lacks it")
+        .shows("checks.details", " on n1: read");
     assert!(fs::read_to_string(run.folder.join("report.html")).unwrap().contains("<title>lost: Adding"));
     let (code, printed) = project.output(&["try"]);
     assert!(code == 1 && printed.contains("read at n1: ok with []; expected ok with [1]"), "{printed}");
@@ -262,7 +310,7 @@ fn keys_that_are_no_longer_in_use_are_read_at_the_end() {
         let workload = format!("workload={{ name = '{model}', keys = 1, operations_per_key = 5 }}");
         let options =
             ["--set", &workload, "--set", "cluster.nodes=1", "--duration", "4s", "--fault", "kill:n1@2s+1s"];
-        project.run(&options).shows(1, &format!("{model}: "));
+        project.run(&options).is_inconsistent(&format!("{model}: "));
     }
     let (code, printed) = project.output(&["run", "scenario.toml", "--set", "pass.history=[]"]);
     assert!(code == 2 && printed.contains("lacks \"consistency\""), "{printed}");
@@ -284,9 +332,11 @@ fn a_client_that_hangs_or_dies_is_replaced_and_one_that_chats_is_quoted() {
     for (defect, error) in [("hang", "no answer in time"), ("die", "the client exited")] {
         let run = run(defect);
         // The first process of each node answers nine.
-        assert!(run.shows(0, error).summary["operations"]["ok"].as_u64().unwrap() > 18);
+        assert!(
+            run.exits(0).shows("errors.example", error).summary["operations"]["ok"].as_u64().unwrap() > 18
+        );
     }
-    run("chat").shows(3, "the client has answered `connected to the store`");
+    run("chat").exits(3).shows("reasons", "the client has answered `connected to the store`");
 }
 
 #[test]

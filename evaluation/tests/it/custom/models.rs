@@ -24,7 +24,7 @@ load.mix = { enqueue = 2, dequeue = 1 }
 pass.limits = ["enqueue.p50 < 4s"]
 "#;
 
-fn only_the_buggy_service_fails(client: &str, workload: &str, operation: &str, finding: &str) {
+fn only_the_buggy_service_fails(client: &str, workload: &str, operation: &str, field: &str, finding: &str) {
     let Some(project) = Project::with(&format!("{SCENARIO}{client}workload = {{ {workload} }}")) else {
         return;
     };
@@ -32,26 +32,38 @@ fn only_the_buggy_service_fails(client: &str, workload: &str, operation: &str, f
     let (code, text) = project.output(&["try"]);
     assert_eq!(code, 0, "{text}");
     let run = project.run(&[]);
-    assert!(run.shows(0, "operations checked").summary["operations"][operation].is_object());
+    assert!(run.is_consistent("operations checked").summary["operations"][operation].is_object());
     let (_, history) = project.output(&["export", run.folder.to_str().unwrap()]);
     assert!(history.contains(&format!(":f :{operation}")), "{history}");
-    project.run(&["--set", "vars.mode=buggy"]).shows(1, finding);
+    project.run(&["--set", "vars.mode=buggy"]).is_inconsistent("operations checked").shows(field, finding);
 }
 
 #[test]
 #[ignore = "slow: waits for the lost messages"]
 fn queue() {
-    only_the_buggy_service_fails(HTTP, r#"name = "queue", duplicates = false"#, "dequeue", "never delivered");
+    only_the_buggy_service_fails(
+        HTTP,
+        r#"name = "queue", duplicates = false"#,
+        "dequeue",
+        "checks.details",
+        "never delivered",
+    );
 }
 
 #[test]
 fn mutex() {
-    only_the_buggy_service_fails(PROGRAM, r#"name = "mutex""#, "acquire", "two holders");
+    only_the_buggy_service_fails(PROGRAM, r#"name = "mutex""#, "acquire", "checks.examined", "two holders");
 }
 
 #[test]
 fn unique_ids() {
-    only_the_buggy_service_fails(PROGRAM, r#"name = "unique-ids""#, "generate", "generated twice");
+    only_the_buggy_service_fails(
+        PROGRAM,
+        r#"name = "unique-ids""#,
+        "generate",
+        "checks.details",
+        "generated twice",
+    );
 }
 
 #[test]
@@ -64,7 +76,8 @@ fn the_headline_blames_no_fault_for_anomalies_that_began_before_it() {
     let stages = "--set=load.stages=[{ for = '4s', rate = 40 }, { for = '2s', rate = 200 }]";
     project
         .run(&["--set=vars.mode=buggy", stages, "--fault=pause:n1@4s+100ms"])
-        .shows(1, " s, before any fault, and ");
+        .exits(1)
+        .shows("reasons", " s, before any fault, and ");
 }
 
 #[test]
@@ -73,6 +86,7 @@ fn rw_register() {
         PROGRAM,
         r#"name = "rw-register", isolation = "strong-session-serializable""#,
         "txn",
+        "checks.examined",
         "not strong-session-serializable",
     );
 }

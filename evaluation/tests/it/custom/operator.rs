@@ -31,7 +31,7 @@ fn project() -> Option<Project> {
 fn commands_run_in_order_and_their_output_is_reported() {
     let Some(project) = project() else { return };
     let run = project.run(&["--fault", "drain:n1@1s+500ms", "--fault", "replace:n2@1s+100ms"]);
-    run.shows(0, "drain");
+    run.exits(0).shows("faults.kind", "drain");
     assert_eq!(fs::read_to_string(project.path().join("steps")).unwrap(), "remove n2\nadd\ninit\njoin\n");
     let report = fs::read_to_string(run.folder.join("report.html")).unwrap();
     assert!(report.contains("heal exit code 0") && report.contains("inject output (&"));
@@ -43,8 +43,9 @@ fn a_command_that_fails_or_hangs_makes_the_run_inconclusive() {
     let Some(project) = project() else { return };
     project
         .run(&["--fault", "broken:n1@1s", "--fault", "stuck:n1@1s"])
-        .shows(3, "node.faults.broken.inject for n1 exited with code 7: no quorum")
-        .shows(3, "raise node.faults.stuck.timeout");
+        .exits(3)
+        .shows("reasons", "node.faults.broken.inject for n1 exited with code 7: no quorum")
+        .shows("reasons", "raise node.faults.stuck.timeout");
 }
 
 #[test]
@@ -65,7 +66,7 @@ fn etcd_stays_linearizable_while_it_is_administered() {
     if has(&["etcd", "etcdctl"]) {
         let project = example("etcd");
         let run = project.run(&["--set", "pass.implied=[]"]);
-        run.shows(0, "move_leader");
+        run.exits(0).shows("faults.kind", "move_leader");
         let output = fs::read_to_string(run.folder.join("evidence.csv")).unwrap();
         assert!(
             output.contains("removed from cluster") && output.contains("Leadership transferred"),

@@ -29,13 +29,13 @@ fn run(defect: &str, options: &[&str]) -> Option<Run> {
 #[test]
 fn followers_may_refuse_reads() {
     let Some(run) = run("refuse", &[]) else { return };
-    run.shows(0, "cas-register: ");
+    run.is_consistent("cas-register: ");
 }
 
 #[test]
 fn a_follower_that_lacks_a_key_has_diverged() {
     let Some(run) = run("forget", &[]) else { return };
-    run.shows(1, "the replicas diverged: n2 has null for key");
+    run.exits(1).shows("reasons", "the replicas diverged: n2 has null for key");
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_follower_that_lacks_a_key_has_diverged() {
 fn a_follower_that_fails_hangs_or_knows_no_leader_is_not_back() {
     for defect in ["wedge", "hang", "stray"] {
         let Some(run) = run(defect, &[]) else { return };
-        run.shows(1, "n2 no longer serves");
+        run.exits(1).shows("reasons", "n2 no longer serves");
     }
 }
 
@@ -59,5 +59,5 @@ fn a_restart_does_not_hide_a_crash() {
     let Some(run) = run("", &["--set", node, "--duration", "3s", "--fault", "kill:n2@2s+200ms"]) else {
         return;
     };
-    run.shows(1, "n2 crashed");
+    run.exits(1).shows("reasons", "n2 crashed");
 }

@@ -37,8 +37,8 @@ services:
       front: { ipv4_address: 10.215.1.3 }
       back: { ipv4_address: 10.215.2.3, ipv6_address: "fd65:215::3" }
 networks:
-  front: { ipam: { config: [{ subnet: 10.215.1.0/24 }] } }
-  back: { enable_ipv6: true, ipam: { config: [{ subnet: 10.215.2.0/24 }, { subnet: "fd65:215::/64" }] } }
+  front: { internal: true, ipam: { config: [{ subnet: 10.215.1.0/24 }] } }
+  back: { internal: true, enable_ipv6: true, ipam: { config: [{ subnet: 10.215.2.0/24 }, { subnet: "fd65:215::/64" }] } }
 "#;
 
 #[test]
@@ -59,7 +59,7 @@ fn no_datagram_crosses_a_cut_in_any_network_while_both_ends_restart() {
         fs::write(project.path().join(name), text).unwrap();
     }
     let run = project.run(&["--fault=partition:db@3s+15s", "--fault=kill:n1@6s+1s", "--fault=kill:db@6s+1s"]);
-    run.shows(0, "dropped_packets");
+    run.exits(0).has_evidence("dropped_packets");
     for folder in ["n1", "db"] {
         let log = fs::read_to_string(run.folder.join("nodes").join(folder).join("log.txt")).unwrap();
         let lines = log.lines().map(|line| line.split_once(' ').unwrap());

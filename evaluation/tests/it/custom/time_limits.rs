@@ -29,13 +29,13 @@ const SHORT_READS: [&str; 4] =
 #[test]
 fn an_answered_final_read_counts_although_its_repetition_times_out() {
     let Some(project) = project("once") else { return };
-    project.run(&SHORT_READS).shows(0, "no element is lost");
+    project.run(&SHORT_READS).is_consistent("no element is lost");
 }
 
 #[test]
 fn an_unanswered_final_read_names_its_key() {
     let Some(project) = project("never") else { return };
-    project.run(&SHORT_READS).shows(3, "client.timeouts.final_read");
+    project.run(&SHORT_READS).exits(3).shows("reasons", "client.timeouts.final_read");
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_set_up_that_times_out_names_its_key() {
 fn a_stop_that_times_out_names_its_key() {
     let Some(project) = project("prompt") else { return };
     let options = ["--set", "node.stop_timeout=200ms", "--fault", "restart:n1@500ms"];
-    project.run(&options).shows(3, "node.stop_timeout");
+    project.run(&options).exits(3).shows("reasons", "node.stop_timeout");
 }
 
 #[test]
@@ -69,14 +69,14 @@ fn a_slow_status_finds_the_leader() {
     let Some(project) = project("prompt") else { return };
     project
         .run(&["--set", "client.status=true", "--set", "client.route=leader"])
-        .shows(0, "no element is lost");
+        .is_consistent("no element is lost");
 }
 
 #[test]
 fn starting_and_restarting_a_client_is_not_latency() {
     let Some(project) = project("restarts") else { return };
     let run = project.run(&["--duration", "6s", "--set", "workload.name=load", "--set", "load.timeout=10s"]);
-    run.shows(0, "all client processes were restarting");
+    run.exits(0).shows("errors.example", "all client processes were restarting");
     // The first process answers eight.
     assert!(run.summary["operations"]["ok"].as_u64().unwrap() > 8);
     let latency = &run.summary["latency_ms"];
