@@ -96,21 +96,33 @@ fn databases_lose_writes_in_a_power_cut_unless_they_sync() {
     let cuts =
         "fault=[{ every = '4s', between = ['2s', '8s'], do = 'power_cut', target = 'all', heal = '200ms' }]";
     for (name, file, unsafe_setting, safe_setting, anomaly) in [
-        ("redis-sentinel", "power-cut.toml", "vars.appendfsync=no", "vars.appendfsync=always", "lost ("),
+        (
+            "redis-sentinel",
+            "power-cut.toml",
+            "vars.appendfsync=no",
+            "vars.appendfsync=always",
+            Some("lost ("),
+        ),
         (
             "postgres",
             "power-cut.toml",
             "vars.synchronous_commit=off",
             "vars.synchronous_commit=on",
-            "list-append: not ",
+            Some("list-append: not "),
         ),
-        ("etcd", "scenario.toml", "vars.fsync=false", "vars.fsync=true", "not linearizable"),
+        ("etcd", "scenario.toml", "vars.fsync=false", "vars.fsync=true", None),
     ] {
         let project = example(name);
         let run = |setting| {
             project.run_file(file, &options(&["--duration", "12s", "--set", cuts, "--set", setting]))
         };
-        run(unsafe_setting).is_inconsistent(anomaly).has_evidence("lost_bytes");
+        let unsynced = run(unsafe_setting);
+        unsynced.has_evidence("lost_bytes");
+        match anomaly {
+            Some(anomaly) => unsynced.is_inconsistent(anomaly),
+            // etcd does not recover, so no read can show the loss.
+            None => unsynced.exits(1).shows("reasons", "no longer serves"),
+        };
         run(safe_setting).is_consistent("operations checked").shows("faults.kind", "power_cut");
     }
 }
