@@ -8,10 +8,13 @@
 The API is a set of facts, one a line, made from rustdoc's JSON. They are worded so that a compatible change only adds
 lines: all variants of an exhaustive enum are on one line, and each variant also has its own. Items with `#[doc(hidden)]` are
 internal, unless they are deprecated. What only an optional feature adds is not covered.
+
+A dependency whose types or traits the API exposes is a fact too, with the part of its version that compatible releases share.
 """
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -24,6 +27,7 @@ from typing import Any
 Json = dict[str, Any]
 
 FACADES = ("stego", "veil", "loadgen", "evaluation")
+STANDARD = ("core", "alloc", "std")
 ROOT = Path(__file__).resolve().parent.parent
 RELEASED = ROOT / ".ci/api/released.txt"
 UNRELEASED = ROOT / ".ci/api/unreleased.txt"
@@ -41,6 +45,13 @@ def angled(parts: Iterable[str]) -> str:
     return f"<{text}>" if text else ""
 
 
+def compatible(version: str) -> str:
+    """What compatible versions share: 1 of 1.2.3, and 0.2 of 0.2.3. A pre-release promises nothing."""
+    version = version.partition("+")[0]
+    shared = re.match(r"(0\.)*\d+", version)
+    return shared[0] if shared and "-" not in version else version
+
+
 class Crate:
     """The JSON of one crate."""
 
@@ -48,6 +59,7 @@ class Crate:
         doc = json.loads(file.read_text())
         self.paths: dict[str, Json] = doc["paths"]
         self.index: dict[str, Json] = doc["index"]
+        self.externals: dict[str, Json] = doc["external_crates"]
         self.root = Item(self, doc["root"])
         self.ids = {(it["kind"], *it["path"]): int(key) for key, it in self.paths.items() if key in self.index}
 
@@ -81,7 +93,8 @@ class Item:
 class Api:
     """The facts about everything that the facades export, and about the types that these exports mention."""
 
-    def __init__(self, files: Iterable[Path], released: set[str]) -> None:
+    def __init__(self, files: Iterable[Path], packages: dict[str, Json], released: set[str]) -> None:
+        self.packages = packages
         self.crates = {crate.root["name"]: crate for crate in map(Crate, files)}
         self.facts: set[str] = set()
         self.paths: dict[Item, list[str]] = {}
@@ -132,6 +145,12 @@ class Api:
                 self.walk(f"{path}::{name}", item)
             else:
                 self.paths.setdefault(item, []).append(f"{path}::{name}")
+
+    def expose(self, crate: Crate, one: int) -> None:
+        """Notes the version of a dependency's item. The build may have several, so the library's file decides."""
+        library = crate.externals[str(crate.paths[str(one)]["crate_id"])]
+        package = self.packages[Path(library["path"]).stem]
+        self.facts.add(f"{package['name']} dependency {compatible(package['version'])}")
 
     def name_of(self, item: Item) -> str:
         """A type without a public path is still part of the API if a signature mentions it."""
@@ -259,7 +278,9 @@ class Printer:
         else:
             # Other crates move their items between private modules.
             segments = self.crate.paths.get(str(path["id"]), {"path": ["core", path["path"]]})["path"]
-            name = segments[-1] if segments[0] in ("core", "alloc", "std") else f"{segments[0]}::{segments[-1]}"
+            name = segments[-1] if segments[0] in STANDARD else f"{segments[0]}::{segments[-1]}"
+            if segments[0] not in (*STANDARD, *self.api.crates):
+                self.api.expose(self.crate, path["id"])
         if not path["args"]:
             return name
         kind, inner = tagged(path["args"])
@@ -301,8 +322,11 @@ class Printer:
         raise ValueError(f"rustdoc's JSON has an unknown kind of type: {kind}")
 
 
-def document(folder: Path) -> list[Path]:
-    """Writes rustdoc's JSON of the workspace. It uses the build of the tests; `cargo doc` would check all crates again."""
+def document(folder: Path) -> tuple[list[Path], dict[str, Json]]:
+    """Writes rustdoc's JSON of the workspace. Returns its files, and the package of each library by the name of its file.
+
+    It uses the build of the tests; `cargo doc` would check all crates again.
+    """
     built = subprocess.check_output(["cargo", "test", "--quiet", "--workspace", "--no-run", "--message-format=json"])
     host = subprocess.check_output(["rustc", "--print=host-tuple"], text=True).strip()
     metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--format-version=1", f"--filter-platform={host}"]))
@@ -328,7 +352,8 @@ def document(folder: Path) -> list[Path]:
         used = [dependency for dependency in node["deps"] if dependency["pkg"] in libraries]
         command += [f"--extern={it['name']}={libraries[it['pkg']]['filenames'][0]}" for it in used]
         subprocess.run(command, env=environment, check=True)
-    return sorted(folder.glob("*.json"))
+    packages = {package["id"]: package for package in metadata["packages"]}
+    return sorted(folder.glob("*.json")), {Path(it["filenames"][0]).stem: packages[key] for key, it in libraries.items()}
 
 
 def read(file: Path) -> set[str]:
@@ -369,7 +394,7 @@ def main() -> None:
     os.chdir(ROOT)
     released = read(RELEASED)
     with tempfile.TemporaryDirectory() as folder:
-        now = Api(document(Path(folder)), released).facts
+        now = Api(*document(Path(folder)), released).facts
     if found := list(violations(released, now)):
         sys.exit("\n".join([*found, "docs/internals/extending.md shows how to add a feature without this."]))
     if sys.argv[1] == "release":
