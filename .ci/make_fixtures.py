@@ -249,6 +249,28 @@ def share_album() -> None:
     kill(*nodes)
 
 
+def lose_device() -> None:
+    """Leaves a cluster in which anna has locked out one of two paired devices and made a recovery code, and its backup."""
+    ENV["VEIL_HOME"] = "home-of-devices"
+    veil("", "cluster", "init", "devices", "--nodes", "3")
+    nodes = start_nodes("devices", 16, 20_000, 20_000)
+    veil("anna", "register", "anna", "--no-password")
+    # It fails until the cluster version has risen. The lock-out cancels this code.
+    until(lambda: start("anna", "recovery-code").wait() == 0)
+    Path("devices/cancelled-code").write_text(veil("anna", "recovery-code")["code"])
+    for home in ("kept", "lost"):
+        subprocess.run([VEIL, "join", veil("anna", "pair")["code"], "--as", "friends", "--home", home], env={}, check=True)
+    lost = max(veil("anna", "devices"), key=lambda device: device["added_ms"])
+    veil("anna", "devices", "lock-out", lost["device"])
+    Path("devices/recovery-code").write_text(veil("anna", "recovery-code")["code"])
+    # Node 1 gets all of this into its snapshot.
+    for number in range(16):
+        veil("anna", "group", "create", f"group{number}")
+    veil("", "cluster", "backup", "devices", "-o", "devices/backup.tar")
+    operator("directory", "dump", "-o", "devices/dump.json")
+    kill(*nodes)
+
+
 def make() -> None:
     png("cover.png", 256, 128, 0)
     png("lake.png", 32, 24, 1)
@@ -306,6 +328,8 @@ def make() -> None:
     veil("anna", "grant", lake, "ben", "9", "--timeout", "1s", fails=True)
     if has_command("album"):
         share_album()
+    if has_command("devices"):
+        lose_device()
     Path("time_ms").write_text(str(int(time.time() * 1000)))
 
 

@@ -1,6 +1,6 @@
 //! Albums, WebP photos, paired devices, keepers and backups, which releases after the second one have stored.
 
-use std::{fs, path::Path, process::Command, time::UNIX_EPOCH};
+use std::{fs, path::Path};
 
 use veil::{
     client::Credential,
@@ -9,7 +9,7 @@ use veil::{
     user::{Home, LoggedIn, Sight, UserError},
 };
 
-use super::{Cluster, FIRST, Release, SECOND, TIMEOUT, releases, set_clock};
+use super::{Cluster, FIRST, Release, SECOND, TIMEOUT, releases};
 
 /// The photos of the album, oldest first.
 const PHOTOS: [&str; 3] = ["lake.png", "party.png", "dot.webp"];
@@ -21,7 +21,7 @@ fn with_albums() -> impl Iterator<Item = Release> {
     names.into_iter().map(|name| Release::revive(&name))
 }
 
-async fn started(release: &Release, name: &str) -> Cluster {
+pub async fn started(release: &Release, name: &str) -> Cluster {
     let mut cluster = release.cluster(name);
     cluster.start(&[1, 2, 3]).await;
     cluster.assert_as_dumped().await;
@@ -112,19 +112,10 @@ async fn a_keeper_is_still_named_and_holds_the_photos() {
 /// Restores `albums/backup{suffix}.tar`, which has these photos.
 async fn assert_restores_whole(suffix: &str, photos: &[&str]) {
     for release in with_albums() {
-        let output = Command::new(env!("CARGO_BIN_EXE_veil"))
-            .args(["cluster", "restore", &format!("albums/backup{suffix}.tar"), "restored"])
-            .env_clear()
-            .current_dir(release.at(""))
-            .output()
-            .unwrap();
-        assert!(output.status.success(), "{output:?}");
+        release.restore(&format!("albums/backup{suffix}.tar"), &format!("albums/dump{suffix}.json"));
         for file in ["ca.pem", "ca.key", "n1/cluster.key"] {
             assert_eq!(release.text(&format!("restored/{file}")), release.text(&format!("albums/{file}")));
         }
-        fs::copy(release.at(format!("albums/dump{suffix}.json")), release.at("restored/dump.json")).unwrap();
-        // The command has run at today's time, and a cluster's clock does not go back.
-        set_clock(UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
         let mut cluster = started(&release, "restored").await;
         let ben = "ben".parse().unwrap();
         cluster.device().log_in(&ben, &Credential::Key(cluster.home.own_key(&ben).unwrap())).await.unwrap();

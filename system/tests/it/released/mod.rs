@@ -22,10 +22,19 @@
 //! | `albums/backup.tar` | a backup of all that, with the directory of `albums/dump.json` |
 //! | `albums/backup-before-webp.tar` | an earlier one, with that of `albums/dump-before-webp.json` |
 //! | `paired` | the home of anna's second device, which has fetched her photos |
+//!
+//! After the third release, there is also:
+//!
+//! | path | content |
+//! | --- | --- |
+//! | `devices`, `home-of-devices` | a cluster of three nodes with its `backup.tar`, and anna's first device |
+//! | `kept`, `lost` | two paired devices. She has locked out the second, and the first has not fetched the new key yet |
+//! | `devices/cancelled-code`, `devices/recovery-code` | her recovery codes from before and after the lock-out |
 
 mod albums;
 mod devices;
 mod first_release;
+mod lock_out;
 mod nodes;
 mod power_cuts;
 mod versions;
@@ -34,8 +43,9 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
+    process::Command,
     sync::Arc,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use tokio::time::{Instant, sleep};
@@ -54,6 +64,7 @@ use veil::{
 
 const FIRST: &str = "fcad41b";
 const SECOND: &str = "facbc0a";
+const THIRD: &str = "23ee089";
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The names of all archives.
@@ -102,6 +113,20 @@ impl Release {
 
     fn time_ms(&self) -> u64 {
         self.text("time_ms").parse().unwrap()
+    }
+
+    /// Restores a backup as the cluster `restored`, which should have the directory of this dump.
+    fn restore(&self, backup: &str, dump: &str) {
+        let output = Command::new(env!("CARGO_BIN_EXE_veil"))
+            .args(["cluster", "restore", backup, "restored"])
+            .env_clear()
+            .current_dir(self.at(""))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        fs::copy(self.at(dump), self.at("restored/dump.json")).unwrap();
+        // The command has run at today's time, and a cluster's clock does not go back.
+        set_clock(UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
     }
 
     /// A cluster in which no node runs yet. The addresses in its files are names of pipes here.
