@@ -201,6 +201,11 @@ fn albums_and_devices(sandbox: &mut Sandbox<'_>) {
          {request}
          album refuse: Trip ben --user erik
          album revoke: Trip ben --user erik
+         album rename: Trip Tour --user erik
+         register: fritz
+         recovery-code: --user fritz
+         devices: --user fritz
+         devices lock-out: --others --user fritz
          pair: --user erik
          delete: trip.png --user erik
          delete-account: erik --user erik"
@@ -234,6 +239,8 @@ fn peers(sandbox: &mut Sandbox<'_>) {
     peers.iter_mut().for_each(|peer| sandbox.note("peer, online", &peer.line_with("\"online\"")));
     let sealed = sandbox.see("seal: photo.png -o sent.png --for ben=1 --for carl=1 --thumbnail --user anna");
     let image = text(&sealed["image"]);
+    // carl has no peer.
+    sandbox.see("undelivered: --user anna");
     sandbox.note("peer, arrived", &peers[1].line_with("\"arrived\""));
     peers[1].wait_until("the image", || {
         sandbox.printed("library --json --user ben").is_some_and(|all| all.contains(image))
