@@ -1,6 +1,8 @@
 //! A program that was written against a release still compiles. `.ci/api.py` guards the releases after these two.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
+mod program;
+mod recorded;
 mod runs;
 mod wrappers;
 
@@ -25,6 +27,12 @@ macro_rules! members {
 
 include!("facbc0a.rs");
 include!("fcad41b.rs");
+
+/// Whether there is Python. If not, the test is skipped.
+fn has_python() -> bool {
+    let output = std::process::Command::new("python3").arg("--version").output();
+    output.inspect_err(|_| test_support::skip("there is no python3")).is_ok()
+}
 
 #[test]
 fn every_path_that_is_left_out_is_documented() {

@@ -112,7 +112,7 @@ fn an_old_run_that_lost_a_write_fails() {
 
 #[test]
 fn a_released_experiment_is_reported() {
-    for release in ["facbc0a", "23ee089"] {
+    for release in ["facbc0a", "23ee089", "1bb21084"] {
         let experiment = copy_of(&format!("{release}/runs/experiment"));
         let output = report(experiment.path());
         assert_eq!(output.status.code(), Some(0), "{output:?}");
@@ -140,8 +140,8 @@ fn a_released_run_of_a_custom_system_is_reported_whole() {
 
 #[test]
 fn the_released_scenario_of_a_custom_system_runs_again() {
-    if Command::new("python3").arg("--version").output().is_err() {
-        return test_support::skip("there is no python3");
+    if !super::has_python() {
+        return;
     }
     let run = copy_of("23ee089/runs/custom");
     let arguments = ["run", "scenario.toml", "--json"];

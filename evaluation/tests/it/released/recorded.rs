@@ -1,0 +1,279 @@
+//! Verdicts, figures and schedules stay as a release gave them. Only the executable and the released API are used here.
+//!
+//! `.ci/make_runs.py` makes the archives:
+//!
+//! | path | content |
+//! | --- | --- |
+//! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt` has a `least.toml`, and `pass-capacity` is a whole search |
+//! | `chaos-*` | `given.toml`, and `drawn/SEED.toml` |
+//! | `hunt-*` | `drawn/N.toml`, the scenario of each run of a hunt |
+//! | `*/arguments` | the command that made the folder, unless it was interrupted or edited |
+//! | `system` | the folder in which these commands ran |
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, Output},
+};
+
+use evaluation::{assessment::assess, report::summary_json, run::RunDirectory};
+use loadgen::scenario::Scenario;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_support::released::{copy, entries, name};
+
+use super::has_python;
+
+const ARCHIVE: &str = "1bb21084.tar.gz";
+const LONG_RUN: &str = "1bb21084-long.tar.xz";
+const DERIVED: [&str; 6] =
+    ["summary.json", "failover.csv", "timeseries.csv", "waits.csv", "errors.csv", "anomalies.csv"];
+
+/// An unpacked archive, and how today's results differ from it.
+struct Recorded {
+    folder: TempDir,
+    compared: usize,
+    differences: Vec<String>,
+}
+
+impl Recorded {
+    fn unpack(archive: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/released").join(archive);
+        assert!(
+            Command::new("tar").arg("-xmf").arg(archive).current_dir(&folder).status().unwrap().success()
+        );
+        Self { folder, compared: 0, differences: Vec::new() }
+    }
+
+    fn at(&self, path: &str) -> PathBuf {
+        self.folder.path().join(path)
+    }
+
+    /// Repeats the command of a case, in a new folder.
+    fn repeat(&self, case: &str) -> (TempDir, Output) {
+        let folder = tempfile::tempdir().unwrap();
+        copy(&self.at("system"), folder.path(), |_| true);
+        let arguments = fs::read_to_string(self.at(case).join("arguments")).unwrap();
+        let output = evaluation(folder.path(), arguments.lines().chain(["--json"]));
+        (folder, output)
+    }
+
+    /// Compares a recorded file with what is made today.
+    fn compare(&mut self, file: &Path, now: &Value) {
+        let place = format!("{} ", file.strip_prefix(&self.folder).unwrap().display());
+        self.differences.extend(differences(&place, &read(file), now));
+        self.compared += 1;
+    }
+
+    fn assert_same(self) {
+        assert!(self.compared > 0);
+        assert!(self.differences.is_empty(), "{}", self.differences.join("\n"));
+    }
+}
+
+fn evaluation<'a>(folder: &Path, arguments: impl IntoIterator<Item = &'a str>) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_evaluation")).args(arguments).current_dir(folder).output().unwrap()
+}
+
+/// All files of this name under a path.
+fn find(path: &Path, file: &str) -> Vec<PathBuf> {
+    match name(path) == file {
+        true => vec![path.to_owned()],
+        false => entries(path).iter().flat_map(|inner| find(inner, file)).collect(),
+    }
+}
+
+/// A file as JSON; `null` if it is missing. A table has the place and the cells of each column.
+fn read(file: &Path) -> Value {
+    let Ok(text) = fs::read_to_string(file) else { return Value::Null };
+    match file.extension().unwrap().to_str().unwrap() {
+        "json" => text.parse().unwrap(),
+        "toml" => scenario(&text),
+        _ => {
+            let mut table = csv::Reader::from_reader(text.as_bytes());
+            let rows: Vec<_> = table.records().map(Result::unwrap).collect();
+            let column =
+                |at: usize| json!({ "place": at, "cells": Vec::from_iter(rows.iter().map(|row| &row[at])) });
+            table.headers().unwrap().iter().enumerate().map(|(at, name)| (name, column(at))).collect()
+        }
+    }
+}
+
+/// A scenario without its folder, which depends on where it was read.
+fn scenario(text: &str) -> Value {
+    let mut scenario: Value = toml::from_str(text).unwrap();
+    if let Some(Value::Object(node)) = scenario.get_mut("node") {
+        node.remove("folder");
+    }
+    scenario
+}
+
+/// Every difference other than an added field, or the version of the program that evaluates.
+fn differences(place: &str, then: &Value, now: &Value) -> Vec<String> {
+    match (then, now) {
+        (Value::Object(then), Value::Object(now)) => then
+            .iter()
+            .flat_map(|(field, then)| match now.get(field) {
+                Some(now) => differences(&format!("{place}.{field}"), then, now),
+                None => vec![format!("{place}.{field} is gone")],
+            })
+            .collect(),
+        (Value::Array(then), Value::Array(now)) if then.len() == now.len() => (0..then.len())
+            .flat_map(|at| differences(&format!("{place}[{at}]"), &then[at], &now[at]))
+            .collect(),
+        _ if then == now || place.ends_with(".versions.evaluation") => Vec::new(),
+        _ => vec![format!("{place} was {then}, and is {now}")],
+    }
+}
+
+/// The names of the fields, without their values. The first element stands for a list.
+fn fields(value: &Value) -> Value {
+    match value {
+        Value::Object(all) => all.iter().map(|(name, value)| (name, fields(value))).collect(),
+        Value::Array(all) if !all.is_empty() => fields(&all[0]),
+        _ => json!({}),
+    }
+}
+
+#[test]
+fn only_added_fields_are_tolerated() {
+    let then = json!({ "a": [{ "b": 1 }], "c": null });
+    for (now, count) in [
+        (json!({ "a": [{ "b": 1, "new": 2 }], "c": null }), 0),
+        (json!({ "a": [{ "b": 2 }], "c": 0 }), 2),
+        (json!({ "a": [{ "b": 1 }, { "b": 1 }] }), 2),
+    ] {
+        assert_eq!(differences("", &then, &now).len(), count, "{now}");
+    }
+}
+
+#[test]
+fn the_library_gives_the_recorded_summaries() {
+    let mut recorded = Recorded::unpack(ARCHIVE);
+    for summary in find(recorded.folder.path(), "summary.json") {
+        let run = RunDirectory::open(summary.parent().unwrap()).unwrap();
+        recorded.compare(&summary, &summary_json(&run, &assess(&run)).parse().unwrap());
+    }
+    recorded.assert_same();
+}
+
+fn assert_reports_as_recorded(archive: &str, cases: &[&str]) {
+    let mut recorded = Recorded::unpack(archive);
+    for summary in Vec::from_iter(cases.iter().flat_map(|case| find(&recorded.at(case), "summary.json"))) {
+        let (then, now) = (summary.parent().unwrap(), tempfile::tempdir().unwrap());
+        copy(then, now.path(), |name| !DERIVED.contains(&name));
+        let output = evaluation(now.path(), ["report", "."]);
+        let code = match read(&summary)["verdict"].as_str().unwrap() {
+            "pass" => 0,
+            "fail" => 1,
+            _ => 3,
+        };
+        assert_eq!(output.status.code(), Some(code), "{}: {output:?}", name(then));
+        for file in DERIVED {
+            recorded.compare(&then.join(file), &read(&now.path().join(file)));
+        }
+    }
+    recorded.assert_same();
+}
+
+#[test]
+fn a_report_of_each_verdict_has_the_recorded_tables() {
+    assert_reports_as_recorded(ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"]);
+}
+
+#[test]
+#[ignore = "slow: draws the figures of sixty runs"]
+fn every_report_has_the_recorded_tables() {
+    assert_reports_as_recorded(ARCHIVE, &[""]);
+}
+
+#[test]
+#[ignore = "slow: two million requests"]
+fn the_report_of_a_long_run_has_the_recorded_tables() {
+    assert_reports_as_recorded(LONG_RUN, &[""]);
+}
+
+#[test]
+fn recorded_scenarios_are_written_as_they_were_read() {
+    let mut recorded = Recorded::unpack(ARCHIVE);
+    for file in ["scenario.toml", "least.toml"].map(|file| find(recorded.folder.path(), file)).concat() {
+        recorded.compare(&file, &scenario(&Scenario::load(&file).unwrap().to_toml()));
+    }
+    recorded.assert_same();
+}
+
+#[test]
+fn seeds_draw_the_recorded_schedules() {
+    let mut recorded = Recorded::unpack(ARCHIVE);
+    for given in find(recorded.folder.path(), "given.toml") {
+        for drawn in entries(&given.with_file_name("drawn")) {
+            let seed = read(&drawn)["seed"].as_u64().unwrap();
+            let now = Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap();
+            recorded.compare(&drawn, &scenario(&now.to_toml()));
+        }
+    }
+    recorded.assert_same();
+}
+
+fn assert_hunt_draws_as_recorded(case: &str) {
+    if !has_python() {
+        return;
+    }
+    let mut recorded = Recorded::unpack(ARCHIVE);
+    let (folder, output) = recorded.repeat(case);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    if case == "hunt-disks-and-clocks" && errors.contains("cannot inject") {
+        return test_support::skip(&errors);
+    }
+    eprintln!("{errors}");
+    for drawn in entries(&recorded.at(case).join("drawn")) {
+        recorded.compare(&drawn, &read(&folder.path().join("drawn").join(name(&drawn))));
+    }
+    recorded.assert_same();
+}
+
+#[test]
+#[ignore = "slow: starts fifty runs"]
+fn hunts_draw_the_recorded_schedules() {
+    ["hunt-leader", "hunt-one-node", "hunt-disks-and-clocks"]
+        .into_iter()
+        .for_each(assert_hunt_draws_as_recorded);
+}
+
+#[test]
+#[ignore = "slow: a real run"]
+fn the_recorded_finding_of_a_hunt_is_reproduced() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(ARCHIVE);
+    fs::copy(recorded.at("fail-hunt/least.toml"), recorded.at("system/least.toml")).unwrap();
+    let output = evaluation(&recorded.at("system"), ["run", "least.toml", "--json"]);
+    let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    assert_eq!(now["reasons"][0], read(&recorded.at("fail-hunt/summary.json"))["reasons"][0]);
+}
+
+/// These outputs take too long for the list of a release's surface.
+#[test]
+#[ignore = "slow: a capacity search, a hunt and two runs"]
+fn searches_and_runs_write_the_recorded_fields_and_columns() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(ARCHIVE);
+    for (case, files) in [
+        ("pass-capacity", &["capacity.json", "capacity.csv"][..]),
+        ("fail-hunt", &["hunt.json", "least.toml"]),
+        ("pass-named", &["run.json", "evidence.csv", "resources.csv", "statuses.csv"]),
+        ("fail-crash", &["problems.csv"]),
+    ] {
+        let (folder, output) = recorded.repeat(case);
+        let run = entries(&folder.path().join("reports")).pop().unwrap_or_else(|| panic!("{output:?}"));
+        fs::write(run.join("hunt.json"), output.stdout).unwrap();
+        for file in files {
+            let [then, now] = [&recorded.at(case), &run].map(|run| fields(&read(&run.join(file))));
+            assert_eq!(differences(file, &then, &now), [""; 0]);
+        }
+    }
+}
