@@ -16,8 +16,9 @@ pub mod check {
 }
 
 pub mod failover {
-    use evaluation_run::RunDirectory;
     use loadgen_record::EventKind;
+
+    use crate::compat::run::RunDirectory;
 
     /// When each leader was first seen, s, with its number and term.
     #[deprecated = "read the events of the kind `EventKind::Leader` in `RunDirectory::events`"]

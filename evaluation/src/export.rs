@@ -10,7 +10,7 @@ use anyhow::{Context as _, ensure};
 use evaluation_consistency::Writer;
 use evaluation_run::standard::Events;
 use loadgen_record::{EventKind, HistoryReader, clients::Clients, evidence::Evidence, file, read_events};
-use loadgen_scenario::OperationKind;
+
 use serde_json::{Value, json};
 
 #[derive(Debug, clap::Args)]
@@ -69,14 +69,11 @@ pub(crate) fn main(ExportArgs { run, format, output }: &ExportArgs) -> anyhow::R
     let names = scenario.map(|(scenario, _)| scenario.operation_names()).unwrap_or_default();
     let mut clients = Clients::read(run)?;
     for path in [history, final_reads].iter().filter(|path| path.exists()) {
-        events = Events::after(events.processes());
+        events = Events::after(events.processes(), names);
         // Final reads have clients of their own.
         events.set_clients(std::mem::take(&mut clients));
-        for record in HistoryReader::open(path)? {
-            let Some(mut event) = events.of(record?) else { continue };
-            if let Some(kind) = OperationKind::KNOWN.into_iter().find(|kind| kind.name() == event.f) {
-                names.of(kind).clone_into(&mut event.f);
-            }
+        for record in HistoryReader::open(path)?.named(names) {
+            let Some(event) = events.of(record?) else { continue };
             if is_over(write_faults(&mut writer, &mut out, event.time.unwrap_or(0)))? {
                 return Ok(());
             }

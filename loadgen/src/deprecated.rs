@@ -6,7 +6,7 @@
 
 pub mod cli {
     #[deprecated = "use `execute`"]
-    pub use loadgen_run::cli::execute as play;
+    pub use crate::compat::cli::execute as play;
 }
 
 pub mod cluster {
@@ -31,7 +31,7 @@ pub mod cluster {
 }
 
 pub mod fault {
-    pub use loadgen_run::deprecated::inject_all;
+    pub use crate::compat::run::inject_until as inject_all;
     #[deprecated = "moved to `loadgen::injection`"]
     pub use loadgen_run::injection::FaultLog;
 }
@@ -61,19 +61,21 @@ pub mod live {
 
 pub mod record {
     #[deprecated = "use `HistoryRecord`"]
-    pub use loadgen_record::HistoryRecord as Record;
+    pub use crate::compat::record::HistoryRecord as Record;
     #[deprecated = "use `untrusted`"]
     pub use loadgen_record::untrusted as foreign;
 }
 
 pub mod run {
     #[deprecated = "use `Pool`"]
-    pub type Team = loadgen_run::Pool;
+    pub type Team = crate::compat::run::Pool;
 }
 
 pub mod scenario {
     #[deprecated = "moved to `loadgen::fault`"]
-    pub use loadgen_scenario::fault::{Cut, Direction, FaultKind, Reach};
+    pub use crate::compat::fault::FaultKind;
+    #[deprecated = "moved to `loadgen::fault`"]
+    pub use loadgen_scenario::fault::{Cut, Direction, Reach};
 }
 
 pub mod workload {

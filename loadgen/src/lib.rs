@@ -8,16 +8,54 @@
 #![allow(deprecated, reason = "the names of earlier releases are defined and exported here")]
 
 #[doc(hidden)]
+pub mod compat;
+#[doc(hidden)]
 mod deprecated;
 
 pub use loadgen_cluster::{access, link, pool};
 pub use loadgen_console::{self as say, signals};
 pub use loadgen_peer as peer;
 pub use loadgen_photos as photos;
-pub use loadgen_record::{calls, interval, limit, quantity, statistics};
-pub use loadgen_run::{injection, observe};
+pub use loadgen_record::{calls, quantity, statistics};
+pub use loadgen_run::observe;
 pub use loadgen_scenario::history_checks;
-pub use loadgen_workload::arrival;
+
+/// Computes when each operation is due. This depends only on the scenario and its seed, so nothing that happens during
+/// a run can delay an operation. The times are drawn one by one when they are needed, so even the schedule of a whole
+/// day takes no memory.
+pub mod arrival {
+    pub use loadgen_workload::arrival::Schedule;
+
+    pub use crate::compat::run::schedule;
+}
+
+/// Injects the faults of a scenario when they are due, and keeps a log of it.
+pub mod injection {
+    pub use loadgen_run::injection::{FaultLog, Progress, Targets};
+
+    pub use crate::compat::run::inject_all;
+}
+
+/// The operations that ended within an interval. Load generators report them during the load. The sum of all intervals
+/// is the whole load.
+pub mod interval {
+    pub use loadgen_record::interval::{Times, reason};
+
+    pub use crate::compat::live::{Ended, Interval, Reasons};
+}
+
+/// Judges limits on operations and elections. `evaluation` judges all others in the same way, after it has analysed the
+/// faults.
+pub mod limit {
+    pub use loadgen_record::limit::{
+        CONTENDED_PERCENT, LATEST_MS, LimitReport, MAX_STALLED_SHARE, MIN_STALL_MS, PROBE_PERIOD, Range,
+        Resource, Stall, own_load, without_majority,
+    };
+
+    pub use crate::compat::limit::{
+        Exclusions, Judged, Measured, Population, Recordings, Stalls, decide, elections, unstalled_elections,
+    };
+}
 
 /// Starts and stops the nodes of a run, and disturbs them and their links.
 pub mod cluster {
@@ -45,16 +83,15 @@ pub mod systems {
     pub use loadgen_systems::{AttemptError, Held, Store, StoreClient, SystemError, connect};
 }
 
-// The modules below also have names of earlier releases. These, and internal names that a release exported, are hidden.
+// The modules below also have names of earlier releases. These are hidden.
 
 /// The `loadgen` program, and the parts that it shares with the `evaluation` program.
 pub mod cli {
     pub use loadgen_run::cli::{
-        Cli, Failure, Recorded, Reseed, RunArgs, ScenarioArgs, ShellCommand, WatchArgs, end_on_signals,
-        execute, main, node, run_scenario, simulate,
+        Cli, Failure, Recorded, Reseed, ShellCommand, WatchArgs, end_on_signals, main, node,
     };
-    #[doc(hidden)]
-    pub use loadgen_run::cli::{LONG_VERSION, examples, trial};
+
+    pub use crate::compat::cli::{RunArgs, ScenarioArgs, execute, run_scenario, simulate};
 
     #[doc(hidden)]
     pub use crate::deprecated::cli::play;
@@ -63,11 +100,13 @@ pub mod cli {
 /// The faults that a scenario can inject.
 pub mod fault {
     pub use loadgen_scenario::fault::{
-        BitRot, Bridge, Clock, Cut, Definition, Dice, Direction, DiskError, DiskFull, DiskHang, Effect,
-        FaultError, FaultFuture, FaultKind, Flapping, Halves, Healthy, Ignore, Kill, Link, OneWay, Partition,
-        Pause, Period, PowerCut, Reach, Replace, Restart, Setting, Settings, Share, Speed, Stall, Stop,
-        Throttle, Upgrade, table,
+        Bridge, Clock, Cut, Definition, Dice, Direction, DiskError, DiskFull, DiskHang, Effect, FaultError,
+        FaultFuture, Flapping, Halves, Healthy, Ignore, Kill, Link, OneWay, Partition, Pause, Period,
+        PowerCut, Reach, Replace, Restart, Setting, Settings, Share, Speed, Stall, Stop, Throttle, Upgrade,
+        table,
     };
+
+    pub use crate::compat::fault::{BitRot, FaultKind};
 
     #[doc(hidden)]
     pub use crate::deprecated::fault::{FaultLog, inject_all};
@@ -77,8 +116,10 @@ pub mod fault {
 pub mod generator {
     pub use loadgen_workload::generator::{
         CONNECTIONS, Counts, GenerateError, InProcess, MessageReader, MessageWriter, Order, Processes,
-        REPORT_PERIOD, Report, SetUpError, TalkError, Task, child, fire, serve, wait_for_leader,
+        REPORT_PERIOD, SetUpError, TalkError, Task, child, fire, serve, wait_for_leader,
     };
+
+    pub use crate::compat::live::Report;
 
     #[doc(hidden)]
     pub use crate::deprecated::generator::{Behind, Hearing, Launched, Launcher, Speaking};
@@ -94,7 +135,9 @@ pub mod generator {
 
 /// The live view of a run.
 pub mod live {
-    pub use loadgen_run::live::{Display, DisplayMode, Model, Observation, Outlook};
+    pub use loadgen_run::live::DisplayMode;
+
+    pub use crate::compat::live::{Display, Model, Observation, Outlook};
 
     #[doc(hidden)]
     pub use crate::deprecated::live::Shown;
@@ -103,15 +146,19 @@ pub mod live {
 /// The run directory.
 pub mod record {
     pub use loadgen_record::{
-        Call, Containers, Counted, EncodedRecords, Event, EventKind, FIRST_PEER, GrantState, GroupState,
-        HistoryCount, HistoryReader, HistoryRecord, HistoryWriter, ImageState, InboxState, LatencyLine,
-        LatencyLines, LatencyLog, Listing, MAX_NODES, MAX_REASON, MAX_TIME_NS, MAX_TIME_S, Machine,
-        MachineMetric, MachineSample, Manifest, NodeLimits, NodeManifest, NodeReadback, NodeSample,
-        Operation, Operations, Outcome, Readback, RecordError, Reply, STAGES, Social, StageSample, calls,
-        file, formats, interval, is_running, limit, merge, process_name, quantity, read_events,
-        read_machine_samples, read_node_samples, read_stage_samples, statistics, untrusted, write_events,
-        write_machine_samples, write_node_samples, write_stage_samples,
+        Call, Containers, Counted, Event, EventKind, FIRST_PEER, GrantState, GroupState, HistoryCount,
+        ImageState, InboxState, Listing, MAX_NODES, MAX_REASON, MAX_TIME_NS, MAX_TIME_S, Machine,
+        MachineMetric, MachineSample, Manifest, NodeLimits, NodeManifest, NodeReadback, NodeSample, Outcome,
+        Readback, RecordError, Reply, STAGES, Social, StageSample, calls, file, formats, is_running, merge,
+        process_name, quantity, read_events, read_machine_samples, read_node_samples, read_stage_samples,
+        statistics, untrusted, write_events, write_machine_samples, write_node_samples, write_stage_samples,
     };
+
+    pub use crate::compat::record::{
+        EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, LatencyLine, LatencyLines, LatencyLog,
+        Operation, Operations,
+    };
+    pub use crate::{interval, limit};
 
     #[doc(hidden)]
     pub use crate::deprecated::record::{Record, foreign};
@@ -119,13 +166,14 @@ pub mod record {
 
 /// Carries out a scenario, and records it.
 pub mod run {
-    #[doc(hidden)]
-    pub use loadgen_run::deprecated;
+
     pub use loadgen_run::{
-        Finished, GeneratorError, Pool, RunError, RunOptions, Started, SystemOptions, Tally, WatchOptions,
-        cli, describe_machine, injection, is_running, live, make_folder, observe, run, start_cluster,
-        start_servers,
+        Finished, GeneratorError, RunError, Started, SystemOptions, WatchOptions, describe_machine,
+        is_running, make_folder, observe, start_cluster, start_servers,
     };
+
+    pub use crate::compat::run::{Pool, RunOptions, Tally, run};
+    pub use crate::{cli, injection, live};
 
     #[doc(hidden)]
     pub use crate::deprecated::run::Team;
@@ -134,15 +182,25 @@ pub mod run {
 /// What happens in a run, and when.
 pub mod scenario {
     pub use loadgen_scenario::{
-        Arrival, Chaos, Cluster, Combination, Comparison, Database, Distance, Driver, Edit, EtcdRead,
-        EtcdSettings, Experiment, FailoverFigure, Fault, GaleraSettings, HistoryCheck, Host, Images, Implied,
-        Limit, LimitError, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate, Metric, NodeLimits,
-        NodePrograms, OperationKind, Origin, OutcomeKind, Pass, Scenario, ScenarioChange, ScenarioError,
-        ScenarioText, SlowDisk, SplitError, Stage, System, Target, When, Window, custom, fault,
-        history_checks,
+        Arrival, Cluster, Comparison, Database, Distance, Driver, Edit, EtcdRead, EtcdSettings,
+        FailoverFigure, GaleraSettings, HistoryCheck, Host, Images, Implied, LimitError, MariaDbFlush,
+        MariaDbSettings, MariaDbUpdate, NodeLimits, NodePrograms, OperationKind, Origin, OutcomeKind,
+        ScenarioChange, ScenarioError, SlowDisk, SplitError, Stage, System, When, Window, history_checks,
     };
-    #[doc(hidden)]
-    pub use loadgen_scenario::{is_time, keys, operations, random};
+
+    pub use crate::compat::fault::{Chaos, Fault, Target};
+    pub use crate::compat::scenario::{
+        Combination, Experiment, Limit, Load, Metric, Pass, Scenario, ScenarioText,
+    };
+    pub use crate::fault;
+
+    /// A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
+    pub mod custom {
+        pub use loadgen_scenario::custom::{
+            Address, Answer, Client, Custom, Driving, Model, Node, Request, Response, Route, Source,
+            Template, TemplateError, Workload, render_command,
+        };
+    }
 
     #[doc(hidden)]
     pub use crate::deprecated::scenario::{Cut, Direction, FaultKind, Reach};
@@ -150,12 +208,10 @@ pub mod scenario {
 
 /// The operations of simulated users.
 pub mod workload {
-    pub use loadgen_workload::{
-        AnyOperation, Done, Names, Operation, Operations, Plan, Planned, Register, WorkloadState, arrival,
-        generator,
-    };
-    #[doc(hidden)]
-    pub use loadgen_workload::{deprecated, population, standard, without_words};
+    pub use loadgen_workload::{AnyOperation, Done, Names, Operation, Planned, Register, WorkloadState};
+
+    pub use crate::compat::run::{Operations, Plan};
+    pub use crate::{arrival, generator};
 
     #[doc(hidden)]
     pub use crate::deprecated::workload::{NoSuchPart, Part, Prepared, World};

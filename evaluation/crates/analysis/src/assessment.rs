@@ -8,7 +8,7 @@ use loadgen_record::{
     limit::Stalls,
     statistics::{Latencies, LatencyRecorder, Precision},
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use crate::{
     failover::{self, Failover, KindFigures},
@@ -28,7 +28,7 @@ pub struct Assessment {
     /// All operations of the load together, warm-up included.
     pub total: Tally,
     /// The same for each kind of operation.
-    pub by_operation: BTreeMap<OperationKind, Tally>,
+    pub by_operation: BTreeMap<OperationId, Tally>,
     /// The figures of every fault.
     pub failovers: Vec<Failover>,
     /// The same for each kind of fault.
@@ -152,11 +152,11 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         let judgement = verdict::judge(run, &failovers, &checks, &limits);
         (limits, judgement)
     });
-    let mut counts: BTreeMap<OperationKind, Count> = BTreeMap::new();
+    let mut counts: BTreeMap<OperationId, Count> = BTreeMap::new();
     for operation in run.rows() {
         counts.entry(operation.kind).or_insert_with(|| Count::new(run.precision())).add(&operation);
     }
-    let by_operation: BTreeMap<OperationKind, Tally> =
+    let by_operation: BTreeMap<OperationId, Tally> =
         counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
     let stalls = run.stalls();
     Assessment {

@@ -133,7 +133,7 @@ mod tests {
     fn run(sockets: fn(u64) -> u64, files: fn(u64) -> u64) -> RunDirectory {
         let mut run = plan(&[]).run();
         run.nodes.clear();
-        run.extras_mut().resources.extend((0..20).map(|second| ResourceSample {
+        run.resources.extend((0..20).map(|second| ResourceSample {
             at_s: second as f64,
             node: 1,
             open_files: Some(sockets(second) + files(second)),
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn a_restart_does_not_hide_growth_from_a_limit() {
         let mut run = run(|s| 10 * (s % 12), |_| 0);
-        run.extras_mut().resources[12..].iter_mut().for_each(|sample| sample.pid = 2);
+        run.resources[12..].iter_mut().for_each(|sample| sample.pid = 2);
         limit(&mut run, &["open_files.growth < 5/s", "n1.open_files <= 110", "disk < 1GB"]);
         let reports = crate::limit::evaluate(&run, &[]);
         let results: Vec<_> = reports[..3].iter().map(|report| (report.holds, report.undecided)).collect();

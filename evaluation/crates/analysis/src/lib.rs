@@ -4,7 +4,6 @@
 #[doc(hidden)]
 pub mod anomalies;
 pub mod assessment;
-mod deprecated;
 pub mod failover;
 #[doc(hidden)]
 pub mod growth;

@@ -44,7 +44,8 @@ pub fn buckets<'a>(operations: impl Iterator<Item = &'a Operation> + Clone, end_
     by_value(operations.copied(), end_s)
 }
 
-pub(crate) fn by_value(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
+/// The same for operations that need not be in memory.
+pub fn by_value(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
     let last_s = operations.clone().filter_map(|operation| operation.done_s()).fold(end_s, f64::max);
     let count = (last_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let mut buckets: Vec<Bucket> =

@@ -121,7 +121,7 @@ pub(crate) fn judge_by(
             (_, false) => {}
         }
     }
-    doubts.splice(..0, run.extras().evidence.doubts());
+    doubts.splice(..0, run.evidence.doubts());
     // It may have been ended early, or a fault may not have happened as planned. Most other doubts follow from that.
     match &run.manifest.interrupted {
         _ if findings.iter().any(|finding| finding.kind == Kind::Crash) => {}
@@ -140,8 +140,8 @@ pub(crate) fn judge_by(
             };
             doubts.push(format!(
                 "fault {index} of the scenario ({} of {} at {} s) was never injected{cause}",
-                fault.definition().name(),
-                fault.selector(),
+                fault.kind.name(),
+                fault.target,
                 fault.at.as_secs_f64(),
             ));
         }

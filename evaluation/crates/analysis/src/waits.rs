@@ -9,7 +9,7 @@ use loadgen_record::{
     quantity::time,
     statistics::milliseconds,
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use crate::failover::{Failover, words::fault_name};
 
@@ -85,7 +85,6 @@ impl Cause {
 
 /// Long waits that overlap in time.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Wait {
     /// When the first of the operations was due, s.
     pub from_s: f64,
@@ -96,7 +95,7 @@ pub struct Wait {
     /// The longest wait among them, ms.
     pub longest_ms: f64,
     /// The kind of that operation.
-    pub operation: OperationKind,
+    pub operation: OperationId,
     /// Why it waited.
     pub cause: Cause,
     /// What was recorded of the cause, in words.

@@ -174,7 +174,7 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         whole: run.history_flaw.is_none() && !is_cut_off(&run.manifest),
         own: run.manifest.driver != Manifest::EXISTING,
         inboxes: run.scenario.cluster.system == System::Veil,
-        stories: run.scenario.load.mix.get(&OperationKind::Story).is_some_and(|weight| *weight > 0),
+        stories: run.scenario.load.sends(OperationKind::Story),
         nodes: &run.node_ids(),
         readback: run.readback.as_ref(),
         events: &run.events,

@@ -9,7 +9,7 @@ use evaluation_analysis::{
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::{ErrorCount, escape::cell};
-use loadgen_scenario::{HistoryCheck, OperationKind, custom::OperationNames};
+use loadgen_scenario::{HistoryCheck, OperationId, OperationKind, custom::OperationNames};
 
 use crate::deprecated;
 
@@ -61,11 +61,11 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
     header.extend(deprecated::header());
     let standard = || OperationKind::KNOWN.into_iter().skip(OperationKind::ALL.len());
     header.extend(columns_of(standard().map(OperationKind::name)));
-    // Named requests have columns of their own, and leave those of the kinds under which they are recorded empty.
+    // A named request has the columns with its name, which may be that of a built-in operation.
     let names = names.only_own();
-    let fixed = |kind: OperationKind| names.kind(kind.name()).filter(|own| names.of(*own) == kind.name());
+    let fixed = |kind: OperationKind| names.exactly(kind.name());
     let is_new =
-        |(_, name): &(OperationKind, &str)| OperationKind::KNOWN.iter().all(|kind| kind.name() != *name);
+        |(_, name): &(OperationId, &str)| OperationKind::KNOWN.iter().all(|kind| kind.name() != *name);
     header.extend(columns_of(names.own().filter(is_new).map(|(_, name)| name)));
     let mut rows = vec![header];
     for (fault, gaps) in failovers.iter().zip(gaps) {
@@ -92,7 +92,7 @@ pub fn failover(failovers: &[Failover], gaps: &[Gaps], names: OperationNames) ->
         row.extend(cells_of(recorded().map(fixed), fault));
         let kinds = [fault.unavailable.operation, fault.healing.and_then(|healing| healing.operation)];
         row.extend(kinds.map(|kind| kind.map_or("", |kind| names.of(kind)).to_owned()));
-        row.extend(deprecated::cells(gaps));
+        row.extend(deprecated::cells(gaps, names));
         row.extend(cells_of(standard().map(fixed), fault));
         row.extend(cells_of(names.own().filter(is_new).map(|(kind, _)| Some(kind)), fault));
         rows.push(row);
@@ -107,7 +107,7 @@ fn columns_of(names: impl Iterator<Item = &'static str> + Clone) -> impl Iterato
 }
 
 /// Their cells.
-fn cells_of(kinds: impl Iterator<Item = Option<OperationKind>> + Clone, fault: &Failover) -> Vec<String> {
+fn cells_of(kinds: impl Iterator<Item = Option<OperationId>> + Clone, fault: &Failover) -> Vec<String> {
     let outages = kinds.map(|kind| fault.unavailable_by_operation.get(&kind?));
     let at_least = outages.clone().map(|outage| outage.map(Unavailable::at_least_ms));
     at_least.chain(outages.map(|outage| outage?.at_most_ms())).map(number).collect()

@@ -9,7 +9,10 @@ use evaluation_analysis::{
     released::{Gaps, gaps},
 };
 use evaluation_run::RunDirectory;
-use loadgen_scenario::OperationKind::{self, Discover, Grant, Register, Seal, View};
+use loadgen_scenario::{
+    OperationKind::{self, Discover, Grant, Register, Seal, View},
+    custom::OperationNames,
+};
 use serde::Serialize;
 
 use crate::summary::{ExtendedFault, ExtendedSummary, Fault, Kind, OverFaults, Summary, rounded};
@@ -24,11 +27,12 @@ pub(crate) fn header() -> impl Iterator<Item = String> {
 }
 
 /// Their cells.
-pub(crate) fn cells(gaps: &Gaps) -> impl Iterator<Item = String> {
+pub(crate) fn cells(gaps: &Gaps, names: OperationNames) -> impl Iterator<Item = String> {
     let number = |ms: Option<f64>| ms.map_or_else(String::new, |ms| format!("{ms:.3}"));
     let all =
         [number(Some(gaps.longest.ms())), gaps.longest.open_ended.to_string(), number(gaps.resolution_ms)];
-    all.into_iter().chain(OPERATIONS.map(|kind| number(gaps.by_operation.get(&kind).map(Gap::ms))))
+    let each = OPERATIONS.map(|kind| gaps.by_operation.get(&names.exactly(kind.name())?).map(Gap::ms));
+    all.into_iter().chain(each.map(number))
 }
 
 #[derive(Serialize)]
@@ -59,7 +63,7 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
     // An untrusted run may repeat a fault thousands of times, which must not multiply its evidence.
     let mut listed = BTreeSet::new();
     let mut evidence =
-        |index| if listed.insert(index) { run.extras().evidence.of(index).to_vec() } else { Vec::new() };
+        |index| if listed.insert(index) { run.evidence.of(index).to_vec() } else { Vec::new() };
     let faults = all.clone().map(|(fault, gaps)| FaultFields {
         today: ExtendedFault {
             figures: Fault::of(fault, run.scenario.operation_names()),
@@ -85,5 +89,5 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
         }
     });
     let summary = Summary::with(run, assessment, faults.collect(), kinds.collect());
-    crate::summary::to_json(&ExtendedSummary { summary, statuses: &run.extras().statuses })
+    crate::summary::to_json(&ExtendedSummary { summary, statuses: &run.statuses })
 }

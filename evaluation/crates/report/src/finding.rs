@@ -45,7 +45,7 @@ fn quoted(word: &str) -> String {
 
 /// Where the nodes' data is; `None` if the run had no access to any.
 pub(crate) fn data(run: &RunDirectory) -> Option<&'static str> {
-    if run.extras().kept.iter().any(|path| path != file::SOURCES) {
+    if run.kept.iter().any(|path| path != file::SOURCES) {
         return Some("kept in nodes/*/data");
     }
     let has_disks = ![Manifest::EXISTING, "simulated"].contains(&run.manifest.driver.as_str());
@@ -59,7 +59,7 @@ pub(crate) fn reproduction(run: &RunDirectory, assessment: &Assessment) -> Vec<(
     }
     let repeat = command(run, file::SCENARIO);
     let mut facts = vec![("to repeat, in this folder", repeat.clone())];
-    if run.extras().kept.iter().any(|path| path == file::SOURCES) {
+    if run.kept.iter().any(|path| path == file::SOURCES) {
         facts.push(("with the saved client", format!("{repeat} --set node.folder={}", file::SOURCES)));
     }
     facts.extend(data(run).map(|data| ("data", data.to_owned())));

@@ -207,7 +207,7 @@ fn limit_mark(limit: &LimitReport) -> Markup {
 
 fn operations(run: &RunDirectory, assessment: &Assessment) -> Markup {
     let names = run.scenario.operation_names();
-    let statuses = &run.extras().statuses;
+    let statuses = &run.statuses;
     let row = |name: &str, tally: &Tally, class: &str| {
         let own = statuses.iter().filter(|count| class == "all" || count.operation == name);
         html! {
@@ -282,7 +282,7 @@ fn events(run: &RunDirectory) -> Markup {
             tbody { @for event in &run.events { tr {
                 td.n { (format!("{:.3} s", event.invoked_s)) }
                 td.n { (format!("{:.3} s", event.completed_s)) }
-                td { (run.extras().evidence.name(event.node)) }
+                td { (run.evidence.name(event.node)) }
                 td { @match (event.event, event.term) {
                     (EventKind::Leader, Some(term)) => { "leads term " (term) }
                     (EventKind::Leader, None) => { "leads" }

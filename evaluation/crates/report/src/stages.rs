@@ -39,7 +39,7 @@ fn client(run: &RunDirectory) -> [String; 6] {
         use OperationKind::{Approve, Grant, Register, Request, Revoke, View};
         matches!(kind, Register | View | Grant | Request | Approve | Revoke)
     };
-    let writes = run.rows_after_warmup().filter(|operation| is_write(operation.kind));
+    let writes = run.rows_after_warmup().filter(|operation| operation.kind.built_in().is_some_and(is_write));
     let latencies =
         LatencyRecorder::collect(run.precision(), writes.filter_map(|operation| operation.latency_ns()));
     let at = |q| words::latency(latencies.quantile_ms(q));

@@ -32,7 +32,7 @@ impl Table {
 
 /// What the first faults did, at most so many.
 pub fn evidence(run: &RunDirectory, most: usize) -> Table {
-    let all: Vec<_> = run.extras().evidence.descriptions().collect();
+    let all: Vec<_> = run.evidence.descriptions().collect();
     Table::of(&["index", "fault", "evidence"], &all, most, |(index, fault, effects)| {
         vec![index.to_string(), fault.clone(), effects.clone()]
     })

@@ -429,7 +429,7 @@ fn a_run_that_was_cut_off_is_inconclusive_and_still_has_a_report() {
     run.nodes.clear();
     run.manifest.complete = false;
     run.manifest.interrupted = Some("Ctrl-C".into());
-    run.scenario.faults.push(fault(60, loadgen_scenario::Target::Node(3)));
+    run.scenario.faults.push(fault(60, loadgen_scenario::Target::node(3)));
     let (folder, assessment) = written(&run);
     assert_eq!(assessment.judgement.verdict, Verdict::Inconclusive);
     assert!(read(&folder, file::HTML).contains("the run is not complete: Ctrl-C"));
@@ -458,7 +458,7 @@ fn failover_csv_has_the_outage_of_a_standard_operation() {
     use loadgen_scenario::OperationKind::{Add, View};
 
     let mut run = SyntheticRun::leader_kill().run();
-    run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add);
+    run.history.operations.iter_mut().filter(|one| one.kind == View).for_each(|one| one.kind = Add.into());
     let faults = evaluation_analysis::failover::analyse(&run);
     let text = csv::failover(&faults, &released::gaps(&run, &faults), run.scenario.operation_names());
     let (header, row) = text.trim_end().split_once('\n').unwrap();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use loadgen_record::{Operation, Outcome, interval};
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 /// The maximum number of different errors. Further ones are counted together, by operation and outcome.
 const MAX_ERRORS: usize = 200;
@@ -12,10 +12,9 @@ const MAX_EXAMPLE: usize = 400;
 
 /// The operations of one kind that ended with the same error.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct ErrorCount {
     /// The kind of the operations.
-    pub operation: OperationKind,
+    pub operation: OperationId,
     /// How they ended.
     pub outcome: OutcomeKind,
     /// The error, without the nodes, times and numbers in which they differ.
@@ -32,7 +31,7 @@ pub struct ErrorCount {
 
 /// Errors that are being counted.
 #[derive(Debug, Default)]
-pub(crate) struct Errors(BTreeMap<(OperationKind, usize, String), ErrorCount>);
+pub(crate) struct Errors(BTreeMap<(OperationId, usize, String), ErrorCount>);
 
 impl Errors {
     /// Counts an operation that has ended, unless it was answered.

@@ -65,8 +65,6 @@ pub struct Exchanges {
     pub named: Sample,
     /// The operations of a standard workload, which are not among the rows.
     pub standard: Box<crate::standard::StandardHistory>,
-    /// Kept here because no other part of a run directory can get a new field.
-    pub(crate) extras: Box<crate::extras::Extras>,
 }
 
 impl Exchanges {

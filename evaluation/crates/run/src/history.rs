@@ -1,8 +1,10 @@
 //! Joins the two records that a history has of each operation, and tells whether the history is complete, and which
 //! release wrote it.
 
+use std::sync::Arc;
+
 use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply};
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
 
 use crate::{
     RunDirectory,
@@ -10,6 +12,7 @@ use crate::{
     exchange::{self, Exchanges},
     hash::HashMap,
     listings::{self, Asked, Listings},
+    long::Spilled,
     sort::sort,
     standard::{Events, StandardHistory},
 };
@@ -37,6 +40,8 @@ pub struct History {
     pub listings: Listings,
     /// Why operations were not answered, the most frequent error first.
     pub errors: Vec<ErrorCount>,
+    /// The operations of a long run, in a temporary file.
+    pub spilled: Option<Arc<Spilled>>,
 }
 
 impl History {
@@ -45,11 +50,7 @@ impl History {
     /// # Errors
     /// When they contradict one another.
     pub fn join(records: impl IntoIterator<Item = HistoryRecord>) -> Result<Self, HistoryError> {
-        let mut join = Join::default();
-        for record in records {
-            join.add(record)?;
-        }
-        Ok(join.finish())
+        Join::default().all(records)
     }
 }
 
@@ -103,8 +104,20 @@ enum Stored {
 
 impl Join {
     /// For a history whose times may be wrong by this much.
-    pub(crate) fn with_clock_error(clock_error_s: f64) -> Self {
-        Self { clock_error_ns: (clock_error_s * 1e9).ceil() as i64, ..Self::default() }
+    pub(crate) fn new(clock_error_s: f64, names: OperationNames) -> Self {
+        Self {
+            clock_error_ns: (clock_error_s * 1e9).ceil() as i64,
+            events: Events::after(0, names),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn all(
+        mut self,
+        records: impl IntoIterator<Item = HistoryRecord>,
+    ) -> Result<History, HistoryError> {
+        records.into_iter().try_for_each(|record| self.add(record))?;
+        Ok(self.finish())
     }
 
     pub(crate) fn add(&mut self, record: HistoryRecord) -> Result<(), HistoryError> {
@@ -125,6 +138,17 @@ impl Join {
                         let sent_ns = at_ns.saturating_sub(self.clock_error_ns);
                         Stored::Exchange(self.exchanges.ask(op, sent_ns, call))
                     }
+                };
+                self.in_flight.insert(op, (place, stored));
+            }
+            HistoryRecord::InvokeNamed { op, due_ns, at_ns, call } => {
+                let place = self
+                    .begin(op, Operation::new(call.kind, OutcomeKind::Unknown, due_ns, Some(at_ns), None))?;
+                let stored = if self.skips_standard {
+                    Stored::Nowhere
+                } else {
+                    self.standard.push(self.events.invoke_named(op, at_ns, call));
+                    Stored::Standard
                 };
                 self.in_flight.insert(op, (place, stored));
             }
@@ -187,7 +211,13 @@ impl Join {
         sort(&mut operations, |operation| operation.due_ns);
         let mut exchanges = self.exchanges.finish();
         *exchanges.standard = StandardHistory { processes: self.events.processes(), ..self.standard };
-        History { operations, exchanges, listings: self.listings.finish(), errors: self.errors.finish() }
+        History {
+            operations,
+            exchanges,
+            listings: self.listings.finish(),
+            errors: self.errors.finish(),
+            spilled: None,
+        }
     }
 }
 
@@ -265,7 +295,7 @@ mod tests {
         let history = History::join([
             invoke(1, 500),
             invoke(0, -100),
-            HistoryRecord::Shed { op: 2, due_ns: 600, kind: OperationKind::View },
+            HistoryRecord::Shed { op: 2, due_ns: 600, kind: OperationKind::View.into() },
             complete(1, 900, Outcome::Ok(Reply::Registered)),
             complete(0, -50, Outcome::Failed("taken".into())),
             invoke(3, 700),
@@ -287,7 +317,7 @@ mod tests {
 
     #[test]
     fn checks_see_no_order_that_clocks_cannot_tell() {
-        let mut join = Join::with_clock_error(0.5);
+        let mut join = Join::new(0.5, OperationNames::default());
         for record in [invoke(1, 500), complete(1, 900, Outcome::Ok(Reply::Registered))] {
             join.add(record).unwrap();
         }
@@ -311,7 +341,7 @@ mod tests {
             History::join([invoke(4, 0), complete(4, 1, ok()), invoke(4, 2)]),
             Err(HistoryError::Twice(4))
         );
-        let shed = HistoryRecord::Shed { op: 4, due_ns: 0, kind: OperationKind::View };
+        let shed = HistoryRecord::Shed { op: 4, due_ns: 0, kind: OperationKind::View.into() };
         assert_eq!(History::join([shed, complete(4, 1, ok())]), Err(HistoryError::NotInFlight(4)));
     }
 }

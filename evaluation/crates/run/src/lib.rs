@@ -10,7 +10,7 @@ mod errors;
 pub mod escape;
 #[doc(hidden)]
 mod exchange;
-mod extras;
+
 /// Tables with a faster hash function than the standard one. The checks look up every operation many times.
 #[doc(hidden)]
 pub mod hash {
@@ -43,9 +43,13 @@ use std::{
 };
 
 use loadgen_record::{
-    Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample, file,
+    Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
+    evidence::Evidence,
+    file,
     limit::{Recordings, Stalls},
-    resources::Resources,
+    problems::NodeProblem,
+    resources::{self, ResourceSample, Resources},
+    statuses::{self, StatusCount},
     table::Storage,
     untrusted,
 };
@@ -59,8 +63,7 @@ pub use call::Call;
 pub use errors::ErrorCount;
 #[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
-#[doc(hidden)]
-pub use extras::Extras;
+
 #[doc(hidden)]
 pub use history::Release;
 pub use history::{History, HistoryError};
@@ -145,6 +148,18 @@ pub struct RunDirectory {
     pub logs: BTreeMap<u64, NodeLog>,
     /// What the nodes logged around faults and about snapshots, in order of time.
     pub quotes: Vec<LogLine>,
+    /// What each fault did.
+    pub evidence: Evidence,
+    /// The folders with data and sources that are there, relative to the run directory.
+    pub kept: Vec<String>,
+    /// The open files and disk use of the nodes.
+    pub resources: Vec<ResourceSample>,
+    /// Whether a release with earlier rules recorded the run, which keeps the verdict of those.
+    pub has_earlier_rules: bool,
+    /// The nodes that crashed, or were not back after the last heal.
+    pub problems: Vec<NodeProblem>,
+    /// The HTTP responses by operation and status.
+    pub statuses: Vec<StatusCount>,
 }
 
 impl RunDirectory {
@@ -224,20 +239,20 @@ impl RunDirectory {
             if_present(&path.join(file::STAGES), loadgen_record::read_stage_samples)?.unwrap_or_default();
         let readback = if_present(&path.join(file::READBACK), Readback::read)?;
 
+        let names = scenario.operation_names();
         let (mut history, history_flaw) = if is_finished {
             let (history, counted) =
-                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0), keep)?;
+                reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0), keep, names)?;
             (history, history::flaw(&counted, &manifest))
         } else {
             (
-                reading::read_unfinished(path, manifest.generators, keep)?,
+                reading::read_unfinished(path, manifest.generators, keep, names)?,
                 Some("the last records were not written".to_owned()),
             )
         };
-        if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path))?;
-        history.exchanges.standard.rename(scenario.operation_names());
-        *history.exchanges.extras = Extras::read(path, history.exchanges.extras.spilled.take())?;
-        history.exchanges.standard.has_earlier_rules = history.exchanges.extras.has_earlier_rules;
+        if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path, names))?;
+        let has_earlier_rules = Manifest::has_earlier_rules(path);
+        history.exchanges.standard.has_earlier_rules = has_earlier_rules;
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -246,6 +261,12 @@ impl RunDirectory {
             history_flaw,
             stages,
             machine,
+            has_earlier_rules,
+            evidence: Evidence::read(path)?,
+            kept: kept(path),
+            resources: resources::read(path)?,
+            statuses: statuses::read(path)?,
+            problems: NodeProblem::read(path)?,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
     }
@@ -273,24 +294,18 @@ impl RunDirectory {
             history_flaw: None,
             logs: BTreeMap::new(),
             quotes: Vec::new(),
+            evidence: Evidence::default(),
+            kept: Vec::new(),
+            resources: Vec::new(),
+            has_earlier_rules: false,
+            problems: Vec::new(),
+            statuses: Vec::new(),
         }
-    }
-
-    /// The recordings that have no field here.
-    #[doc(hidden)]
-    pub fn extras(&self) -> &Extras {
-        &self.history.exchanges.extras
-    }
-
-    /// The same, for runs that are made [from parts](Self::from_parts).
-    #[doc(hidden)]
-    pub fn extras_mut(&mut self) -> &mut Extras {
-        &mut self.history.exchanges.extras
     }
 
     /// The operations of the load, in order of their due times, without those that prepare the run.
     pub fn load(&self) -> &[Operation] {
-        assert!(self.extras().spilled.is_none(), "only `rows` has the operations of a long run");
+        assert!(self.history.spilled.is_none(), "only `rows` has the operations of a long run");
         let all = &self.history.operations;
         &all[all.partition_point(Operation::is_setup)..]
     }
@@ -327,8 +342,8 @@ impl RunDirectory {
         let Self { scenario, manifest, machine, nodes, events, .. } = self;
         let recordings =
             Recordings { scenario, manifest, machine, nodes, events, operations: &[], end_s: self.end_s() };
-        let find = || Stalls::by_rules(recordings, self.rows(), self.extras().has_earlier_rules);
-        self.extras().spilled.as_ref().map_or_else(find, |spilled| spilled.stalls.get_or_init(find).clone())
+        let find = || Stalls::by_rules(recordings, self.rows(), self.has_earlier_rules);
+        self.history.spilled.as_ref().map_or_else(find, |spilled| spilled.stalls.get_or_init(find).clone())
     }
 
     /// What the nodes have used.
@@ -337,7 +352,7 @@ impl RunDirectory {
         Resources {
             load: &self.scenario.load,
             nodes: &self.nodes,
-            samples: &self.extras().resources,
+            samples: &self.resources,
             events: &self.events,
         }
     }
@@ -375,6 +390,11 @@ impl RunDirectory {
         ids.dedup();
         ids
     }
+}
+
+fn kept(run: &Path) -> Vec<String> {
+    let data = (1..=loadgen_record::MAX_NODES).map(|node| format!("nodes/n{node}/data"));
+    data.chain([file::SOURCES.to_owned()]).filter(|path| run.join(path).is_dir()).collect()
 }
 
 fn read_manifest(run: &Path) -> Result<Manifest, RecordError> {

@@ -1,14 +1,32 @@
 //! The operations of a run for the analysis, which reads them in order of their due times: from memory or, for a long
 //! run, from a temporary file.
 
+use std::sync::{Arc, OnceLock};
+
 use loadgen_record::{
     HistoryRecord, Operation,
+    limit::Stalls,
     statistics::Precision,
     table::{Rows, Sorter, Storage, Table},
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
-use crate::{History, HistoryError, RunDirectory, errors::Errors, extras::Spilled, hash::HashMap};
+use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap};
+
+/// The operations of a long run, in place of [`History::operations`].
+#[derive(Debug, PartialEq)]
+pub struct Spilled {
+    storage: Storage,
+    operations: Table<Operation>,
+    /// Finding them takes a pass over all operations.
+    pub(crate) stalls: OnceLock<Stalls>,
+}
+
+impl Spilled {
+    fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
+        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
+    }
+}
 
 /// Joins the records of a long run. It keeps neither requests nor answers, and forgets the numbers of operations that have
 /// ended.
@@ -31,9 +49,8 @@ impl SpillingJoin {
 
     pub(crate) fn add(&mut self, record: HistoryRecord) -> Result<(), HistoryError> {
         match record {
-            HistoryRecord::Invoke { op, due_ns, at_ns, call } => {
-                let operation = Operation::new(call.kind(), OutcomeKind::Unknown, due_ns, Some(at_ns), None);
-                if self.in_flight.insert(op, operation).is_some() {
+            HistoryRecord::Invoke { op, .. } | HistoryRecord::InvokeNamed { op, .. } => {
+                if record.sent().and_then(|sent| self.in_flight.insert(op, sent)).is_some() {
                     return Err(HistoryError::Twice(op));
                 }
             }
@@ -58,9 +75,8 @@ impl SpillingJoin {
             self.errors.in_flight(&operation);
             self.ended.push(operation);
         }
-        let mut history = History { errors: self.errors.finish(), ..History::default() };
-        history.exchanges.extras.spilled = Some(Spilled::of(self.storage, self.ended.finish()));
-        history
+        let spilled = Some(Spilled::of(self.storage, self.ended.finish()));
+        History { errors: self.errors.finish(), spilled, ..History::default() }
     }
 }
 
@@ -69,7 +85,7 @@ impl RunDirectory {
     #[doc(hidden)]
     pub fn storage(&self) -> &Storage {
         static MEMORY: Storage = Storage::Memory;
-        self.extras().spilled.as_ref().map_or(&MEMORY, |spilled| &spilled.storage)
+        self.history.spilled.as_ref().map_or(&MEMORY, |spilled| &spilled.storage)
     }
 
     /// How an analysis collects latencies.
@@ -81,7 +97,7 @@ impl RunDirectory {
     /// All operations, with those of the set-up. Unlike [`History::operations`], this also works for a long run.
     #[doc(hidden)]
     pub fn all_rows(&self) -> Rows<'_, Operation> {
-        match &self.extras().spilled {
+        match &self.history.spilled {
             Some(spilled) => spilled.operations.rows(),
             None => self.history.operations.as_slice().into(),
         }
@@ -107,10 +123,10 @@ impl RunDirectory {
 
     /// The kinds of operations among `rows`.
     #[doc(hidden)]
-    pub fn kinds_among(rows: Rows<'_, Operation>) -> Vec<OperationKind> {
-        let mut is_there = [false; OperationKind::KNOWN.len()];
-        rows.iter().for_each(|operation| is_there[operation.kind as usize] = true);
-        OperationKind::KNOWN.into_iter().filter(|kind| is_there[*kind as usize]).collect()
+    pub fn kinds_among(rows: Rows<'_, Operation>) -> Vec<OperationId> {
+        let mut is_there = [false; OperationId::COUNT];
+        rows.iter().for_each(|operation| is_there[operation.kind.index()] = true);
+        OperationId::all().filter(|kind| is_there[kind.index()]).collect()
     }
 
     /// A copy in which each operation is changed, but is due at the same time.
@@ -118,7 +134,7 @@ impl RunDirectory {
     pub fn with_operations(&self, change: impl Fn(Operation) -> Operation) -> Self {
         let mut run = self.clone();
         run.history.operations.iter_mut().for_each(|operation| *operation = change(*operation));
-        if let Some(spilled) = &mut run.extras_mut().spilled {
+        if let Some(spilled) = &mut run.history.spilled {
             let operations = Table::of(&spilled.storage, spilled.operations.rows().iter().map(change));
             *spilled = Spilled::of(spilled.storage.clone(), operations);
         }

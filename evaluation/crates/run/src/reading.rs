@@ -11,6 +11,7 @@ use loadgen_record::{
     Counted, EncodedRecords, HistoryReader, HistoryRecord, RecordError, clients::Clients, file,
     table::Storage,
 };
+use loadgen_scenario::custom::OperationNames;
 
 use crate::{
     RunDirectoryError,
@@ -48,25 +49,27 @@ pub(crate) fn read(
     path: &Path,
     clock_error_s: f64,
     keep: &Keep,
+    names: OperationNames,
 ) -> Result<(History, Counted), RunDirectoryError> {
     if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
         let mut join = SpillingJoin::new(storage);
-        let counted = for_each_record(path, |record| join.add(record))?;
+        let counted = for_each_record(path, names, |record| join.add(record))?;
         return Ok((join.finish(), counted));
     }
-    let mut join = Join::with_clock_error(clock_error_s);
+    let mut join = Join::new(clock_error_s, names);
     join.skips_standard = matches!(keep, Keep::Operations(_));
     join.events.set_clients(Clients::read(path.parent().unwrap_or(path))?);
-    let counted = for_each_record(path, |record| join.add(record))?;
+    let counted = for_each_record(path, names, |record| join.add(record))?;
     Ok((join.finish(), counted))
 }
 
 /// Passes the records at `path` to `add`, in order. Returns how much is there.
 fn for_each_record(
     path: &Path,
+    names: OperationNames,
     add: impl FnMut(HistoryRecord) -> Result<(), HistoryError>,
 ) -> Result<Counted, RunDirectoryError> {
-    let reader = HistoryReader::open(path)?;
+    let reader = HistoryReader::open(path)?.named(names);
     thread::scope(|scope| {
         let (mut decoders, mut decoded) = (Vec::new(), Vec::new());
         for _ in 0..DECODERS {
@@ -92,6 +95,7 @@ pub(crate) fn read_unfinished(
     run: &Path,
     generators: u32,
     keep: &Keep,
+    names: OperationNames,
 ) -> Result<History, RunDirectoryError> {
     let parts =
         (1..=generators).map(|number| run.join(file::PARTS).join(format!("g{number}")).join(file::HISTORY));
@@ -104,18 +108,20 @@ pub(crate) fn read_unfinished(
     if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
         let mut join = SpillingJoin::new(storage);
         for path in &paths {
-            for_each_record(path, |record| join.add(record))?;
+            for_each_record(path, names, |record| join.add(record))?;
         }
         return Ok(join.finish());
     }
     let mut records = Vec::new();
     for path in &paths {
-        for record in HistoryReader::open(path)? {
+        for record in HistoryReader::open(path)?.named(names) {
             records.push(record?);
         }
     }
     records.sort_by_key(HistoryRecord::at_ns);
-    History::join(records).map_err(|source| RunDirectoryError::History { path: run.to_owned(), source })
+    Join::new(0.0, names)
+        .all(records)
+        .map_err(|source| RunDirectoryError::History { path: run.to_owned(), source })
 }
 
 /// Gives a batch to each decoder in turn, until there are no more or nobody takes them. Returns how much was read.
@@ -183,7 +189,7 @@ mod tests {
 
     #[test]
     fn few_large_records_are_decoded_ahead() {
-        let shed = |op| HistoryRecord::Shed { op, due_ns: 0, kind: OperationKind::View };
+        let shed = |op| HistoryRecord::Shed { op, due_ns: 0, kind: OperationKind::View.into() };
         let small: Vec<_> = (0..BATCH as u64 + 3).map(shed).collect();
         assert_eq!(batches(&small), [BATCH, 3]);
         // A name without a letter takes a byte here, and 24 in memory.
@@ -204,20 +210,23 @@ mod tests {
             ]
         };
         // Behind a single record, each batch ends between the two of an operation.
-        let first = HistoryRecord::Shed { op: u64::MAX, due_ns: 0, kind: OperationKind::View };
+        let first = HistoryRecord::Shed { op: u64::MAX, due_ns: 0, kind: OperationKind::View.into() };
         let others = (0..3 * BATCH as u64).flat_map(operation);
         let records: Vec<HistoryRecord> = std::iter::once(first).chain(others).collect();
-        let (history, counted) = written(&records, |path| read(path, 0.0, &Keep::Everything).unwrap());
+        let (history, counted) =
+            written(&records, |path| read(path, 0.0, &Keep::Everything, OperationNames::default()).unwrap());
         assert_eq!(counted.records, records.len() as u64);
         assert!(history == History::join(records).unwrap());
     }
 
     #[test]
     fn a_contradiction_ends_the_reading() {
-        let shed = |op| HistoryRecord::Shed { op, due_ns: 0, kind: OperationKind::View };
+        let shed = |op| HistoryRecord::Shed { op, due_ns: 0, kind: OperationKind::View.into() };
         let mut records: Vec<_> = (0..40 * BATCH as u64).map(shed).collect();
         records[1] = shed(0);
-        let error = written(&records, |path| read(path, 0.0, &Keep::Everything).unwrap_err());
+        let error = written(&records, |path| {
+            read(path, 0.0, &Keep::Everything, OperationNames::default()).unwrap_err()
+        });
         assert!(error.to_string().ends_with("operation 0 begins twice"), "{error}");
     }
 }

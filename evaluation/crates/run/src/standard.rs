@@ -7,7 +7,9 @@ use std::{
 };
 
 use evaluation_consistency::{Anomaly, Event, History, Type};
-use loadgen_record::{Call, HistoryReader, HistoryRecord, Outcome, RecordError, Reply, clients::Clients};
+use loadgen_record::{
+    Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients,
+};
 use loadgen_scenario::{OperationKind, custom::OperationNames};
 use serde_json::{Value, json};
 
@@ -21,6 +23,7 @@ pub struct Events {
     in_flight: HashMap<u64, (Event, Client)>,
     idle: HashMap<Client, BTreeSet<u64>>,
     clients: Clients,
+    names: OperationNames,
     /// Whether these are the final reads, whose clients are not recorded.
     is_final: bool,
     /// The number of processes so far.
@@ -29,8 +32,8 @@ pub struct Events {
 
 impl Events {
     /// For records that follow those of this number of processes.
-    pub fn after(processes: u64) -> Self {
-        Self { processes, is_final: processes > 0, ..Self::default() }
+    pub fn after(processes: u64, names: OperationNames) -> Self {
+        Self { processes, names, is_final: processes > 0, ..Self::default() }
     }
 
     /// Sets which client program has carried out each operation.
@@ -48,28 +51,32 @@ impl Events {
         match record {
             HistoryRecord::Invoke { op, at_ns, call, .. } => Some(self.invoke(op, at_ns, call)),
             HistoryRecord::Complete { op, at_ns, outcome } => self.complete(op, at_ns, outcome),
+            HistoryRecord::InvokeNamed { op, at_ns, call, .. } => Some(self.invoke_named(op, at_ns, call)),
             HistoryRecord::Shed { .. } => None,
         }
     }
 
     pub(crate) fn invoke(&mut self, op: u64, at_ns: i64, call: Call) -> Event {
-        let client = (call.principal().to_owned(), self.clients.of(op));
-        let process = self.idle.get_mut(&client).and_then(BTreeSet::pop_first).unwrap_or(self.processes);
-        self.processes = self.processes.max(process + 1);
-        let f = call.kind().name().to_owned();
-        let (node, key, value) = match call {
-            Call::Standard { node, key, value, .. } => (Some(node), key.map(Value::from), parse(value)),
-            call => (None, None, json!(call)),
-        };
-        let event = Event {
-            process,
-            kind: Type::Invoke,
-            f,
-            key,
-            value,
-            time: Some(at_ns.max(0).unsigned_abs()),
-            node,
-        };
+        if let Call::Standard { node, kind, key, value } = call {
+            return self.invoke_named(op, at_ns, NamedCall { node, kind: kind.into(), key, value });
+        }
+        self.assign(op, call.principal().to_owned(), invocation(call.kind().name(), json!(call), at_ns))
+    }
+
+    pub(crate) fn invoke_named(&mut self, op: u64, at_ns: i64, call: NamedCall) -> Event {
+        let event = invocation(self.names.of(call.kind), parse(call.value), at_ns);
+        self.assign(
+            op,
+            call.node.clone(),
+            Event { node: Some(call.node), key: call.key.map(Value::from), ..event },
+        )
+    }
+
+    /// Gives an invocation an idle process of its user or node.
+    fn assign(&mut self, op: u64, principal: String, mut event: Event) -> Event {
+        let client = (principal, self.clients.of(op));
+        event.process = self.idle.get_mut(&client).and_then(BTreeSet::pop_first).unwrap_or(self.processes);
+        self.processes = self.processes.max(event.process + 1);
         self.in_flight.insert(op, (event.clone(), client));
         event
     }
@@ -89,6 +96,11 @@ impl Events {
         self.idle.entry(client).or_default().extend((!is_retired).then_some(invoked.process));
         Some(Event { kind, value, time: Some(at_ns.max(0).unsigned_abs()), ..invoked })
     }
+}
+
+fn invocation(f: &str, value: Value, at_ns: i64) -> Event {
+    let time = Some(at_ns.max(0).unsigned_abs());
+    Event { process: 0, kind: Type::Invoke, f: f.to_owned(), key: None, value, time, node: None }
 }
 
 /// A damaged value stays a text, which the checker then refuses.
@@ -136,25 +148,9 @@ impl StandardHistory {
         event.into_iter().for_each(|event| self.push(event));
     }
 
-    /// Replaces the kinds under which operations are recorded by their own names.
-    pub(crate) fn rename(&mut self, names: OperationNames) {
-        // In two steps, because one operation may have the name of another's kind.
-        let interim = |kind: OperationKind| format!(" {}", kind.name());
-        for kind in OperationKind::KNOWN {
-            self.history.rename(kind.name(), &interim(kind));
-        }
-        let mut functions = BTreeMap::new();
-        for kind in OperationKind::KNOWN {
-            self.history.rename(&interim(kind), names.of(kind));
-            functions
-                .extend(self.functions.remove(kind.name()).map(|counts| (names.of(kind).to_owned(), counts)));
-        }
-        self.functions.append(&mut functions);
-    }
-
     /// Appends the final reads in this file.
-    pub(crate) fn read_final(&mut self, path: &Path) -> Result<(), RecordError> {
-        let (mut events, mut unread) = (Events::after(self.processes), None::<BTreeMap<_, _>>);
+    pub(crate) fn read_final(&mut self, path: &Path, names: OperationNames) -> Result<(), RecordError> {
+        let (mut events, mut unread) = (Events::after(self.processes, names), None::<BTreeMap<_, _>>);
         for record in HistoryReader::open(path)? {
             let record = record?;
             let error = match &record {
@@ -173,7 +169,7 @@ impl StandardHistory {
                 .extend(event.as_ref().and_then(|event| event.node.clone()).zip(error));
             // The drain of a queue, a `get` without a key, goes on after an error.
             if let Some(Event { kind: Type::Ok, key: None, node: Some(node), f, .. }) = &event
-                && f == "get"
+                && f == names.of(OperationKind::Get)
             {
                 unread.get_or_insert_default().remove(node);
             }

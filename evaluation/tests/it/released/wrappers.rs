@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::Parser as _;
-use evaluation_run::synthetic::{self, SyntheticRun};
+use evaluation_run::synthetic::SyntheticRun;
 use loadgen::{
     cluster::{Cluster, LinkNeeds, NodeLimits, ProcessCluster, StartOptions},
     fault::inject_all,
@@ -97,7 +97,10 @@ async fn a_cluster_is_operated_with_the_methods_of_the_first_release() {
     let pause = |at_s| Fault {
         kind: FaultKind::named("pause").unwrap(),
         heal: Some(Duration::from_millis(10)),
-        ..synthetic::fault(at_s, Target::Node(2))
+        at: Duration::from_secs(at_s),
+        spread: Duration::ZERO,
+        when: When::Due,
+        target: Target::Node(2),
     };
     let (end, over) = watch::channel(false);
     let inject = async |fault| {
@@ -219,7 +222,7 @@ fn the_released_faults_have_their_defaults_and_their_methods() {
 
 #[test]
 fn a_failover_has_its_leaders_and_the_time_from_answer_to_answer() {
-    let run = SyntheticRun::leader_kill().run();
+    let run = loadgen::compat::convert::released(SyntheticRun::leader_kill().run());
     let leaders: Vec<_> = evaluation::failover::leaders(&run).collect();
     let [before, after] = leaders[..] else { panic!("{leaders:?}") };
     let failover = &evaluation::failover::analyse(&run)[0];

@@ -130,7 +130,9 @@ mod tests {
     fn write(path: &Path, count: u64) {
         let mut writer = HistoryWriter::create(path).unwrap();
         for op in 0..count {
-            writer.append(&HistoryRecord::Shed { op, due_ns: op as i64, kind: OperationKind::View }).unwrap();
+            writer
+                .append(&HistoryRecord::Shed { op, due_ns: op as i64, kind: OperationKind::View.into() })
+                .unwrap();
         }
         writer.finish().unwrap();
     }

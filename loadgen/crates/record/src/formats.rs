@@ -21,8 +21,8 @@ pub struct Format {
 pub const SCENARIO: Format = Format { file: file::SCENARIO, oldest: 1, written: 1 };
 /// The manifest. Its version is also that of the recorded CSV files.
 pub const MANIFEST: Format = Format { file: file::MANIFEST, oldest: 1, written: 1 };
-/// The history. Records of version 1 have the same meaning today, but it lacks some kinds.
-pub const HISTORY: Format = Format { file: file::HISTORY, oldest: 1, written: 2 };
+/// The history. Each version adds kinds of records. Before 3, named requests were recorded as built-in operations.
+pub const HISTORY: Format = Format { file: file::HISTORY, oldest: 1, written: 3 };
 /// What the nodes held at the end.
 pub const READBACK: Format = Format { file: file::READBACK, oldest: 1, written: 3 };
 /// The summary. Only its version is read: an older one is replaced.

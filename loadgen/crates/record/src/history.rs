@@ -10,13 +10,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_scenario::OperationKind;
+use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames, legacy};
 use serde::{Deserialize, Serialize};
 use veil_directory::MAX_GRANTS;
 use veil_types::codec;
 
 use crate::{
-    Bounds, Call, Counted, Outcome, RecordError,
+    Bounds, Call, Counted, Operation, Outcome, RecordError,
     bounds::{HISTORY_HEAD, MAX_HISTORY_BYTES, MAX_RECORDS},
     untrusted,
 };
@@ -31,7 +31,7 @@ const MAX_RECORD: usize = 64 << 20;
 /// A record of the history. Times are nanoseconds since the start of the first stage.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum HistoryRecord {
-    /// An operation was sent.
+    /// A built-in operation was sent.
     Invoke {
         /// The number of the operation, from 0. Both records of an operation have the same one.
         op: u64,
@@ -57,21 +57,74 @@ pub enum HistoryRecord {
         op: u64,
         /// When it was due.
         due_ns: i64,
-        /// The kind of the operation.
-        kind: OperationKind,
+        /// Its entry in the run's table of operations.
+        kind: OperationId,
+    },
+    /// One of the scenario's own operations was sent.
+    InvokeNamed {
+        /// The number of the operation.
+        op: u64,
+        /// When it was due.
+        due_ns: i64,
+        /// When it was actually sent.
+        at_ns: i64,
+        /// What the user asked for.
+        call: NamedCall,
     },
 }
 
+/// One of the scenario's own operations, as requested.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedCall {
+    /// The node to which it was sent.
+    pub node: String,
+    /// Its entry in the run's table of operations.
+    pub kind: OperationId,
+    /// The key that was drawn for it.
+    pub key: Option<u32>,
+    /// Its argument, in JSON.
+    pub value: String,
+}
+
 impl HistoryRecord {
+    /// The operation that was sent, if this records one. Its outcome is still unknown.
+    #[inline]
+    pub fn sent(&self) -> Option<Operation> {
+        let (kind, due_ns, at_ns) = match self {
+            Self::Invoke { due_ns, at_ns, call, .. } => (call.kind().into(), due_ns, at_ns),
+            Self::InvokeNamed { due_ns, at_ns, call, .. } => (call.kind, due_ns, at_ns),
+            Self::Complete { .. } | Self::Shed { .. } => return None,
+        };
+        Some(Operation::new(kind, OutcomeKind::Unknown, *due_ns, Some(*at_ns), None))
+    }
+
+    /// Restores a named request that a history before version 3 has as a built-in operation.
+    fn migrated(self, names: OperationNames) -> Self {
+        match self {
+            _ if names.own().len() == 0 => self,
+            Self::Invoke { op, due_ns, at_ns, call: Call::Standard { node, kind, key, value } } => {
+                let call = NamedCall { node, kind: legacy::operation(kind, names), key, value };
+                Self::InvokeNamed { op, due_ns, at_ns, call }
+            }
+            Self::Shed { op, due_ns, kind } => {
+                let kind = kind.built_in().map_or(kind, |kind| legacy::operation(kind, names));
+                Self::Shed { op, due_ns, kind }
+            }
+            other => other,
+        }
+    }
+
     /// When the record was made; for an operation that was not sent, when it was due.
     pub fn at_ns(&self) -> i64 {
         match self {
-            Self::Invoke { at_ns, .. } | Self::Complete { at_ns, .. } => *at_ns,
+            Self::Invoke { at_ns, .. } | Self::InvokeNamed { at_ns, .. } | Self::Complete { at_ns, .. } => {
+                *at_ns
+            }
             Self::Shed { due_ns, .. } => *due_ns,
         }
     }
 
-    /// Checks that the times and the number of viewers are possible.
+    /// Checks that the times, the operation and the number of viewers are possible.
     fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
         match self {
             Self::Invoke { due_ns, at_ns, call, .. } => {
@@ -82,14 +135,22 @@ impl HistoryRecord {
                 bounds.time_ns("at_ns", *at_ns)
             }
             Self::Complete { at_ns, .. } => bounds.time_ns("at_ns", *at_ns),
-            Self::Shed { due_ns, .. } => bounds.time_ns("due_ns", *due_ns),
+            Self::Shed { due_ns, kind, .. }
+            | Self::InvokeNamed { due_ns, call: NamedCall { kind, .. }, .. } => {
+                bounds.most("operation", kind.0.into(), OperationId::COUNT as u64 - 1)?;
+                bounds.time_ns("due_ns", *due_ns)?;
+                bounds.time_ns("at_ns", self.at_ns())
+            }
         }
     }
 
     /// The number of the operation.
     pub fn op(&self) -> u64 {
         match self {
-            Self::Invoke { op, .. } | Self::Complete { op, .. } | Self::Shed { op, .. } => *op,
+            Self::Invoke { op, .. }
+            | Self::InvokeNamed { op, .. }
+            | Self::Complete { op, .. }
+            | Self::Shed { op, .. } => *op,
         }
     }
 }
@@ -213,6 +274,7 @@ pub struct HistoryReader {
     bytes: Vec<u8>,
     /// The number of records read.
     records: u64,
+    names: OperationNames,
 }
 
 impl HistoryReader {
@@ -234,7 +296,19 @@ impl HistoryReader {
                 format!("history version {}, this program reads {FIRST_VERSION} to {VERSION}", head[8]),
             ));
         }
-        Ok(Self { path: path.to_owned(), input, bytes: Vec::new(), records: 0 })
+        Ok(Self {
+            path: path.to_owned(),
+            input,
+            bytes: Vec::new(),
+            records: 0,
+            names: OperationNames::default(),
+        })
+    }
+
+    /// Sets the run's table of operations, without which the named requests of earlier releases are misread.
+    #[must_use]
+    pub fn named(self, names: OperationNames) -> Self {
+        Self { names, ..self }
     }
 
     /// The size of the history, as in [`Counted::of`]. Only valid after all records were read.
@@ -256,7 +330,7 @@ impl HistoryReader {
             ends.push(encoded.len());
         }
         self.records += ends.len() as u64;
-        Ok(EncodedRecords { path: self.path.clone(), before, bytes: encoded, ends })
+        Ok(EncodedRecords { path: self.path.clone(), before, bytes: encoded, ends, names: self.names })
     }
 
     fn read(&mut self) -> Result<Option<HistoryRecord>, RecordError> {
@@ -266,7 +340,7 @@ impl HistoryReader {
         }
         let record = decode(&self.path, self.records + 1, &self.bytes)?;
         self.records += 1;
-        Ok(Some(record))
+        Ok(Some(record.migrated(self.names)))
     }
 }
 
@@ -313,6 +387,7 @@ pub struct EncodedRecords {
     bytes: Vec<u8>,
     /// Where each record ends in `bytes`.
     ends: Vec<usize>,
+    names: OperationNames,
 }
 
 impl EncodedRecords {
@@ -330,7 +405,7 @@ impl EncodedRecords {
         let (mut number, mut from) = (self.before, 0);
         for &to in &self.ends {
             number += 1;
-            records.push(decode(&self.path, number, &self.bytes[from..to])?);
+            records.push(decode(&self.path, number, &self.bytes[from..to])?.migrated(self.names));
             from = to;
         }
         Ok(records)
@@ -347,6 +422,8 @@ impl Iterator for HistoryReader {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_scenario::OperationKind;
+
     use veil_types::ImageId;
 
     use super::*;
@@ -365,7 +442,7 @@ mod tests {
                 at_ns: 9,
                 outcome: Outcome::Ok(Reply::Sealed { image: ImageId(5), intact: None }),
             },
-            HistoryRecord::Shed { op: 1, due_ns: 8, kind: OperationKind::View },
+            HistoryRecord::Shed { op: 1, due_ns: 8, kind: OperationKind::View.into() },
         ]
     }
 
@@ -448,6 +525,21 @@ mod tests {
         assert_eq!(codec::encode(&complete).unwrap(), [1, 2, 18, 0, 14, 1]);
         let shed = |kind| codec::encode(&HistoryRecord::Shed { op: 2, due_ns: 7, kind }).unwrap();
         let kinds = [OperationKind::Thumbnail, OperationKind::Approve, OperationKind::Revoke];
-        assert_eq!(kinds.map(shed), [12, 13, 14].map(|kind| [2, 2, 14, kind]));
+        assert_eq!(kinds.map(Into::into).map(shed), [12, 13, 14].map(|kind| [2, 2, 14, kind]));
+    }
+
+    #[test]
+    fn a_named_request_has_its_own_record() {
+        let named = |kind| {
+            let call = NamedCall { node: "n1".into(), kind, key: Some(5), value: "2".into() };
+            HistoryRecord::InvokeNamed { op: 2, due_ns: 7, at_ns: 9, call }
+        };
+        let read = |record| decode(Path::new("history.bin"), 1, &codec::encode(&record).unwrap());
+        assert_eq!(
+            codec::encode(&named(OperationId::own(200))).unwrap(),
+            [3, 2, 14, 18, 2, b'n', b'1', 251, 8, 1, 1, 5, 1, b'2']
+        );
+        assert_eq!(read(named(OperationId::own(999))).unwrap(), named(OperationId::own(999)));
+        assert!(matches!(read(named(OperationId::own(1000))), Err(RecordError::Beyond { .. })));
     }
 }

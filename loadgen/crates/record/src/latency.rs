@@ -18,7 +18,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogWriterBuilder, IntervalLogWriterError, Tag},
     },
 };
-use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
 
 use crate::{
     LatencyLine, RecordError,
@@ -26,7 +26,7 @@ use crate::{
 };
 
 const INTERVAL_NS: u64 = 1_000_000_000;
-const TAGS: usize = OperationKind::KNOWN.len() * OutcomeKind::ALL.len();
+const TAGS: usize = OperationId::COUNT * OutcomeKind::ALL.len();
 
 /// Writes `latency.hlog`.
 pub struct LatencyLog {
@@ -36,7 +36,7 @@ pub struct LatencyLog {
     /// The current interval, from 0.
     interval: u64,
     /// One histogram for each operation and outcome, created when it is first needed, and then reused.
-    histograms: [Option<Histogram<u32>>; TAGS],
+    histograms: Vec<Option<Histogram<u32>>>,
     names: OperationNames,
 }
 
@@ -52,7 +52,7 @@ impl LatencyLog {
             out: BufWriter::new(File::create(path).map_err(io)?),
             serializer: V2DeflateSerializer::new(),
             interval: 0,
-            histograms: [const { None }; TAGS],
+            histograms: vec![None; TAGS],
             names: OperationNames::default(),
         };
         IntervalLogWriterBuilder::new()
@@ -82,7 +82,7 @@ impl LatencyLog {
     /// If a completed interval cannot be written.
     pub fn record(
         &mut self,
-        kind: OperationKind,
+        kind: OperationId,
         outcome: OutcomeKind,
         at_ns: i64,
         latency_ns: u64,
@@ -107,7 +107,7 @@ impl LatencyLog {
     fn histogram(
         &mut self,
         interval: u64,
-        kind: OperationKind,
+        kind: OperationId,
         outcome: OutcomeKind,
     ) -> Result<&mut Histogram<u32>, RecordError> {
         if interval > self.interval {
@@ -138,7 +138,7 @@ impl LatencyLog {
         let mut log = IntervalLogWriterBuilder::new()
             .begin_log_with(&mut self.out, &mut self.serializer)
             .map_err(|e| RecordError::io(&self.path, e))?;
-        for kind in OperationKind::KNOWN {
+        for kind in OperationId::all() {
             for outcome in OutcomeKind::ALL {
                 let Some(histogram) = &mut self.histograms[tag_index(kind, outcome)] else {
                     continue;
@@ -161,12 +161,14 @@ impl LatencyLog {
     }
 }
 
-fn tag_index(kind: OperationKind, outcome: OutcomeKind) -> usize {
-    kind as usize * OutcomeKind::ALL.len() + outcome as usize
+fn tag_index(kind: OperationId, outcome: OutcomeKind) -> usize {
+    kind.index() * OutcomeKind::ALL.len() + outcome as usize
 }
 
 #[cfg(test)]
 mod tests {
+    use loadgen_scenario::OperationKind;
+
     use std::{collections::BTreeMap, time::UNIX_EPOCH};
 
     use base64::Engine as _;
@@ -217,7 +219,7 @@ mod tests {
             let kind = OperationKind::KNOWN[(i % 5) as usize];
             let outcome = if i % 97 == 0 { OutcomeKind::Unknown } else { OutcomeKind::Ok };
             let latency = 1000 + i * i % 3_000_000_000;
-            log.record(kind, outcome, at as i64, latency).unwrap();
+            log.record(kind.into(), outcome, at as i64, latency).unwrap();
             let entry =
                 expected.entry((interval, format!("{}.{}", kind.name(), outcome.name()))).or_default();
             *entry = (entry.0 + 1, entry.1.max(latency));
@@ -241,7 +243,7 @@ mod tests {
         let started = UNIX_EPOCH + Duration::from_secs(1_790_000_000);
         let mut log = LatencyLog::create(&path, started).unwrap();
         let mut seal = |at_ns, latency_ns| {
-            log.record(OperationKind::Seal, OutcomeKind::Ok, at_ns, latency_ns).unwrap();
+            log.record(OperationKind::Seal.into(), OutcomeKind::Ok, at_ns, latency_ns).unwrap();
         };
         seal(-1, 5);
         seal(2_000_000_000, 0);

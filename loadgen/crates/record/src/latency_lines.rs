@@ -10,7 +10,7 @@ use hdrhistogram::{
         interval_log::{IntervalLogHistogram, IntervalLogIterator, LogEntry},
     },
 };
-use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
 
 use crate::{
     RecordError,
@@ -32,7 +32,7 @@ pub struct LatencyLine {
     /// The second, counted from the start of the first stage.
     pub interval: u64,
     /// The kind of operation.
-    pub kind: OperationKind,
+    pub kind: OperationId,
     /// How these operations ended.
     pub outcome: OutcomeKind,
     /// The latencies, in nanoseconds.
@@ -72,7 +72,7 @@ impl<'a> LatencyLines<'a> {
         let tag = line.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let unknown = || malformed(format!("the tag {tag:?} is not an operation and its outcome"));
         let (kind, outcome) = tag.split_once('.').ok_or_else(unknown)?;
-        let kind = self.names.kind(kind);
+        let kind = self.names.exactly(kind).or_else(|| self.names.find(kind));
         let outcome = OutcomeKind::ALL.into_iter().find(|known| known.name() == outcome);
         let (kind, outcome) = kind.zip(outcome).ok_or_else(unknown)?;
         let bytes = unpack(line.encoded_histogram()).map_err(malformed)?;

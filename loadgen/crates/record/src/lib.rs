@@ -44,7 +44,7 @@ pub use bounds::{MAX_NODES, MAX_REASON, MAX_TIME_NS, MAX_TIME_S};
 pub use call::Call;
 pub use count::{Counted, HistoryCount};
 pub use events::{Event, EventKind, read_events, write_events};
-pub use history::{EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter};
+pub use history::{EncodedRecords, HistoryReader, HistoryRecord, HistoryWriter, NamedCall};
 pub use latency::LatencyLog;
 pub use latency_lines::{LatencyLine, LatencyLines};
 pub use loadgen_cluster::{Containers, FIRST_PEER, FIRST_SERVICE, NodeLimits, process_name};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
 
 use crate::{
     HistoryReader, HistoryRecord, RecordError,
@@ -14,10 +14,9 @@ use crate::{
 pub struct Operation {
     /// When it was due.
     pub due_ns: i64,
-    sent: After,
-    done: After,
-    /// The kind of the operation.
-    pub kind: OperationKind,
+    offsets: Offsets,
+    /// Its entry in the run's table of operations.
+    pub kind: OperationId,
     /// How it ended; unknown if no end was recorded, because it may have taken effect.
     pub outcome: OutcomeKind,
 }
@@ -25,26 +24,25 @@ pub struct Operation {
 impl Operation {
     /// An operation with the times at which it was sent and ended, if it was.
     pub fn new(
-        kind: OperationKind,
+        kind: impl Into<OperationId>,
         outcome: OutcomeKind,
         due_ns: i64,
         sent_ns: Option<i64>,
         done_ns: Option<i64>,
     ) -> Self {
-        let [sent, done] = [sent_ns, done_ns].map(|at_ns| After::of(due_ns, at_ns));
-        Self { due_ns, sent, done, kind, outcome }
+        Self { due_ns, offsets: Offsets::new(due_ns, sent_ns, done_ns), kind: kind.into(), outcome }
     }
 
     /// When it was sent; `None` if it was shed.
     #[inline]
     pub fn sent_ns(&self) -> Option<i64> {
-        self.sent.at_ns(self.due_ns)
+        Offsets::at_ns(self.due_ns, self.offsets.sent())
     }
 
     /// When it ended; `None` if it was shed, or if the run ended first.
     #[inline]
     pub fn done_ns(&self) -> Option<i64> {
-        self.done.at_ns(self.due_ns)
+        Offsets::at_ns(self.due_ns, self.offsets.done())
     }
 
     /// The same operation, sent and ended at other times.
@@ -96,9 +94,8 @@ impl Row for Operation {
     #[inline]
     fn encode(&self, bytes: &mut [u8]) {
         bytes[..8].copy_from_slice(&self.due_ns.to_le_bytes());
-        bytes[8..15].copy_from_slice(&self.sent.0);
-        bytes[15..22].copy_from_slice(&self.done.0);
-        bytes[22] = self.kind as u8;
+        bytes[8..21].copy_from_slice(&self.offsets.0);
+        bytes[21..23].copy_from_slice(&self.kind.0.to_le_bytes());
         bytes[23] = self.outcome as u8;
     }
 
@@ -106,9 +103,8 @@ impl Row for Operation {
     fn decode(bytes: &[u8]) -> Self {
         Self {
             due_ns: i64::from_le_bytes(bytes.first_chunk().copied().unwrap_or_default()),
-            sent: After(bytes[8..].first_chunk().copied().unwrap_or_default()),
-            done: After(bytes[15..].first_chunk().copied().unwrap_or_default()),
-            kind: OperationKind::KNOWN[usize::from(bytes[22])],
+            offsets: Offsets(bytes[8..].first_chunk().copied().unwrap_or_default()),
+            kind: OperationId(u16::from_le_bytes([bytes[21], bytes[22]])),
             outcome: OutcomeKind::ALL[usize::from(bytes[23])],
         }
     }
@@ -138,28 +134,46 @@ fn seconds(ns: i64) -> f64 {
     ns as f64 / 1e9
 }
 
-/// A time relative to the due time of an operation, in nanoseconds, or never. Seven bytes are enough for a year.
+/// When an operation was sent and when it ended, in nanoseconds after it was due. Each has 52 bits, enough for 26 days.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct After([u8; 7]);
+struct Offsets([u8; 13]);
 
-impl After {
-    const NEVER: i64 = i64::MIN >> 8;
+impl Offsets {
+    const BITS: u32 = 52;
+    /// Shifting a word right by this restores the sign.
+    const UNUSED: u32 = i64::BITS - Self::BITS;
+    const NEVER: i64 = i64::MIN >> Self::UNUSED;
 
-    fn of(due_ns: i64, at_ns: Option<i64>) -> Self {
-        let after_ns = at_ns.map_or(Self::NEVER, |at_ns| {
-            at_ns.saturating_sub(due_ns).clamp(Self::NEVER + 1, -(Self::NEVER + 1))
-        });
-        let [bytes @ .., _] = after_ns.to_le_bytes();
+    #[inline]
+    fn new(due_ns: i64, sent_ns: Option<i64>, done_ns: Option<i64>) -> Self {
+        let [bytes @ .., _, _, _] =
+            (Self::bits(due_ns, done_ns) << Self::BITS | Self::bits(due_ns, sent_ns)).to_le_bytes();
         Self(bytes)
     }
 
     #[inline]
-    fn at_ns(self, due_ns: i64) -> Option<i64> {
-        let mut bytes = [0; 8];
-        bytes[1..].copy_from_slice(&self.0);
-        // The shift restores the sign.
-        let after_ns = i64::from_le_bytes(bytes) >> 8;
-        (after_ns != Self::NEVER).then(|| due_ns.saturating_add(after_ns))
+    fn bits(due_ns: i64, at_ns: Option<i64>) -> i128 {
+        let offset = at_ns.map_or(Self::NEVER, |at_ns| {
+            at_ns.saturating_sub(due_ns).clamp(Self::NEVER + 1, -(Self::NEVER + 1))
+        });
+        i128::from(offset & ((1 << Self::BITS) - 1))
+    }
+
+    #[inline]
+    fn sent(&self) -> i64 {
+        let [word @ .., _, _, _, _, _] = self.0;
+        i64::from_le_bytes(word) << Self::UNUSED >> Self::UNUSED
+    }
+
+    #[inline]
+    fn done(&self) -> i64 {
+        let [_, _, _, _, _, word @ ..] = self.0;
+        i64::from_le_bytes(word) >> Self::UNUSED
+    }
+
+    #[inline]
+    fn at_ns(due_ns: i64, offset: i64) -> Option<i64> {
+        (offset != Self::NEVER).then(|| due_ns.saturating_add(offset))
     }
 }
 
@@ -176,8 +190,8 @@ impl Operations {
     ///
     /// # Errors
     /// As for [`HistoryReader::open`].
-    pub fn open(path: &Path) -> Result<Self, RecordError> {
-        Ok(Self { records: HistoryReader::open(path)?, in_flight: BTreeMap::new() })
+    pub fn open(path: &Path, names: OperationNames) -> Result<Self, RecordError> {
+        Ok(Self { records: HistoryReader::open(path)?.named(names), in_flight: BTreeMap::new() })
     }
 }
 
@@ -187,10 +201,6 @@ impl Iterator for Operations {
     fn next(&mut self) -> Option<Self::Item> {
         for record in &mut self.records {
             match record {
-                Ok(HistoryRecord::Invoke { op, due_ns, at_ns, call }) => {
-                    let sent = Operation::new(call.kind(), OutcomeKind::Unknown, due_ns, Some(at_ns), None);
-                    self.in_flight.insert(op, sent);
-                }
                 Ok(HistoryRecord::Complete { op, at_ns, outcome }) => {
                     if let Some(mut operation) = self.in_flight.remove(&op) {
                         operation = operation.at(operation.sent_ns(), Some(at_ns));
@@ -201,6 +211,7 @@ impl Iterator for Operations {
                 Ok(HistoryRecord::Shed { due_ns, kind, .. }) => {
                     return Some(Ok(Operation::new(kind, OutcomeKind::Shed, due_ns, None, None)));
                 }
+                Ok(invoked) => self.in_flight.extend(invoked.sent().map(|sent| (invoked.op(), sent))),
                 Err(error) => return Some(Err(error)),
             }
         }
@@ -210,6 +221,8 @@ impl Iterator for Operations {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_scenario::OperationKind;
+
     use super::*;
     use crate::{Call, HistoryWriter, MAX_TIME_NS, Outcome, Reply};
 
@@ -225,13 +238,14 @@ mod tests {
         for record in [
             invoke(1, 100),
             invoke(2, 200),
-            HistoryRecord::Shed { op: 3, due_ns: 300, kind: OperationKind::View },
+            HistoryRecord::Shed { op: 3, due_ns: 300, kind: OperationKind::View.into() },
             HistoryRecord::Complete { op: 2, at_ns: 250, outcome: Outcome::Ok(Reply::Registered) },
         ] {
             writer.append(&record).unwrap();
         }
         writer.finish().unwrap();
-        let read: Vec<_> = Operations::open(&path).unwrap().collect::<Result<_, _>>().unwrap();
+        let read: Vec<_> =
+            Operations::open(&path, OperationNames::default()).unwrap().collect::<Result<_, _>>().unwrap();
         let seen = read.iter().map(|o| (o.due_ns, o.outcome, o.latency_ns(), o.send_error_ns()));
         let expected = [
             (300, OutcomeKind::Shed, None, None),
@@ -255,9 +269,7 @@ mod tests {
                     at_ns.map(|at| at / 2),
                 );
                 assert_eq!((operation.sent_ns(), operation.done_ns()), (at_ns, at_ns.map(|at| at / 2)));
-                for (kind, outcome) in
-                    OperationKind::KNOWN.into_iter().zip(OutcomeKind::ALL.into_iter().cycle())
-                {
+                for (kind, outcome) in OperationId::all().zip(OutcomeKind::ALL.into_iter().cycle()) {
                     let operation = Operation { kind, outcome, ..operation };
                     let mut bytes = [0; Operation::SIZE];
                     operation.encode(&mut bytes);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_record::{
-    Call, Event, EventKind, HistoryReader, HistoryRecord, NodeSample, Outcome, RecordError, Reply,
+    Call, Event, EventKind, HistoryReader, HistoryRecord, NamedCall, NodeSample, Outcome, RecordError, Reply,
     evidence::{Evidence, EvidenceRow, finding},
     file, process_name,
     quantity::counted,
@@ -15,7 +15,7 @@ use loadgen_record::{
 use loadgen_scenario::{
     Scenario,
     custom::Source,
-    fault::{AnyKind, Capability},
+    fault::{Capability, FaultKind},
 };
 
 /// How long a signal or a cut may take to reach every thread and connection, s.
@@ -87,7 +87,7 @@ impl Audit<'_> {
         let uses_proxy =
             custom.is_some_and(|custom| custom.node.source == Source::Commands && !custom.node.is_isolated());
         for row in rows.iter_mut().filter(|row| row.what == finding::IDLE) {
-            let is_named = faults.get(row.fault).is_none_or(|fault| fault.selector().to_string() == row.name);
+            let is_named = faults.get(row.fault).is_none_or(|fault| fault.target.to_string() == row.name);
             let may_be_bypassed = needs(&row.kind, Capability::Network) && !are_links_used;
             if are_few && !is_named && !may_be_bypassed {
                 continue;
@@ -127,7 +127,8 @@ impl Audit<'_> {
 
     /// Finds requests that were sent to a node, and succeeded, while a fault should have kept it from answering.
     fn contradictions(&self, history: impl Iterator<Item = HistoryRecord>) -> Vec<EvidenceRow> {
-        let windows = self.windows(|event| AnyKind::named(&event.detail).is_some_and(|kind| kind.silences()));
+        let windows =
+            self.windows(|event| FaultKind::named(&event.detail).is_some_and(|kind| kind.silences()));
         if windows.is_empty() {
             return Vec::new();
         }
@@ -139,7 +140,8 @@ impl Audit<'_> {
         for record in history {
             let at_s = record.at_ns() as f64 / 1e9;
             match record {
-                HistoryRecord::Invoke { op, call: Call::Standard { node, .. }, .. } => {
+                HistoryRecord::Invoke { op, call: Call::Standard { node, .. }, .. }
+                | HistoryRecord::InvokeNamed { op, call: NamedCall { node, .. }, .. } => {
                     in_flight.extend(ids.get(&node).map(|id| (op, (*id, at_s))));
                 }
                 // This history does not say which nodes were asked.
@@ -169,7 +171,7 @@ impl Audit<'_> {
 }
 
 fn needs(kind: &str, capability: Capability) -> bool {
-    AnyKind::named(kind).is_some_and(|kind| kind.capability() == capability)
+    FaultKind::named(kind).is_some_and(|kind| kind.capability() == capability)
 }
 
 fn contradiction(injection: &Event, answers: u64, may_fail_over: bool) -> EvidenceRow {

@@ -31,7 +31,7 @@ pub async fn available_faults(scenario: &Scenario, program: &Path) -> Vec<Availa
 /// Refuses a schedule that this machine cannot inject. Drivers check the network when they build it.
 pub(crate) fn check(scenario: &Scenario) -> Result<(), DriverError> {
     let mut checked = Vec::new();
-    for kind in scenario.faults.iter().map(|fault| fault.definition()) {
+    for kind in scenario.faults.iter().map(|fault| &fault.kind) {
         let capability = kind.capability();
         if checked.contains(&capability) {
             continue;

@@ -72,7 +72,7 @@ mod tests {
             let mut writer = HistoryWriter::create(&part.join(file::HISTORY)).unwrap();
             for op in 0..3 {
                 let (op, due_ns) = (2 * op + place, op as i64);
-                writer.append(&HistoryRecord::Shed { op, due_ns, kind: OperationKind::View }).unwrap();
+                writer.append(&HistoryRecord::Shed { op, due_ns, kind: OperationKind::View.into() }).unwrap();
             }
             LatencyLog::create(&part.join(file::LATENCY), SystemTime::now()).unwrap().finish().unwrap();
             (part, Some(writer.finish().unwrap()))

@@ -9,8 +9,7 @@ mod available;
 pub mod cli;
 mod clocks;
 mod commit;
-#[doc(hidden)]
-pub mod deprecated;
+
 mod error;
 mod folder;
 mod gather;

@@ -38,20 +38,20 @@ pub(crate) async fn launch(
 pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions {
     let RunOptions { scenario, program, keep_data, .. } = options;
     let cluster = &scenario.cluster;
-    let mut links = scenario.link_needs(|target| !matches!(target, Target::Peer | Target::Database(_)));
+    let mut links = scenario.link_needs(|target| *target != Target::Peer && !target.is_database());
     if cluster.distance.round_trips().next().is_some() {
         links = links.max(LinkNeeds::Shapes);
     }
     let (faulty_disks, faulty_services) = scenario.faulty_disks();
     // A power cut silences links. A custom system may not work behind the link proxy, so it gets none for that.
-    let cuts_power = scenario.faults.iter().any(|fault| fault.definition().capability() == Capability::Power);
+    let cuts_power = scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Power);
     if faulty_disks && cuts_power && cluster.custom.is_none() {
         links = links.max(LinkNeeds::Cuts);
     }
     DriverOptions {
         faulty_disks,
         faulty_services,
-        wipes: scenario.faults.iter().any(|fault| fault.definition().capability() == Capability::Membership),
+        wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
         hosts: hosts_in_use(cluster.driver, &cluster.hosts),
         limits: cluster.limits,
         ..DriverOptions::new(run.join("nodes"), program.clone(), links, scenario.seed, *keep_data)
@@ -176,7 +176,7 @@ pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Resul
     let options = SystemOptions {
         system,
         nodes,
-        links: scenario.link_needs(|target| matches!(target, Target::Database(_))),
+        links: scenario.link_needs(Target::is_database),
         seed: scenario.seed,
         folder: folder.join("database"),
         program: program.clone(),
@@ -204,7 +204,7 @@ pub(crate) async fn start_peers(
         program: program.clone(),
         nodes: nodes.to_vec(),
         access,
-        links: scenario.link_needs(|target| target == Target::Peer),
+        links: scenario.link_needs(|target| *target == Target::Peer),
         seed: scenario.seed,
         keep_data: *keep_data,
     };

@@ -9,7 +9,7 @@ use std::{
 
 use hdrhistogram::Histogram;
 use loadgen_record::{HistoryReader, HistoryRecord, RecordError, file, interval::Reasons};
-use loadgen_scenario::{OperationKind, OutcomeKind, Scenario};
+use loadgen_scenario::{OperationId, OutcomeKind, Scenario};
 use serde::Serialize;
 
 /// The maximum latency that is distinguished, in nanoseconds: one hour. Longer ones count as this one.
@@ -124,8 +124,8 @@ impl Summary {
     /// If it cannot be read.
     pub fn of(folder: &Path, scenario: &Scenario, stopped: bool) -> Result<Self, RecordError> {
         let is_measured = |due_ns| scenario.load.is_measured(due_ns);
-        let mut open: HashMap<u64, (OperationKind, i64)> = HashMap::new();
-        let (mut kinds, mut all) = (BTreeMap::<OperationKind, Tally>::new(), Tally::new());
+        let mut open: HashMap<u64, (OperationId, i64)> = HashMap::new();
+        let (mut kinds, mut all) = (BTreeMap::<OperationId, Tally>::new(), Tally::new());
         let (mut late, mut errors) = (times(), Reasons::default());
         let mut end = |kind, outcome, took_ns| {
             all.end(outcome, took_ns);
@@ -134,25 +134,33 @@ impl Summary {
         let mut last_due_ns = 0;
         for record in HistoryReader::open(&folder.join(file::HISTORY))? {
             let record = record?;
-            if let HistoryRecord::Invoke { due_ns, .. } | HistoryRecord::Shed { due_ns, .. } = &record {
+            if let HistoryRecord::Invoke { due_ns, .. }
+            | HistoryRecord::InvokeNamed { due_ns, .. }
+            | HistoryRecord::Shed { due_ns, .. } = &record
+            {
                 last_due_ns = last_due_ns.max(u64::try_from(*due_ns).unwrap_or(0));
             }
             match record {
-                HistoryRecord::Invoke { op, due_ns, at_ns, call } if is_measured(due_ns) => {
+                HistoryRecord::Invoke { op, due_ns, at_ns, .. }
+                | HistoryRecord::InvokeNamed { op, due_ns, at_ns, .. }
+                    if is_measured(due_ns) =>
+                {
                     note(&mut late, at_ns - due_ns);
-                    open.insert(op, (call.kind(), due_ns));
+                    open.extend(record.sent().map(|sent| (op, (sent.kind, due_ns))));
                 }
                 HistoryRecord::Complete { op, at_ns, outcome } => {
                     if let Some((kind, due_ns)) = open.remove(&op) {
                         end(kind, outcome.kind(), at_ns - due_ns);
-                        errors.end_named(scenario.operation_name(kind), &outcome);
+                        errors.end(scenario.operation_name(kind), &outcome);
                     }
                 }
                 HistoryRecord::Shed { due_ns, kind, .. } if is_measured(due_ns) => {
                     end(kind, OutcomeKind::Shed, 0);
-                    errors.shed_named(scenario.operation_name(kind));
+                    errors.shed(scenario.operation_name(kind));
                 }
-                HistoryRecord::Invoke { .. } | HistoryRecord::Shed { .. } => {}
+                HistoryRecord::Invoke { .. }
+                | HistoryRecord::InvokeNamed { .. }
+                | HistoryRecord::Shed { .. } => {}
             }
         }
         for (kind, _) in open.into_values() {
@@ -230,6 +238,8 @@ impl fmt::Display for Summary {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_scenario::OperationKind;
+
     use loadgen_record::{Call, HistoryWriter, Outcome, Reply};
 
     use super::*;
@@ -255,7 +265,7 @@ mod tests {
                 writer.append(&HistoryRecord::Complete { op, at_ns, outcome }).unwrap();
             }
         }
-        let (op, due_ns, kind) = (99, ns(2_500), OperationKind::View);
+        let (op, due_ns, kind) = (99, ns(2_500), OperationKind::View.into());
         writer.append(&HistoryRecord::Shed { op, due_ns, kind }).unwrap();
         writer.finish().unwrap();
         Summary::of(folder.path(), &Scenario::parse(SCENARIO, "test").unwrap(), false).unwrap()

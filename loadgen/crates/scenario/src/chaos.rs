@@ -6,9 +6,8 @@ use rand::{Rng, RngExt, SeedableRng, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
-    Cluster, Fault, Selector, Target,
-    extension::from_listed,
-    fault::{AnyKind, Dice, FaultKind},
+    Cluster, Fault, Target,
+    fault::{self, Dice, FaultKind},
     random::exponential,
     target::MAX_FAULTS,
 };
@@ -35,15 +34,10 @@ pub struct Chaos {
 }
 
 impl Chaos {
-    /// The faults that it names. Use this instead of `faults`.
-    pub(crate) fn kinds(&self) -> Option<Vec<AnyKind>> {
-        self.faults.as_ref().map(|listed| listed.iter().copied().map(from_listed).collect())
-    }
-
     /// Draws the schedule, in order of time. At any time, no more nodes are affected than the cluster can lose. The
     /// exceptions are some faults that affect a majority or all nodes. No other fault is active at the same time.
     pub(crate) fn draw(&self, cluster: &Cluster, seed: u64) -> Vec<Fault> {
-        let kinds = self.kinds().unwrap_or_else(|| possible(cluster));
+        let kinds = self.faults.clone().unwrap_or_else(|| possible(cluster));
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
         let mut standing = Standing::new(cluster.nodes);
@@ -65,28 +59,28 @@ impl Chaos {
         faults
     }
 
-    fn fault(&self, kind: &AnyKind, cluster: &Cluster, rng: &mut impl Rng) -> Fault {
+    fn fault(&self, kind: &FaultKind, cluster: &Cluster, rng: &mut impl Rng) -> Fault {
         let [shortest, longest] = self.heal.map(|heal| heal.as_millis() as u64);
         let heal = Duration::from_millis(rng.random_range(shortest..=longest));
         let narrow = [if cluster.names_leader() { Target::Leader } else { Target::Random }, Target::Random];
         let wide = [Target::Majority, Target::All];
         let targets = if kind.may_hit_majority() && rng.random_ratio(1, WIDE) { wide } else { narrow };
-        let drawn = Selector::Target(targets[rng.random_range(0..targets.len())]);
-        let selector = kind.own_targets(cluster.nodes).map_or(drawn, Selector::Named);
-        Fault { heal: (!kind.heals_by_itself()).then_some(heal), ..Fault::new(kind, selector) }
+        let drawn = targets[rng.random_range(0..targets.len())].clone();
+        let target = kind.own_targets(cluster.nodes).map_or(drawn, Target::Members);
+        Fault { heal: (!kind.heals_by_itself()).then_some(heal), ..Fault::new(kind.clone(), target) }
     }
 }
 
 impl Cluster {
     /// Every type of fault that its scenario can name.
     #[doc(hidden)]
-    pub fn fault_types(&self) -> Vec<AnyKind> {
-        [AnyKind::each(), self.own_faults()].concat()
+    pub fn fault_types(&self) -> Vec<FaultKind> {
+        [FaultKind::each(), self.own_faults()].concat()
     }
 
     /// Gives a fault random settings that suit this cluster.
     #[doc(hidden)]
-    pub fn draw_settings(&self, kind: &mut AnyKind, rng: &mut dyn Rng) {
+    pub fn draw_settings(&self, kind: &mut FaultKind, rng: &mut dyn Rng) {
         let mut dice = Dice::new(rng);
         dice.nodes = self.nodes;
         dice.has_real_nodes = self.driver != crate::Driver::Simulated;
@@ -94,9 +88,9 @@ impl Cluster {
     }
 }
 
-/// The faults that are drawn if none are named. Adding one would change the schedule of every seed.
-fn possible(cluster: &Cluster) -> Vec<AnyKind> {
-    let each = FaultKind::each().into_iter().map(AnyKind::from).chain(cluster.own_faults());
+/// The faults that are drawn if none are named.
+fn possible(cluster: &Cluster) -> Vec<FaultKind> {
+    let each = fault::usual().into_iter().chain(cluster.own_faults());
     each.filter(|kind| kind.capability().is_drawn_by_default(cluster))
         .filter(|kind| kind.driver_obstacle(cluster).is_none() && kind.obstacle(cluster).is_none())
         .collect()
@@ -132,10 +126,9 @@ impl Standing {
 
     /// How many nodes a fault affects.
     fn weight(&self, fault: &Fault) -> usize {
-        match fault.selector() {
-            Selector::Target(target) if target.count(self.nodes) == 1 => {
-                fault.definition().affected(self.nodes)
-            }
+        match fault.target {
+            Target::Members(_) => self.nodes,
+            _ if fault.target.count(self.nodes) == 1 => fault.kind.affected(self.nodes),
             _ => self.nodes,
         }
     }
@@ -199,7 +192,7 @@ mod tests {
             names.dedup();
             names
         };
-        let mut all = FaultKind::each().map(|kind| kind.name()).to_vec();
+        let mut all: Vec<_> = fault::usual().iter().map(|kind| kind.name()).collect();
         all.sort_unstable();
         all.retain(|name| {
             !["upgrade", "clock", "power_cut", "disk_hang", "disk_error", "bit_rot"].contains(name)
@@ -227,8 +220,8 @@ mod tests {
                 let stands = |earlier: &&Fault| {
                     earlier.at + earlier.heal.unwrap_or_default() + chaos().recovery > fault.at
                 };
-                let count = |fault: &Fault| match fault.kind {
-                    FaultKind::Halves(_) => nodes as usize / 2,
+                let count = |fault: &Fault| match fault.kind.name() {
+                    "halves" => nodes as usize / 2,
                     _ => fault.target.count(nodes as usize),
                 };
                 let before: usize = faults[..index].iter().filter(stands).map(count).sum();

@@ -5,7 +5,7 @@ use veil_election::{Detection, Strategy, balance::PolicyName};
 
 use crate::{
     Arrival, Driver, EtcdRead, HistoryCheck, Implied, MariaDbFlush, MariaDbUpdate, Origin, System,
-    document::Keys, fault::AnyKind,
+    document::Keys, fault::FaultKind,
 };
 
 /// The values of `workload.name`.
@@ -409,7 +409,7 @@ fn either(one: Value, other: Value) -> Value {
 
 /// A built-in fault, or one of `[node.faults]`.
 fn fault_name() -> Value {
-    either(choice(AnyKind::names(|_| true)), text())
+    either(choice(FaultKind::names(|_| true)), text())
 }
 
 fn commands() -> Value {
@@ -422,7 +422,7 @@ mod tests {
 
     #[test]
     fn the_table_has_the_settings_of_all_faults() {
-        assert_eq!(FAULT.known[10..], AnyKind::all_setting_keys());
+        assert_eq!(FAULT.known[10..], FaultKind::all_setting_keys());
     }
 
     #[test]

@@ -12,11 +12,12 @@ mod distance;
 mod document;
 mod error;
 mod experiment;
-mod extension;
+
 pub mod fault;
 mod file;
 #[doc(hidden)]
 pub mod keys;
+pub mod legacy;
 mod limit;
 mod limit_resource;
 mod limit_text;
@@ -41,22 +42,20 @@ pub use check::HistoryCheck;
 pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
-#[doc(hidden)]
-pub use extension::{After, Selector, Trigger};
+
 pub use file::ScenarioText;
 pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 #[doc(hidden)]
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
-#[doc(hidden)]
-pub use limit_text::is_time;
+
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
-pub use operation::{OperationKind, OutcomeKind};
+pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
     Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
-pub use target::{Fault, Target, When};
+pub use target::{After, Fault, Member, Target, Trigger, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
 
@@ -85,10 +84,10 @@ impl Scenario {
         self.cluster.operation_names()
     }
 
-    /// The name of its operation that is recorded under this kind.
+    /// The name of one of its operations.
     #[doc(hidden)]
-    pub fn operation_name(&self, kind: OperationKind) -> &'static str {
-        self.operation_names().of(kind)
+    pub fn operation_name(&self, operation: OperationId) -> &'static str {
+        self.operation_names().of(operation)
     }
 
     /// Whether checkers read its history. Those of Veil always do, even if they are not required.

@@ -1,20 +1,24 @@
 //! Limits on the figures of a run, and the conditions that every run must meet to pass.
 
-use crate::{OperationKind, OutcomeKind};
+use crate::{OperationId, OutcomeKind, ResourceMetric};
 
 /// One limit: `metric comparison value [@ scope, …]`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Limit {
     /// As written in the scenario.
     pub text: String,
-    /// The measured value. A limit on a resource of the nodes has a placeholder here: only its text says what it measures.
+    /// The measured value.
     pub metric: Metric,
+    /// The operation to which a count, a ratio or a latency is restricted.
+    pub operation: Option<OperationId>,
     /// How it is compared.
     pub comparison: Comparison,
     /// The bound: milliseconds for times, a plain number for counts and ratios.
     pub value: f64,
     /// Which operations count.
     pub window: Window,
+    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
+    pub excludes_stalls: bool,
 }
 
 /// The metrics for limits.
@@ -45,14 +49,19 @@ pub enum Metric {
     Count(OutcomeKind),
     /// `view.p99`, or `p99` for all operations together.
     Latency {
-        /// `None` is all operations.
-        operation: Option<OperationKind>,
         /// 0.5, 0.9, 0.99, 0.999 or 1 (max).
         quantile: f64,
     },
+    /// `memory`, `n1.disk.growth`: what nodes use.
+    Resource(ResourceMetric),
 }
 
 impl Limit {
+    /// What it measures, if that is a resource of the nodes.
+    pub fn resource(&self) -> Option<ResourceMetric> {
+        if let Metric::Resource(resource) = self.metric { Some(resource) } else { None }
+    }
+
     /// Whether it can be judged without knowing what faults did to the service, in a scenario with this number of `faults`.
     pub fn is_about_load(&self, faults: usize) -> bool {
         !self.metric.is_about_faults() && (self.window == Window::Measured || faults == 0)
@@ -64,7 +73,20 @@ impl Metric {
     pub fn is_about_faults(self) -> bool {
         match self {
             Self::Fault { .. } | Self::Faults { .. } | Self::Distinguishable => true,
-            Self::Elections | Self::OkRatio | Self::Count(_) | Self::Latency { .. } => false,
+            Self::Elections | Self::OkRatio | Self::Count(_) | Self::Latency { .. } | Self::Resource(_) => {
+                false
+            }
+        }
+    }
+
+    /// Whether its values are times.
+    pub fn is_time(self) -> bool {
+        match self {
+            Self::Latency { .. } => true,
+            Self::Fault { figure, .. } | Self::Faults { figure, .. } => figure != FailoverFigure::LostWork,
+            Self::OkRatio | Self::Count(_) | Self::Elections | Self::Distinguishable | Self::Resource(_) => {
+                false
+            }
         }
     }
 }

@@ -3,7 +3,8 @@
 use veil_types::text::{folded, normal, quantity};
 
 use crate::{
-    Comparison, FailoverFigure, Limit, Load, Metric, OperationKind, OutcomeKind, ResourceMetric, Window,
+    Comparison, FailoverFigure, Limit, Load, Metric, OperationId, OperationKind, OutcomeKind, ResourceMetric,
+    Window,
     custom::OperationNames,
     document::{duration, one_of},
 };
@@ -72,15 +73,11 @@ fn metrics(names: OperationNames) -> String {
 }
 
 impl Limit {
-    /// Parses a limit for a scenario with this number of `faults`.
+    /// Parses a limit for a scenario with this number of `faults`, and these `names` of operations.
     ///
     /// # Errors
     /// If the text is not a limit, or names a fault that does not exist.
-    pub fn parse(text: &str, faults: usize) -> Result<Self, LimitError> {
-        Self::parse_named(text, faults, OperationNames::default())
-    }
-
-    pub(crate) fn parse_named(text: &str, faults: usize, names: OperationNames) -> Result<Self, LimitError> {
+    pub fn parse(text: &str, faults: usize, names: OperationNames) -> Result<Self, LimitError> {
         let relation = relation(text);
         let Some(sign) = relation.find(['<', '=', '>', '!']) else {
             return Err(error("has no comparison", SHAPE));
@@ -91,48 +88,23 @@ impl Limit {
         let comparison = find(&COMPARISONS, sign).ok_or_else(|| {
             error(format!("{sign} is not a comparison"), one_of(&COMPARISONS.map(|(sign, _)| sign)))
         })?;
-        if let Some(resource) = ResourceMetric::named(&metric_name(name)) {
-            if text.contains('@') {
+        let (metric, operation) = metric(&metric_name(name), faults, names)?;
+        let value = match metric {
+            Metric::Resource(_) if text.contains('@') => {
                 return Err(error("a limit on a resource has no scope", "nothing after the value"));
             }
-            let value = resource.value(value.trim()).ok_or_else(|| {
+            Metric::Resource(resource) => resource.value(value.trim()).ok_or_else(|| {
                 let wrong = format!("\"{}\" is not a value for {}", value.trim(), name.trim());
                 error(wrong, format!("one such as {}", resource.example()))
-            })?;
-            // `Metric` is released, and cannot get a variant.
-            let metric = Metric::Count(OutcomeKind::Shed);
-            return Ok(Self { text: text.to_owned(), metric, comparison, value, window: Window::Measured });
-        }
-        let metric = metric(&metric_name(name), faults, names)?;
-        let value = value_of(metric, value.trim())?;
+            })?,
+            _ => value_of(metric, value.trim())?,
+        };
         let mut window = Window::Measured;
         for scope in scopes(text).filter(|scope| scope != UNSTALLED) {
             window = window_of(metric, &scope)?;
         }
-        Ok(Self { text: text.to_owned(), metric, comparison, value, window })
-    }
-
-    /// What it measures, if that is a resource of the nodes. [`Self::metric`] means nothing then.
-    #[doc(hidden)]
-    pub fn resource(&self) -> Option<ResourceMetric> {
-        ResourceMetric::named(&metric_name(relation(&self.text).split(['<', '=', '>']).next()?))
-    }
-
-    /// The operation to which a count, a ratio or a latency is restricted. [`Self::metric`] only has that of a latency.
-    #[doc(hidden)]
-    pub fn operation(&self, names: OperationNames) -> Option<OperationKind> {
-        match self.metric {
-            Metric::Latency { operation, .. } => operation,
-            Metric::OkRatio | Metric::Count(_) if self.resource().is_none() => {
-                names.kind(relation(&self.text).split(['<', '=', '>']).next()?.split_once('.')?.0)
-            }
-            _ => None,
-        }
-    }
-
-    /// Whether it has the scope `unstalled`, which leaves out the times in which the machine itself stalled.
-    pub fn excludes_stalls(&self) -> bool {
-        scopes(&self.text).any(|scope| scope == UNSTALLED)
+        let excludes_stalls = scopes(text).any(|scope| scope == UNSTALLED);
+        Ok(Self { text: text.to_owned(), metric, operation, comparison, value, window, excludes_stalls })
     }
 
     /// Checks that the limit can be meant for this load. This is no part of [`Self::parse`], so that recorded runs with
@@ -140,11 +112,7 @@ impl Limit {
     ///
     /// # Errors
     /// If it cannot. The error has the spelling that was probably intended.
-    pub fn check(&self, load: &Load) -> Result<(), LimitError> {
-        self.check_named(load, OperationNames::default())
-    }
-
-    pub(crate) fn check_named(&self, load: &Load, names: OperationNames) -> Result<(), LimitError> {
+    pub fn check(&self, load: &Load, names: OperationNames) -> Result<(), LimitError> {
         let relation = relation(&self.text);
         let is_sign = |c| matches!(c, '<' | '=' | '>');
         let name = relation.split(is_sign).next().unwrap_or_default().trim();
@@ -156,14 +124,14 @@ impl Limit {
             (self.value, matches!(self.comparison, Comparison::Less | Comparison::AtMost));
         let metric = metric_name(name);
         let operation = metric.split('.').next().unwrap_or_default();
-        let is_in_mix = |kind: &OperationKind| load.mix.get(kind).is_some_and(|weight| *weight > 0);
+
         // Longer than a latency can be, or than anybody would wait for a fault of this run.
         let endless = match self.metric {
             Metric::Latency { .. } => load.timeout,
             _ => 2 * load.length().max(std::time::Duration::from_secs(60)),
         };
         match self.metric {
-            _ if self.resource().is_some() => Ok(()),
+            Metric::Resource(_) => Ok(()),
             Metric::OkRatio if value > 1.0 => {
                 let ratio = if value <= 100.0 { round(value / 100.0) } else { 0.99 };
                 refuse(format!("a ratio is at most 1, and not {typed}"), format!("ok_ratio {sign} {ratio}"))
@@ -180,13 +148,14 @@ impl Limit {
                 refuse(format!("{name} is a count, and {typed} is a share"), meant)
             }
             // The steps of a story are recorded as other operations.
-            _ if self.operation(names).is_some_and(|kind| {
+            _ if self.operation.is_some_and(|kind| {
                 folded(names.of(kind)) != folded(operation)
-                    || (!is_in_mix(&kind) && !OperationKind::WITH_STEPS.iter().any(is_in_mix))
+                    || (!load.sends(kind)
+                        && !OperationKind::WITH_STEPS.into_iter().any(|kind| load.sends(kind)))
             }) =>
             {
                 let mix: Vec<&str> =
-                    load.mix.keys().filter(|kind| is_in_mix(kind)).map(|kind| names.of(*kind)).collect();
+                    load.mix.keys().filter(|kind| load.sends(**kind)).map(|kind| names.of(*kind)).collect();
                 let expected =
                     format!("a limit on {}, or a weight for {operation} in load.mix", mix.join(" or "));
                 Err(error(format!("{operation} is not in the mix"), expected))
@@ -195,13 +164,13 @@ impl Limit {
                 refuse("a latency is never exactly equal to a time".to_owned(), format!("{name} <= {typed}"))
             }
             metric
-                if is_time(metric) && typed.ends_with(['m', 'M']) && value > endless.as_secs_f64() * 1e3 =>
+                if metric.is_time() && typed.ends_with(['m', 'M']) && value > endless.as_secs_f64() * 1e3 =>
             {
                 let unit = if typed.ends_with('m') { "minutes" } else { "months" };
                 let number = typed.trim_end_matches(['m', 'M']).trim();
                 refuse(format!("{typed} is {number} {unit}"), format!("{name} {sign} {number}ms"))
             }
-            metric if !is_time(metric) && metric != Metric::OkRatio && value.fract() != 0.0 => {
+            metric if !metric.is_time() && metric != Metric::OkRatio && value.fract() != 0.0 => {
                 let rounds_up = matches!(self.comparison, Comparison::Less | Comparison::AtLeast);
                 let whole = if rounds_up { value.ceil() } else { value.floor() };
                 refuse(
@@ -250,16 +219,15 @@ fn scopes(text: &str) -> impl Iterator<Item = String> {
     text.split('@').skip(1).flat_map(|scopes| scopes.split(',')).map(folded)
 }
 
-/// Whether the values of a metric are times.
-pub fn is_time(metric: Metric) -> bool {
-    match metric {
-        Metric::Latency { .. } => true,
-        Metric::Fault { figure, .. } | Metric::Faults { figure, .. } => figure != FailoverFigure::LostWork,
-        Metric::OkRatio | Metric::Count(_) | Metric::Elections | Metric::Distinguishable => false,
+/// The metric of this name, and the operation to which it is restricted.
+fn metric(
+    name: &str,
+    faults: usize,
+    names: OperationNames,
+) -> Result<(Metric, Option<OperationId>), LimitError> {
+    if let Some(resource) = ResourceMetric::named(name) {
+        return Ok((Metric::Resource(resource), None));
     }
-}
-
-fn metric(name: &str, faults: usize, names: OperationNames) -> Result<Metric, LimitError> {
     let unknown = || error(format!("\"{name}\" is not a metric"), metrics(names));
     if let Some(rest) = name.strip_prefix("fault[") {
         let (index, figure) = rest.split_once("].").ok_or_else(unknown)?;
@@ -269,13 +237,13 @@ fn metric(name: &str, faults: usize, names: OperationNames) -> Result<Metric, Li
         };
         let figure = find(&FIGURES, &figure.replace('-', "_")).ok_or_else(unknown)?;
         return match (fault_index(index, faults)?, quantile) {
-            (index, None) => Ok(Metric::Fault { index, figure }),
-            (None, Some(quantile)) => Ok(Metric::Faults { figure, quantile }),
+            (index, None) => Ok((Metric::Fault { index, figure }, None)),
+            (None, Some(quantile)) => Ok((Metric::Faults { figure, quantile }, None)),
             (Some(_), Some(_)) => Err(error(format!("\"{name}\" is a quantile of one fault"), "fault[*]")),
         };
     }
     if name == "elections" {
-        return Ok(Metric::Elections);
+        return Ok((Metric::Elections, None));
     }
     if name == "distinguishable" {
         return match faults {
@@ -283,21 +251,21 @@ fn metric(name: &str, faults: usize, names: OperationNames) -> Result<Metric, Li
                 "distinguishable needs a fault, and the scenario has none",
                 "a [[fault]], or a limit on something else",
             )),
-            _ => Ok(Metric::Distinguishable),
+            _ => Ok((Metric::Distinguishable, None)),
         };
     }
     let (operation, name) = match name.split_once('.') {
         None => (None, name),
-        Some((operation, rest)) => (Some(names.kind(operation).ok_or_else(unknown)?), rest),
+        Some((operation, rest)) => (Some(names.find(operation).ok_or_else(unknown)?), rest),
     };
     if name == "ok_ratio" {
-        return Ok(Metric::OkRatio);
+        return Ok((Metric::OkRatio, operation));
     }
     if let Some(outcome) = OutcomeKind::ALL.into_iter().find(|kind| kind.name() == name) {
-        return Ok(Metric::Count(outcome));
+        return Ok((Metric::Count(outcome), operation));
     }
     let quantile = find(&QUANTILES, name).ok_or_else(unknown)?;
-    Ok(Metric::Latency { operation, quantile })
+    Ok((Metric::Latency { quantile }, operation))
 }
 
 fn fault_index(index: &str, faults: usize) -> Result<Option<usize>, LimitError> {
@@ -322,7 +290,7 @@ fn fault_index(index: &str, faults: usize) -> Result<Option<usize>, LimitError> 
 
 /// The value of a limit: milliseconds for times, and otherwise a plain number.
 fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
-    if is_time(metric) {
+    if metric.is_time() {
         let length = duration(text).map_err(|wrong| error(wrong, "a time with a unit such as 50ms"))?;
         return Ok(length.as_secs_f64() * 1e3);
     }
@@ -349,6 +317,7 @@ fn value_of(metric: Metric, text: &str) -> Result<f64, LimitError> {
 fn window_of(metric: Metric, name: &str) -> Result<Window, LimitError> {
     let of_the_whole_run = match metric {
         Metric::Fault { .. } | Metric::Faults { .. } => Some("a figure of a fault"),
+        Metric::Resource(_) => Some("a resource"),
         Metric::Elections => Some("the number of elections"),
         Metric::Distinguishable => Some("the number of faults with downtime above noise"),
         Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } => None,
@@ -373,8 +342,10 @@ mod tests {
     fn checked(text: &str) -> Result<Limit, String> {
         let scenario =
             "version = 1\n[load]\nstages = [{ for = \"40s\", rate = 9 }]\nmix = { view = 1, grant = 1 }";
-        let limit = Limit::parse(text, 1).map_err(|error| error.to_string())?;
-        limit.check(&Scenario::parse(scenario, "a").unwrap().load).map_err(|error| error.to_string())?;
+        let limit = Limit::parse(text, 1, Default::default()).map_err(|error| error.to_string())?;
+        limit
+            .check(&Scenario::parse(scenario, "a").unwrap().load, OperationNames::default())
+            .map_err(|error| error.to_string())?;
         Ok(limit)
     }
 
@@ -424,7 +395,7 @@ mod tests {
 
     #[test]
     fn scopes_can_be_combined() {
-        let scopes = |text| checked(text).map(|limit| (limit.window, limit.excludes_stalls()));
+        let scopes = |text| checked(text).map(|limit| (limit.window, limit.excludes_stalls));
         assert_eq!(scopes("p99 < 5ms"), Ok((Window::Measured, false)));
         assert_eq!(scopes("p99 < 5ms @ steady"), Ok((Window::Steady, false)));
         assert_eq!(scopes("p99 < 5ms @ unstalled, steady"), Ok((Window::Steady, true)));

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::OperationKind;
+use crate::{OperationId, OperationKind};
 
 /// The load of a scenario.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,7 +24,7 @@ pub struct Load {
     /// The stages, in order.
     pub stages: Vec<Stage>,
     /// Relative frequency of each operation, zeros included; at least one is above zero.
-    pub mix: BTreeMap<OperationKind, u32>,
+    pub mix: BTreeMap<OperationId, u32>,
     /// Where the photos come from.
     pub images: Images,
     /// Whether users ask all nodes at once, instead of only the leader.
@@ -71,7 +71,12 @@ impl Load {
     /// Whether simulated users pass on images to each other, which requires peers.
     pub fn has_peers(&self) -> bool {
         let peers = [OperationKind::Fetch, OperationKind::Story, OperationKind::Thumbnail];
-        peers.iter().any(|kind| self.mix.get(kind).is_some_and(|weight| *weight > 0))
+        peers.into_iter().any(|kind| self.sends(kind))
+    }
+
+    /// Whether an operation has a weight above zero.
+    pub fn sends(&self, operation: impl Into<OperationId>) -> bool {
+        self.mix.get(&operation.into()).is_some_and(|weight| *weight > 0)
     }
 
     /// How long all stages last.

@@ -1,6 +1,6 @@
 //! The operations of simulated users, and their outcomes.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The table of operations, in the order of reports. It is passed to the macro `$to`. Each row has
 ///
@@ -78,7 +78,7 @@ macro_rules! kinds {
         [$($(#[$doc:meta])* $kind:ident $name:ident ($default:literal, $everything:literal);)*]
         $($(#[$about:meta])* $standard:ident $f:ident;)*
     ) => {
-        /// The kinds of operations: those of Veil's simulated users, and those of the standard workloads. Their order is
+        /// The built-in operations: those of Veil's simulated users, and those of the standard workloads. Their order is
         /// part of the format of histories.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -119,6 +119,89 @@ operations!(kinds);
 impl OperationKind {
     /// The kinds that consist of steps, which are recorded as other operations.
     pub const WITH_STEPS: [Self; 2] = [Self::Story, Self::Album];
+}
+
+/// An entry in a run's [table of operations](crate::custom::OperationNames). Every table begins with the built-in
+/// operations, and the scenario's own follow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct OperationId(pub u16);
+
+impl OperationId {
+    /// The maximum number of a scenario's own operations.
+    pub const MAX_OWN: usize = 1000;
+    /// The maximum length of a table.
+    pub const COUNT: usize = Self::FIRST_OWN + Self::MAX_OWN;
+    /// It is part of the format of histories, and leaves room for further built-in operations.
+    const FIRST_OWN: usize = 64;
+
+    /// All that a table can have, in order.
+    pub fn all() -> impl Iterator<Item = Self> + Clone {
+        (0..Self::COUNT as u16).map(Self)
+    }
+
+    /// The scenario's own operation with this index.
+    pub fn own(index: usize) -> Self {
+        Self((Self::FIRST_OWN + index) as u16)
+    }
+
+    /// Its index in the table.
+    #[inline]
+    pub fn index(self) -> usize {
+        self.0.into()
+    }
+
+    /// Its index among the scenario's own operations, if it is one.
+    pub fn own_index(self) -> Option<usize> {
+        self.index().checked_sub(Self::FIRST_OWN)
+    }
+
+    /// The built-in operation, if it is one.
+    #[inline]
+    pub fn built_in(self) -> Option<OperationKind> {
+        OperationKind::KNOWN.get(self.index()).copied()
+    }
+}
+
+impl From<OperationKind> for OperationId {
+    #[inline]
+    fn from(kind: OperationKind) -> Self {
+        Self(kind as u16)
+    }
+}
+
+impl PartialEq<OperationKind> for OperationId {
+    #[inline]
+    fn eq(&self, kind: &OperationKind) -> bool {
+        self.0 == *kind as u16
+    }
+}
+
+/// A built-in operation is written like its kind: by name in JSON, and by index in a history.
+impl Serialize for OperationId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.built_in() {
+            Some(kind) => kind.serialize(serializer),
+            None => self.0.serialize(serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for OperationId {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(untagged)]
+        enum Written {
+            Name(OperationKind),
+            Index(u16),
+        }
+        if !deserializer.is_human_readable() {
+            return u16::deserialize(deserializer).map(Self);
+        }
+        Ok(match Written::deserialize(deserializer)? {
+            Written::Name(kind) => kind.into(),
+            Written::Index(index) => Self(index),
+        })
+    }
 }
 
 /// How an operation ended.

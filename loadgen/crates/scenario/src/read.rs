@@ -6,8 +6,8 @@ pub(super) mod hosts;
 mod kind;
 pub(super) mod matrix;
 pub(super) mod mix;
-mod selector;
 pub(super) mod system;
+mod target;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -357,11 +357,8 @@ fn pass(section: &Section, faults: Option<usize>, cluster: &Cluster) -> Result<P
             return Err(item.invalid(wrong, format!("at most {MAX_LIMITS}")));
         }
         for item in texts {
-            let limit = Limit::parse_named(
-                item.string(EXPECTED)?,
-                faults.unwrap_or(usize::MAX),
-                cluster.operation_names(),
-            );
+            let limit =
+                Limit::parse(item.string(EXPECTED)?, faults.unwrap_or(usize::MAX), cluster.operation_names());
             let limit = limit.map_err(|e| item.invalid(e.wrong, e.expected))?;
             if let (Metric::Fault { index: Some(index), .. }, None) = (limit.metric, faults) {
                 let wrong = format!("which fault is fault[{index}] is not known before it is drawn");

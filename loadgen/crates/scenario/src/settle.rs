@@ -7,8 +7,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
-    Driver, Images, LimitError, Origin, Scenario, ScenarioError, Selector, System, Target,
-    fault::{AnyKind, Capability, SERVICE_PREFIX},
+    Driver, Images, LimitError, Member, Origin, Scenario, ScenarioError, System, Target,
+    fault::{Capability, FaultKind},
 };
 
 /// A separate stream of random numbers, so that the delays of faults do not depend on anything else that the seed
@@ -24,14 +24,14 @@ impl Scenario {
     /// If the driver cannot do what the scenario asks for. The error names the key.
     pub fn settle(mut self) -> Result<Self, ScenarioError> {
         for (index, limit) in self.pass.limits.iter().enumerate() {
-            limit.check_named(&self.load, self.operation_names()).map_err(
-                |LimitError { wrong, expected }| ScenarioError::Option {
+            limit.check(&self.load, self.operation_names()).map_err(|LimitError { wrong, expected }| {
+                ScenarioError::Option {
                     option: format!("limit {:?}", limit.text),
                     key: format!("pass.limits[{index}]"),
                     wrong,
                     expected,
-                },
-            )?;
+                }
+            })?;
         }
         let driver = self.cluster.driver;
         let has_network = matches!(driver, Driver::Docker | Driver::Hosts);
@@ -57,10 +57,10 @@ impl Scenario {
             self.fits_in_one_process()?;
         }
         for (index, fault) in self.faults.iter().enumerate() {
-            self.available(&fault.definition(), || format!("fault[{index}]"))?;
+            self.available(&fault.kind, || format!("fault[{index}]"))?;
         }
         if let Some(chaos) = self.chaos.take() {
-            for (index, kind) in chaos.kinds().iter().flatten().enumerate() {
+            for (index, kind) in chaos.faults.iter().flatten().enumerate() {
                 self.available(kind, || format!("chaos.faults[{index}]"))?;
             }
             self.faults = chaos.draw(&self.cluster, self.seed);
@@ -88,13 +88,9 @@ impl Scenario {
 
     /// What the faults at some of the targets will do to links.
     #[doc(hidden)]
-    pub fn link_needs(&self, at: impl Fn(Target) -> bool) -> LinkNeeds {
-        let faults = self.faults.iter().filter(|fault| match fault.selector() {
-            Selector::Target(target) => at(target),
-            // They are in the cluster, like any node.
-            Selector::Follower | Selector::Named(_) | Selector::Same | Selector::Others => at(Target::Random),
-        });
-        faults.map(|fault| fault.definition().link_needs()).max().unwrap_or(LinkNeeds::None)
+    pub fn link_needs(&self, at: impl Fn(&Target) -> bool) -> LinkNeeds {
+        let faults = self.faults.iter().filter(|fault| at(&fault.target));
+        faults.map(|fault| fault.kind.link_needs()).max().unwrap_or(LinkNeeds::None)
     }
 
     /// Whether the nodes need the faulty file system, and which other Compose services do.
@@ -102,18 +98,9 @@ impl Scenario {
     pub fn faulty_disks(&self) -> (bool, Vec<String>) {
         let mut hits_nodes = false;
         let mut services = BTreeSet::new();
-        for fault in
-            self.faults.iter().filter(|fault| fault.definition().capability().needs_mount(&self.cluster))
-        {
-            match fault.selector() {
-                Selector::Named(names)
-                    if names.iter().all(|name| self.cluster.nodes_named(name).is_empty()) =>
-                {
-                    services
-                        .extend(names.iter().map(|name| name.trim_start_matches(SERVICE_PREFIX).to_owned()));
-                }
-                _ => hits_nodes = true,
-            }
+        for fault in self.faults.iter().filter(|fault| fault.kind.capability().needs_mount(&self.cluster)) {
+            hits_nodes |= fault.target.is_nodes();
+            services.extend(fault.target.members().iter().filter_map(Member::service).map(str::to_owned));
         }
         (hits_nodes, Vec::from_iter(services))
     }
@@ -163,7 +150,7 @@ impl Scenario {
         self.faults.sort_by_key(|fault| fault.at);
     }
 
-    fn available(&self, kind: &AnyKind, key: impl FnOnce() -> String) -> Result<(), ScenarioError> {
+    fn available(&self, kind: &FaultKind, key: impl FnOnce() -> String) -> Result<(), ScenarioError> {
         let Some(reason) = kind.driver_obstacle(&self.cluster) else { return Ok(()) };
         Err(ScenarioError::Unavailable {
             key: key(),

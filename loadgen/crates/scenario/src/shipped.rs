@@ -45,7 +45,7 @@ mod tests {
                     .pass
                     .limits
                     .iter()
-                    .for_each(|limit| limit.check_named(&scenario.load, scenario.operation_names()).unwrap());
+                    .for_each(|limit| limit.check(&scenario.load, scenario.operation_names()).unwrap());
             }
         }
     }

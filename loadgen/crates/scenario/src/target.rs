@@ -1,4 +1,4 @@
-//! When faults are injected, and into which nodes.
+//! When faults are injected, and into which members.
 
 use std::{fmt, time::Duration};
 
@@ -11,17 +11,54 @@ use crate::{
     fault::{FaultKind, NodeKind, SERVICE_PREFIX},
 };
 
-/// The nodes at which a fault is injected. They are selected when it is injected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A part of the system that a scenario can name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Member {
+    /// Node `n1`, `n2`, …
+    Node(NodeId),
+    /// All containers of a Compose service that is not a node. The name may begin with `service:`.
+    Service(String),
+    /// Server `d1`, `d2`, … of the database with the log.
+    Database(u64),
+}
+
+impl Member {
+    /// The node with this name among so many, or else the service.
+    pub fn named(name: &str, nodes: u32) -> Self {
+        let node = (1..=u64::from(nodes)).find(|node| process_name(*node) == name);
+        node.map_or_else(|| Self::Service(name.to_owned()), Self::Node)
+    }
+
+    /// Its name in the Compose file, if it is a service.
+    pub fn service(&self) -> Option<&str> {
+        let Self::Service(name) = self else { return None };
+        Some(name.strip_prefix(SERVICE_PREFIX).unwrap_or(name))
+    }
+}
+
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(id) => write!(f, "n{id}"),
+            Self::Service(name) => f.write_str(name),
+            Self::Database(id) => write!(f, "d{id}"),
+        }
+    }
+}
+
+/// The members into which a fault is injected. They are selected at that moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
+    /// Exactly these.
+    Members(Vec<Member>),
     /// The node that leads at that moment.
     Leader,
     /// The node that assigns sealing tasks at that moment.
     Coordinator,
     /// Any node, drawn from the seed.
     Random,
-    /// Node `n1`, `n2`, … Numbers from 2^62 on stand for targets and faults that have no variant, such as `follower`.
-    Node(u64),
+    /// A node with a vote that does not lead, drawn from the seed.
+    Follower,
     /// As many nodes as the cluster can lose, drawn from the seed.
     Minority,
     /// One node more than the cluster can lose.
@@ -30,16 +67,45 @@ pub enum Target {
     All,
     /// A peer process, drawn from the seed.
     Peer,
-    /// Server `d1`, `d2`, … of the database with the log.
-    Database(u64),
+    /// The nodes of the previous fault.
+    Same,
+    /// The nodes with a vote that the previous fault has spared.
+    Others,
+}
+
+impl From<Member> for Target {
+    fn from(member: Member) -> Self {
+        Self::Members(vec![member])
+    }
 }
 
 impl Target {
-    /// The number of targets in a cluster of `nodes`.
-    pub fn count(self, nodes: usize) -> usize {
+    /// The node with this ID.
+    pub fn node(id: NodeId) -> Self {
+        Member::Node(id).into()
+    }
+
+    /// The members that it names.
+    pub fn members(&self) -> &[Member] {
+        if let Self::Members(members) = self { members } else { &[] }
+    }
+
+    /// Whether it only selects nodes.
+    pub fn is_nodes(&self) -> bool {
+        *self != Self::Peer && self.members().iter().all(|member| matches!(member, Member::Node(_)))
+    }
+
+    /// Whether it selects servers of the database with the log.
+    pub fn is_database(&self) -> bool {
+        matches!(self.members(), [Member::Database(_), ..])
+    }
+
+    /// The number of targets in a cluster of `nodes`. A previous fault is assumed to have one.
+    pub fn count(&self, nodes: usize) -> usize {
         match self {
-            Self::Leader | Self::Coordinator | Self::Random | Self::Peer | Self::Database(_) => 1,
-            Self::Node(_) => self.extended_count(nodes).unwrap_or(1),
+            Self::Members(members) => members.len(),
+            Self::Leader | Self::Coordinator | Self::Random | Self::Follower | Self::Peer | Self::Same => 1,
+            Self::Others => nodes.saturating_sub(1),
             Self::Minority => nodes.saturating_sub(1) / 2,
             Self::Majority => nodes / 2 + 1,
             Self::All => nodes,
@@ -53,15 +119,16 @@ impl fmt::Display for Target {
             Self::Leader => f.write_str("leader"),
             Self::Coordinator => f.write_str("coordinator"),
             Self::Random => f.write_str("random"),
-            Self::Node(number) => match self.extended() {
-                Some(selector) => write!(f, "{selector}"),
-                None => write!(f, "n{number}"),
-            },
+            Self::Follower => f.write_str("follower"),
             Self::Minority => f.write_str("minority"),
             Self::Majority => f.write_str("majority"),
             Self::All => f.write_str("all"),
             Self::Peer => f.write_str("peer"),
-            Self::Database(number) => write!(f, "d{number}"),
+            Self::Same => f.write_str("same"),
+            Self::Others => f.write_str("others"),
+            Self::Members(members) => {
+                f.write_str(&Vec::from_iter(members.iter().map(Member::to_string)).join(", "))
+            }
         }
     }
 }
@@ -75,12 +142,65 @@ pub struct Fault {
     pub spread: Duration,
     /// Whether it waits for something when it is due.
     pub when: When,
+    /// The event for which it waits.
+    pub trigger: Option<Trigger>,
     /// The type of the fault, with its settings.
     pub kind: FaultKind,
-    /// The nodes into which it is injected.
+    /// The members into which it is injected.
     pub target: Target,
     /// How long after its injection was requested it is healed; `None` at the end of the load.
     pub heal: Option<Duration>,
+}
+
+impl Fault {
+    /// A fault that lasts from the start of the load to its end.
+    pub fn new(kind: impl Into<FaultKind>, target: Target) -> Self {
+        Self {
+            at: Duration::ZERO,
+            spread: Duration::ZERO,
+            when: When::Due,
+            trigger: None,
+            kind: kind.into(),
+            target,
+            heal: None,
+        }
+    }
+}
+
+/// An event for which a fault waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum After {
+    /// The previous fault was injected.
+    Injection,
+    /// Another leader was seen since the previous fault was injected, or else that fault was healed.
+    Election,
+    /// The previous fault was healed.
+    Heal,
+    /// All earlier faults were healed.
+    AllHealed,
+}
+
+impl After {
+    pub(crate) const ALL: [Self; 4] = [Self::Injection, Self::Election, Self::Heal, Self::AllHealed];
+
+    /// The name used in scenarios.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Injection => "injection",
+            Self::Election => "election",
+            Self::Heal => "heal",
+            Self::AllHealed => "all_healed",
+        }
+    }
+}
+
+/// Delays a fault that is due until some time after an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Trigger {
+    /// The event.
+    pub after: After,
+    /// The time from the event to the injection.
+    pub wait: Duration,
 }
 
 /// What a fault waits for when it is due.

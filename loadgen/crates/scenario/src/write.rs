@@ -9,7 +9,7 @@ use crate::{
     Arrival, Chaos, EtcdSettings, GaleraSettings, Host, Images, MariaDbSettings, Scenario, SlowDisk, Stage,
     System, When,
     document::{quoted, size, time},
-    fault::AnyKind,
+    fault::FaultKind,
 };
 
 impl Scenario {
@@ -102,27 +102,27 @@ impl Scenario {
             writeln!(out, "[[fault]]\nat = {}", time(fault.at))?;
             write_keys(out, (!fault.spread.is_zero()).then(|| ("spread", time(fault.spread))))?;
             write_keys(out, (fault.when != When::Due).then(|| ("when", quoted(fault.when.name()))))?;
-            if let Some(trigger) = fault.trigger() {
+            if let Some(trigger) = fault.trigger {
                 writeln!(out, "after = {}\nwait = {}", quoted(trigger.after.name()), time(trigger.wait))?;
             }
-            let kind = fault.definition();
+            let kind = &fault.kind;
             writeln!(out, "do = {}", quoted(kind.name()))?;
             write_keys(out, kind.written())?;
             if kind.own_targets(self.cluster.nodes).is_none() {
-                writeln!(out, "target = {}", quoted(&fault.selector().to_string()))?;
+                writeln!(out, "target = {}", quoted(&fault.target.to_string()))?;
             }
             write_keys(out, fault.heal.map(|heal| ("heal", time(heal))))?;
             writeln!(out)?;
         }
-        if let Some(chaos @ Chaos { between, every, heal, recovery, .. }) = &self.chaos {
+        if let Some(Chaos { between, every, heal, recovery, faults }) = &self.chaos {
             let pair = |pair: &[Duration; 2]| format!("[{}, {}]", time(pair[0]), time(pair[1]));
             writeln!(out, "[chaos]\nbetween = {}\nevery = {}", pair(between), time(*every))?;
             writeln!(out, "heal = {}\nrecovery = {}", pair(heal), time(*recovery))?;
-            let names = |faults: Vec<AnyKind>| {
+            let names = |faults: &[FaultKind]| {
                 let names = faults.iter().map(|kind| quoted(kind.name())).collect::<Vec<_>>();
                 ("faults", format!("[{}]", names.join(", ")))
             };
-            write_keys(out, chaos.kinds().map(names))?;
+            write_keys(out, faults.as_deref().map(names))?;
             writeln!(out)?;
         }
         let names = self.pass.history.iter().map(|check| quoted(check.name()));

@@ -42,7 +42,7 @@ pub use inbox::without_words;
 pub use names::Names;
 #[doc(hidden)]
 pub use plan::population;
-pub use plan::{Operations, Plan, Planned};
+pub use plan::{Operations, Plan, Planned, Scheduled};
 pub use register::Register;
 pub use state::WorkloadState;
 

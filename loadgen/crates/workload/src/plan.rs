@@ -1,7 +1,7 @@
 //! Everything about a load that can be drawn before it begins.
 
 use loadgen_cluster::pool::Part;
-use loadgen_scenario::{Load, OperationKind};
+use loadgen_scenario::{Load, OperationId, OperationKind};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -23,7 +23,30 @@ const WORDS: u128 = 64;
 const USERS_PER_IMAGE: u32 = 8;
 const IMAGES: std::ops::RangeInclusive<u32> = Load::MAX_GENERATORS..=256;
 
-/// A planned operation, whose object has not been chosen yet.
+/// An operation of the load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Scheduled {
+    /// Its number.
+    pub op: u64,
+    /// When it is due, nanoseconds after the first stage began.
+    pub due_ns: u64,
+    /// Its entry in the run's table of operations.
+    pub kind: OperationId,
+    /// The number of the user who carries it out.
+    pub user: u32,
+    /// The seed for all other choices of the operation.
+    pub draw: u64,
+}
+
+impl Scheduled {
+    /// The built-in operation, if it is one.
+    pub fn built_in(self) -> Option<Planned> {
+        let Self { op, due_ns, kind, user, draw } = self;
+        Some(Planned { op, due_ns, kind: kind.built_in()?, user, draw })
+    }
+}
+
+/// A built-in operation, whose object has not been chosen yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Planned {
     /// Its number, which is also part of the names of what it creates.
@@ -70,23 +93,23 @@ impl Operations {
     }
 
     /// The operation with this number of a user in a closed loop, if it is sent `due_ns` after the first stage began.
-    pub fn turn(&self, user: u32, number: u64, due_ns: u64) -> Planned {
+    pub fn turn(&self, user: u32, number: u64, due_ns: u64) -> Scheduled {
         let mut rng = self.rng.clone();
         rng.set_stream(TURNS + u64::from(user));
         rng.set_word_pos(u128::from(number) * WORDS);
         let op = self.op + number * u64::from(self.load.clients) + u64::from(user);
-        Planned { op, due_ns, kind: kind(&self.load, &mut rng), user, draw: rng.next_u64() }
+        Scheduled { op, due_ns, kind: kind(&self.load, &mut rng), user, draw: rng.next_u64() }
     }
 }
 
 impl Iterator for Operations {
-    type Item = Planned;
+    type Item = Scheduled;
 
-    fn next(&mut self) -> Option<Planned> {
+    fn next(&mut self) -> Option<Scheduled> {
         loop {
             let due_ns = self.due.next()?;
             let (kind, draw) = (kind(&self.load, &mut self.rng), self.rng.next_u64());
-            let planned = Planned { op: self.op, due_ns, kind, user: user(draw, self.load.clients), draw };
+            let planned = Scheduled { op: self.op, due_ns, kind, user: user(draw, self.load.clients), draw };
             self.op += 1;
             if self.part.has(planned.user) {
                 return Some(planned);
@@ -122,12 +145,12 @@ impl Plan {
 
 /// The number of users: the clients, and further ones if these are too few to have anybody to share images with.
 pub fn population(load: &Load) -> u32 {
-    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
+    let changes_keys = load.sends(OperationKind::Session);
     let least = if changes_keys && load.has_peers() { KEY_HOLDERS as u32 + 1 } else { 2 };
     load.clients.max(least * load.generators)
 }
 
-fn kind(load: &Load, rng: &mut ChaCha8Rng) -> OperationKind {
+fn kind(load: &Load, rng: &mut ChaCha8Rng) -> OperationId {
     let total: u32 = load.mix.values().sum();
     let mut left = rng.random_range(0..total);
     let chosen = load.mix.iter().find(|(_, weight)| match left.checked_sub(**weight) {
@@ -161,7 +184,7 @@ mod tests {
 
     /// Draws the whole load.
     fn drawn(plan: &Plan) -> Vec<Planned> {
-        plan.load.clone().collect()
+        plan.load.clone().map(|one| one.built_in().unwrap()).collect()
     }
 
     fn by_number(mut planned: Vec<Planned>) -> Vec<Planned> {
@@ -185,9 +208,9 @@ mod tests {
             for part in Part::all(of) {
                 let plan = Plan::draw(&load, seed, part);
                 prop_assert!(drawn(&plan).is_sorted_by_key(|planned| planned.due_ns));
-                prop_assert!(plan.set_up.iter().copied().chain(plan.load.clone()).all(|planned| part.has(planned.user)));
+                prop_assert!(plan.set_up.iter().copied().chain(drawn(&plan)).all(|planned| part.has(planned.user)));
+                operations.extend(drawn(&plan));
                 set_up.extend(plan.set_up);
-                operations.extend(plan.load);
             }
             // If two parts had the same operation, it would occur twice here.
             prop_assert_eq!(by_number(operations), drawn(&whole));
@@ -200,7 +223,7 @@ mod tests {
         let plan = Plan::draw(&load(40, "stages = [{ for = \"2s\", rate = 100 }]"), 3, Part::WHOLE);
         let set_up = plan.set_up.len();
         let numbers: Vec<u64> =
-            plan.set_up.iter().copied().chain(plan.load).map(|planned| planned.op).collect();
+            plan.set_up.iter().copied().chain(drawn(&plan)).map(|planned| planned.op).collect();
         assert_eq!(numbers, (40..40 + numbers.len() as u64).collect::<Vec<_>>());
         assert_eq!(set_up, 16);
     }
@@ -233,7 +256,7 @@ mod tests {
         let turns = |plan: &Plan| -> Vec<Planned> {
             (0..3)
                 .flat_map(|user| (0..100).map(move |number| (user, number)))
-                .map(|(user, number)| plan.load.turn(user, number, 0))
+                .map(|(user, number)| plan.load.turn(user, number, 0).built_in().unwrap())
                 .collect()
         };
         let all = turns(&plan);
@@ -248,7 +271,7 @@ mod tests {
     fn golden_plan() {
         let load = load(100, "stages = [{ for = \"1s\", rate = 4 }]");
         let plan = Plan::draw(&load, 42, Part::WHOLE);
-        let seen: Vec<_> = plan.load.map(|p| (p.op, p.due_ns, p.kind.name(), p.user)).collect();
+        let seen: Vec<_> = drawn(&plan).iter().map(|p| (p.op, p.due_ns, p.kind.name(), p.user)).collect();
         assert_eq!(
             seen,
             [

@@ -53,7 +53,7 @@ pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: 
     Op { f: model.function(kind), key: has_keys(model).then(|| first + rng.random_range(0..keys)), value }
 }
 
-/// Draws one of the named requests that are recorded under a kind. Each has a key, and the number of its operation as its
+/// Draws one of the requests of a named operation. Each has a key, and the number of its operation as its
 /// value.
 pub(crate) fn draw_named(
     workload: &Workload,
@@ -101,9 +101,9 @@ pub fn probe(model: Model) -> Option<Op> {
 /// load only writes.
 #[doc(hidden)]
 pub fn warm_up(model: Model, load: &Load) -> Op {
-    probe(model).unwrap_or_else(|| match load.mix.get(&OperationKind::Read) {
-        Some(1..) => Op { f: "read", key: Some(0), value: Value::Null },
-        _ => Op { f: "write", key: Some(0), value: json!(0) },
+    probe(model).unwrap_or_else(|| match load.sends(OperationKind::Read) {
+        true => Op { f: "read", key: Some(0), value: Value::Null },
+        false => Op { f: "write", key: Some(0), value: json!(0) },
     })
 }
 

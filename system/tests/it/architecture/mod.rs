@@ -51,6 +51,16 @@ fn no_modules_import_one_another_in_a_circle() {
     assert!(found.is_empty(), "circles:\n{found}");
 }
 
+/// The facades have the released types. Cargo alone would allow a crate of `evaluation` to use those of `loadgen`.
+#[test]
+fn no_inner_crate_depends_on_a_compatibility_layer() {
+    const FACADES: [&str; 3] = ["veil", "loadgen", "evaluation"];
+    let users = crates()
+        .into_iter()
+        .filter(|(_, (_, dependencies))| dependencies.iter().any(|name| FACADES.contains(&name.as_str())));
+    assert_eq!(users.map(|(name, _)| name).collect::<Vec<_>>(), ["evaluation"]);
+}
+
 #[test]
 fn only_one_crate_knows_openraft() {
     let users = crates()

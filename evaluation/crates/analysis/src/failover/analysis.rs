@@ -236,8 +236,8 @@ fn figures(
     let planned = run.scenario.faults.get(fault.index);
     Failover {
         index: fault.index,
-        kind: planned.map_or_else(|| fault.name.clone(), |f| f.definition().name().to_owned()),
-        target: planned.map_or_else(|| node_list(&fault.nodes), |f| f.selector().to_string()),
+        kind: planned.map_or_else(|| fault.name.clone(), |f| f.kind.name().to_owned()),
+        target: planned.map_or_else(|| node_list(&fault.nodes), |f| f.target.to_string()),
         nodes: fault.nodes.clone(),
         asked_s: fault.asked_s,
         injected_s: start,

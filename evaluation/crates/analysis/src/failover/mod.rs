@@ -31,7 +31,7 @@ pub mod words;
 use std::collections::BTreeMap;
 
 use loadgen_record::{FIRST_SERVICE, process_name};
-use loadgen_scenario::{FailoverFigure, OperationKind};
+use loadgen_scenario::{FailoverFigure, OperationId};
 
 pub use analysis::analyse;
 pub(crate) use analysis::analyse_until_good;
@@ -77,7 +77,7 @@ pub struct Failover {
     /// fault, or if another fault followed at once.
     pub healing: Option<Unavailable>,
     /// *unavailable* at the fault for each kind of operation in the load, counting only users who requested it.
-    pub unavailable_by_operation: BTreeMap<OperationKind, Unavailable>,
+    pub unavailable_by_operation: BTreeMap<OperationId, Unavailable>,
     /// The longest gap between two answers that overlaps the fault, with or without requests in it.
     pub longest_gap: Gap,
     /// The mean time between answers before the fault, ms.

@@ -4,7 +4,7 @@
 
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::table::Rows;
-use loadgen_scenario::OperationKind;
+use loadgen_scenario::OperationId;
 
 use super::{Failover, occurrence::Occurrence, quiet, service};
 
@@ -51,7 +51,7 @@ impl<'a> Part<'a> {
             failovers.iter().map(|fault| fault.settled_s.map_or(fault.until_s, |at_s| at_s + GOOD_S));
         let until_s = until_s.fold(self.first_s, f64::max);
         let demand = service::demand(self.run);
-        let is_answered = |kind: OperationKind, from_s: f64, to_s: f64| {
+        let is_answered = |kind: OperationId, from_s: f64, to_s: f64| {
             self.operations.iter().filter(|operation| operation.kind == kind).any(|operation| {
                 let demand = demand(&operation);
                 demand.answered && from_s <= demand.end_s && demand.end_s < to_s

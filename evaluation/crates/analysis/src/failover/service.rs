@@ -11,7 +11,7 @@ use loadgen_record::{
     statistics::milliseconds,
     table::{Rows, Sorter, Table},
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use super::{
     Again, Answers, Gap,
@@ -55,12 +55,12 @@ enum Test {
 #[derive(Debug)]
 struct Period {
     all: Waits,
-    by_kind: BTreeMap<OperationKind, Waits>,
+    by_kind: BTreeMap<OperationId, Waits>,
 }
 
 impl Period {
     fn of(operations: impl Iterator<Item = Operation>) -> Self {
-        let mut by_kind: BTreeMap<OperationKind, Vec<f64>> = BTreeMap::new();
+        let mut by_kind: BTreeMap<OperationId, Vec<f64>> = BTreeMap::new();
         for operation in operations {
             by_kind
                 .entry(operation.kind)
@@ -76,7 +76,7 @@ impl Period {
 impl Test {
     /// Whether all operations together pass, and each kind that was asked for.
     fn passes(self, period: &Period, before: Option<&Period>) -> bool {
-        let kind_passes = |(kind, waits): (&OperationKind, &Waits)| {
+        let kind_passes = |(kind, waits): (&OperationId, &Waits)| {
             let before = before.and_then(|before| before.by_kind.get(kind));
             let is_known = before.is_some_and(|before| before.answered().len() >= MIN_BEFORE);
             if is_known { self } else { Self::Answered }.holds(waits, before)
@@ -130,11 +130,11 @@ pub(super) struct Service<'a> {
     successes: Table<f64>,
     /// In the order in which they were due.
     operations: Rows<'a, Operation>,
-    kinds: Vec<OperationKind>,
+    kinds: Vec<OperationId>,
     /// The outages of all operations together.
     stretches: Stretches,
     /// The outages of each kind of operation, if there are several: users who requested other kinds do not count.
-    by_kind: BTreeMap<OperationKind, Stretches>,
+    by_kind: BTreeMap<OperationId, Stretches>,
     /// When operations were due that were not answered in time, ascending.
     lost: Table<f64>,
     /// The last baseline that was used, s, with its operations.
@@ -209,7 +209,7 @@ impl<'a> Service<'a> {
     }
 
     /// The kinds of operations that the load contains.
-    pub(super) fn kinds(&self) -> impl Iterator<Item = OperationKind> {
+    pub(super) fn kinds(&self) -> impl Iterator<Item = OperationId> {
         self.kinds.iter().copied()
     }
 
@@ -386,7 +386,7 @@ impl<'a> Service<'a> {
     }
 
     /// The outages of one kind of operation, or of all.
-    pub(super) fn stretches(&self, kind: Option<OperationKind>) -> &Stretches {
+    pub(super) fn stretches(&self, kind: Option<OperationId>) -> &Stretches {
         kind.and_then(|kind| self.by_kind.get(&kind)).unwrap_or(&self.stretches)
     }
 

@@ -1,6 +1,6 @@
 //! *unavailable*: the longest outage in some time, and whether it is distinguishable from noise. Pure.
 
-use loadgen_scenario::OperationKind;
+use loadgen_scenario::OperationId;
 
 use super::{
     noise::Noise,
@@ -27,7 +27,7 @@ pub struct Unavailable {
     /// The longest outages without a fault; `None` if there was no time without one.
     pub noise: Option<Noise>,
     /// The kind of operation that was not answered; `None` if no operation of any kind was.
-    pub operation: Option<OperationKind>,
+    pub operation: Option<OperationId>,
 }
 
 /// What counts of an outage that was in progress when a window begins.
@@ -54,7 +54,7 @@ impl Unavailable {
     /// The longest outage of one kind of operation, or of all together.
     pub(super) fn of(
         service: &Service<'_>,
-        operation: Option<OperationKind>,
+        operation: Option<OperationId>,
         (window, begun): (Window, Begun),
         quiet: &[(f64, f64)],
     ) -> Self {
@@ -74,8 +74,7 @@ impl Unavailable {
         let length = |stretch: &Stretch| stretch.to_s.min(window.seen_s) - stretch.from_s;
         let each =
             service.kinds().map(|kind| (kind, length(&window.longest(service.stretches(Some(kind)), begun))));
-        let mut longer: Vec<(OperationKind, f64)> =
-            each.filter(|kind| kind.1 > length(&all.stretch)).collect();
+        let mut longer: Vec<(OperationId, f64)> = each.filter(|kind| kind.1 > length(&all.stretch)).collect();
         longer.sort_by(|a, b| b.1.total_cmp(&a.1));
         let longer = longer.into_iter().map(|(kind, _)| {
             let one = Self::of(service, Some(kind), (window, begun), quiet);

@@ -1,14 +1,14 @@
 //! Describes faults in words, in the same way in every format and figure.
 
 use loadgen_record::quantity::{counted, time, times};
-use loadgen_scenario::{custom::OperationNames, fault::AnyKind};
+use loadgen_scenario::{custom::OperationNames, fault::FaultKind};
 
 use super::{Elect, Failover, Noise, Recover, Unavailable};
 
 /// `killed`, `paused`.
 #[doc(hidden)]
 pub fn participle(fault: &Failover) -> String {
-    match AnyKind::named(&fault.kind) {
+    match FaultKind::named(&fault.kind) {
         Some(kind) => kind.participle().to_owned(),
         // Run directories of other versions may have such faults.
         None => format!("affected by {}", fault.kind),
@@ -79,19 +79,6 @@ pub fn longest_noise(noise: &Noise) -> String {
     unavailable(&Unavailable { stretch: noise.worst, noise: None, operation: None })
 }
 
-/// Whether there was an outage at the healing, in words.
-pub fn healing(fault: &Failover) -> String {
-    fault
-        .healing
-        .as_ref()
-        .map_or_else(|| "–".to_owned(), |stretch| or_noise(stretch, OperationNames::default()))
-}
-
-/// *unavailable* at the fault, in short.
-pub fn at_fault(fault: &Failover) -> String {
-    or_noise(&fault.unavailable, OperationNames::default())
-}
-
 /// *unavailable* in words, and whether it is no more than noise.
 #[doc(hidden)]
 pub fn or_noise(stretch: &Unavailable, names: OperationNames) -> String {
@@ -102,25 +89,10 @@ pub fn or_noise(stretch: &Unavailable, names: OperationNames) -> String {
 }
 
 /// *unavailable* in words, with the kind of operation if others were answered sooner: `8.0 s (grant requests)`.
-pub fn with_operation(stretch: &Unavailable) -> String {
-    with_name(stretch, OperationNames::default())
-}
-
-/// Like [`with_operation`], with the names of a scenario.
-#[doc(hidden)]
 pub fn with_name(stretch: &Unavailable, names: OperationNames) -> String {
     match stretch.operation {
         Some(kind) => format!("{} ({} requests)", unavailable(stretch), names.of(kind)),
         None => unavailable(stretch),
-    }
-}
-
-/// An outage as a part of a sentence: `no request succeeded for 8.0 s`.
-pub fn not_answered(stretch: &Unavailable) -> String {
-    let length = unavailable(stretch);
-    match stretch.operation {
-        Some(kind) => format!("no {} request succeeded for {length}", kind.name()),
-        None => format!("no request succeeded for {length}"),
     }
 }
 

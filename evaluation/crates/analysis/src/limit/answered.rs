@@ -9,7 +9,7 @@ use loadgen_record::{
     limit::{Stalls, without_majority},
     quantity::counted,
 };
-use loadgen_scenario::{OperationKind, OutcomeKind, fault::AnyKind};
+use loadgen_scenario::{OperationId, OutcomeKind, fault::FaultKind};
 
 use crate::failover::{DECIDING_S, Failover};
 
@@ -62,13 +62,13 @@ impl Share {
 }
 
 /// The shares of all operations (`None`), and of each kind.
-fn shares(operations: impl Iterator<Item = Operation>) -> BTreeMap<Option<OperationKind>, Share> {
-    let (mut all, mut each) = (Share::default(), [Share::default(); OperationKind::KNOWN.len()]);
+fn shares(operations: impl Iterator<Item = Operation>) -> BTreeMap<Option<OperationId>, Share> {
+    let (mut all, mut each) = (Share::default(), [Share::default(); OperationId::COUNT]);
     for operation in operations {
         all.add(is_ok(&operation));
-        each[operation.kind as usize].add(is_ok(&operation));
+        each[operation.kind.index()].add(is_ok(&operation));
     }
-    let each = OperationKind::KNOWN.map(Some).into_iter().zip(each).filter(|(_, share)| share.offered > 0);
+    let each = OperationId::all().map(Some).zip(each).filter(|(_, share)| share.offered > 0);
     each.chain([(None, all)]).collect()
 }
 
@@ -181,13 +181,13 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         _ => is_ok(o),
     };
     let should_serve_s = should_serve_from(run, failovers);
-    let mut ends = [End::default(); OperationKind::KNOWN.len()];
+    let mut ends = [End::default(); OperationId::COUNT];
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;
     for operation in run.rows().reversed().filter(|o| has_ended(o) && counts(o, stalls)) {
-        ends[operation.kind as usize].add(operation.due_s(), is_served(&operation), should_serve_s);
+        ends[operation.kind.index()].add(operation.due_s(), is_served(&operation), should_serve_s);
     }
-    let asked = OperationKind::KNOWN.into_iter().zip(ends).filter(|(_, end)| end.all.offered > 0);
+    let asked = OperationId::all().zip(ends).filter(|(_, end)| end.all.offered > 0);
     let kinds = asked.clone().count() as u64;
     let unanswered = asked.filter(|(_, end)| end.last.ratio() < HALF).filter_map(|(kind, end)| {
         let End { bad: Share { ok, offered }, bad_from_s, .. } = end;
@@ -298,7 +298,7 @@ fn should_serve_from(run: &RunDirectory, failovers: &[Failover]) -> f64 {
 fn nobody_left(nodes: &[u64], failovers: &[Failover]) -> Vec<(f64, f64)> {
     // The changes in the number of affected nodes.
     let mut changes: Vec<(f64, u64, i64)> = Vec::new();
-    let silences = |fault: &&Failover| AnyKind::named(&fault.kind).is_some_and(|kind| kind.silences());
+    let silences = |fault: &&Failover| FaultKind::named(&fault.kind).is_some_and(|kind| kind.silences());
     for fault in failovers.iter().filter(silences) {
         for &node in &fault.nodes {
             changes.push((fault.asked_s, node, 1));

@@ -36,7 +36,7 @@ impl Delays<'_> {
 
     /// How late operations were sent in some time, ms, apart from the stalls that are already subtracted.
     fn late_ms(self, from_s: f64, to_s: f64, stalled_ms: f64) -> f64 {
-        let subtracted_ms = if self.run.extras().has_earlier_rules { 0.0 } else { stalled_ms };
+        let subtracted_ms = if self.run.has_earlier_rules { 0.0 } else { stalled_ms };
         (self.generator.between_ms(from_s, to_s) - subtracted_ms).max(self.generator.apart_ms)
     }
 

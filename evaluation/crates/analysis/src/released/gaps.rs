@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use evaluation_run::{Release, RunDirectory};
 use loadgen_record::table::Sorter;
-use loadgen_scenario::OperationKind;
+use loadgen_scenario::OperationId;
 
 use super::first::observe;
 use crate::failover::{Answers, Failover, Gap};
@@ -15,7 +15,7 @@ pub struct Gaps {
     /// The longest gap that overlaps the fault.
     pub longest: Gap,
     /// The same between answers of one kind.
-    pub by_operation: BTreeMap<OperationKind, Gap>,
+    pub by_operation: BTreeMap<OperationId, Gap>,
     /// The mean time between answers before the fault, ms.
     pub resolution_ms: Option<f64>,
 }
@@ -26,7 +26,7 @@ pub fn gaps(run: &RunDirectory, failovers: &[Failover]) -> Vec<Gaps> {
         return Vec::new();
     }
     // One kind after the other, because each sort needs a buffer.
-    let answers = |kind: OperationKind| {
+    let answers = |kind: OperationId| {
         let mut times_s = Sorter::new(run.storage());
         let answered =
             run.rows().iter().filter(|o| o.kind == kind).filter_map(|o| o.latency_ns().and(o.done_s()));

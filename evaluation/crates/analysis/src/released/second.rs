@@ -12,7 +12,7 @@ pub(super) const RULES: &str = "facbc0a. Not checked: each kind of operation alo
      second, the end of the load, timeouts in latencies, and whether required checks examined anything";
 
 pub(super) fn limits(run: &RunDirectory) -> Vec<LimitReport> {
-    let pooled = changed(run, |operation| operation.kind = OperationKind::View);
+    let pooled = changed(run, |operation| operation.kind = OperationKind::View.into());
     let failovers = analyse_until_good(&pooled);
     let mut reports = measure_all(&pooled, &failovers);
     let latencies = measure_all(&changed(run, without_timeout), &failovers);
@@ -45,7 +45,7 @@ fn changed(run: &RunDirectory, change: impl Fn(&mut Operation)) -> RunDirectory 
         history_flaw: run.history_flaw.clone(),
         ..RunDirectory::from_parts(scenario, manifest, history, run.events.clone(), Vec::new(), None)
     };
-    changed.extras_mut().has_earlier_rules = true;
+    changed.has_earlier_rules = true;
     changed
 }
 

@@ -91,7 +91,7 @@ impl Edition {
     pub(crate) fn of(run: &RunDirectory) -> Self {
         match run.release() {
             Some(_) => Self::Checks,
-            None if run.extras().has_earlier_rules => Self::Restarts,
+            None if run.has_earlier_rules => Self::Restarts,
             None => Self::Current,
         }
     }
@@ -114,7 +114,7 @@ pub(crate) fn apply(
     }
     if edition >= Edition::Restarts {
         findings.extend(run.manifest.failed_restarts().into_iter().map(|node| {
-            let text = format!("{} did not start again", run.extras().evidence.name(node));
+            let text = format!("{} did not start again", run.evidence.name(node));
             Finding::new(Kind::NotRecovered, Some(node), text)
         }));
     }
@@ -185,8 +185,7 @@ fn name_the_error(run: &RunDirectory, findings: &mut Vec<Finding>) {
 }
 
 fn nodes_not_back(run: &RunDirectory) -> Vec<Finding> {
-    let recorded =
-        run.extras().problems.iter().map(|problem| (problem.node, problem.symptom, &problem.detail));
+    let recorded = run.problems.iter().map(|problem| (problem.node, problem.symptom, &problem.detail));
     // Somebody else may have stopped a node of an existing cluster.
     let is_own = run.manifest.driver != Manifest::EXISTING;
     let readback = run.readback.iter().filter(|readback| is_own && !readback.needs_operator());
@@ -194,7 +193,7 @@ fn nodes_not_back(run: &RunDirectory) -> Vec<Finding> {
     let silent = silent.map(|(node, why)| (Some(*node), Symptom::NotServing, why));
     let failed_restarts = run.manifest.failed_restarts();
     let findings = recorded.chain(silent).filter_map(|(node, symptom, detail)| {
-        let name = node.map_or_else(|| "a process".to_owned(), |node| run.extras().evidence.name(node));
+        let name = node.map_or_else(|| "a process".to_owned(), |node| run.evidence.name(node));
         let (kind, text) = match symptom {
             _ if node.is_some_and(|node| failed_restarts.contains(&node)) => return None,
             Symptom::Crashed => {
@@ -217,7 +216,7 @@ fn side_effect(run: &RunDirectory, failovers: &[Failover], finding: &Finding) ->
     let is_failed_restart = finding.node.is_some_and(|node| run.manifest.failed_restarts().contains(&node));
     let earlier =
         failovers.iter().filter(|fault| finding.span_s.is_none_or(|(from_s, _)| fault.asked_s <= from_s));
-    earlier.flat_map(|fault| run.extras().evidence.of(fault.index)).find_map(|row| {
+    earlier.flat_map(|fault| run.evidence.of(fault.index)).find_map(|row| {
         let what = match (row.what.as_str(), &finding.kind) {
             ("accepted", Kind::Crash | Kind::NotRecovered) if finding.node == Some(row.node) => {
                 "damaged files"

@@ -7,7 +7,7 @@ use loadgen_record::{
     quantity::{thousands, time},
     statistics::LatencyRecorder,
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 use crate::failover::{DECIDING_S, Failover};
 
@@ -31,7 +31,7 @@ pub(super) struct Outage {
     pub(super) from_s: f64,
     pub(super) to_s: f64,
     /// `None` if it concerns all operations.
-    kind: Option<OperationKind>,
+    kind: Option<OperationId>,
 }
 
 impl Outage {
@@ -66,7 +66,7 @@ impl Outage {
 pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Outage> {
     let stalls = LazyCell::new(|| run.stalls().with_doubts());
     let slots = slots(run.rows_after_warmup(), run.end_s());
-    let of_kind = |kind: Option<OperationKind>| {
+    let of_kind = |kind: Option<OperationId>| {
         let is_of_kind = move |operation: &Operation| kind.is_none_or(|kind| operation.kind == kind);
         let mut spans = unanswered(slots.get(&kind)?);
         spans.retain(|span| span.1 - span.0 >= DECIDING_S);
@@ -120,9 +120,9 @@ struct Slot {
 fn slots(
     operations: impl Iterator<Item = Operation>,
     end_s: f64,
-) -> BTreeMap<Option<OperationKind>, Vec<Slot>> {
+) -> BTreeMap<Option<OperationId>, Vec<Slot>> {
     let count = (end_s / SLOT_S) as usize;
-    let mut kinds: BTreeMap<Option<OperationKind>, Vec<Slot>> = BTreeMap::new();
+    let mut kinds: BTreeMap<Option<OperationId>, Vec<Slot>> = BTreeMap::new();
     let slot = |at_ns: i64| ((at_ns as f64 / 1e9 / SLOT_S) as usize).min(count);
     for operation in operations {
         let (Some(sent), Some(done)) = (operation.sent_ns().map(slot), operation.done_ns().map(slot)) else {

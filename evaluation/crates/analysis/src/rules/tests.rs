@@ -34,9 +34,9 @@ fn an_outage_fails_unless_it_follows_a_fault_or_is_intended_or_of_an_earlier_rel
     let reason = &assess(&run).judgement.reasons[0];
     assert!(reason.starts_with("outage without a fault: almost no operation"), "{reason}");
     assert_eq!(kinds(&changed(15.0, fail)), []);
-    run.extras_mut().has_earlier_rules = true;
+    run.has_earlier_rules = true;
     assert_eq!(kinds(&run), []);
-    run.extras_mut().has_earlier_rules = false;
+    run.has_earlier_rules = false;
     run.scenario.pass.implied.retain(|implied| *implied != Implied::Recovered);
     assert_eq!(kinds(&run), []);
 }
@@ -44,7 +44,7 @@ fn an_outage_fails_unless_it_follows_a_fault_or_is_intended_or_of_an_earlier_rel
 #[test]
 fn one_kind_of_operation_can_have_an_outage() {
     let run = changed(6.0, |operation| {
-        if operation.kind.name() == "view" {
+        if operation.kind == loadgen_scenario::OperationKind::View {
             fail(operation);
         }
     });
@@ -75,8 +75,8 @@ fn a_silent_node_fails_unless_the_run_was_cut_short() {
 fn a_crash_fails_unless_that_node_has_damaged_files() {
     for (node, verdict) in [(1, Verdict::Fail), (2, Verdict::Inconclusive)] {
         let mut run = SyntheticRun::leader_kill().run();
-        run.extras_mut().problems.push(NodeProblem::new(Some(2), Symptom::Crashed, "bad checksum"));
-        run.extras_mut().evidence = Evidence::new(vec![EvidenceRow {
+        run.problems.push(NodeProblem::new(Some(2), Symptom::Crashed, "bad checksum"));
+        run.evidence = Evidence::new(vec![EvidenceRow {
             fault: 0,
             kind: "bit_rot".into(),
             node,

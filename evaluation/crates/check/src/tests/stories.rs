@@ -66,7 +66,7 @@ fn whatever_did_not_hold_in_a_story_is_found() {
 #[test]
 fn stories_that_never_ended_are_no_evidence() {
     let reports = fetched().reports(0, |run| {
-        run.scenario.load.mix.insert(OperationKind::Story, 1);
+        run.scenario.load.mix.insert(OperationKind::Story.into(), 1);
     });
     assert_eq!(result(&reports, HistoryCheck::Stories).name(), "inconclusive");
 }

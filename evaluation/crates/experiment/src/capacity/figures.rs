@@ -41,7 +41,8 @@ pub(super) struct Figures {
 impl Figures {
     pub(super) fn of(run: &mut RunDirectory, assessment: &Assessment) -> Self {
         // The tallies include the warm-up, and limits do not.
-        let limits = ["p50 > 0ms", "p99 > 0ms", "ok_ratio > 0"].map(|text| Limit::parse(text, 0));
+        let limits =
+            ["p50 > 0ms", "p99 > 0ms", "ok_ratio > 0"].map(|text| Limit::parse(text, 0, Default::default()));
         let written =
             std::mem::replace(&mut run.scenario.pass.limits, limits.into_iter().flatten().collect());
         let measured = limit::evaluate(run, &assessment.failovers);

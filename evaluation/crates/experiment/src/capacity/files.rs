@@ -98,8 +98,7 @@ fn figures(summary: &Summary) -> anyhow::Result<Vec<Figure>> {
         return Ok(Vec::new());
     }
     let limits = summary.plan.base.pass.limits.iter();
-    let limits =
-        limits.filter(|limit| matches!(limit.metric, Metric::Latency { .. }) && limit.resource().is_none());
+    let limits = limits.filter(|limit| matches!(limit.metric, Metric::Latency { .. }));
     let limits: Vec<_> = limits.map(|limit| (limit.text.as_str(), limit.value)).collect();
     let title = format!("Capacity: {}", summary.capacity().unwrap_or_else(|| "not found".to_owned()));
     let range = summary.bounds.met.map(|met| (met, summary.bounds.not_met.unwrap_or(met)));

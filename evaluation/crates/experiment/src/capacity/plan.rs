@@ -74,8 +74,7 @@ impl Plan {
     pub(super) fn length(&self, rate: f64) -> Duration {
         let mix = &self.base.load.mix;
         let total: f64 = mix.values().copied().map(f64::from).sum();
-        let names = self.base.operation_names();
-        let weights = self.base.pass.limits.iter().filter_map(|limit| mix.get(&limit.operation(names)?));
+        let weights = self.base.pass.limits.iter().filter_map(|limit| mix.get(&limit.operation?));
         let rarest = weights.filter(|weight| **weight > 0).min();
         let requests = rarest.map_or(0.0, |weight| MIN_LIMITED_REQUESTS * total / f64::from(*weight));
         self.duration.unwrap_or_else(|| STEP.max(time_for(requests.max(MIN_REQUESTS), rate)))
@@ -149,11 +148,11 @@ fn hold_faults(scenario: &mut Scenario, warmup: Duration) -> anyhow::Result<Opti
     ensure!(!warmup.is_zero(), "faults are injected during the warm-up, and --warmup is 0s");
     let is_scheduled = scenario.faults.iter().any(|fault| !fault.at.is_zero() || fault.heal.is_some());
     for fault in &mut scenario.faults {
-        let kind = fault.definition();
+        let kind = &fault.kind;
         if kind.heals_by_itself() {
             bail!("the fault {} heals by itself, and so cannot last for a step; {REMEDY}", kind.name());
         }
-        if fault.trigger().is_some() || fault.heal.is_some_and(|heal| fault.at + heal <= last) {
+        if fault.trigger.is_some() || fault.heal.is_some_and(|heal| fault.at + heal <= last) {
             bail!("the faults follow one another, but all would be active at once; {REMEDY}");
         }
         fault.at = Duration::from_millis(warmup.as_millis() as u64 / 5);
@@ -169,12 +168,11 @@ fn hold_faults(scenario: &mut Scenario, warmup: Duration) -> anyhow::Result<Opti
 /// Keeps the limits that a step can judge, and adds the default. Returns a note for each other one.
 fn choose_limits(scenario: &mut Scenario) -> anyhow::Result<Vec<String>> {
     let has_faults = !scenario.faults.is_empty();
-    let names = scenario.operation_names();
     let pass = &mut scenario.pass;
     let mut notes = Vec::new();
     pass.limits.retain(|limit| {
         let why = match limit.metric {
-            _ if limit.resource().is_some() => return true,
+            Metric::Resource(_) => return true,
             metric if metric.is_about_faults() => "the failover is over before a step is measured",
             _ if has_faults && limit.window == Window::Steady => "the faults are active throughout",
             Metric::Count(OutcomeKind::Ok) => "the number of requests depends on the rate",
@@ -183,11 +181,9 @@ fn choose_limits(scenario: &mut Scenario) -> anyhow::Result<Vec<String>> {
         notes.push(format!("the limit {:?} is ignored: {why}", limit.text));
         false
     });
-    let limits_errors = |limit: &Limit| {
-        limit.metric == Metric::OkRatio && limit.resource().is_none() && limit.operation(names).is_none()
-    };
+    let limits_errors = |limit: &Limit| limit.metric == Metric::OkRatio && limit.operation.is_none();
     match pass.limits.iter().find(|limit| limits_errors(limit)) {
-        None => pass.limits.push(Limit::parse(DEFAULT_LIMIT, 0)?),
+        None => pass.limits.push(Limit::parse(DEFAULT_LIMIT, 0, Default::default())?),
         // The user expects that half of the requests fail, as with one of two nodes down.
         Some(limit) if limit.value < 0.5 => pass.implied.retain(|implied| *implied != Implied::HalfAnswered),
         Some(_) => {}

@@ -83,7 +83,6 @@ fn outcome(
     }
     let misses_errors = run.scenario.pass.limits.iter().any(|limit| {
         matches!(limit.metric, Metric::OkRatio | Metric::Count(_))
-            && limit.resource().is_none()
             && open.iter().any(|report| report.text == limit.text && !report.undecided)
     });
     let missed = findings.into_iter().next().map(|finding| finding.text).or(backlog);
@@ -129,9 +128,9 @@ fn inactive_fault(run: &RunDirectory) -> Option<String> {
             }
             _ => return None,
         };
-        Some(format!("the {} of {} {why}", fault.definition().name(), fault.selector()))
+        Some(format!("the {} of {} {why}", fault.kind.name(), fault.target))
     });
-    inactive.or_else(|| run.extras().evidence.doubts().into_iter().next())
+    inactive.or_else(|| run.evidence.doubts().into_iter().next())
 }
 
 /// Describes a backlog that grows throughout these buckets. The p99 shows one of a rare kind of request.

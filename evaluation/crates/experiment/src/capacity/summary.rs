@@ -97,7 +97,7 @@ impl Summary {
 
     pub(super) fn faults(&self) -> Vec<String> {
         let faults = self.plan.base.faults.iter();
-        faults.map(|fault| format!("{} of {}", fault.definition().name(), fault.selector())).collect()
+        faults.map(|fault| format!("{} of {}", fault.kind.name(), fault.target)).collect()
     }
 
     pub(super) fn limits(&self) -> Vec<&str> {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use loadgen_record::quantity::percent;
-use loadgen_scenario::{OperationKind, Scenario, custom::OperationNames, fault::AnyKind};
+use loadgen_scenario::{OperationId, OperationKind, Scenario, custom::OperationNames, fault::FaultKind};
 use veil_types::text::{folded, quantity};
 
 /// The tightest limit of most metrics. A test on real machines cannot show smaller regressions.
@@ -32,7 +32,7 @@ pub enum Metric {
     /// The 99th percentile of latency, all operations together, ms.
     Tail,
     /// The median latency of one operation, ms.
-    Median(OperationKind),
+    Median(OperationId),
     /// Processor time of all nodes for an answered operation, ms.
     Processor,
     /// The largest resident memory of each node, summed up, MB.
@@ -65,14 +65,14 @@ impl Metric {
             Self::Syncs,
             Self::Bytes,
         ];
-        let outages = AnyKind::each().into_iter().map(|kind| kind.name().to_owned());
+        let outages = FaultKind::each().into_iter().map(|kind| kind.name().to_owned());
         fixed
             .into_iter()
             .chain(
                 OperationKind::KNOWN
                     .into_iter()
                     .filter(|kind| *kind != OperationKind::Album)
-                    .map(Self::Median),
+                    .map(|kind| Self::Median(kind.into())),
             )
             .chain(outages.flat_map(|kind| [Self::Outage(kind.clone()), Self::LongOutage(kind)]))
             .collect()
@@ -88,10 +88,10 @@ impl Metric {
 
     /// All metrics of a scenario with these names for requests.
     fn all_named(names: OperationNames) -> impl Iterator<Item = Self> {
-        Self::all().into_iter().filter(move |metric| match metric {
-            Self::Median(kind) => names.own().next().is_none() || names.own().any(|(own, _)| own == *kind),
-            _ => true,
-        })
+        let common = Self::all()
+            .into_iter()
+            .filter(move |metric| names.own().len() == 0 || !matches!(metric, Self::Median(_)));
+        common.chain(names.own().map(|(id, _)| Self::Median(id)))
     }
 
     fn named(name: &str, names: OperationNames) -> Result<Self, MetricError> {
@@ -153,7 +153,7 @@ impl fmt::Display for Metric {
             Self::Goodput => f.write_str("goodput"),
             Self::Answered => f.write_str("answered"),
             Self::Tail => f.write_str("p99"),
-            Self::Median(operation) => write!(f, "{}.p50", operation.name()),
+            Self::Median(operation) => write!(f, "{}.p50", OperationNames::default().of(*operation)),
             Self::Processor => f.write_str("cpu"),
             Self::Memory => f.write_str("memory"),
             Self::Entries => f.write_str("entries"),
@@ -232,7 +232,7 @@ pub(crate) struct Profile {
     /// Whether the scenario describes the system.
     pub(super) is_custom: bool,
     /// The requests that are part of the load, unlike a login.
-    pub(super) sent: BTreeSet<OperationKind>,
+    pub(super) sent: BTreeSet<OperationId>,
     /// The metrics that a run cannot measure precisely.
     pub(super) coarse: BTreeSet<Metric>,
 }

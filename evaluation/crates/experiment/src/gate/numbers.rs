@@ -67,7 +67,7 @@ impl Numbers {
         // Those that are neither a check nor a limit.
         let findings = assessment.findings(run).into_iter().filter(|finding| match finding.kind {
             Kind::Crash | Kind::Outage | Kind::Leak => true,
-            _ => finding.node.is_some() && !run.extras().has_earlier_rules,
+            _ => finding.node.is_some() && !run.has_earlier_rules,
         });
         let violations = violations.chain(findings.map(|finding| finding.text));
         let is_unmade =

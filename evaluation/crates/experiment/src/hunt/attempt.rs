@@ -18,7 +18,7 @@ use loadgen_run::{
     cli::{Failure, Reseed, execute},
 };
 use loadgen_scenario::{
-    Implied, OperationKind, OutcomeKind, Scenario, Selector, Target, fault::ProcessState,
+    Implied, OperationId, OperationKind, OutcomeKind, Scenario, Target, fault::ProcessState,
 };
 use serde::{Deserialize, Serialize};
 
@@ -138,11 +138,11 @@ fn examine(mut run: RunDirectory) -> Outcome {
         pace: pace(&run),
         ..Outcome::default()
     };
-    let evidence = &run.extras().evidence;
+    let evidence = &run.evidence;
     let injected: BTreeSet<_> = events(&run, EventKind::Fault).filter_map(|event| event.fault).collect();
     for (index, fault) in run.scenario.faults.iter().enumerate().filter(|(index, _)| injected.contains(index))
     {
-        let kind = fault.definition();
+        let kind = &fault.kind;
         match evidence.doubt_of(index) {
             Some(why) => outcome.doubtful.push((kind.name().to_owned(), why)),
             None => outcome.effective.push(kind.name().to_owned()),
@@ -163,7 +163,7 @@ fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
         _ => None,
     });
     // A side effect of a fault has kept it from being a finding.
-    let excused = run.extras().problems.iter().map(|problem| problem.detail.clone()).next();
+    let excused = run.problems.iter().map(|problem| problem.detail.clone()).next();
     let idle = writes(run).next().is_none().then(|| "no write succeeded".to_owned());
     run.manifest.interrupted.clone().or_else(|| run.history_flaw.clone()).or(unchecked).or(excused).or(idle)
 }
@@ -175,7 +175,7 @@ fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {
 /// When writes succeeded; or reads, if the load only reads.
 fn writes(run: &RunDirectory) -> impl Iterator<Item = f64> {
     use OperationKind::{Discover, DiscoverStale, Get, Read};
-    let is_read = |kind| matches!(kind, Read | Get | Discover | DiscoverStale);
+    let is_read = |kind: OperationId| matches!(kind.built_in(), Some(Read | Get | Discover | DiscoverStale));
     let only_reads = run.rows().iter().all(|operation| is_read(operation.kind));
     run.rows()
         .iter()
@@ -199,12 +199,12 @@ fn pace(run: &RunDirectory) -> Pace {
         let (Some(injected), Some(healed)) = (last(EventKind::Fault), last(EventKind::Heal)) else {
             continue;
         };
-        let kind = fault.definition();
+        let kind = &fault.kind;
         let is_crash = kind.process_state() == ProcessState::Killed;
         pace.restarts.extend(is_crash.then_some(healed.completed_s - healed.invoked_s));
-        let (from_s, ends): (_, Vec<_>) = match fault.selector() {
-            Selector::Target(Target::All) if is_crash => (healed.completed_s, writes(run).collect()),
-            Selector::Target(Target::Leader) if kind.ends_tenure() => (
+        let (from_s, ends): (_, Vec<_>) = match fault.target {
+            Target::All if is_crash => (healed.completed_s, writes(run).collect()),
+            Target::Leader if kind.ends_tenure() => (
                 injected.completed_s,
                 events(run, EventKind::Leader).map(|event| event.completed_s).collect(),
             ),

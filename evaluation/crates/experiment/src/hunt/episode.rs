@@ -5,9 +5,9 @@ use std::{ops::Range, time::Duration};
 use loadgen_scenario::{
     After::{self, AllHealed, Election, Heal, Injection},
     Cluster, Fault,
-    Selector::{self, Others, Same},
-    Target, Trigger,
-    fault::{AnyKind, Clock, FaultKind, Link, Reach},
+    Target::{self, Others, Same},
+    Trigger,
+    fault::{Clock, FaultKind, Link, Reach},
 };
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -19,7 +19,7 @@ const CRASH: &[&str] = &["power_cut", "power_cut", "power_cut", "kill"];
 /// Clients still reach the node.
 const CUT: &[&str] = &["partition", "partition", "partition", "one_way"];
 const SILENCE: &[&str] = &["partition", "partition", "pause", "kill", "power_cut", "ignore"];
-const ALL: Selector = Selector::Target(Target::All);
+const ALL: Target = Target::All;
 
 // In election times.
 const AT_ONCE: Range<f64> = 0.0..0.05;
@@ -50,7 +50,7 @@ pub(super) const AIMED: [Pattern; 12] = [
 pub(super) struct Episode<'a> {
     pub(super) cluster: &'a Cluster,
     /// The types of faults of this run.
-    pub(super) kinds: &'a [AnyKind],
+    pub(super) kinds: &'a [FaultKind],
     pub(super) election: Duration,
     /// The timeout of clients, in election times.
     pub(super) timeout: f64,
@@ -64,7 +64,7 @@ pub(super) struct Episode<'a> {
 
 impl Episode<'_> {
     /// One of these types, with random settings.
-    fn among(&mut self, names: &[&str]) -> Option<AnyKind> {
+    fn among(&mut self, names: &[&str]) -> Option<FaultKind> {
         let kinds: Vec<_> =
             names.iter().filter_map(|name| self.kinds.iter().find(|kind| kind.name() == *name)).collect();
         let mut kind = (*kinds.choose(self.rng)?).clone();
@@ -78,21 +78,17 @@ impl Episode<'_> {
     }
 
     /// Without `status`, the nodes take turns: one that was just deposed is the least likely to lead.
-    fn leader(&mut self) -> Selector {
+    fn leader(&mut self) -> Target {
         *self.guess = *self.guess % u64::from(self.cluster.nodes) + 1;
-        Selector::Target(if self.cluster.names_leader() { Target::Leader } else { Target::Node(*self.guess) })
+        if self.cluster.names_leader() { Target::Leader } else { Target::node(*self.guess) }
     }
 
-    fn follower(&self) -> Selector {
-        if self.cluster.names_leader() && self.cluster.nodes > 1 {
-            Selector::Follower
-        } else {
-            Selector::Target(Target::Random)
-        }
+    fn follower(&self) -> Target {
+        if self.cluster.names_leader() && self.cluster.nodes > 1 { Target::Follower } else { Target::Random }
     }
 
     /// Adds a fault. The first one waits for the previous episode instead of the event.
-    fn push(&mut self, event: (After, Range<f64>), kind: &AnyKind, selector: Selector, length: Range<f64>) {
+    fn push(&mut self, event: (After, Range<f64>), kind: &FaultKind, target: Target, length: Range<f64>) {
         let (after, wait) = match event {
             _ if self.faults.is_empty() => (AllHealed, self.gap.clone()),
             (Election, _) if !self.cluster.names_leader() => (Injection, 0.8..1.4),
@@ -100,24 +96,29 @@ impl Episode<'_> {
         };
         let trigger = Trigger { after, wait: self.time(wait) };
         let heal = (!kind.heals_by_itself()).then(|| self.time(length));
-        let selector = kind.own_targets(self.cluster.nodes).map_or(selector, Selector::Named);
-        self.faults.push(Fault { at: LEAD_IN, heal, ..Fault::triggered(kind, selector, Some(trigger)) });
+        let target = kind.own_targets(self.cluster.nodes).map_or(target, Target::Members);
+        self.faults.push(Fault {
+            at: LEAD_IN,
+            heal,
+            trigger: Some(trigger),
+            ..Fault::new(kind.clone(), target)
+        });
     }
 
     fn then(
         &mut self,
         event: (After, Range<f64>),
         names: &[&str],
-        selector: Selector,
+        target: Target,
         length: Range<f64>,
     ) -> Option<()> {
-        let kind = self.among(names).filter(|_| selector != Others || self.cluster.nodes > 1)?;
-        self.push(event, &kind, selector, length);
+        let kind = self.among(names).filter(|_| target != Others || self.cluster.nodes > 1)?;
+        self.push(event, &kind, target, length);
         Some(())
     }
 
-    fn now(&mut self, names: &[&str], selector: Selector, length: Range<f64>) -> Option<()> {
-        self.then((Injection, AT_ONCE), names, selector, length)
+    fn now(&mut self, names: &[&str], target: Target, length: Range<f64>) -> Option<()> {
+        self.then((Injection, AT_ONCE), names, target, length)
     }
 
     /// Slows the links between nodes down, which widens every race. They break at this share of the packets.
@@ -127,7 +128,7 @@ impl Episode<'_> {
         link.quality.delay = self.time(0.025..0.07);
         link.quality.jitter = link.quality.delay;
         link.quality.resets = resets;
-        self.push((Injection, AT_ONCE), &FaultKind::from(link).into(), ALL, length);
+        self.push((Injection, AT_ONCE), &link.into(), ALL, length);
         Some(())
     }
 
@@ -142,13 +143,13 @@ pub(super) fn random(episode: &mut Episode) -> Option<()> {
     let name = episode.kinds.choose(episode.rng)?.name();
     let kind = episode.among(&[name])?;
     let is_wide = kind.may_hit_majority() || kind.is_tolerable();
-    let selector = match episode.rng.random_range(0..6) {
+    let target = match episode.rng.random_range(0..6) {
         0 if is_wide => ALL,
-        1 if is_wide => Selector::Target(Target::Majority),
+        1 if is_wide => Target::Majority,
         2 | 3 => episode.leader(),
-        _ => Selector::Target(Target::Random),
+        _ => Target::Random,
     };
-    episode.push((Injection, AT_ONCE), &kind, selector, BRIEF.start..LONG.end);
+    episode.push((Injection, AT_ONCE), &kind, target, BRIEF.start..LONG.end);
     Some(())
 }
 
@@ -177,12 +178,12 @@ fn skew(episode: &mut Episode) -> Option<()> {
     let leader = episode.leader();
     if episode.rng.random() {
         let stopped = Clock { stopped: true, ..Clock::default() };
-        episode.push((Injection, AT_ONCE), &FaultKind::from(stopped).into(), leader, LONG);
+        episode.push((Injection, AT_ONCE), &stopped.into(), leader, LONG);
         return episode.now(&["partition"], Same, LONG);
     }
     episode.now(&["partition"], leader, LONG)?;
     let behind = Clock { behind: Duration::from_secs(10), ..Clock::default() };
-    episode.push((Injection, 0.03..0.15), &FaultKind::from(behind).into(), Same, LONG);
+    episode.push((Injection, 0.03..0.15), &behind.into(), Same, LONG);
     Some(())
 }
 

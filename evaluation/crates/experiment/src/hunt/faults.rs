@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use loadgen_scenario::{
-    After, Cluster, Fault, Selector, System,
-    fault::{AnyKind, table::Availability},
+    After, Cluster, Fault, System, Target,
+    fault::{FaultKind, table::Availability},
 };
 
 const HEADING: &str = "Choose the faults";
@@ -33,7 +33,7 @@ impl FaultArgs {
         &self,
         cluster: &Cluster,
         available: &[Availability],
-    ) -> anyhow::Result<(Vec<AnyKind>, BTreeMap<String, String>)> {
+    ) -> anyhow::Result<(Vec<FaultKind>, BTreeMap<String, String>)> {
         for name in self.include.iter().chain(&self.exclude).chain(&self.only) {
             let known: Vec<_> = available.iter().map(|fault| fault.name).collect();
             anyhow::ensure!(
@@ -75,11 +75,11 @@ impl FaultArgs {
 }
 
 /// Whether the node loses data that it has synced. The others must then have it.
-pub(super) fn destroys_data(kind: &AnyKind) -> bool {
+pub(super) fn destroys_data(kind: &FaultKind) -> bool {
     matches!(kind.name(), "replace" | "bit_rot")
 }
 
-fn is_promised(kind: &AnyKind, cluster: &Cluster) -> bool {
+fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {
     let has_procedure = kind.name() == "replace"
         && cluster.custom.as_ref().is_some_and(|custom| custom.node.has_replacement());
     !destroys_data(kind) || (cluster.nodes >= 3 && (cluster.system == System::Veil || has_procedure))
@@ -87,16 +87,16 @@ fn is_promised(kind: &AnyKind, cluster: &Cluster) -> bool {
 
 /// Whether a correct system must survive these faults in this order.
 pub(super) fn is_survivable(faults: &[Fault]) -> bool {
-    let is_power_cut = |fault: &Fault| fault.definition().name() == "power_cut";
-    faults.iter().enumerate().all(|(index, fault)| match (fault.definition(), &faults[index + 1..]) {
+    let is_power_cut = |fault: &Fault| fault.kind.name() == "power_cut";
+    faults.iter().enumerate().all(|(index, fault)| match (&fault.kind, &faults[index + 1..]) {
         (kind, _) if destroys_data(&kind) => faults.len() == 1,
         // A node that restarts after a failed sync reads data from the page cache that is not on its disk, and cannot
         // know. So the power fails before that restart, or never.
         (kind, later @ [next, ..]) if kind.name() == "disk_error" && later.iter().any(is_power_cut) => {
             fault.heal.is_none()
                 && is_power_cut(next)
-                && next.selector() == Selector::Same
-                && next.trigger().is_some_and(|trigger| trigger.after == After::Injection)
+                && next.target == Target::Same
+                && next.trigger.is_some_and(|trigger| trigger.after == After::Injection)
         }
         _ => true,
     })

@@ -270,13 +270,13 @@ impl Search {
 /// `kill of leader for 200ms, 50ms after the election`.
 fn describe(fault: &Fault) -> String {
     let length = fault.heal.map(|heal| format!(" for {}", format_duration(heal)));
-    let trigger = fault.trigger().filter(|trigger| trigger.after != After::AllHealed);
+    let trigger = fault.trigger.filter(|trigger| trigger.after != After::AllHealed);
     let moment = trigger
         .map(|trigger| format!(", {} after the {}", format_duration(trigger.wait), trigger.after.name()));
     format!(
         "{} of {}{}{}",
-        fault.definition().name(),
-        fault.selector(),
+        fault.kind.name(),
+        fault.target,
         length.unwrap_or_default(),
         moment.unwrap_or_default()
     )

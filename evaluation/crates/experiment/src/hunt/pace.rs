@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use loadgen_scenario::{
     After, Fault,
-    fault::{AnyKind, ProcessState},
+    fault::{FaultKind, ProcessState},
 };
 
 use crate::search::shrink::episodes;
@@ -57,7 +57,7 @@ impl Pace {
         let mut healed = LEAD_IN;
         let mut end = LEAD_IN;
         for fault in faults {
-            injected = fault.trigger().map_or(fault.at, |trigger| {
+            injected = fault.trigger.map_or(fault.at, |trigger| {
                 trigger.wait
                     + match trigger.after {
                         After::Injection => injected,
@@ -66,7 +66,7 @@ impl Pace {
                         After::AllHealed => end,
                     }
             });
-            let restart = if restarts(&fault.definition()) { self.restart() } else { Duration::ZERO };
+            let restart = if restarts(&fault.kind) { self.restart() } else { Duration::ZERO };
             healed = injected + fault.heal.unwrap_or_default() + restart;
             end = end.max(healed);
         }
@@ -87,6 +87,6 @@ fn typical(seconds: &[f64], default: f64) -> Duration {
 }
 
 /// Whether healing the fault may start the node.
-pub(super) fn restarts(kind: &AnyKind) -> bool {
+pub(super) fn restarts(kind: &FaultKind) -> bool {
     matches!(kind.process_state(), ProcessState::Killed | ProcessState::Stopped | ProcessState::Unstable)
 }

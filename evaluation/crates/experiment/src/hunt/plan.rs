@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use loadgen_scenario::{
-    Arrival, Edit, Fault, Implied, OperationKind, Scenario, ScenarioChange, ScenarioError, Selector, Stage,
+    Arrival, Edit, Fault, Implied, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage, Target,
     custom::{Model, Route, Source},
-    fault::AnyKind,
+    fault::FaultKind,
 };
 use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -39,7 +39,7 @@ pub(super) struct Settings {
 /// Draws the scenarios of a hunt.
 pub(super) struct Planner {
     base: Scenario,
-    kinds: Vec<AnyKind>,
+    kinds: Vec<FaultKind>,
     settings: Settings,
     pub(super) pace: Pace,
     rng: ChaCha8Rng,
@@ -56,7 +56,7 @@ pub(super) struct Planner {
 }
 
 impl Planner {
-    pub(super) fn new(base: Scenario, kinds: Vec<AnyKind>, settings: Settings) -> Self {
+    pub(super) fn new(base: Scenario, kinds: Vec<FaultKind>, settings: Settings) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(base.seed),
             isolation: if is_set(&base, "node.network") || base.cluster.is_running() {
@@ -164,7 +164,7 @@ impl Planner {
     }
 
     /// Adds episodes until there is one, and they last for `length`.
-    fn fill(&mut self, kinds: &[AnyKind], length: Duration) -> Vec<Fault> {
+    fn fill(&mut self, kinds: &[FaultKind], length: Duration) -> Vec<Fault> {
         /// This keeps a schedule within the limits of a scenario.
         const MAX_DRAWS: usize = 150;
         let election = self.pace.election();
@@ -227,9 +227,9 @@ impl Planner {
         match &mut scenario.cluster.custom {
             Some(custom) => {
                 // Each dequeue with an unknown outcome excuses a lost message, so some runs only drain at the end.
-                let enqueues = load.mix.get(&OperationKind::Add).is_some_and(|weight| *weight > 0);
+                let enqueues = load.sends(OperationKind::Add);
                 if custom.workload.model == Model::Queue && enqueues && self.rng.random() {
-                    load.mix.insert(OperationKind::Get, 0);
+                    load.mix.insert(OperationKind::Get.into(), 0);
                 }
                 if let Some(contention) = CONTENTION.get(self.rng.random_range(0..=CONTENTION.len())) {
                     (custom.workload.keys, custom.workload.operations_per_key) = *contention;
@@ -292,6 +292,6 @@ fn change((key, value): (&str, String)) -> ScenarioChange {
 
 fn has_one_target(episode: &[Fault], nodes: u32) -> bool {
     episode.split_first().is_some_and(|(first, rest)| {
-        first.target.count(nodes as usize) == 1 && rest.iter().all(|fault| fault.selector() == Selector::Same)
+        first.target.count(nodes as usize) == 1 && rest.iter().all(|fault| fault.target == Target::Same)
     })
 }

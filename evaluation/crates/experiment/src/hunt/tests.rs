@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use loadgen_scenario::{Selector, fault::table::for_cluster};
+use loadgen_scenario::{Target, fault::table::for_cluster};
 
 use super::{attempt::Outcome, faults::is_survivable, *};
 
@@ -51,12 +51,9 @@ fn nothing_is_tried_that_the_scenario_does_not_promise() {
         let client = drawn.cluster.custom.unwrap().client;
         assert_eq!((client.route, client.timeouts.convergence), (Route::Leader, HOUR));
         assert!(
-            drawn
-                .faults
-                .iter()
-                .all(|fault| fault.target.count(3) == 1 && fault.selector() != Selector::Others)
+            drawn.faults.iter().all(|fault| fault.target.count(3) == 1 && fault.target != Target::Others)
         );
-        kinds.extend(drawn.faults.iter().map(|fault| fault.definition().name()));
+        kinds.extend(drawn.faults.iter().map(|fault| fault.kind.name()));
     }
     assert!(kinds.len() > 12 && !kinds.contains("bit_rot") && !kinds.contains("replace"), "{kinds:?}");
 }

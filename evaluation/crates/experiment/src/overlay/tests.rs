@@ -82,7 +82,7 @@ fn what_was_not_seen_has_no_ratio() {
 fn faults_are_compared_with_the_same_faults_not_with_those_at_the_same_place() {
     let with_two = |has_first: bool| {
         let mut plan = SyntheticRun::leader_kill();
-        plan.faults.push(fault(30, Target::Node(1)));
+        plan.faults.push(fault(30, Target::node(1)));
         plan.events
             .extend([fault_event(EventKind::Fault, 1, 1, 30.0), fault_event(EventKind::Heal, 1, 1, 38.0)]);
         if !has_first {

@@ -1,6 +1,6 @@
 //! Finds the fewest faults that still fail.
 
-use loadgen_scenario::{After, Fault, Selector};
+use loadgen_scenario::{After, Fault, Target};
 
 /// Removes faults for as long as `find_failing` returns one of the smaller schedules that it is offered.
 pub(crate) async fn shrink(
@@ -20,8 +20,8 @@ pub(crate) async fn shrink(
 /// Splits a schedule into episodes: a fault, and those that refer to it.
 pub(crate) fn episodes(faults: &[Fault]) -> impl Iterator<Item = &[Fault]> {
     faults.chunk_by(|_, next| {
-        matches!(next.selector(), Selector::Same | Selector::Others)
-            || next.trigger().is_some_and(|trigger| trigger.after != After::AllHealed)
+        matches!(next.target, Target::Same | Target::Others)
+            || next.trigger.is_some_and(|trigger| trigger.after != After::AllHealed)
     })
 }
 
@@ -62,12 +62,12 @@ fn without(episode: &[Fault], place: usize) -> Option<Vec<Fault>> {
     let mut rest = episode.to_vec();
     let removed = rest.remove(place);
     let next = &mut rest[place];
-    let selector = match next.selector() {
-        Selector::Others => return None,
-        Selector::Same => removed.selector(),
-        own => own,
-    };
-    next.target = Fault::triggered(&next.definition(), selector, removed.trigger()).target;
+    match next.target {
+        Target::Others => return None,
+        Target::Same => next.target = removed.target,
+        _ => {}
+    }
+    next.trigger = removed.trigger;
     Some(rest)
 }
 
@@ -76,7 +76,7 @@ mod tests {
     use std::time::Duration;
 
     use evaluation_run::synthetic;
-    use loadgen_scenario::{Target, Trigger, fault::AnyKind};
+    use loadgen_scenario::{Target, Trigger, fault::FaultKind};
 
     use super::*;
 
@@ -98,14 +98,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_fault_inherits_the_target_of_the_one_that_it_referred_to() {
-        let kill = AnyKind::named("kill").unwrap();
+        let kill = FaultKind::named("kill").unwrap();
         let trigger = Trigger { after: After::Heal, wait: Duration::ZERO };
         let faults = vec![
-            Fault::new(&AnyKind::named("pause").unwrap(), Selector::Follower),
-            Fault::triggered(&kill, Selector::Same, Some(trigger)),
+            Fault::new(FaultKind::named("pause").unwrap(), Target::Follower),
+            Fault { trigger: Some(trigger), ..Fault::new(kill.clone(), Target::Same) },
         ];
-        let kills = |faults: &Vec<Fault>| faults.iter().any(|fault| fault.definition() == kill);
-        assert_eq!(least(faults.clone(), kills).await, [Fault::new(&kill, Selector::Follower)]);
+        let kills = |faults: &Vec<Fault>| faults.iter().any(|fault| fault.kind == kill);
+        assert_eq!(least(faults.clone(), kills).await, [Fault::new(kill.clone(), Target::Follower)]);
         assert_eq!(least(faults, |_| true).await, []);
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use loadgen_record::NodeSample;
 use loadgen_scenario::{
-    Fault, OperationKind, Scenario, ScenarioError, Stage, Target, When,
-    fault::{FaultKind, Reach},
+    Fault, OperationKind, Scenario, ScenarioError, Stage, Target,
+    fault::{Kill, Link, Reach},
 };
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -36,25 +36,21 @@ pub(super) fn draw(scenario: &Scenario, seed: u64) -> Result<Scenario, ScenarioE
     rng.set_stream(STREAM);
     let [bandwidth, writes] =
         [BANDWIDTH, WRITES].map(|[low, high]| rng.random_range(low.ln()..high.ln()).exp().round());
-    let target = Target::Node(rng.random_range(1..=u64::from(scenario.cluster.nodes)));
+    let target = Target::node(rng.random_range(1..=u64::from(scenario.cluster.nodes)));
 
     let stage = |length, rate| Stage { length, rate_from: rate, rate_to: rate, warmup: false };
     let catching_up = RECOVERY + Duration::from_secs((writes * WRITE_SIZE / bandwidth) as u64);
     let busy = stage(OUTAGE, (writes / OUTAGE.as_secs_f64()).round());
     scenario.load.stages = vec![stage(LEAD_IN, LIGHT), busy, stage(catching_up, LIGHT)];
     for (kind, weight) in &mut scenario.load.mix {
-        *weight = u32::from(matches!(kind, OperationKind::Grant | OperationKind::Register));
+        *weight = u32::from(*kind == OperationKind::Grant || *kind == OperationKind::Register);
     }
 
-    let fault = |at, kind, heal| Fault { at, spread: Duration::ZERO, when: When::Due, kind, target, heal };
-    let mut slow_link = FaultKind::Link(Default::default());
-    if let FaultKind::Link(link) = &mut slow_link {
-        link.links = Reach::Nodes;
-        link.quality.rate = Some(bandwidth as u64);
-    }
+    let mut slow_link = Link { links: Reach::Nodes, ..Link::default() };
+    slow_link.quality.rate = Some(bandwidth as u64);
     scenario.faults = vec![
-        fault(LEAD_IN / 4, slow_link, None),
-        fault(LEAD_IN / 2, FaultKind::Kill(Default::default()), Some(LEAD_IN / 2 + OUTAGE)),
+        Fault { at: LEAD_IN / 4, ..Fault::new(slow_link, target.clone()) },
+        Fault { at: LEAD_IN / 2, heal: Some(LEAD_IN / 2 + OUTAGE), ..Fault::new(Kill, target) },
     ];
     scenario.pass.limits.clear();
     Ok(scenario)

@@ -63,7 +63,7 @@ struct Outage {
 impl Outage {
     fn all(scenario: &Scenario, events: &[Event], recovery: Duration) -> Vec<Self> {
         let of = |injected: &Event| {
-            let kind = scenario.faults.get(injected.fault?)?.definition();
+            let kind = &scenario.faults.get(injected.fault?)?.kind;
             let times = |event: &Event, recovery: Duration| {
                 (event.invoked_s, event.completed_s + recovery.as_secs_f64())
             };
@@ -133,7 +133,8 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
     let disturbances = disturbances(&outages, cluster.nodes);
     let violation = |operation: &Operation| {
         let due_s = operation.due_s();
-        let bound = Bound::of(operation.kind, outages.iter().any(|outage| outage.overlaps(due_s, due_s)));
+        let bound =
+            Bound::of(operation.kind.built_in()?, outages.iter().any(|outage| outage.overlaps(due_s, due_s)));
         let bound_s = bound.at(round_trip).as_secs_f64();
         let from_s = first_chance(&disturbances, due_s, bound_s);
         let timeout_s = scenario.load.timeout.min(LONGEST_WAIT).as_secs_f64();
@@ -145,7 +146,7 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
             format!(
                 "{} due at {due_s:.3} s {} after {:.3} s; the bound is {bound_s:.3} s ({} round trips of {round_trip:?} + \
                  {:?}) from {from_s:.3} s on",
-                operation.kind.name(),
+                scenario.operation_name(operation.kind),
                 if is_answered { "was answered" } else { "ended without an answer" },
                 ended_s - due_s,
                 bound.round_trips,
@@ -155,7 +156,7 @@ pub(super) fn check(scenario: &Scenario, events: &[Event], operations: &[Operati
     };
     let mut judged = operations.iter().filter(|operation| {
         let was_sent = !operation.is_setup() && operation.outcome != OutcomeKind::Shed;
-        was_sent && (cluster.slow_disk.is_none() || READS.contains(&operation.kind))
+        was_sent && (cluster.slow_disk.is_none() || READS.iter().any(|read| operation.kind == *read))
     });
     let mut violations = judged.clone().filter_map(violation);
     match violations.next() {

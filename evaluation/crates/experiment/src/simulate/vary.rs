@@ -20,7 +20,9 @@ pub(super) fn draw(scenario: &Scenario, seed: u64) -> Result<Scenario, ScenarioE
     rng.set_stream(STREAM);
     let load = &mut scenario.load;
     if rng.random_ratio(1, READ_ONLY) {
-        load.mix.iter_mut().for_each(|(kind, weight)| *weight = u32::from(READS.contains(kind)));
+        load.mix
+            .iter_mut()
+            .for_each(|(kind, weight)| *weight = u32::from(READS.iter().any(|read| kind == read)));
     }
     // Idle time costs processor time, too, so long spells are rare.
     let quiet_ms = match rng.random_range(0..200) {
@@ -63,7 +65,7 @@ mod tests {
                 .count()
         };
         assert!((50..130).contains(&quiet_for(10)) && (1..20).contains(&quiet_for(60)));
-        let read_only = drawn.iter().filter(|one| one.load.mix[&OperationKind::View] == 0).count();
+        let read_only = drawn.iter().filter(|one| one.load.mix[&OperationKind::View.into()] == 0).count();
         assert!((200..300).contains(&read_only), "{read_only}");
     }
 }

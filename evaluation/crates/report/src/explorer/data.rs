@@ -14,7 +14,7 @@ use evaluation_analysis::{
 };
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{EventKind, statistics::Precision};
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 use serde::Serialize;
 
 use crate::figure::{tenure, theme};
@@ -201,10 +201,10 @@ fn letters(column: &HeatMapColumn) -> String {
 
 fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, column_s: f64) -> Vec<Operations> {
     let mut all = Counts::new("all", &assessment.total, columns, column_s, run.precision());
-    let of_kind = |(kind, tally): (&OperationKind, &Tally)| {
+    let of_kind = |(kind, tally): (&OperationId, &Tally)| {
         (*kind, Counts::new(run.scenario.operation_name(*kind), tally, columns, column_s, run.precision()))
     };
-    let mut kinds: BTreeMap<OperationKind, Counts> = assessment.by_operation.iter().map(of_kind).collect();
+    let mut kinds: BTreeMap<OperationId, Counts> = assessment.by_operation.iter().map(of_kind).collect();
     for operation in run.rows() {
         all.add(&operation);
         if let Some(counts) = kinds.get_mut(&operation.kind) {

@@ -15,7 +15,7 @@ use loadgen_record::{
     quantity::{duration, thousands, time},
     statistics::nearest_rank,
 };
-use loadgen_scenario::{FailoverFigure, OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{FailoverFigure, OperationId, OutcomeKind, custom::OperationNames};
 
 use super::{
     Sketch,
@@ -130,10 +130,10 @@ fn waited(operation: &Operation) -> Option<f64> {
 fn panels(
     seen: impl Iterator<Item = Operation>,
     names: OperationNames,
-) -> Vec<(&'static str, Vec<OperationKind>, u64)> {
-    let mut counts = [0; OperationKind::KNOWN.len()];
-    seen.for_each(|operation| counts[operation.kind as usize] += 1);
-    let kinds = OperationKind::KNOWN.into_iter().zip(counts).filter(|(_, count)| *count > 0);
+) -> Vec<(&'static str, Vec<OperationId>, u64)> {
+    let mut counts = [0; OperationId::COUNT];
+    seen.for_each(|operation| counts[operation.kind.index()] += 1);
+    let kinds = OperationId::all().zip(counts).filter(|(_, count)| *count > 0);
     let mut panels: Vec<_> = kinds.map(|(kind, count)| (names.of(kind), vec![kind], count)).collect();
     panels.sort_by_key(|(.., count)| std::cmp::Reverse(*count));
     if panels.len() > MAX_PANELS {

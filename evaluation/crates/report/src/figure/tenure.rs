@@ -1,7 +1,7 @@
 //! The tenure of a leader.
 
 use loadgen_record::{Event, EventKind};
-use loadgen_scenario::fault::AnyKind;
+use loadgen_scenario::fault::FaultKind;
 
 /// When the tenure of `leader` ended, given the events `after` its beginning: with a fault that stopped the node or was
 /// still
@@ -10,7 +10,7 @@ pub fn end(leader: u64, after: &[Event]) -> Option<f64> {
     let next = after.iter().position(|event| event.event == EventKind::Leader);
     let mut meanwhile = after[..next.unwrap_or(after.len())].iter().filter(|event| event.node == leader);
     while let Some(event) = meanwhile.next() {
-        let ends = AnyKind::named(&event.detail).is_some_and(|kind| kind.ends_tenure());
+        let ends = FaultKind::named(&event.detail).is_some_and(|kind| kind.ends_tenure());
         let healed = |later: &Event| later.event == EventKind::Heal && later.fault == event.fault;
         let active = next.is_some() && !meanwhile.clone().any(healed);
         if event.event == EventKind::Fault && (ends || active) {

@@ -292,7 +292,7 @@ fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers:
         };
         let bars: Vec<Bar<'_>> = faults.into_iter().map(bar).collect();
         let look = Look { line: palette::node(place), bar: palette::FAULT, beside: palette::FAULT_TEXT };
-        lane::draw(drawing, top, &lane::short_name(&run.extras().evidence.name(id)), look, &x, &bars);
+        lane::draw(drawing, top, &lane::short_name(&run.evidence.name(id)), look, &x, &bars);
     }
     tenures(drawing, run, &ids, &plot, bottom - LANE);
     drawing.line(vec![(LEFT, bottom), (RIGHT, bottom)], 1.0, palette::FRAME);

@@ -302,7 +302,8 @@ pub(crate) struct ExtendedSummary<'a, F, K> {
     pub(crate) statuses: &'a [loadgen_record::statuses::StatusCount],
 }
 
-pub(crate) fn to_json(summary: &impl Serialize) -> String {
+/// JSON for people to read too.
+pub fn to_json(summary: &impl Serialize) -> String {
     // Strings, finite numbers and maps with text keys can always be serialized.
     let text = serde_json::to_string_pretty(summary).unwrap_or_default();
     escape::json(&text) + "\n"

@@ -28,7 +28,7 @@ pub(super) fn all(
     vec![
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
         ("requests", vec![requests(&assessment.total, run.and_then(request_rate))]),
-        ("status", run.and_then(|run| words::statuses(&run.extras().statuses)).into_iter().collect()),
+        ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
         ("latency", latencies(assessment, names)),
         ("slowest", slowest(assessment, detail, names)),
@@ -166,7 +166,7 @@ fn fault(fault: &Failover, names: OperationNames) -> String {
 }
 
 fn evidence(run: &RunDirectory, detail: Detail) -> Vec<String> {
-    let evidence = &run.extras().evidence;
+    let evidence = &run.evidence;
     match detail {
         Detail::Brief => shorten(evidence.totals().into_iter(), detail),
         Detail::Full => {

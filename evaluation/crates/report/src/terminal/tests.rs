@@ -63,7 +63,7 @@ fn lines_break_after_clauses_and_never_inside_words() {
 #[test]
 fn a_fault_without_effect_is_inconclusive_but_hides_no_violation() {
     let mut run = SyntheticRun::leader_kill().run();
-    run.extras_mut().evidence = Evidence::new(vec![EvidenceRow {
+    run.evidence = Evidence::new(vec![EvidenceRow {
         fault: 0,
         kind: "kill".into(),
         node: 2,

@@ -6,10 +6,7 @@ use loadgen_record::{
     Call, Event, EventKind, GrantState, HistoryRecord, ImageState, InboxState, NodeReadback, NodeSample,
     Outcome, Readback, Reply, Social,
 };
-use loadgen_scenario::{
-    Comparison, FailoverFigure, Fault, HistoryCheck, Implied, Limit, Metric, OperationKind, Pass, Stage,
-    Target, Window,
-};
+use loadgen_scenario::{Fault, HistoryCheck, Implied, Limit, Pass, Stage, Target};
 use veil_directory::Notice;
 use veil_types::ImageId;
 
@@ -289,32 +286,10 @@ fn samples(end_s: f64, noise: &mut Noise, events: &[Event]) -> Vec<NodeSample> {
 }
 
 fn pass() -> Pass {
-    let limit = |text: &str, metric, comparison, value, window| Limit {
-        text: text.into(),
-        metric,
-        comparison,
-        value,
-        window,
-    };
+    let limits = ["fault[*].unavailable <= 1s", "ok_ratio >= 0.99", "view.p99 < 50ms @ steady"];
     Pass {
         implied: Implied::ALL.to_vec(),
         history: HistoryCheck::ALL.to_vec(),
-        limits: vec![
-            limit(
-                "fault[*].unavailable <= 1s",
-                Metric::Fault { index: None, figure: FailoverFigure::Unavailable },
-                Comparison::AtMost,
-                1000.0,
-                Window::Measured,
-            ),
-            limit("ok_ratio >= 0.99", Metric::OkRatio, Comparison::AtLeast, 0.99, Window::Measured),
-            limit(
-                "view.p99 < 50ms @ steady",
-                Metric::Latency { operation: Some(OperationKind::View), quantile: 0.99 },
-                Comparison::Less,
-                50.0,
-                Window::Steady,
-            ),
-        ],
+        limits: limits.map(|text| Limit::parse(text, 1, Default::default()).expect("it is valid")).into(),
     }
 }

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BinaryHeap, path::Path};
 
 use loadgen_record::{
-    Call, EventKind, HistoryRecord, MachineMetric, MachineSample, Outcome, Readback, Reply, file,
+    EventKind, HistoryRecord, MachineMetric, MachineSample, NamedCall, Outcome, Readback, Reply, file,
     write_machine_samples,
 };
 use loadgen_scenario::Scenario;
@@ -113,8 +113,8 @@ limits = {limits:?}
             let done_ns = taken_ns + (1e6 + noise.uniform() * 1e7) as i64;
             in_flight.push(Reverse((done_ns, op, self.refusals.iter().any(|time| during(&time)))));
             let kind = kinds[usize::from(op % 4 == 3)];
-            let call = Call::Standard { node: "n1".into(), kind, key: Some(1), value: "null".into() };
-            Some(HistoryRecord::Invoke { op, due_ns, at_ns: due_ns + (op % 50) as i64 * 1000, call })
+            let call = NamedCall { node: "n1".into(), kind, key: Some(1), value: "null".into() };
+            Some(HistoryRecord::InvokeNamed { op, due_ns, at_ns: due_ns + (op % 50) as i64 * 1000, call })
         })
     }
 }

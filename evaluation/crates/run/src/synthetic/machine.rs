@@ -21,7 +21,7 @@ pub fn plan(outages: &[(f64, f64)]) -> SyntheticRun {
 pub fn plan_with_fault(outages: &[(f64, f64)]) -> SyntheticRun {
     use loadgen_record::EventKind::{Fault, Heal};
     let mut plan = plan(outages);
-    plan.faults.push(fault(10, Target::Node(1)));
+    plan.faults.push(fault(10, Target::node(1)));
     plan.events.extend([fault_event(Fault, 0, 1, 10.0), fault_event(Heal, 0, 1, 13.0)]);
     plan
 }
@@ -48,5 +48,6 @@ pub fn always(run: &mut RunDirectory, metric: MachineMetric, value: f64) {
 /// Replaces the limits.
 pub fn limit(run: &mut RunDirectory, texts: &[&str]) {
     let faults = run.scenario.faults.len();
-    run.scenario.pass.limits = texts.iter().map(|text| Limit::parse(text, faults).unwrap()).collect();
+    run.scenario.pass.limits =
+        texts.iter().map(|text| Limit::parse(text, faults, Default::default()).unwrap()).collect();
 }

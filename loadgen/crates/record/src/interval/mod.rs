@@ -10,7 +10,7 @@ pub use self::{
     reasons::{Reasons, reason},
     times::Times,
 };
-use loadgen_scenario::{OperationKind, OutcomeKind};
+use loadgen_scenario::{OperationId, OutcomeKind};
 
 /// The operations of one or several load generators that ended within an interval.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub struct Interval {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Ended {
     /// The kind of the operations.
-    pub kind: OperationKind,
+    pub kind: OperationId,
     /// The outcome of the operations.
     pub outcome: OutcomeKind,
     /// Whether they were due outside warm-up stages.
@@ -43,7 +43,7 @@ impl Interval {
     }
 
     /// Adds an operation.
-    pub fn end(&mut self, kind: OperationKind, outcome: OutcomeKind, measured: bool, took_ns: u64) {
+    pub fn end(&mut self, kind: OperationId, outcome: OutcomeKind, measured: bool, took_ns: u64) {
         self.group(kind, outcome, measured).add(took_ns);
     }
 
@@ -68,7 +68,7 @@ impl Interval {
         self.ended.iter().filter(|ended| which(ended)).map(|ended| ended.times.count()).sum()
     }
 
-    fn group(&mut self, kind: OperationKind, outcome: OutcomeKind, measured: bool) -> &mut Times {
+    fn group(&mut self, kind: OperationId, outcome: OutcomeKind, measured: bool) -> &mut Times {
         let is_it = |ended: &Ended| (ended.kind, ended.outcome, ended.measured) == (kind, outcome, measured);
         let place = self.ended.iter().position(is_it).unwrap_or_else(|| {
             self.ended.push(Ended { kind, outcome, measured, times: Times::default() });
@@ -80,14 +80,16 @@ impl Interval {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_scenario::OperationKind;
+
     use super::*;
 
     #[test]
     fn intervals_add_up_and_come_through_json() {
         let mut one = Interval::default();
         assert!(one.is_empty());
-        one.end(OperationKind::View, OutcomeKind::Ok, true, 1_000_000);
-        one.end(OperationKind::View, OutcomeKind::Ok, false, 5_000_000);
+        one.end(OperationKind::View.into(), OutcomeKind::Ok, true, 1_000_000);
+        one.end(OperationKind::View.into(), OutcomeKind::Ok, false, 5_000_000);
         one.errors.count("view: no answer".to_owned(), 2);
         one.late.add(3);
         let text = serde_json::to_string(&one).unwrap();

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use loadgen_scenario::OperationKind;
 use serde::{Deserialize, Serialize};
 
 use crate::Outcome;
@@ -22,26 +21,14 @@ pub struct Reasons(BTreeMap<String, u64>);
 
 impl Reasons {
     /// Counts an operation that ended, if it was not answered.
-    pub fn end(&mut self, kind: OperationKind, outcome: &Outcome) {
-        self.end_named(kind.name(), outcome);
-    }
-
-    /// The same for an operation of this name.
-    #[doc(hidden)]
-    pub fn end_named(&mut self, name: &str, outcome: &Outcome) {
+    pub fn end(&mut self, name: &str, outcome: &Outcome) {
         if let Some(reason) = reason(outcome) {
             self.count(format!("{name}: {reason}"), 1);
         }
     }
 
     /// Counts an operation that was not sent.
-    pub fn shed(&mut self, kind: OperationKind) {
-        self.shed_named(kind.name());
-    }
-
-    /// The same for an operation of this name.
-    #[doc(hidden)]
-    pub fn shed_named(&mut self, name: &str) {
+    pub fn shed(&mut self, name: &str) {
         self.count(format!("{name}: too many operations were in flight"), 1);
     }
 

@@ -40,7 +40,7 @@ impl Exclusions {
         let was_decided = !judged.undecided;
         if stalls.is_empty() {
             // There is nothing to leave out.
-        } else if limit.excludes_stalls() {
+        } else if limit.excludes_stalls {
             let had_samples = judged.samples > 0;
             judged = report(1);
             judged.shown.push_str(&format!(", without {left_out}"));

@@ -51,7 +51,7 @@ impl Judged {
         let events = read_events(&folder.join(file::EVENTS))?;
         let mut sorter = Sorter::new(storage);
         let mut latest_ns = 0;
-        for operation in Operations::open(&folder.join(file::HISTORY))? {
+        for operation in Operations::open(&folder.join(file::HISTORY), scenario.operation_names())? {
             let operation = operation?;
             latest_ns = latest_ns.max(operation.send_error_ns().unwrap_or(0));
             sorter.push(operation);

@@ -1,6 +1,6 @@
 //! The measured value for a limit, and whether the limit holds.
 
-use loadgen_scenario::{Comparison, Limit, Metric, is_time};
+use loadgen_scenario::{Comparison, Limit, Metric};
 
 use super::LimitReport;
 use crate::quantity::{duration, time};
@@ -73,7 +73,7 @@ impl Measured {
             Self::Undecided(why) => (false, true, None, why, 0),
             Self::Between { value, mut shown, samples } => {
                 let (holds, may_hold) = decide(limit, value);
-                let is_close = !holds && is_time(limit.metric) && time(value.least) == time(limit.value);
+                let is_close = !holds && limit.metric.is_time() && time(value.least) == time(limit.value);
                 let is_one_bin = matches!(limit.metric, Metric::Latency { .. })
                     && value.least < value.most
                     && value.most <= value.least * BIN_RATIO;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_scenario::{
-    Limit, Metric, OperationKind, OutcomeKind, Scenario,
+    Limit, Metric, OperationId, OutcomeKind, Scenario,
     custom::{Model, OperationNames},
 };
 
@@ -21,7 +21,7 @@ pub struct Population {
     /// How many operations were left out because of stalls.
     stalled: u64,
     /// For each kind of operation, and for all (`None`).
-    asked: BTreeMap<Option<OperationKind>, Asked>,
+    asked: BTreeMap<Option<OperationId>, Asked>,
 }
 
 /// The operations of one kind.
@@ -166,7 +166,7 @@ impl Population {
 
     fn by_rules(operations: impl IntoIterator<Item = Operation>, rules: Rules, stalls: &Stalls) -> Self {
         let mut population = Self::default();
-        let mut kinds: BTreeMap<OperationKind, Waits> = BTreeMap::new();
+        let mut kinds: BTreeMap<OperationId, Waits> = BTreeMap::new();
         for operation in operations {
             let is_unknown = operation.outcome == OutcomeKind::Unknown;
             let is_error = is_unknown
@@ -198,7 +198,7 @@ impl Population {
 
     /// The value to which a limit on operations applies.
     pub fn measure(&self, limit: &Limit) -> Measured {
-        let operation = limit.operation(self.names);
+        let operation = limit.operation;
         let name = operation.map_or("operation", |kind| self.names.of(kind));
         let Some(asked) = self.asked.get(&operation) else {
             let name = if self.asked.is_empty() { "operation" } else { name };
@@ -227,7 +227,7 @@ impl Population {
                 };
                 Measured::Between { value, shown: format!("{count} of {offered}{unknown}"), samples: offered }
             }
-            Metric::Latency { quantile, .. } => {
+            Metric::Latency { quantile } => {
                 let bounds_ms = |of: &Latencies| {
                     of.quantile_bounds_ns(quantile)
                         .map(|(lower, upper)| (milliseconds(lower), milliseconds(upper)))
@@ -254,9 +254,11 @@ impl Population {
                 let value = Range::between(least, most.max(upper).max(with_errors.1)).sent_late(late_ms);
                 Measured::Between { value, shown, samples: samples as u64 }
             }
-            Metric::Fault { .. } | Metric::Faults { .. } | Metric::Elections | Metric::Distinguishable => {
-                Measured::Nothing("it is not a request metric".to_owned())
-            }
+            Metric::Fault { .. }
+            | Metric::Faults { .. }
+            | Metric::Elections
+            | Metric::Distinguishable
+            | Metric::Resource(_) => Measured::Nothing("it is not a request metric".to_owned()),
         }
     }
 }

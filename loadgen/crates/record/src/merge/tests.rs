@@ -53,7 +53,8 @@ fn records(operations: Vec<(i64, Records)>) -> Vec<(i64, HistoryRecord)> {
             HistoryRecord::Invoke { op, due_ns, at_ns, call: Call::Register { user: format!("u{op}") } };
         match kind {
             Records::Shed => {
-                records.push((due_ns, HistoryRecord::Shed { op, due_ns, kind: OperationKind::Register }));
+                records
+                    .push((due_ns, HistoryRecord::Shed { op, due_ns, kind: OperationKind::Register.into() }));
             }
             Records::Sent => records.push((at_ns, invoke)),
             Records::Ended { after, outcome } => {
@@ -121,7 +122,7 @@ proptest! {
             let mut log = LatencyLog::create(path, started()).unwrap();
             for (at_ns, latency_ns, kind, outcome, whose) in &ended {
                 if part.is_none_or(|part| whose % of == part) {
-                    log.record(*kind, *outcome, *at_ns, *latency_ns).unwrap();
+                    log.record((*kind).into(), *outcome, *at_ns, *latency_ns).unwrap();
                 }
             }
             log.finish().unwrap();
@@ -149,13 +150,13 @@ fn what_a_killed_generator_left_is_merged_as_far_as_it_goes() {
         fs::create_dir(&part).unwrap();
         part
     };
-    let shed = |op| HistoryRecord::Shed { op, due_ns: op as i64, kind: OperationKind::Seal };
+    let shed = |op| HistoryRecord::Shed { op, due_ns: op as i64, kind: OperationKind::Seal.into() };
     let record = |part: &Path, ops: &[u64]| {
         let mut history = HistoryWriter::create(&part.join(file::HISTORY)).unwrap();
         let mut log = LatencyLog::create(&part.join(file::LATENCY), started()).unwrap();
         for op in ops {
             history.append(&shed(*op)).unwrap();
-            log.record(OperationKind::Seal, OutcomeKind::Ok, *op as i64 * 1_000_000_000, 7).unwrap();
+            log.record(OperationKind::Seal.into(), OutcomeKind::Ok, *op as i64 * 1_000_000_000, 7).unwrap();
         }
         history.finish().unwrap();
         log.finish().unwrap();

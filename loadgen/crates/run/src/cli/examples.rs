@@ -35,7 +35,7 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 12] = examples! {
 };
 
 /// The command line of `init`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct InitArgs {
     /// The example to start from, or github-workflow for a workflow that gates pull requests.
     #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([workflow::NAME])), ignore_case = true)]

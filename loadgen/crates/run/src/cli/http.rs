@@ -31,7 +31,7 @@ stages = [{ for = "10s", rate = 100 }]
 const MAX_INLINE: u64 = 256 << 10;
 
 /// A service that is already running, and the request that it gets.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub(super) struct HttpArgs {
     /// Load this HTTP or HTTPS URL; by default with 100 requests per second for 10 s. With a scenario, it is the base
     /// URL of a running service, and no node is started.

@@ -32,7 +32,7 @@ use veil_env::network::address::AddressList;
 
 #[doc(hidden)]
 pub use self::scenario::StageOptions;
-use self::trust::TrustArgs;
+pub use self::trust::TrustArgs;
 pub use self::{scenario::ScenarioArgs, shell::ShellCommand};
 use loadgen_cluster::access::NodeAccess;
 use loadgen_console::{self as console, Verbosity, signals::Stops};
@@ -106,7 +106,7 @@ enum Command {
 }
 
 /// The command line of `run`.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct RunArgs {
     /// Which scenario, and how options change it.
     #[command(flatten)]

@@ -37,7 +37,7 @@ pub enum NodeCommand {
 }
 
 /// What to watch over.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct WatchArgs {
     /// The name of the run, as in the labels of its containers.
     #[arg(long)]
@@ -45,7 +45,7 @@ pub struct WatchArgs {
 }
 
 /// The node to run.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct NodeArgs {
     /// The configuration file; for a node, see docs/reference/node-configuration.md.
     #[arg(long, value_name = "FILE")]

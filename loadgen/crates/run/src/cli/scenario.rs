@@ -18,7 +18,7 @@ use super::values::{highest, is_zero, length, mix, parse_fault, parse_set, range
 const HEADING: &str = "Change the scenario";
 
 /// A scenario, and options that change it. They take precedence over the file, and the file over the defaults.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ScenarioArgs {
     /// The scenario file, the name of a shipped scenario such as leader-kill, or - for standard input. Without one, three
     /// nodes get 300 operations per second for 30 s, after a warm-up of 5 s, without faults.
@@ -362,7 +362,7 @@ mod tests {
         assert!(warmup.warmup && !measured.warmup);
         assert_eq!((measured.length, measured.rate_from), (Duration::from_secs(20), 500.0));
         let [fault] = &asked.faults[..] else { panic!("{:?}", asked.faults) };
-        assert_eq!((fault.kind.name(), fault.target), ("kill", Target::Leader));
+        assert_eq!((fault.kind.name(), fault.target.clone()), ("kill", Target::Leader));
         assert_eq!((fault.at, fault.heal), (Duration::from_secs(10), Some(Duration::from_secs(5))));
         // The recorded scenario can be run again.
         assert_eq!(Scenario::parse(&asked.to_toml(), "again").unwrap(), asked);
@@ -408,7 +408,7 @@ mod tests {
     fn groups_are_a_list_or_a_text() {
         let list = scenario(&["--fault", "groups@1s,groups=[['n1', 'n2'], ['n3']],cut=reset"]).unwrap();
         assert_eq!(list, scenario(&["--fault", "groups@1s,groups=n1+n2/n3,cut=reset"]).unwrap());
-        assert_eq!(list.faults[0].selector().to_string(), "n3");
+        assert_eq!(list.faults[0].target.to_string(), "n3");
     }
 
     #[test]
@@ -425,8 +425,8 @@ mod tests {
     #[test]
     fn operations_may_have_the_names_of_commands() {
         let mix = scenario(&["--mix", "view=60,list=20, share=5"]).unwrap().load.mix;
-        let weights =
-            [OperationKind::View, OperationKind::Discover, OperationKind::Grant].map(|kind| mix[&kind]);
+        let weights = [OperationKind::View, OperationKind::Discover, OperationKind::Grant]
+            .map(|kind| mix[&kind.into()]);
         assert_eq!((weights, mix.values().sum::<u32>()), ([60, 20, 5], 85));
     }
 

@@ -24,7 +24,7 @@ use crate::{
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The command line of `try`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct TryArgs {
     /// The scenario, or its folder.
     #[arg(value_name = "SCENARIO", default_value = "scenario.toml")]
@@ -97,8 +97,10 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
         }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
-            let is_in_mix =
-                load.mix.iter().any(|(kind, weight)| model.function(*kind) == op.f && *weight > 0);
+            let is_in_mix = load
+                .mix
+                .iter()
+                .any(|(kind, weight)| custom.operation_names().of(*kind) == op.f && *weight > 0);
             is_in_mix || model.probe().is_some_and(|kind| model.function(kind) == op.f)
         };
         let mut has_skipped = false;
@@ -160,7 +162,7 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
 
 /// Sends each request of the load once, after those whose values it needs.
 async fn try_named(system: &CustomSystem, node: usize, named: &NamedRequests) -> anyhow::Result<()> {
-    for (f, _) in named.by_kind.values().flatten().filter(|(_, weight)| *weight > 0) {
+    for (f, _) in named.by_operation.values().flatten().filter(|(_, weight)| *weight > 0) {
         let op = Op { f, key: Some(0), value: json!(0) };
         let answered = system.ask(node, &op).await;
         show((node, &answered));

@@ -16,7 +16,7 @@ const TEMPLATE: &str = include_str!("workflow.yml");
 const HEADING: &str = "For github-workflow";
 
 /// What a workflow runs, and where it gets Veil.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub(super) struct WorkflowArgs {
     /// The scenario to run. The default is scenario.toml.
     #[arg(long, value_name = "FILE", help_heading = HEADING)]

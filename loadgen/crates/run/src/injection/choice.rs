@@ -1,7 +1,7 @@
 //! Chooses the targets of a fault.
 
 use loadgen_cluster::{DriverError, process_name};
-use loadgen_scenario::{Fault, Selector, Target, fault::Topology};
+use loadgen_scenario::{Fault, Member, Target, fault::Topology};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use veil_types::NodeId;
@@ -17,7 +17,7 @@ pub(super) struct Roles {
 
 /// How a fault finds its targets, and among which processes.
 pub(super) struct Choice {
-    pub(super) selector: Selector,
+    pub(super) target: Target,
     pub(super) topology: Topology,
     /// How many nodes, counted from the last one, are no targets.
     pub(super) spared: usize,
@@ -40,36 +40,42 @@ impl Choice {
             exactly(Vec::from_iter(node.filter(|node| voters.len() == 1 || !active.silences(*node))))
         };
         let candidates = voters.iter().copied().filter(admits);
-        match &self.selector {
-            Selector::Target(Target::Node(id) | Target::Database(id)) => exactly(vec![id + self.offset]),
-            Selector::Named(names) => {
-                exactly(names.iter().flat_map(|name| self.topology.named(name)).collect())
+        match &self.target {
+            Target::Members(members) => {
+                exactly(members.iter().flat_map(|member| self.processes(member)).collect())
             }
-            Selector::Same => exactly(self.previous.clone()),
-            Selector::Others => candidates.filter(|node| !self.previous.contains(node)).collect(),
+            Target::Same => exactly(self.previous.clone()),
+            Target::Others => candidates.filter(|node| !self.previous.contains(node)).collect(),
             _ if active.overlaps_unplanned(fault) => Vec::new(),
-            Selector::Target(Target::Leader) => in_role(roles.leader),
-            Selector::Target(Target::Coordinator) => in_role(roles.coordinator),
-            Selector::Target(Target::All) => candidates.collect(),
-            Selector::Target(
-                target @ (Target::Random | Target::Minority | Target::Majority | Target::Peer),
-            ) => draw(candidates, target.count(voters.len()), active, &mut self.rng),
-            Selector::Follower => {
+            Target::Leader => in_role(roles.leader),
+            Target::Coordinator => in_role(roles.coordinator),
+            Target::All => candidates.collect(),
+            target @ (Target::Random | Target::Minority | Target::Majority | Target::Peer) => {
+                draw(candidates, target.count(voters.len()), active, &mut self.rng)
+            }
+            Target::Follower => {
                 let followers = candidates.filter(|node| roles.leader.is_some_and(|leader| leader != *node));
                 draw(followers, 1, active, &mut self.rng)
             }
         }
     }
 
+    fn processes(&self, member: &Member) -> Vec<NodeId> {
+        match member {
+            Member::Node(id) | Member::Database(id) => vec![id + self.offset],
+            Member::Service(name) => self.topology.named(name),
+        }
+    }
+
     /// Why a fault has found no target, and the remedy.
     pub(super) fn why_none(&self) -> String {
-        match &self.selector {
-            role @ (Selector::Follower | Selector::Target(Target::Leader | Target::Coordinator)) => {
+        match &self.target {
+            role @ (Target::Follower | Target::Leader | Target::Coordinator) => {
                 format!(
                     "no {role} was available before the load ended; lengthen load.stages, or target a node"
                 )
             }
-            Selector::Others => {
+            Target::Others => {
                 "the previous fault left no other node to target; give that one fewer targets".to_owned()
             }
             target => format!(
@@ -99,10 +105,10 @@ fn draw(
 /// Checks that every node and service that the faults name exists.
 pub(crate) fn check_names(faults: &[Fault], topology: &Topology) -> Result<(), DriverError> {
     for (number, fault) in faults.iter().enumerate() {
-        let mut names: Vec<_> = fault.definition().names().into_iter().map(str::to_owned).collect();
-        if let Selector::Named(targets) = fault.selector() {
-            names.extend(targets);
-        }
+        let mut names: Vec<_> = fault.kind.names().into_iter().map(str::to_owned).collect();
+        names.extend(
+            fault.target.members().iter().filter(|member| member.service().is_some()).map(Member::to_string),
+        );
         if let Some(name) = names.iter().find(|name| topology.named(name).is_empty()) {
             let mut known: Vec<_> = topology.nodes.iter().copied().map(process_name).collect();
             known.extend(topology.services.iter().map(|(_, name)| name.clone()));

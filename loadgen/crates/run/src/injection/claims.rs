@@ -31,7 +31,7 @@ pub(super) struct Footprint {
 
 impl Footprint {
     pub(super) fn of(number: usize, fault: &Fault) -> Self {
-        let kind = fault.definition();
+        let kind = &fault.kind;
         let length =
             if kind.heals_by_itself() { Duration::ZERO } else { fault.heal.unwrap_or(Duration::MAX) };
         Self {

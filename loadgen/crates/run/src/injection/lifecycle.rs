@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use loadgen_cluster::Cluster;
 use loadgen_record::{Event, EventKind};
 use loadgen_scenario::{
-    Selector, Target,
-    fault::{AnyKind, Capability, Effect, FaultError, FaultFuture, ProcessState},
+    Target,
+    fault::{Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -31,7 +31,7 @@ const VERIFY_APART: Duration = Duration::from_millis(40);
 pub(super) struct Injection<'a> {
     pub(super) injector: &'a Injector,
     pub(super) number: usize,
-    pub(super) kind: AnyKind,
+    pub(super) kind: FaultKind,
     pub(super) cluster: Arc<dyn Cluster>,
     pub(super) choice: Choice,
     /// When it was due, or had waited for its targets.
@@ -193,9 +193,11 @@ impl Injection<'_> {
     /// Records a failure. Errors do not know the names of services, or of the servers of a database.
     fn check(&self, result: Result<(), FaultError>) {
         let Err(error) = result else { return };
-        let place = match &self.choice.selector {
-            server @ Selector::Target(Target::Database(_)) => format!(" at {server}, in the database"),
-            names @ Selector::Named(_) => format!(" at {names}"),
+        let place = match &self.choice.target {
+            server if server.is_database() => format!(" at {server}, in the database"),
+            names @ Target::Members(members) if members.len() > 1 || !names.is_nodes() => {
+                format!(" at {names}")
+            }
             _ => String::new(),
         };
         self.log.lock().failures.push(format!("fault {}{place}: {error}", self.number));

@@ -14,7 +14,7 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use loadgen_cluster::{Cluster, FIRST_DATABASE};
 use loadgen_record::Event;
-use loadgen_scenario::{Fault, Selector, Target, When, fault::Topology};
+use loadgen_scenario::{Fault, Target, When, fault::Topology};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::{
@@ -138,7 +138,7 @@ impl Injector {
     /// See [`inject_all`].
     pub(crate) async fn run(self, faults: &[Fault], seed: u64) -> FaultLog {
         let mut following = JoinSet::new();
-        if faults.iter().any(|fault| fault.selector() == Selector::Target(Target::Coordinator)) {
+        if faults.iter().any(|fault| fault.target == Target::Coordinator) {
             following.spawn(coordinator::follow(self.targets.nodes.clone(), self.coordinator.clone()));
         }
         let injector = Arc::new(self);
@@ -161,17 +161,15 @@ impl Injector {
     }
 
     async fn run_one(self: Arc<Self>, number: usize, fault: Fault, seed: u64) -> FaultLog {
-        let selector = fault.selector();
-        let (cluster, spared, offset) = match (&selector, &self.targets.peers, &self.targets.database) {
-            (Selector::Target(Target::Peer), Some(peers), _) => (peers.clone(), 0, 0),
-            (Selector::Target(Target::Database(_)), _, Some(database)) => {
-                (database.clone(), 0, FIRST_DATABASE - 1)
-            }
+        let target = fault.target.clone();
+        let (cluster, spared, offset) = match (&target, &self.targets.peers, &self.targets.database) {
+            (Target::Peer, Some(peers), _) => (peers.clone(), 0, 0),
+            (_, _, Some(database)) if target.is_database() => (database.clone(), 0, FIRST_DATABASE - 1),
             _ => (self.targets.nodes.clone(), self.targets.workers, 0),
         };
         let rng = ChaCha8Rng::seed_from_u64(seed.wrapping_add(number as u64));
         let mut choice =
-            Choice { selector, topology: Topology::of(&*cluster), spared, offset, previous: Vec::new(), rng };
+            Choice { target, topology: Topology::of(&*cluster), spared, offset, previous: Vec::new(), rng };
         let (asked, claims) = match self.claim_when_due(number, &fault, &mut choice).await {
             Ok(Some(claimed)) => claimed,
             Ok(None) => return FaultLog::default(),
@@ -180,7 +178,7 @@ impl Injector {
             }
         };
         self.triggers.claimed(number, claims.iter().map(|claim| claim.node).collect());
-        let kind = fault.definition();
+        let kind = fault.kind.clone();
         let length = if kind.heals_by_itself() { Some(Duration::ZERO) } else { fault.heal };
         Injection { injector: &self, number, kind, cluster, choice, asked, length, log: Default::default() }
             .run(claims)
@@ -191,7 +189,7 @@ impl Injector {
         let mut claiming = pin!(async {
             let footprint = Footprint::of(number, fault);
             let mut due = self.start + fault.at;
-            if let Some(trigger) = fault.trigger() {
+            if let Some(trigger) = fault.trigger {
                 choice.previous =
                     self.triggers.wait(number, trigger, &self.claims, self.leadership.clone()).await;
                 due = due.max(Instant::now());
@@ -211,7 +209,7 @@ impl Injector {
             // If both are ready, the end of the load takes precedence.
             biased;
             how = self.load_ended() => match (how, fault.when) {
-                (Progress::Over, When::Due) if fault.trigger().is_none() => timeout(GRACE, claiming).await.unwrap_or(Ok(None)),
+                (Progress::Over, When::Due) if fault.trigger.is_none() => timeout(GRACE, claiming).await.unwrap_or(Ok(None)),
                 _ => Ok(None),
             },
             claimed = &mut claiming => claimed,

@@ -6,7 +6,7 @@ use loadgen_record::{
     EventKind,
     interval::{Interval, Times},
 };
-use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{OperationId, OutcomeKind, custom::OperationNames};
 use prometheus_client::{
     encoding::{EncodeMetric, MetricEncoder, NoLabelSet, text::encode},
     metrics::{MetricType, exemplar::Exemplar, gauge::ConstGauge},
@@ -62,7 +62,7 @@ struct Ended(Interval, OperationNames);
 
 impl EncodeMetric for Ended {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
-        let kinds: BTreeSet<OperationKind> = self.0.ended.iter().map(|ended| ended.kind).collect();
+        let kinds: BTreeSet<OperationId> = self.0.ended.iter().map(|ended| ended.kind).collect();
         for (kind, outcome) in kinds.iter().flat_map(|kind| OutcomeKind::ALL.map(|outcome| (*kind, outcome)))
         {
             let count = self.0.count(|ended| (ended.kind, ended.outcome) == (kind, outcome));
@@ -85,7 +85,8 @@ struct Durations(Interval, OperationNames);
 impl EncodeMetric for Durations {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         let answered = |kind| self.0.times_of(|e| e.kind == kind && e.outcome == OutcomeKind::Ok);
-        for (kind, times) in OperationKind::KNOWN.map(|kind| (kind, answered(kind))) {
+        let kinds: BTreeSet<OperationId> = self.0.ended.iter().map(|ended| ended.kind).collect();
+        for (kind, times) in kinds.into_iter().map(|kind| (kind, answered(kind))) {
             if times.count() > 0 {
                 let labels = [("operation", self.1.of(kind))];
                 encode_times(&times, encoder.encode_family(&labels)?)?;

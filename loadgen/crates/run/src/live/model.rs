@@ -202,7 +202,7 @@ impl Second {
 /// An event in words: `17.003 s  kill n1`.
 pub(super) fn words(event: &Event, planned: &[Fault]) -> String {
     let name = match event.fault.and_then(|index| planned.get(index)) {
-        Some(fault) if event.node >= FIRST_SERVICE => fault.selector().to_string(),
+        Some(fault) if event.node >= FIRST_SERVICE => fault.target.to_string(),
         _ => process_name(event.node),
     };
     let healed = if event.event == EventKind::Heal { "healed: " } else { "" };

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_cluster::pool::Part;
 use loadgen_record::interval::Ended;
-use loadgen_scenario::{Arrival, Comparison, Limit, Metric, OperationKind, OutcomeKind, Scenario};
+use loadgen_scenario::{
+    Arrival, Comparison, Limit, Metric, OperationId, OperationKind, OutcomeKind, Scenario,
+};
 use loadgen_workload::Plan;
 
 use super::Model;
@@ -15,7 +17,7 @@ pub struct Outlook {
     /// The limits whose failure can be detected during the load.
     limits: Vec<Limit>,
     /// How many operations of each kind are due outside warm-up stages. In a closed loop, that is not known.
-    due: Option<BTreeMap<OperationKind, u64>>,
+    due: Option<BTreeMap<OperationId, u64>>,
 }
 
 /// The possible values of a metric.
@@ -30,9 +32,8 @@ impl Outlook {
     /// the time without faults, if the scenario has faults.
     pub fn of(scenario: &Scenario) -> Self {
         let is_seen = |limit: &&Limit| {
-            let counts_all = matches!(limit.metric, Metric::Latency { .. })
-                || limit.operation(scenario.operation_names()).is_none();
-            limit.is_about_load(scenario.faults.len()) && limit.resource().is_none() && counts_all
+            let counts_all = matches!(limit.metric, Metric::Latency { .. }) || limit.operation.is_none();
+            limit.is_about_load(scenario.faults.len()) && counts_all
         };
         let limits = scenario.pass.limits.iter().filter(is_seen).cloned().collect();
         let load = &scenario.load;
@@ -71,10 +72,12 @@ impl Outlook {
                 }
             }
             Metric::Elections => Range { least: model.elections() as f64, most: f64::INFINITY },
-            Metric::Latency { operation, quantile } => {
-                return self.latency_can_hold(limit, operation, quantile, model);
+            Metric::Latency { quantile } => {
+                return self.latency_can_hold(limit, limit.operation, quantile, model);
             }
-            Metric::Fault { .. } | Metric::Faults { .. } | Metric::Distinguishable => return true,
+            Metric::Fault { .. } | Metric::Faults { .. } | Metric::Distinguishable | Metric::Resource(_) => {
+                return true;
+            }
         };
         match limit.comparison {
             Comparison::Less => range.least < limit.value,
@@ -87,7 +90,7 @@ impl Outlook {
 
     /// Whether a quantile can still stay below a limit. It cannot if the number of slower operations already exceeds
     /// what the quantile ignores in the whole load. Delays of the load generator itself are not counted.
-    fn latency_can_hold(&self, limit: &Limit, of: Option<OperationKind>, q: f64, model: &Model) -> bool {
+    fn latency_can_hold(&self, limit: &Limit, of: Option<OperationId>, q: f64, model: &Model) -> bool {
         let (Comparison::Less | Comparison::AtMost, Some(due)) = (limit.comparison, self.due(of)) else {
             return true;
         };
@@ -104,9 +107,10 @@ impl Outlook {
 
     /// How many operations are due, of one kind or in total. For one kind, this is unknown if there are stories, whose
     /// steps are recorded as separate operations.
-    fn due(&self, kind: Option<OperationKind>) -> Option<f64> {
+    fn due(&self, kind: Option<OperationId>) -> Option<f64> {
         let due = self.due.as_ref()?;
-        if kind.is_some() && OperationKind::WITH_STEPS.iter().any(|kind| due.contains_key(kind)) {
+        if kind.is_some() && OperationKind::WITH_STEPS.into_iter().any(|kind| due.contains_key(&kind.into()))
+        {
             return None;
         }
         let of = due.iter().filter(|(due, _)| kind.is_none_or(|kind| kind == **due));

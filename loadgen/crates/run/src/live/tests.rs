@@ -65,10 +65,10 @@ fn node(node: u64, at_s: f64) -> NodeSample {
 fn views(answered_ms: &[u64], lost: u64) -> Interval {
     let mut interval = Interval::default();
     for ms in answered_ms {
-        interval.end(OperationKind::View, OutcomeKind::Ok, true, ms * 1_000_000);
+        interval.end(OperationKind::View.into(), OutcomeKind::Ok, true, ms * 1_000_000);
     }
     for _ in 0..lost {
-        interval.end(OperationKind::View, OutcomeKind::Unknown, true, 2_000_000_000);
+        interval.end(OperationKind::View.into(), OutcomeKind::Unknown, true, 2_000_000_000);
     }
     if lost > 0 {
         interval.errors.count("view: a node did not answer in time".to_owned(), lost);

@@ -128,11 +128,7 @@ impl Model {
                 Some(wait) => format!("in {} s", wait.as_secs() + 1),
                 None => "as soon as possible".to_owned(),
             };
-            lines.push(Line::from(format!(
-                "next: {} of {} {when}",
-                fault.definition().name(),
-                fault.selector()
-            )));
+            lines.push(Line::from(format!("next: {} of {} {when}", fault.kind.name(), fault.target)));
         }
         lines
     }

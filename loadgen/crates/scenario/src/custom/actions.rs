@@ -12,7 +12,7 @@ use veil_types::{NodeId, text::keyword};
 use super::{Address, Custom, Template, named::intern};
 use crate::{
     document::{Invalid, Item, Section},
-    fault::AnyKind,
+    fault::FaultKind,
     keys::{OWN_FAULT, REPLACE},
 };
 
@@ -43,7 +43,7 @@ pub(super) fn read(node: &Section) -> Result<Vec<ActionCommand>, Invalid> {
     }
     // A copy of the scenario has them sorted, and must draw the same schedule.
     faults.sort_by(|a, b| a.key().cmp(b.key()));
-    let mut taken = AnyKind::names(|_| true);
+    let mut taken = FaultKind::names(|_| true);
     for item in faults {
         let name = fault_name(&item, item.name_in(&table), &taken)?;
         taken.push(name);

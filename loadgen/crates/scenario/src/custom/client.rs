@@ -11,7 +11,7 @@ const FUNCTIONS: [&str; 16] = [
     "read", "write", "cas", "get", "put", "append", "add", "transfer", "txn", "enqueue", "dequeue",
     "generate", "acquire", "release", "setup", "status",
 ];
-const MAX_REQUESTS: usize = 1000;
+const MAX_REQUESTS: usize = crate::OperationId::MAX_OWN;
 
 /// How operations reach the nodes.
 #[derive(Debug, Clone, PartialEq)]
@@ -80,7 +80,10 @@ impl Client {
                 }
                 let (requests, is_named) = requests(&http, ports, &settings, model)?;
                 let has = |name: &str| requests.get(name).is_some_and(|request| is_of_the_run(name, request));
-                named = is_named.then(|| NamedRequests::new(&requests, |name| !has(name)));
+                let load = requests.iter().filter(|(name, _)| !has(name));
+                named = is_named.then(|| {
+                    NamedRequests::new(load.map(|(name, request)| (*name, request.weight.unwrap_or(1))))
+                });
                 let [has_setup, has_status] = ["setup", "status"].map(has);
                 (Driving::Http(requests), has_setup, has_status)
             }

@@ -66,12 +66,18 @@ fn random_values_follow_the_seed_and_cover_their_range() {
 }
 
 #[test]
-fn the_rarest_of_many_names_are_reported_together() {
+fn the_rarest_of_many_names_are_only_reported_together_if_other_is_named() {
     let tables: String =
         (1..=30).map(|n| format!("client.http.'é{n}' = {{ request = 'GET /', weight = {n} }}\n")).collect();
-    let scenario = parse(&tables).unwrap();
-    let weight = |name| scenario.operation_names().kind(name).map(|kind| scenario.load.mix[&kind]);
-    assert_eq!(["é30", "É12", "é11", "other"].map(weight), [Some(30), Some(12), None, Some(66)]);
+    for (more, weights) in [
+        ("", [Some(30), Some(12), Some(11), None]),
+        ("pass.limits = ['other.p99 < 1s']", [Some(30), Some(12), None, Some(66)]),
+        ("load.mix = { 'é30' = 1, other = 2 }", [Some(1), Some(0), None, Some(2)]),
+    ] {
+        let scenario = parse(&format!("{tables}{more}")).unwrap();
+        let weight = |name| scenario.operation_names().find(name).map(|id| scenario.load.mix[&id]);
+        assert_eq!(["é30", "É12", "é11", "other"].map(weight), weights);
+    }
 }
 
 #[test]

@@ -42,9 +42,10 @@ pub use self::{
     workload::{Model, Workload},
 };
 use crate::{
-    Cluster, HistoryCheck, Images, Load, OperationKind, Origin,
+    Cluster, HistoryCheck, Images, Load, Origin,
     document::{Invalid, Section},
     keys::WORKLOAD,
+    legacy,
 };
 
 /// What it takes to know the leader.
@@ -144,6 +145,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     }
     let mut verbatim: Table =
         text.parse().map_err(|error: toml::de::Error| node.invalid(error.message(), "TOML"))?;
+    let names_other = legacy::names_other(&verbatim);
     verbatim.retain(|key, _| VERBATIM.contains(&key));
     let table = verbatim.get_mut("node").and_then(|node| node.as_table_mut());
     let (node, folder) = Node::read(&node, table.as_deref())?;
@@ -153,7 +155,10 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     }
     let client = root.need("client", "[client] with command or http")?;
     let mut workload = Workload::read(&root.section("workload", &WORKLOAD)?, Some(Model::Load))?;
-    let client = Client::read(&client, &node.ports, workload.model)?;
+    let mut client = Client::read(&client, &node.ports, workload.model)?;
+    if let Some(named) = client.named.as_mut().filter(|_| names_other) {
+        legacy::group_rarest(named);
+    }
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.
     if client.named.is_none() {
         let item = root.need("workload", "[workload] with a name, such as \"cas-register\"")?;
@@ -181,16 +186,13 @@ pub(crate) fn check(root: &Section, cluster: &Cluster, load: &Load) -> Result<()
         return Err(root.invalid("client", wrong, "a client program, or another workload.isolation"));
     }
     let model = custom.workload.model;
-    let is_needed = |kind: &OperationKind, weight: u32| weight > 0 || Some(*kind) == model.probe();
-    match load
-        .mix
-        .iter()
-        .find(|(kind, weight)| is_needed(kind, **weight) && !requests.contains_key(model.function(**kind)))
-    {
-        Some((kind, _)) => {
-            let wrong = format!("has no template for {}", model.function(*kind));
-            Err(root.invalid("client", wrong, format!("[client.http.{}]", model.function(*kind))))
-        }
+    let needed = model.mix().iter().filter(|(kind, _)| load.sends(*kind) || Some(*kind) == model.probe());
+    match needed.map(|(kind, _)| model.function(*kind)).find(|name| !requests.contains_key(name)) {
+        Some(name) => Err(root.invalid(
+            "client",
+            format!("has no template for {name}"),
+            format!("[client.http.{name}]"),
+        )),
         None => Ok(()),
     }
 }

@@ -1,9 +1,6 @@
-//! Requests that have the user's own names and weights.
-//!
-//! The kinds of operations are released, and cannot grow. So each name is recorded under one of them.
+//! The table of a run's operations, and requests that have the user's own names and weights.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::{Mutex, PoisonError},
 };
@@ -12,28 +9,20 @@ use veil_types::text::folded;
 
 use super::Model;
 use crate::{
-    OperationKind::{self, *},
+    OperationId, OperationKind,
     document::{Invalid, Item},
 };
 
-/// The kinds that mean nothing special to a run or its analysis, in their order.
-const KINDS: [OperationKind; 20] = [
-    Register, Seal, Discover, View, Grant, Request, Group, Inbox, Session, Approve, Revoke, Read, Write, Cas,
-    Get, Put, Append, Add, Transfer, Txn,
-];
-/// The name under which the rarest requests are reported together, if there are more names than kinds.
-const OTHER: &str = "other";
 /// Limits and `summary.json` have these words where they also have names.
 const RESERVED: &str =
     "other offered ok failed unknown shed mean p50 p90 p95 p99 p999 max memory cpu open_files disk";
 const MAX_NAME: usize = 64;
 
-/// What the operations of a scenario are called.
-#[doc(hidden)]
+/// The table of a run's operations: the name of each [`OperationId`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OperationNames {
     model: Option<Model>,
-    /// The user's own names, in the order of [`KINDS`].
+    /// The user's own names.
     own: &'static [&'static str],
 }
 
@@ -42,17 +31,19 @@ impl OperationNames {
         Self { model: Some(model), own: named.map_or(&[], |named| named.names) }
     }
 
-    /// The name of the operation that is recorded under this kind.
-    pub fn of(self, kind: OperationKind) -> &'static str {
-        match self.own().find(|(own, _)| *own == kind) {
-            Some((_, name)) => name,
-            None => self.model.map_or(kind.name(), |model| model.function(kind)),
+    /// The name of an operation.
+    pub fn of(self, operation: impl Into<OperationId>) -> &'static str {
+        let operation = operation.into();
+        match operation.built_in() {
+            Some(kind) => self.model.map_or(kind.name(), |model| model.function(kind)),
+            // A history can be read without its scenario.
+            None => operation.own_index().and_then(|index| self.own.get(index)).unwrap_or(&"unnamed"),
         }
     }
 
-    /// The user's own names, with their kinds. A standard workload has none.
-    pub fn own(self) -> impl Iterator<Item = (OperationKind, &'static str)> + Clone {
-        KINDS.into_iter().zip(self.own.iter().copied())
+    /// The user's own operations. A standard workload has none.
+    pub fn own(self) -> impl ExactSizeIterator<Item = (OperationId, &'static str)> + Clone {
+        self.own.iter().enumerate().map(|(index, name)| (OperationId::own(index), *name))
     }
 
     /// Only the user's own names, for the files in which standard workloads have fixed ones.
@@ -61,53 +52,53 @@ impl OperationNames {
         Self { model: None, ..self }
     }
 
-    /// The kind under which an operation of this name is recorded, whatever its case.
-    pub fn kind(self, name: &str) -> Option<OperationKind> {
+    /// The operation with exactly this name. With own operations, the built-in ones do not count.
+    pub fn exactly(self, name: &str) -> Option<OperationId> {
+        match self.own {
+            [] => OperationKind::KNOWN.into_iter().find(|kind| self.of(*kind) == name).map(Into::into),
+            own => own.iter().position(|own| *own == name).map(OperationId::own),
+        }
+    }
+
+    /// The operation with this name, as a user may type it.
+    pub fn find(self, name: &str) -> Option<OperationId> {
         let name = folded(name);
         if !self.own.is_empty() {
-            return self.own().find(|(_, own)| folded(own) == name).map(|(kind, _)| kind);
+            return self.own().find(|(_, own)| folded(own) == name).map(|(id, _)| id);
         }
         let renamed = super::RENAMED.iter().find(|(.., own)| *own == name).map(|(_, kind, _)| *kind);
-        OperationKind::KNOWN.into_iter().find(|kind| kind.name() == name).or(renamed)
+        OperationKind::KNOWN.into_iter().find(|kind| kind.name() == name).or(renamed).map(Into::into)
     }
 }
 
 /// The requests of a load test.
 #[doc(hidden)]
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NamedRequests {
-    /// In the order of [`KINDS`].
     names: &'static [&'static str],
-    /// The requests that are recorded under each kind, with their weights.
-    pub by_kind: BTreeMap<OperationKind, Vec<(&'static str, u32)>>,
+    /// The requests of each operation, with their weights. Only [`legacy`](crate::legacy) gives one several.
+    pub by_operation: BTreeMap<OperationId, Vec<Weighted>>,
 }
 
+/// The name of a request, and its weight.
+type Weighted = (&'static str, u32);
+
 impl NamedRequests {
-    pub(super) fn new(
-        requests: &BTreeMap<&'static str, super::Request>,
-        is_operation: impl Fn(&str) -> bool,
-    ) -> Self {
-        let all = requests.iter().filter(|(name, _)| is_operation(name));
-        let mut own: Vec<_> = all.map(|(name, request)| (*name, request.weight.unwrap_or(1))).collect();
-        let mut others = Vec::new();
-        if own.len() > KINDS.len() {
-            own.sort_by_key(|(_, weight)| Reverse(*weight));
-            others = own.split_off(KINDS.len() - 1);
-            own.sort_unstable();
-        }
-        let names = own.iter().map(|(name, _)| *name).chain((!others.is_empty()).then_some(OTHER));
-        let names = intern_all(names.collect());
-        let groups = own.into_iter().map(|request| vec![request]).chain([others]);
-        Self {
-            names,
-            by_kind: KINDS.into_iter().zip(groups).filter(|(_, group)| !group.is_empty()).collect(),
-        }
+    /// Makes an operation of each request.
+    pub(crate) fn new(requests: impl IntoIterator<Item = Weighted>) -> Self {
+        Self::grouped(requests.into_iter().map(|request| (request.0, vec![request])))
     }
 
-    /// The default weight of each kind.
-    pub(crate) fn mix(&self) -> BTreeMap<OperationKind, u32> {
-        let weight = |group: &[(&str, u32)]| group.iter().map(|(_, weight)| u64::from(*weight)).sum::<u64>();
-        self.by_kind.iter().map(|(kind, group)| (*kind, weight(group).min(1_000_000) as u32)).collect()
+    /// Makes an operation of each named group.
+    pub(crate) fn grouped(groups: impl Iterator<Item = (&'static str, Vec<Weighted>)>) -> Self {
+        let (names, groups): (Vec<_>, Vec<_>) = groups.unzip();
+        Self { names: intern_all(names), by_operation: (0..).map(OperationId::own).zip(groups).collect() }
+    }
+
+    /// The default weight of each operation.
+    pub(crate) fn mix(&self) -> BTreeMap<OperationId, u32> {
+        let weight = |group: &[Weighted]| group.iter().map(|(_, weight)| u64::from(*weight)).sum::<u64>();
+        self.by_operation.iter().map(|(id, group)| (*id, weight(group).min(1_000_000) as u32)).collect()
     }
 }
 

@@ -87,7 +87,7 @@ fn commands_choose_their_port_numbers_only_if_they_are_isolated() {
 fn a_single_node_is_its_own_leader() {
     let text = SCENARIO.replace("nodes = 2", "nodes = 1").replace("node.n2", "node.n1");
     let scenario = Scenario::parse(&(text + "[[fault]]\nat = \"1s\"\ndo = \"kill\""), "s").unwrap();
-    assert_eq!(scenario.faults[0].target, Target::Node(1));
+    assert_eq!(scenario.faults[0].target, Target::node(1));
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn own_faults_are_scheduled_drawn_and_written_back() {
         assert_eq!(Scenario::parse(&scenario.to_toml(), "s").unwrap(), scenario);
         let faults = scenario.chaos.map_or(scenario.faults, |chaos| chaos.draw(&scenario.cluster, 1));
         let has = |name, is_healed| {
-            faults.iter().any(|fault| fault.definition().name() == name && fault.heal.is_some() == is_healed)
+            faults.iter().any(|fault| fault.kind.name() == name && fault.heal.is_some() == is_healed)
         };
         assert!(has("drain", true) && !has("compact", true) && !has("replace", true), "{schedule}");
     }

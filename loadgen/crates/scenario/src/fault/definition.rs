@@ -6,7 +6,7 @@ use loadgen_cluster::{Driver, LinkNeeds, NodeLimits};
 use veil_types::NodeId;
 
 use super::{Capability, Effect, NodeKind, Settings, Topology, setting::Dice};
-use crate::Cluster;
+use crate::{Cluster, Member};
 
 /// What a fault does to the process of its node. This decides how it overlaps with others there.
 #[doc(hidden)]
@@ -81,9 +81,9 @@ pub trait Definition: Debug + Send + Sync {
         if self.has_one_target() { 3 } else { 1 }
     }
 
-    /// The names of its targets in a cluster of this size, if it takes no `target`.
+    /// Its targets in a cluster of this size, if it takes no `target`.
     #[doc(hidden)]
-    fn own_targets(&self, _nodes: u32) -> Option<Vec<String>> {
+    fn own_targets(&self, _nodes: u32) -> Option<Vec<Member>> {
         None
     }
 

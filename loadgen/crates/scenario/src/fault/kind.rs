@@ -1,76 +1,148 @@
-//! Any fault, by its name.
+//! A type of fault with its settings.
 
-use super::FaultKind;
+use std::{
+    any::Any,
+    ops::{Deref, DerefMut},
+};
 
-/// Defines [`FaultKind`] from a list of faults: for each one, its module and the type of its settings.
-macro_rules! faults {
-    ($($module:ident::$fault:ident,)*) => {
-        $(pub use $module::$fault;)*
+use super::{Definition, on_request, usual};
+use crate::{Cluster, Driver};
 
-        /// A fault with its settings. See [`Definition`].
-        #[derive(Debug, Clone, Copy, PartialEq)]
-        pub enum FaultKind {
-            $(#[doc = concat!("`", stringify!($module), "`")] $fault($fault),)*
-        }
-
-        impl FaultKind {
-            /// The number of faults.
-            pub const COUNT: usize = [$(stringify!($fault)),*].len();
-
-            /// Every fault with its default settings, in the order of tables and legends. With these, `link` has no
-            /// effect.
-            pub fn each() -> [Self; Self::COUNT] {
-                [$(Self::$fault(Default::default())),*]
-            }
-        }
-
-        impl std::ops::Deref for FaultKind {
-            type Target = dyn Definition;
-
-            fn deref(&self) -> &Self::Target {
-                match self {
-                    $(Self::$fault(fault) => fault,)*
-                }
-            }
-        }
-
-        impl std::ops::DerefMut for FaultKind {
-            fn deref_mut(&mut self) -> &mut Self::Target {
-                match self {
-                    $(Self::$fault(fault) => fault,)*
-                }
-            }
-        }
-
-        $(impl From<$fault> for FaultKind {
-            fn from(fault: $fault) -> Self {
-                Self::$fault(fault)
-            }
-        })*
-    };
+/// `Clone` and `PartialEq` for trait objects.
+trait Value: Definition + Any {
+    fn boxed(&self) -> Box<dyn Value>;
+    fn equals(&self, other: &dyn Any) -> bool;
 }
-pub(super) use faults;
+
+impl<T: Definition + Any + Clone + PartialEq> Value for T {
+    fn boxed(&self) -> Box<dyn Value> {
+        Box::new(self.clone())
+    }
+
+    fn equals(&self, other: &dyn Any) -> bool {
+        other.downcast_ref() == Some(self)
+    }
+}
+
+/// A type of fault with its settings. See [`Definition`].
+#[derive(Debug)]
+pub struct FaultKind(Box<dyn Value>);
 
 impl FaultKind {
+    /// Every fault with its default settings, in the order of tables and legends.
+    pub fn each() -> Vec<Self> {
+        [usual(), on_request()].concat()
+    }
+
+    /// Its settings, if it has this type.
+    pub fn downcast<T: Definition + Any>(&self) -> Option<&T> {
+        (&*self.0 as &dyn Any).downcast_ref()
+    }
+
     /// The fault of that name, with its default settings.
     pub fn named(name: &str) -> Option<Self> {
         Self::each().into_iter().find(|kind| kind.name() == name)
     }
 
-    /// The keys of its settings.
-    pub fn setting_keys(mut self) -> Vec<&'static str> {
-        self.settings().into_iter().map(|(key, _)| key).collect()
+    /// The names of some faults, for messages.
+    pub(crate) fn names(is_listed: impl Fn(&Self) -> bool) -> Vec<&'static str> {
+        Self::each().into_iter().filter(is_listed).map(|kind| kind.name()).collect()
     }
 
-    /// The keys of all settings, without duplicates: in alphabetical order, followed by those of faults with more than
-    /// two settings, which stay together.
-    pub fn all_setting_keys() -> Vec<&'static str> {
-        let keys = Self::each().map(Self::setting_keys);
-        let (few, many): (Vec<_>, Vec<_>) = keys.into_iter().partition(|keys| keys.len() <= 2);
-        let mut few = few.concat();
-        few.sort_unstable();
-        few.dedup();
-        few.extend(many.concat());
-        few
+    /// The keys of its settings.
+    pub fn setting_keys(&self) -> Vec<&'static str> {
+        self.clone().settings().into_iter().map(|(key, _)| key).collect()
+    }
+
+    /// The keys of the settings of all faults, without duplicates.
+    pub(crate) fn all_setting_keys() -> Vec<&'static str> {
+        let mut keys = Vec::new();
+        for key in Self::each().iter().flat_map(Self::setting_keys) {
+            if !keys.contains(&key) {
+                keys.push(key);
+            }
+        }
+        keys
+    }
+
+    /// Its settings as a scenario has them.
+    pub(crate) fn written(&self) -> Vec<(&'static str, String)> {
+        self.clone()
+            .settings()
+            .into_iter()
+            .filter_map(|(key, setting)| Some((key, setting.write()?)))
+            .collect()
+    }
+
+    /// Why no driver can inject it into this cluster: what is wrong, and what is expected.
+    pub(crate) fn obstacle(&self, cluster: &Cluster) -> Option<(&'static str, String)> {
+        let least = match self.least_nodes() {
+            // Only a custom system can have two nodes.
+            2 if cluster.custom.is_none() && self.has_one_target() => 3,
+            least => least,
+        };
+        if cluster.nodes < least && !cluster.is_running() {
+            return Some(("needs other nodes", format!("cluster.nodes to be at least {least}")));
+        }
+        if cluster.workers > 0 && (self.has_one_target() || self.own_targets(cluster.nodes).is_some()) {
+            return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
+        }
+        let missing = |kind: &Self| kind.capability().missing_for(cluster.node_kind());
+        if let Some(reason) = missing(self) {
+            if cluster.is_running() {
+                return Some((reason, "a fault that [node.faults] defines as a command".to_owned()));
+            }
+            return Some((
+                reason,
+                format!("one of {}", Self::names(|kind| missing(kind).is_none()).join(", ")),
+            ));
+        }
+        self.capability().missing_key(cluster).map(|(wrong, expected)| (wrong, expected.to_owned()))
+    }
+
+    /// Why the cluster's driver cannot inject it. The driver may still change after a scenario is read.
+    pub(crate) fn driver_obstacle(&self, cluster: &Cluster) -> Option<&'static str> {
+        let capability = self.capability();
+        if self.lacks(&cluster.limits).is_some() && !capability.needs_mount(cluster) {
+            return Some(
+                "it fills a disk of limited size; set disk = \"64MiB\" or another size in [cluster]",
+            );
+        }
+        self.not_simulated(cluster.nodes)
+            .filter(|_| cluster.driver == Driver::Simulated)
+            .or(capability.missing_with(cluster.driver, cluster.node_kind()))
+            .or(self.unavailable(cluster.driver))
+    }
+}
+
+impl<T: Definition + Any + Clone + PartialEq> From<T> for FaultKind {
+    fn from(fault: T) -> Self {
+        Self(Box::new(fault))
+    }
+}
+
+impl Clone for FaultKind {
+    fn clone(&self) -> Self {
+        Self(self.0.boxed())
+    }
+}
+
+impl PartialEq for FaultKind {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.equals(&*other.0)
+    }
+}
+
+impl Deref for FaultKind {
+    type Target = dyn Definition;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl DerefMut for FaultKind {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut *self.0
     }
 }

@@ -1,8 +1,7 @@
 //! Faults. Each one is defined in its own file.
 //!
-//! To add one, write its file, like `links/ring.rs`, and list it in `extras` below.
+//! To add one, write its file, like `links/ring.rs`, and list it in `on_request` below.
 
-mod any;
 mod capability;
 mod definition;
 mod effect;
@@ -17,55 +16,60 @@ pub mod table;
 mod tests;
 mod topology;
 
-#[doc(hidden)]
-pub use self::{any::AnyKind, capability::Capability, definition::ProcessState, topology::Topology};
-pub(crate) use self::{any::Extra, capability::NodeKind, topology::SERVICE_PREFIX};
-use self::{
-    links::{bridge, flapping, halves, ignore, link, one_way, partition},
-    machines::{bit_rot, clock, disk_error, disk_full, disk_hang, power_cut},
-    nodes::{kill, pause, replace, restart, stop, throttle, upgrade},
+pub use self::{
+    capability::Capability,
+    definition::{Definition, ProcessState},
+    effect::{Effect, Healthy},
+    error::{FaultError, FaultFuture},
+    kind::FaultKind,
+    links::{flapping::Period, link::Reach, one_way::Direction},
+    machines::{clock::Speed, disk_hang::Stall},
+    nodes::throttle::Share,
+    setting::{Cut, Dice, Setting, Settings},
+    topology::Topology,
 };
-pub use clock::Speed;
-pub use definition::Definition;
-pub use disk_hang::Stall;
-pub use effect::{Effect, Healthy};
-pub use error::{FaultError, FaultFuture};
-pub use flapping::Period;
-pub use link::Reach;
-pub use one_way::Direction;
-pub use setting::{Cut, Dice, Setting, Settings};
-pub use throttle::Share;
+pub(crate) use self::{capability::NodeKind, topology::SERVICE_PREFIX};
 
-/// The faults that [`FaultKind`] cannot express. Chaos only draws them if it names them, so seeds keep their schedules.
-fn extras() -> Vec<AnyKind> {
-    vec![
-        AnyKind::extra(links::groups::Groups::default()),
-        AnyKind::extra(links::ring::Ring::default()),
-        AnyKind::extra(bit_rot::FileRot::default()),
-        AnyKind::extra(machines::slow_sync::SlowSync::default()),
-    ]
+/// Exports faults, and defines functions that list them with their default settings.
+macro_rules! faults {
+    ($($(#[$doc:meta])* $list:ident: [$($group:ident::$module:ident::$fault:ident,)*])*) => {$(
+        $(pub use $group::$module::$fault;)*
+
+        $(#[$doc])*
+        pub(crate) fn $list() -> Vec<FaultKind> {
+            vec![$(<$fault as Default>::default().into()),*]
+        }
+    )*};
 }
 
-// Frozen. In the order of tables and legends.
-kind::faults! {
-    kill::Kill,
-    stop::Stop,
-    restart::Restart,
-    pause::Pause,
-    throttle::Throttle,
-    disk_full::DiskFull,
-    replace::Replace,
-    ignore::Ignore,
-    partition::Partition,
-    halves::Halves,
-    one_way::OneWay,
-    bridge::Bridge,
-    flapping::Flapping,
-    link::Link,
-    clock::Clock,
-    power_cut::PowerCut,
-    disk_hang::DiskHang,
-    disk_error::DiskError,
-    bit_rot::BitRot,
-    upgrade::Upgrade,
+faults! {
+    /// The faults that chaos draws if it names none. A change here would change the schedule of every seed.
+    usual: [
+        nodes::kill::Kill,
+        nodes::stop::Stop,
+        nodes::restart::Restart,
+        nodes::pause::Pause,
+        nodes::throttle::Throttle,
+        machines::disk_full::DiskFull,
+        nodes::replace::Replace,
+        links::ignore::Ignore,
+        links::partition::Partition,
+        links::halves::Halves,
+        links::one_way::OneWay,
+        links::bridge::Bridge,
+        links::flapping::Flapping,
+        links::link::Link,
+        machines::clock::Clock,
+        machines::power_cut::PowerCut,
+        machines::disk_hang::DiskHang,
+        machines::disk_error::DiskError,
+        machines::bit_rot::BitRot,
+        nodes::upgrade::Upgrade,
+    ]
+    /// The faults that chaos only draws if it names them.
+    on_request: [
+        links::groups::Groups,
+        links::ring::Ring,
+        machines::slow_sync::SlowSync,
+    ]
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use loadgen_cluster::Driver;
 use serde::Serialize;
 
-use super::{AnyKind, Capability, Clock, Definition as _, FaultKind, NodeKind, Speed};
+use super::{Capability, Clock, Definition as _, FaultKind, NodeKind, Speed};
 use crate::Cluster;
 
 /// One kind of fault.
@@ -25,7 +25,7 @@ pub struct Row {
 
 /// Every kind of fault.
 pub fn table() -> Vec<Row> {
-    AnyKind::each().iter().map(row).collect()
+    FaultKind::each().iter().map(row).collect()
 }
 
 /// Whether a fault can be injected into a certain cluster.
@@ -43,7 +43,7 @@ pub struct Availability {
 /// Every kind of fault, and whether it can be injected into this cluster.
 #[doc(hidden)]
 pub fn for_cluster(cluster: &Cluster) -> Vec<Availability> {
-    let availability = |kind: &AnyKind| {
+    let availability = |kind: &FaultKind| {
         let capability = kind.capability();
         let obstacle = (capability.missing_for(cluster.node_kind()).map(|reason| format!("it {reason}")))
             .or_else(|| kind.driver_obstacle(cluster).map(str::to_owned))
@@ -52,7 +52,7 @@ pub fn for_cluster(cluster: &Cluster) -> Vec<Availability> {
             });
         Availability { name: kind.name(), capability, obstacle }
     };
-    AnyKind::each().iter().chain(&cluster.own_faults()).map(availability).collect()
+    FaultKind::each().iter().chain(&cluster.own_faults()).map(availability).collect()
 }
 
 impl Row {
@@ -65,7 +65,7 @@ impl Row {
             (NodeKind::Image, &[Driver::Docker, Driver::Hosts]),
             (NodeKind::Compose, &[Driver::Docker]),
         ];
-        let kind = AnyKind::named(self.name);
+        let kind = FaultKind::named(self.name);
         columns.map(|(nodes, drivers)| {
             let is_able =
                 |driver: &Driver| kind.as_ref().is_some_and(|kind| missing(kind, *driver, nodes).is_none());
@@ -81,22 +81,19 @@ impl Row {
     /// Which nodes the fault needs, unless those of any system will do.
     #[doc(hidden)]
     pub fn restriction(&self) -> Option<&'static str> {
-        AnyKind::named(self.name)?.capability().restriction()
+        FaultKind::named(self.name)?.capability().restriction()
     }
 }
 
-fn missing(kind: &AnyKind, driver: Driver, nodes: NodeKind) -> Option<&'static str> {
+fn missing(kind: &FaultKind, driver: Driver, nodes: NodeKind) -> Option<&'static str> {
     let not_simulated = kind.not_simulated(u32::MAX).filter(|_| driver == Driver::Simulated);
     not_simulated.or(kind.capability().missing_with(driver, nodes))
 }
 
-fn row(kind: &AnyKind) -> Row {
+fn row(kind: &FaultKind) -> Row {
     let missing = |driver| missing(kind, driver, NodeKind::Veil);
     let available = |driver: &Driver| missing(*driver).is_none();
-    let missing_setting = |driver| match kind.nearest() {
-        FaultKind::Clock(clock) => Clock { speed: Speed(2.0), ..clock }.unavailable(driver),
-        _ => None,
-    };
+    let missing_setting = |driver| Clock { speed: Speed(2.0), ..*kind.downcast()? }.unavailable(driver);
     let reason = |driver: Driver| Some((driver.name(), missing(driver).or_else(|| missing_setting(driver))?));
     Row {
         name: kind.name(),

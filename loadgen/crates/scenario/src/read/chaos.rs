@@ -9,7 +9,6 @@ use super::{
 use crate::{
     Chaos, Cluster,
     document::{Invalid, Item, Section},
-    extension::to_listed,
     fault::FaultKind,
 };
 
@@ -64,5 +63,5 @@ fn faults(item: &Item, cluster: &Cluster) -> Result<Vec<FaultKind>, Invalid> {
     if faults.is_empty() {
         return Err(item.invalid("is empty", EXPECTED));
     }
-    Ok(faults.into_iter().map(to_listed).collect())
+    Ok(faults)
 }

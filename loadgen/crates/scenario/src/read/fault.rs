@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::{kind, selector::selector};
+use super::{kind, target::target};
 use crate::{
-    After, Cluster, Fault, Load, Selector, Target, Trigger, When,
+    After, Cluster, Fault, Load, Target, Trigger, When,
     custom::NEEDS_STATUS,
     document::{Invalid, Item, Section},
-    fault::AnyKind,
+    fault::FaultKind,
     keys::FAULT,
     target::MAX_FAULTS,
 };
@@ -31,7 +31,10 @@ pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Resu
             spread: spread(&section)?,
             when: section.get("when").map_or(Ok(When::Due), |item| item.choice(&When::NAMES, &[]))?,
             heal: heal(&section, &kind)?,
-            ..Fault::triggered(&kind, selector(&section, &kind, cluster, load)?, trigger(&section, cluster)?)
+            target: target(&section, &kind, cluster, load)?,
+            trigger: trigger(&section, cluster)?,
+            at: Duration::ZERO,
+            kind,
         };
         for at in times(&section, end)? {
             faults.push(Fault { at, ..template.clone() });
@@ -67,7 +70,7 @@ pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Resu
     }
     // The sort is stable, so faults with the same time keep their order in the file.
     faults.sort_by_key(|fault: &Fault| fault.at);
-    check_chains(&list, &faults, cluster)?;
+    check_chains(&list, &faults)?;
     Ok(faults)
 }
 
@@ -86,31 +89,26 @@ fn trigger(section: &Section, cluster: &Cluster) -> Result<Option<Trigger>, Inva
 }
 
 /// Checks that each fault that refers to the previous one has a suitable one.
-fn check_chains(list: &Item, faults: &[Fault], cluster: &Cluster) -> Result<(), Invalid> {
-    let hits_nodes = |fault: &Fault| match fault.selector() {
-        Selector::Target(Target::Peer | Target::Database(_)) => false,
-        Selector::Named(names) => names.iter().all(|name| !cluster.nodes_named(name).is_empty()),
-        _ => true,
-    };
+fn check_chains(list: &Item, faults: &[Fault]) -> Result<(), Invalid> {
     for (index, fault) in faults.iter().enumerate() {
-        let is_relative = matches!(fault.selector(), Selector::Same | Selector::Others);
-        if !is_relative && fault.trigger().is_none_or(|trigger| trigger.after == After::AllHealed) {
+        let is_relative = matches!(fault.target, Target::Same | Target::Others);
+        if !is_relative && fault.trigger.is_none_or(|trigger| trigger.after == After::AllHealed) {
             continue;
         }
         let expected = match faults[..index].last() {
             None => "a fault that is due before it",
             Some(previous) if previous.at + previous.spread > fault.at => "no spread that can reorder them",
-            Some(previous) if is_relative && !hits_nodes(previous) => "that one to target nodes",
+            Some(previous) if is_relative && !previous.target.is_nodes() => "that one to target nodes",
             Some(_) => continue,
         };
         let at = humantime::format_duration(fault.at);
-        let wrong = format!("the {} at {at} refers to the previous fault", fault.definition().name());
+        let wrong = format!("the {} at {at} refers to the previous fault", fault.kind.name());
         return Err(list.invalid(wrong, expected));
     }
     Ok(())
 }
 
-fn heal(section: &Section, kind: &AnyKind) -> Result<Option<Duration>, Invalid> {
+fn heal(section: &Section, kind: &FaultKind) -> Result<Option<Duration>, Invalid> {
     match section.get("heal") {
         Some(item) if kind.heals_by_itself() => {
             let wrong = format!("cannot be combined with {}, which heals by itself", kind.name());

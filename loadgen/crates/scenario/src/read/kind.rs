@@ -3,25 +3,25 @@
 use crate::{
     Cluster,
     document::{Invalid, Item, Section},
-    fault::AnyKind,
+    fault::FaultKind,
 };
 
 /// The fault that `item` names, in `[[fault]]` or `[chaos]`.
-pub(crate) fn named(item: &Item, cluster: &Cluster) -> Result<AnyKind, Invalid> {
-    let kinds = [AnyKind::each(), cluster.own_faults()].concat();
+pub(crate) fn named(item: &Item, cluster: &Cluster) -> Result<FaultKind, Invalid> {
+    let kinds = [FaultKind::each(), cluster.own_faults()].concat();
     let named: Vec<_> = kinds.iter().map(|kind| (kind.name(), kind)).collect();
     item.choice(&named, &[]).cloned()
 }
 
 /// Reads the type of a `[[fault]]`.
-pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<AnyKind, Invalid> {
+pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<FaultKind, Invalid> {
     let item = section.need("do", "do = \"kill\" or another fault")?;
     let mut kind = named(&item, cluster)?;
     let name = kind.name();
     let own = kind.setting_keys();
     let misplaced = |key: &&str| !own.contains(key) && section.get(key).is_some();
-    if let Some(key) = AnyKind::all_setting_keys().into_iter().find(misplaced) {
-        let takers = AnyKind::names(|kind| kind.setting_keys().contains(&key)).join(", ");
+    if let Some(key) = FaultKind::all_setting_keys().into_iter().find(misplaced) {
+        let takers = FaultKind::names(|kind| kind.setting_keys().contains(&key)).join(", ");
         return Err(section.invalid(
             key,
             format!("cannot be combined with {name}"),
@@ -42,7 +42,7 @@ pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<AnyKind, Inva
 }
 
 /// Returns an error about `item` if this fault cannot be injected into the cluster.
-pub(crate) fn is_possible(kind: &AnyKind, item: &Item, cluster: &Cluster) -> Result<(), Invalid> {
+pub(crate) fn is_possible(kind: &FaultKind, item: &Item, cluster: &Cluster) -> Result<(), Invalid> {
     match kind.obstacle(cluster) {
         Some((wrong, expected)) => Err(item.invalid(format_args!("{} {wrong}", kind.name()), expected)),
         None => Ok(()),

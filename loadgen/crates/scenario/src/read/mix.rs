@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    OperationKind,
-    custom::Custom,
+    OperationId, OperationKind,
+    custom::{Custom, OperationNames},
     document::{Invalid, Item, Keys, Section, one_of},
 };
 
@@ -14,13 +14,13 @@ const MIX: Keys<'static> = Keys { known: &OperationKind::NAMES, later: &[] };
 const EVERYTHING: &str = "everything";
 
 /// The weight of every operation, zeros included.
-type Mix = BTreeMap<OperationKind, u32>;
+type Mix = BTreeMap<OperationId, u32>;
 
 pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
     match load.get("mix") {
-        None => Ok(OperationKind::ALL.map(|kind| (kind, kind.default_weight())).into()),
+        None => Ok(OperationKind::ALL.map(|kind| (kind.into(), kind.default_weight())).into()),
         Some(item) if item.is_string() => named(&item),
-        Some(item) => table(&item, &OperationKind::ALL, OperationKind::name),
+        Some(item) => table(&item, &OperationKind::ALL.map(Into::into), OperationNames::default()),
     }
 }
 
@@ -28,29 +28,25 @@ pub(crate) fn mix(load: &Section) -> Result<Mix, Invalid> {
 pub(crate) fn custom(load: &Section, custom: &Custom) -> Result<Mix, Invalid> {
     let usual: Mix = match &custom.client.named {
         Some(named) => named.mix(),
-        None => custom.workload.model.mix().iter().copied().collect(),
+        None => custom.workload.model.mix().iter().map(|&(kind, weight)| (kind.into(), weight)).collect(),
     };
     let kinds: Vec<_> = usual.keys().copied().collect();
-    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, |kind| custom.operation_names().of(kind)))
+    load.get("mix").map_or(Ok(usual), |item| table(&item, &kinds, custom.operation_names()))
 }
 
 fn named(item: &Item) -> Result<Mix, Invalid> {
     let expected = format!("\"{EVERYTHING}\", or a table with {}", one_of(MIX.known));
     match &*veil_types::text::folded(item.string(&expected)?) {
-        EVERYTHING => Ok(OperationKind::ALL.map(|kind| (kind, kind.weight_in_everything())).into()),
+        EVERYTHING => Ok(OperationKind::ALL.map(|kind| (kind.into(), kind.weight_in_everything())).into()),
         other => Err(item.invalid(format_args!("\"{other}\" is unknown"), expected)),
     }
 }
 
-fn table(
-    item: &Item,
-    kinds: &[OperationKind],
-    name: impl Fn(OperationKind) -> &'static str,
-) -> Result<Mix, Invalid> {
-    let names: Vec<_> = kinds.iter().map(|kind| name(*kind)).collect();
-    let section = item.section(&Keys { known: &names, later: &[] })?;
-    let weight = |kind: OperationKind| {
-        let weight = section.get(name(kind)).map_or(Ok(0), |item| item.integer_u32(0..=1_000_000))?;
+fn table(item: &Item, kinds: &[OperationId], names: OperationNames) -> Result<Mix, Invalid> {
+    let known: Vec<_> = kinds.iter().map(|kind| names.of(*kind)).collect();
+    let section = item.section(&Keys { known: &known, later: &[] })?;
+    let weight = |kind: OperationId| {
+        let weight = section.get(names.of(kind)).map_or(Ok(0), |item| item.integer_u32(0..=1_000_000))?;
         Ok((kind, weight))
     };
     let mix = kinds.iter().copied().map(weight).collect::<Result<Mix, Invalid>>()?;

@@ -152,7 +152,7 @@ pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Resu
         let wrong = format!("true cannot be combined with system = \"{}\"", system.name());
         return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
     }
-    let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).map(|(kind, _)| *kind);
+    let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).filter_map(|(id, _)| id.built_in());
     match asked.find(|kind| system != System::Custom && !system.offers(*kind)) {
         Some(kind) => {
             let wrong = format!("{} cannot be combined with system = \"{}\"", kind.name(), system.name());

@@ -40,8 +40,8 @@ fn complaint(number: usize, text: &str) -> String {
 }
 
 /// The faults that a message lists.
-fn names(is_listed: impl Fn(&fault::AnyKind) -> bool) -> String {
-    let listed = fault::AnyKind::each().into_iter().filter(is_listed);
+fn names(is_listed: impl Fn(&FaultKind) -> bool) -> String {
+    let listed = FaultKind::each().into_iter().filter(is_listed);
     listed.map(|kind| kind.name()).collect::<Vec<_>>().join(", ")
 }
 
@@ -260,7 +260,7 @@ fn the_numbers_of_several_faults_are_told() {
         wrong: "there is no fault[3]".to_owned(),
         expected: "* or a number from 0 to 2".to_owned(),
     });
-    assert_eq!(Limit::parse("fault[3].elect < 1s", 3), expected);
+    assert_eq!(Limit::parse("fault[3].elect < 1s", 3, Default::default()), expected);
 }
 
 #[test]

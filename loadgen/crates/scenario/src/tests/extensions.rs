@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::fault::{AnyKind, Topology, table::for_cluster};
+use crate::fault::{FaultKind, Topology, table::for_cluster};
 
 const FIVE: &str = "[cluster]\nnodes = 5\n";
 const COMPOSE: &str = "[node]\ncompose = 'c.yaml'\nservices = ['app', 'web']\nports = { client = 80 }\n\
@@ -24,18 +24,17 @@ fn read(cluster: &str, keys: &str) -> Fault {
 fn separated(fault: &Fault, nodes: u64) -> Vec<(u64, u64)> {
     let services = vec![(31, "db".to_owned()), (32, "db".to_owned()), (33, "leader".to_owned())];
     let topology = Topology { nodes: (1..=nodes).collect(), services };
-    let names = fault.selector().to_string();
+    let names = fault.target.to_string();
     let targets = names.split(", ").flat_map(|name| topology.named(name));
-    let links: BTreeSet<_> =
-        targets.flat_map(|node| fault.definition().effect_in(&topology, node).links()).collect();
+    let links: BTreeSet<_> = targets.flat_map(|node| fault.kind.effect_in(&topology, node).links()).collect();
     assert!(links.iter().all(|(from, to)| links.contains(&(*to, *from))));
     links.into_iter().filter(|(from, to)| from < to).collect()
 }
 
 #[test]
-fn a_follower_is_a_target_of_a_released_kind() {
+fn a_follower_is_a_target() {
     let fault = read("", "do = 'kill'\ntarget = 'Follower'");
-    assert_eq!((fault.kind, fault.selector()), (Kill.into(), Selector::Follower));
+    assert_eq!((fault.kind, fault.target.clone()), (Kill.into(), Target::Follower));
     assert_eq!(fault.target.to_string(), "follower");
 }
 
@@ -45,7 +44,7 @@ fn groups_separate_those_that_share_none() {
     let split = groups("[['n1', 'n4']]");
     assert_eq!(split, groups("'N4+n1/n2+n3+n5'"));
     assert_ne!(split, groups("'n1/n4'"));
-    assert_eq!(split.selector().to_string(), "n1, n4");
+    assert_eq!(split.target.to_string(), "n1, n4");
     assert_eq!(separated(&split, 5), [(1, 2), (1, 3), (1, 5), (2, 4), (3, 4), (4, 5)]);
     assert_eq!(separated(&groups("'n1+n2+n3/n3+n4+n5'"), 5), [(1, 4), (1, 5), (2, 4), (2, 5)]);
 }
@@ -53,7 +52,7 @@ fn groups_separate_those_that_share_none() {
 #[test]
 fn in_a_ring_each_node_sees_another_majority() {
     assert_eq!(separated(&read(FIVE, "do = 'ring'"), 5), [(1, 3), (1, 4), (2, 4), (2, 5), (3, 5)]);
-    let ring = AnyKind::named("ring").unwrap();
+    let ring = FaultKind::named("ring").unwrap();
     for size in 4..=9 {
         let nodes: Vec<u64> = (1..=size).collect();
         let links: Vec<_> = nodes.iter().flat_map(|node| ring.effect(&nodes, *node).links()).collect();
@@ -72,8 +71,8 @@ fn services_are_targets_and_have_links() {
     assert_eq!(cut("do = 'partition'\ntarget = 'service:leader'"), [(1, 33), (2, 33), (31, 33), (32, 33)]);
     assert_eq!(cut("do = 'groups'\ngroups = 'app+web/web+db'"), [(1, 31), (1, 32)]);
     assert_eq!(
-        read(COMPOSE, "do = 'kill'\ntarget = 'worker'").selector(),
-        Selector::Named(vec!["worker".into()])
+        read(COMPOSE, "do = 'kill'\ntarget = 'worker'").target,
+        Member::Service("worker".into()).into()
     );
 }
 
@@ -112,7 +111,7 @@ fn chaos_draws_them_when_it_names_them() {
         assert_eq!(parse(&scenario.to_toml()), scenario);
         let settled = scenario.settle().unwrap();
         assert_eq!(parse(&settled.to_toml()), settled);
-        BTreeSet::from_iter(settled.faults.iter().map(|fault| fault.definition().name()))
+        BTreeSet::from_iter(settled.faults.iter().map(|fault| fault.kind.name()))
     };
     assert_eq!(drawn("faults = ['groups', 'ring', 'flapping']"), ["flapping", "groups", "ring"].into());
     assert!(drawn("").is_disjoint(&["groups", "ring"].into()));

@@ -127,6 +127,7 @@ fn the_kill_of_a_leader_is_read_as_written() {
             at: 15 * SECOND,
             spread: Duration::ZERO,
             when: When::Due,
+            trigger: None,
             kind: Kill.into(),
             target: Target::Leader,
             heal: Some(8 * SECOND)
@@ -136,7 +137,8 @@ fn the_kill_of_a_leader_is_read_as_written() {
     let meaning = scenario.pass.limits.iter();
     let meaning: Vec<_> = meaning.map(|l| (l.metric, l.comparison, l.value, l.window)).collect();
     let unavailable = Metric::Fault { index: None, figure: FailoverFigure::Unavailable };
-    let view_p99 = Metric::Latency { operation: Some(OperationKind::View), quantile: 0.99 };
+    let view_p99 = Metric::Latency { quantile: 0.99 };
+    assert_eq!(scenario.pass.limits[2].operation, Some(OperationKind::View.into()));
     assert_eq!(
         meaning,
         [
@@ -184,7 +186,8 @@ at = "30s"
 do = "kill"
 "#,
     );
-    let faults: Vec<_> = scenario.faults.iter().map(|f| (f.at.as_secs(), f.kind, f.target)).collect();
+    let faults: Vec<_> =
+        scenario.faults.iter().map(|f| (f.at.as_secs(), f.kind.clone(), f.target.clone())).collect();
     assert_eq!(
         faults,
         [
@@ -252,7 +255,7 @@ fn golden_schedule_of_a_seed() {
 #[test]
 fn quantiles_over_faults_are_read() {
     let meaning = |text| {
-        let limit = Limit::parse(text, 3).unwrap();
+        let limit = Limit::parse(text, 3, Default::default()).unwrap();
         (limit.metric, limit.comparison, limit.value)
     };
     let faults = |figure, quantile| Metric::Faults { figure, quantile };
@@ -321,7 +324,7 @@ fn the_servers_of_a_database_that_the_run_starts_are_targets() {
         Scenario::parse(&format!("{LEAST}[cluster]\nstore = '{store}'\n{fault}"), "test.toml")
     };
     let scenario = read("galera", "partition", "d3").unwrap();
-    assert_eq!(scenario.faults[0].target, Target::Database(3));
+    assert_eq!(scenario.faults[0].target, Member::Database(3).into());
     assert_eq!(parse(&scenario.to_toml()), scenario);
     for (store, kind, target, message) in [
         ("galera", "kill", "d4", "n1 to n3, d1 to d3"),
@@ -338,8 +341,8 @@ fn the_servers_of_a_database_that_the_run_starts_are_targets() {
 #[test]
 fn a_mix_that_is_given_leaves_out_what_it_does_not_name() {
     let scenario = parse(&format!("{LEAST}mix = {{ view = 3 }}\n"));
-    assert_eq!(scenario.load.mix[&OperationKind::View], 3);
-    assert_eq!(scenario.load.mix[&OperationKind::Seal], 0);
+    assert_eq!(scenario.load.mix[&OperationKind::View.into()], 3);
+    assert_eq!(scenario.load.mix[&OperationKind::Seal.into()], 0);
     assert_eq!(scenario.load.mix.len(), OperationKind::ALL.len());
 }
 
@@ -348,7 +351,9 @@ fn everything_is_a_mix_of_all_operations_and_is_written_out() {
     let scenario = parse(&format!("{LEAST}mix = \"everything\"\n"));
     let with_peers = [OperationKind::Fetch, OperationKind::Story, OperationKind::Thumbnail];
     let without_peers = |kind: &&OperationKind| !with_peers.contains(kind) && **kind != OperationKind::Album;
-    assert!(OperationKind::ALL.iter().filter(without_peers).all(|kind| scenario.load.mix[kind] > 0));
+    assert!(
+        OperationKind::ALL.iter().filter(without_peers).all(|kind| scenario.load.mix[&(*kind).into()] > 0)
+    );
     assert_eq!(scenario.load.mix.values().sum::<u32>(), 100);
     assert!(scenario.to_toml().contains("\nmix = { register = 2, seal = 7, discover = 10, "));
 }

@@ -12,7 +12,7 @@ use rand_chacha::ChaCha8Rng;
 use veil_election::balance::PolicyName;
 
 use super::*;
-use crate::fault::{AnyKind, Cut, Dice, FaultKind, Flapping, Kill, Link, Period, Reach, Share, Throttle};
+use crate::fault::{Cut, Dice, FaultKind, Flapping, Kill, Link, Period, Reach, Share, Throttle};
 
 /// Up to 20 minutes, down to the nanosecond.
 fn length() -> impl Strategy<Value = Duration> {
@@ -67,7 +67,7 @@ fn load() -> impl Strategy<Value = Load> {
                 max_in_flight,
                 timeout,
                 stages,
-                mix,
+                mix: mix.into_iter().map(|(kind, weight)| (kind.into(), weight)).collect(),
                 images,
                 multicast,
             }
@@ -96,7 +96,7 @@ fn quality() -> impl Strategy<Value = Quality> {
 fn kind() -> impl Strategy<Value = FaultKind> {
     let cut = || select(Cut::ALL.to_vec());
     let period = (100_000_000u64..30_000_000_000).prop_map(|length| Period(Duration::from_nanos(length)));
-    let drawn = (select(FaultKind::each().to_vec()), any::<u64>()).prop_map(|(mut kind, seed)| {
+    let drawn = (select(fault::usual()), any::<u64>()).prop_map(|(mut kind, seed)| {
         kind.draw(&mut Dice::new(&mut ChaCha8Rng::seed_from_u64(seed)));
         kind
     });
@@ -114,7 +114,7 @@ fn fault() -> impl Strategy<Value = (f64, Fault)> {
         Target::Leader,
         Target::Coordinator,
         Target::Random,
-        Target::Node(1),
+        Target::node(1),
         Target::All,
         Target::Majority,
         Target::Minority,
@@ -125,7 +125,7 @@ fn fault() -> impl Strategy<Value = (f64, Fault)> {
         |(part, (spread, when), kind, target, heal)| {
             let at = Duration::ZERO;
             let heal = heal.filter(|_| !kind.heals_by_itself());
-            (part, Fault { at, spread, when, kind, target, heal })
+            (part, Fault { at, spread, when, trigger: None, kind, target, heal })
         },
     )
 }
@@ -134,7 +134,7 @@ fn fault() -> impl Strategy<Value = (f64, Fault)> {
 fn is_possible(fault: &Fault, cluster: &Cluster) -> bool {
     let count = fault.target.count(cluster.nodes as usize);
     let one = fault.target.count(5) == 1;
-    count > 0 && fault.definition().obstacle(cluster).is_none() && (one || !fault.kind.has_one_target())
+    count > 0 && fault.kind.obstacle(cluster).is_none() && (one || !fault.kind.has_one_target())
 }
 
 fn hosts() -> Vec<Host> {
@@ -180,7 +180,7 @@ fn cluster() -> impl Strategy<Value = Cluster> {
 }
 
 fn chaos() -> impl Strategy<Value = Chaos> {
-    let faults = option::of(subsequence(FaultKind::each()[1..].to_vec(), 0..13));
+    let faults = option::of(subsequence(fault::usual()[1..].to_vec(), 0..13));
     let heal = (1u64..30_000, 0u64..30_000).prop_map(|(from, more)| [from, from + more]);
     (length(), heal, 0u64..5_000, faults).prop_map(|(every, heal, recovery, faults)| Chaos {
         between: Default::default(),
@@ -210,11 +210,14 @@ fn scenario() -> impl Strategy<Value = Scenario> {
                 .map(|fault| Fault { spread: fault.spread.min((end - fault.at) / 2), ..fault })
                 .collect();
             faults.sort_by_key(|fault| fault.at);
-            let limits = limits.iter().map(|text| Limit::parse(text, faults.len()).unwrap()).collect();
+            let limits = limits
+                .iter()
+                .map(|text| Limit::parse(text, faults.len(), Default::default()).unwrap())
+                .collect();
             let chaos = chaos.filter(|_| faults.is_empty()).map(|mut chaos| {
                 chaos.between = [end / 4, end];
                 chaos.faults = chaos.faults.map(|mut faults| {
-                    faults.retain(|kind| AnyKind::from(*kind).obstacle(&cluster).is_none());
+                    faults.retain(|kind| kind.obstacle(&cluster).is_none());
                     faults.push(Kill.into());
                     faults
                 });
@@ -259,6 +262,6 @@ proptest! {
 
     #[test]
     fn no_limit_makes_the_reader_panic(text in "(fault|\\[|\\*|\\]|\\.|p99|view|<|=|>|@|steady|1|ms|é| ){0,12}", faults in 0usize..3) {
-        let _ = Limit::parse(&text, faults);
+        let _ = Limit::parse(&text, faults, Default::default());
     }
 }

@@ -55,8 +55,8 @@ fn a_refusal_has_the_spelling_that_works() {
 #[test]
 fn limits_are_read_as_other_tools_write_them() {
     let meaning = |text| {
-        let limit = Limit::parse(text, 1).unwrap();
-        (limit.metric, limit.comparison, limit.value, limit.window, limit.excludes_stalls())
+        let limit = Limit::parse(text, 1, Default::default()).unwrap();
+        (limit.metric, limit.comparison, limit.value, limit.window, limit.excludes_stalls)
     };
     for (typed, clean) in [
         ("p99.9 < 1s", "p999 < 1s"),

@@ -8,11 +8,11 @@ use std::{
 };
 
 use loadgen_record::{
-    Call, Outcome, RecordError, file,
+    Call, HistoryRecord, NamedCall, Outcome, RecordError, file,
     statuses::{self, StatusCount},
 };
 use loadgen_scenario::{
-    Load,
+    Load, OperationId,
     custom::{Custom, Model, NamedRequests, Route, Workload},
 };
 use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op, Turn};
@@ -25,13 +25,13 @@ use tokio::{
 };
 
 use super::{GenerateError, SetUpError, Task, steering::Steering, tokens::Tokens};
-use crate::{Planned, standard};
+use crate::{Scheduled, standard};
 
 /// The clients of a custom system in one generator.
 pub(super) struct Clients {
     client: CustomClient,
     workload: Workload,
-    named: Option<NamedRequests>,
+    named: NamedRequests,
     route: Route,
     /// Only if operations go to the leader.
     leaders: Option<Leaders>,
@@ -54,7 +54,29 @@ pub(super) struct Prepared {
     turn: Turn,
     /// The index of its node.
     node: usize,
+    pub(super) kind: OperationId,
     op: Op,
+}
+
+impl Prepared {
+    /// The record of its being sent.
+    pub(super) fn record(&self, due_ns: i64, at_ns: i64) -> HistoryRecord {
+        let op = self.turn.number;
+        let node = format!("n{}", self.node + 1);
+        let key = self.op.key;
+        let value = self.op.value.to_string();
+        match self.kind.built_in() {
+            Some(kind) => {
+                HistoryRecord::Invoke { op, due_ns, at_ns, call: Call::Standard { node, kind, key, value } }
+            }
+            None => HistoryRecord::InvokeNamed {
+                op,
+                due_ns,
+                at_ns,
+                call: NamedCall { node, kind: self.kind, key, value },
+            },
+        }
+    }
 }
 
 impl Clients {
@@ -107,14 +129,15 @@ impl Clients {
         let Workload { model, keys, .. } = custom.workload;
         let steering =
             matches!(model, Model::CasRegister | Model::KeyValue).then(|| Mutex::new(Steering::new(keys)));
-        let thins_reads = model == Model::Set && load.mix == model.mix().iter().copied().collect();
+        let thins_reads = model == Model::Set
+            && load.mix == model.mix().iter().map(|&(kind, weight)| (kind.into(), weight)).collect();
         let tokens = (model == Model::Mutex).then(Mutex::default);
         Ok(Self {
             tokens,
             run: run.to_owned(),
             assigned: Mutex::default(),
             statuses: Mutex::default(),
-            named: custom.client.named.clone(),
+            named: custom.client.named.clone().unwrap_or_default(),
             steering,
             thins_reads,
             client,
@@ -124,15 +147,24 @@ impl Clients {
         })
     }
 
-    /// Draws an operation. Also returns it as it is recorded.
-    pub(super) fn prepare(&self, planned: Planned) -> (Prepared, Call) {
+    /// Draws an operation.
+    pub(super) fn prepare(&self, planned: Scheduled) -> Prepared {
         let mut rng = ChaCha8Rng::seed_from_u64(planned.draw);
-        let planned = if self.thins_reads { standard::thin_reads(planned, &mut rng) } else { planned };
-        let mut op = match &self.named {
-            Some(named) => {
-                standard::draw_named(&self.workload, &named.by_kind[&planned.kind], planned.op, &mut rng)
+        let (kind, mut op) = match planned.built_in() {
+            Some(planned) => {
+                let planned =
+                    if self.thins_reads { standard::thin_reads(planned, &mut rng) } else { planned };
+                (planned.kind.into(), standard::draw(&self.workload, planned, &mut rng))
             }
-            None => standard::draw(&self.workload, planned, &mut rng),
+            None => (
+                planned.kind,
+                standard::draw_named(
+                    &self.workload,
+                    &self.named.by_operation[&planned.kind],
+                    planned.op,
+                    &mut rng,
+                ),
+            ),
         };
         if let Some(steering) = &self.steering {
             steering.lock().steer(&mut op, &mut rng);
@@ -145,13 +177,16 @@ impl Clients {
             Route::Fixed => planned.user as usize % self.client.nodes(),
             Route::Leader => self.leaders.as_ref().and_then(Leaders::leader).unwrap_or_default(),
         };
-        let value = op.value.to_string();
-        let call = Call::Standard { node: format!("n{}", node + 1), kind: planned.kind, key: op.key, value };
+
         let turn = Turn { client: planned.user, number: planned.op, seed: rng.random() };
-        (Prepared { turn, node, op }, call)
+        Prepared { turn, node, kind, op }
     }
 
-    pub(super) async fn perform(&self, Prepared { turn, node, op }: &Prepared, deadline: Instant) -> Outcome {
+    pub(super) async fn perform(
+        &self,
+        Prepared { turn, node, op, .. }: &Prepared,
+        deadline: Instant,
+    ) -> Outcome {
         let answered = self.client.ask_as(*turn, *node, op, deadline).await;
         if let Some(status) = answered.status {
             *self.statuses.lock().entry((op.f, status)).or_default() += 1;

@@ -13,9 +13,9 @@ use std::{
 };
 
 use loadgen_record::{
-    Call, Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, file, interval::Interval,
+    Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, file, interval::Interval,
 };
-use loadgen_scenario::{Load, OperationKind, OutcomeKind, custom::OperationNames};
+use loadgen_scenario::{Load, OperationId, OutcomeKind, custom::OperationNames};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use veil_env::executor;
@@ -63,7 +63,7 @@ impl Counters {
 struct Line {
     record: HistoryRecord,
     /// For the latency log: kind, outcome, time of the end, and latency from the due time, both in nanoseconds.
-    latency: Option<(OperationKind, OutcomeKind, i64, u64)>,
+    latency: Option<(OperationId, OutcomeKind, i64, u64)>,
 }
 
 /// The lines to be written; `None` when the writer has ended.
@@ -121,13 +121,13 @@ impl Recorder {
     }
 
     /// Records that an operation is being sent.
-    pub fn invoke(&self, op: u64, due_ns: i64, at_ns: i64, call: Call) {
+    pub fn invoke(&self, record: HistoryRecord) {
         self.counters.sent.fetch_add(1, Ordering::Relaxed);
-        self.send(HistoryRecord::Invoke { op, due_ns, at_ns, call }, None);
+        self.send(record, None);
     }
 
     /// Records the end of an operation.
-    pub fn complete(&self, op: u64, kind: OperationKind, due_ns: i64, at_ns: i64, outcome: Outcome) {
+    pub fn complete(&self, op: u64, kind: OperationId, due_ns: i64, at_ns: i64, outcome: Outcome) {
         let ended = outcome.kind();
         let latency_ns = u64::try_from(at_ns - due_ns).unwrap_or(0);
         self.counters.add(ended);
@@ -135,12 +135,12 @@ impl Recorder {
     }
 
     /// Records that an operation was not sent.
-    pub fn shed(&self, op: u64, due_ns: i64, kind: OperationKind) {
+    pub fn shed(&self, op: u64, due_ns: i64, kind: OperationId) {
         self.counters.add(OutcomeKind::Shed);
         self.send(HistoryRecord::Shed { op, due_ns, kind }, None);
     }
 
-    fn send(&self, record: HistoryRecord, latency: Option<(OperationKind, OutcomeKind, i64, u64)>) {
+    fn send(&self, record: HistoryRecord, latency: Option<(OperationId, OutcomeKind, i64, u64)>) {
         // After an error such as a full disk, nothing more is written, and `Writing::finish` returns the reason.
         if let Some(lines) = self.lines.lock().as_mut() {
             lines.push(Line { record, latency });
@@ -151,18 +151,18 @@ impl Recorder {
 /// Updates the recent counts for the live view.
 fn note(load: &Load, names: OperationNames, line: &Line, recent: &mut Interval) {
     match &line.record {
-        HistoryRecord::Invoke { due_ns, at_ns, .. } => {
+        HistoryRecord::Invoke { due_ns, at_ns, .. } | HistoryRecord::InvokeNamed { due_ns, at_ns, .. } => {
             recent.late.add(u64::try_from(at_ns - due_ns).unwrap_or(0));
         }
         HistoryRecord::Shed { due_ns, kind, .. } => {
             recent.end(*kind, OutcomeKind::Shed, load.is_measured(*due_ns), 0);
-            recent.errors.shed_named(names.of(*kind));
+            recent.errors.shed(names.of(*kind));
         }
         HistoryRecord::Complete { outcome, .. } => {
             let Some((kind, ended, at_ns, latency_ns)) = line.latency else { return };
             let due_ns = at_ns - i64::try_from(latency_ns).unwrap_or(0);
             recent.end(kind, ended, load.is_measured(due_ns), latency_ns);
-            recent.errors.end_named(names.of(kind), outcome);
+            recent.errors.end(names.of(kind), outcome);
         }
     }
 }

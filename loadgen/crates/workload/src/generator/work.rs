@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::{access::Routed, pool::Part};
 use loadgen_photos::Photos;
-use loadgen_record::{Call, Counted, LatencyLog, RecordError, file};
+use loadgen_record::{Counted, HistoryRecord, LatencyLog, RecordError, file};
 use loadgen_scenario::{Arrival, Images, Load, OperationKind, OutcomeKind, Scenario};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -28,7 +28,7 @@ use super::{
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{AnyOperation, Done, Operation as _, Operations, Plan, Planned, WorkloadState, population};
+use crate::{AnyOperation, Done, Operation as _, Operations, Plan, Scheduled, WorkloadState, population};
 
 /// In a closed loop, how long a user waits after an operation that was not answered. Otherwise, operations that fail
 /// immediately would be sent in a tight loop.
@@ -139,7 +139,7 @@ async fn register(
     });
     let registrar = registrar.transpose()?;
     let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, &load).await?;
-    let changes_keys = load.mix.get(&OperationKind::Session).is_some_and(|weight| *weight > 0);
+    let changes_keys = load.sends(OperationKind::Session);
     let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
     let state = Box::new(state.with_libraries(libraries, changes_keys));
     let before = setup::set_up(&target, &state, plan.set_up, part, load.settle_timeout()).await?;
@@ -204,13 +204,13 @@ impl Generator {
     /// Begins each operation when it is due, and waits until all have ended and the last stage is over.
     async fn begin_all(self, operations: Operations, mut stop: watch::Receiver<bool>, timer: &Timer) {
         let (start, end) = (self.start, self.end());
-        let begin = |planned: Planned| {
+        let begin = |planned: Scheduled| {
             let generator = self.clone();
             async move {
                 generator.perform(planned).await;
             }
         };
-        let shed = |planned: Planned| self.recorder.shed(planned.op, planned.due_ns as i64, planned.kind);
+        let shed = |planned: Scheduled| self.recorder.shed(planned.op, planned.due_ns as i64, planned.kind);
         let operations = operations.map(|planned| (planned.due_ns, planned));
         let limit = self.part.share(self.load.max_in_flight) as usize;
         fire(operations, start, limit, stop.clone(), |at| timer.until(at), begin, shed).await;
@@ -242,26 +242,32 @@ impl Generator {
     }
 
     /// Carries out an operation, and records it.
-    async fn perform(self, planned: Planned) -> OutcomeKind {
+    async fn perform(self, planned: Scheduled) -> OutcomeKind {
         let Self { load, users, recorder, start, .. } = &self;
         let due_ns = planned.due_ns as i64;
-        let invoke = |call: Call| {
-            // The steps of a story are recorded as separate operations.
-            let kind = call.kind();
-            recorder.invoke(planned.op, due_ns, since(*start, Instant::now()), call);
-            kind
-        };
+
         let deadline = (*start + Duration::from_nanos(planned.due_ns) + load.timeout)
             .min(self.end() + self.drain_timeout);
         let (kind, done) = match &**users {
             Users::Directory(target, state) => {
-                let operation = AnyOperation::prepare(planned, state);
-                (invoke(operation.call()), target.perform(planned.op, operation, state, deadline).await)
+                let built_in = planned.built_in().expect("only a custom system has operations of its own");
+                let operation = AnyOperation::prepare(built_in, state);
+                let call = operation.call();
+                // The steps of a story are recorded as separate operations.
+                let kind = call.kind().into();
+                recorder.invoke(HistoryRecord::Invoke {
+                    op: planned.op,
+                    due_ns,
+                    at_ns: since(*start, Instant::now()),
+                    call,
+                });
+                (kind, target.perform(planned.op, operation, state, deadline).await)
             }
             Users::Standard(clients) => {
-                let (prepared, call) = clients.prepare(planned);
+                let prepared = clients.prepare(planned);
+                recorder.invoke(prepared.record(due_ns, since(*start, Instant::now())));
                 // Boxed, so that Veil's operations do not carry its size.
-                (invoke(call), Done::now(Box::pin(clients.perform(&prepared, deadline)).await))
+                (prepared.kind, Done::now(Box::pin(clients.perform(&prepared, deadline)).await))
             }
         };
         let outcome = done.outcome.kind();

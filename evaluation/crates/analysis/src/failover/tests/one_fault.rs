@@ -29,7 +29,7 @@ fn the_four_figures_of_a_leaders_death() {
     close(stretch.last_answer_s, 9.992);
     close(stretch.from_s, 10.0);
     close(stretch.next_answer_s, 10.3);
-    close(f.unavailable_by_operation[&OperationKind::Discover].at_least_ms(), 300.0);
+    close(f.unavailable_by_operation[&loadgen_scenario::OperationKind::Discover.into()].at_least_ms(), 300.0);
     // Without a fault one of them waits for 2 ms, and they come every 10 ms.
     let noise = f.unavailable.noise.unwrap();
     close(noise.latest.at_least_ms(), 2.0);

@@ -11,7 +11,7 @@ fn at_most(of: FailoverFigure, quantile: f64, value: f64) -> Limit {
 fn figures_of_faults_are_compared_and_the_worst_counts() {
     let mut plan = SyntheticRun::leader_kill();
     // A second fault, on a follower, that disturbs nobody.
-    plan.faults.push(fault(30, Target::Node(1)));
+    plan.faults.push(fault(30, Target::node(1)));
     plan.events.push(evaluation_run::synthetic::fault_event(loadgen_record::EventKind::Fault, 1, 1, 30.0));
     let reports = judge(
         plan.run(),

@@ -29,7 +29,7 @@ fn the_figures_of_a_fault_are_those_of_the_worst_kind_even_if_it_bites_late() {
         lose_grants(&mut run, from_s..12.8);
         let lost = run.measured().filter(|o| o.outcome != OutcomeKind::Ok).count() as u64;
         let fault = failover::analyse(&run).remove(0);
-        assert_eq!((fault.unavailable.operation, fault.lost_work), (Some(OperationKind::Grant), lost));
+        assert_eq!((fault.unavailable.operation, fault.lost_work), (Some(OperationKind::Grant.into()), lost));
         assert!(fault.unavailable.at_least_ms() > (12.6 - from_s) * 1e3, "{fault:#?}");
         assert!(fault.recover.ms().unwrap() >= 2_700.0, "{fault:#?}");
     }
@@ -94,7 +94,7 @@ fn a_harmless_fault_does_not_take_over_the_outage_of_one_that_is_still_active() 
     use loadgen_record::EventKind::{Fault, Heal};
     let mut plan = plan_with_fault(&[]);
     let event = evaluation_run::synthetic::fault_event;
-    plan.faults.push(fault(11, Target::Node(3)));
+    plan.faults.push(fault(11, Target::node(3)));
     plan.events.truncate(2);
     plan.events.extend([event(Fault, 1, 3, 11.2), event(Heal, 1, 3, 11.5), event(Heal, 0, 1, 17.0)]);
     let mut run = plan.run();

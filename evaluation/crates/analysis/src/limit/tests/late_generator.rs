@@ -15,7 +15,7 @@ fn sent_late(from_s: f64, to_s: f64, late_ms: i64) -> RunDirectory {
 #[test]
 fn what_the_generator_was_late_itself_breaks_no_limit_on_a_time() {
     let latency = |ms| {
-        let metric = Metric::Latency { operation: None, quantile: 1.0 };
+        let metric = Metric::Latency { quantile: 1.0 };
         limit(metric, Comparison::AtMost, ms, Window::Steady)
     };
     // 700 ms is in time, as far as the generator goes.
@@ -77,9 +77,9 @@ fn a_hiccup_only_excuses_the_operations_that_it_delayed() {
         for operation in &mut run.history.operations {
             *operation = operation.at(operation.sent_ns(), operation.done_ns().map(|ns| ns + 100_000_000));
         }
-        run.scenario.pass.limits = vec![Limit::parse("p50 < 10ms", 1).unwrap()];
+        run.scenario.pass.limits = vec![Limit::parse("p50 < 10ms", 1, Default::default()).unwrap()];
         assert_eq!(outcome(&evaluate(&run, &[])[0]), "fail", "{late_ms}");
-        run.extras_mut().has_earlier_rules = true;
+        run.has_earlier_rules = true;
         assert_eq!(outcome(&evaluate(&run, &[])[0]), "inconclusive", "{late_ms}");
     }
 }

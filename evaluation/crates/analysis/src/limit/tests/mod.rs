@@ -18,7 +18,15 @@ use super::*;
 use crate::failover::{self, Recover};
 
 fn limit(metric: Metric, comparison: Comparison, value: f64, window: Window) -> Limit {
-    Limit { text: format!("{metric:?}"), metric, comparison, value, window }
+    Limit {
+        text: format!("{metric:?}"),
+        metric,
+        operation: None,
+        comparison,
+        value,
+        window,
+        excludes_stalls: false,
+    }
 }
 
 fn figure(index: Option<usize>, figure: FailoverFigure) -> Metric {
@@ -48,8 +56,7 @@ fn windows_leave_out_warm_up_and_for_steady_what_a_fault_disturbed() {
     let mut plan = SyntheticRun::leader_kill();
     // Everybody waits in the outage; nobody is given up.
     plan.give_up_one_in = u64::MAX;
-    let p999 =
-        |window| limit(Metric::Latency { operation: None, quantile: 0.999 }, Comparison::Less, 50.0, window);
+    let p999 = |window| limit(Metric::Latency { quantile: 0.999 }, Comparison::Less, 50.0, window);
     let ok = limit(Metric::OkRatio, Comparison::Equal, 1.0, Window::Measured);
     let reports = judge(plan.run(), vec![p999(Window::Measured), p999(Window::Steady), ok]);
     assert_eq!(reports.iter().map(|r| r.holds).collect::<Vec<_>>(), [false, true, true], "{reports:#?}");
@@ -74,7 +81,7 @@ fn counts_and_ratios() {
 
 #[test]
 fn times_read_as_everywhere_else_and_are_exact_where_that_decides() {
-    let latency = Metric::Latency { operation: None, quantile: 0.99 };
+    let latency = Metric::Latency { quantile: 0.99 };
     let below = |ms| limit(latency, Comparison::Less, ms, Window::Measured);
     let mut plan = SyntheticRun::leader_kill();
     plan.outages[0] = (15.003, 16.9);
@@ -97,11 +104,14 @@ fn a_limit_without_samples_fails() {
     run.history = History::default();
     run.scenario.load.stages = vec![stage(1, 1.0, false)];
     run.events.clear();
-    let latency = Metric::Latency { operation: Some(OperationKind::Seal), quantile: 0.5 };
+    let latency = Metric::Latency { quantile: 0.5 };
     let reports = judge(
         run,
         vec![
-            limit(latency, Comparison::Less, 1e9, Window::Measured),
+            Limit {
+                operation: Some(OperationKind::Seal.into()),
+                ..limit(latency, Comparison::Less, 1e9, Window::Measured)
+            },
             limit(Metric::OkRatio, Comparison::AtLeast, 0.0, Window::Steady),
             limit(figure(None, FailoverFigure::LostWork), Comparison::AtMost, 1e9, Window::Measured),
         ],
@@ -150,6 +160,6 @@ fn operations_in_flight_do_not_excuse_slow_answers() {
         *operation = operation.at(operation.sent_ns(), None);
         operation.outcome = OutcomeKind::Unknown;
     }
-    let reports = judge(run, vec![Limit::parse("p50 < 500us", 1).unwrap()]);
+    let reports = judge(run, vec![Limit::parse("p50 < 500us", 1, Default::default()).unwrap()]);
     assert_eq!(outcome(&reports[0]), "fail", "{reports:?}");
 }

@@ -188,7 +188,7 @@ fn own_checkpoints_are_no_stalls_but_the_large_files_of_another_program_are() {
         always(&mut run, OwnWriteMibS, own);
         flush(&mut run, stalled, otherwise);
         assert_eq!(judged(run.clone(), P99)[1], expected, "{own}, {stalled}");
-        run.extras_mut().has_earlier_rules = true;
+        run.has_earlier_rules = true;
         assert_eq!(judged(run, P99)[1], "pass");
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::gate::metric::Profile;
 
-const VIEW: Metric = Metric::Median(OperationKind::View);
+const VIEW: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::View as u16));
 
 /// The verdict if `SEAL` is coarse, and in the head these factors of the base in turns. `steady` metrics never change.
 fn verdict(factors: [f64; 2], steady: &[Metric], asked: &[(Metric, f64)]) -> Verdict {

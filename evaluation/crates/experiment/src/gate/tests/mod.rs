@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::*;
 
-const SEAL: Metric = Metric::Median(OperationKind::Seal);
+const SEAL: Metric = Metric::Median(loadgen_scenario::OperationId(OperationKind::Seal as u16));
 const TWO_LOOKS: Looks = Looks { each: 2, scenarios: 1 };
 
 /// A run that comes to these numbers.
@@ -65,7 +65,7 @@ fn regress(pairs: &[[Numbers; 2]]) -> Decision {
 fn noisy(noise: &mut Noise, slower: f64) -> Vec<[Numbers; 2]> {
     let metrics = [Metric::Processor, Metric::Memory, Metric::Entries]
         .into_iter()
-        .chain(OperationKind::ALL.into_iter().take(5).map(Metric::Median));
+        .chain(OperationKind::ALL.into_iter().take(5).map(|kind| Metric::Median(kind.into())));
     let metrics: Vec<Metric> = metrics.collect();
     assert!(metrics.len() == 8 && metrics.contains(&SEAL));
     pairs(24, |run, is_head| {
@@ -229,7 +229,7 @@ fn a_run_comes_to_numbers() {
     assert!((numbers.values[&Metric::Goodput] - 500.0).abs() < 20.0, "{:?}", numbers.values);
     assert_eq!(numbers.values[&Metric::Answered], 100.0);
     assert!(numbers.limits.contains_key("ok_ratio >= 0.99"), "{:?}", numbers.limits);
-    assert!(numbers.values.contains_key(&Metric::Median(OperationKind::View)));
+    assert!(numbers.values.contains_key(&Metric::Median(OperationKind::View.into())));
     assert!(!numbers.values.contains_key(&Metric::Syncs), "nodes that were killed have counted anew");
     assert_eq!(numbers.facts["the driver"], "process");
 }

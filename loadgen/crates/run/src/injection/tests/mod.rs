@@ -96,6 +96,7 @@ fn kill(target: Target, at_ms: u64, heal: Duration) -> Fault {
         at: Duration::from_millis(at_ms),
         spread: Duration::ZERO,
         when: When::Due,
+        trigger: None,
         kind: Kill.into(),
         target,
         heal: Some(heal),
@@ -119,7 +120,7 @@ async fn end_when(stage: &StandIns, condition: impl Fn() -> bool) {
 #[tokio::test]
 async fn a_fault_that_is_not_injected_when_the_load_is_over_never_is() {
     let stage = StandIns::new(1).await;
-    let late = Fault { at: HOUR, ..kill(Target::Node(1), 0, HOUR) };
+    let late = Fault { at: HOUR, ..kill(Target::node(1), 0, HOUR) };
     let began = Instant::now();
     // There is no leader, so the second fault waits for one.
     let leaderless = Fault { heal: None, ..kill(Target::Leader, 0, HOUR) };
@@ -161,7 +162,7 @@ async fn nothing_is_injected_once_the_load_was_cut_short() {
 async fn a_fault_that_is_active_is_healed_at_once_when_the_load_is_over() {
     let stage = StandIns::new(1).await;
     let injected = || stage.cluster.is_down(1);
-    let faults = [kill(Target::Node(1), 0, HOUR)];
+    let faults = [kill(Target::node(1), 0, HOUR)];
     let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, injected));
     assert_eq!(nodes_of(&log, EventKind::Fault), [1]);
     assert_eq!(nodes_of(&log, EventKind::Heal), [1]);
@@ -202,9 +203,9 @@ async fn a_fault_that_waits_until_the_load_is_over_says_why() {
     let stage = StandIns::new(2).await;
     let long = LONG_WAIT + Duration::from_millis(500);
     let faults = [
-        kill(Target::Node(1), 0, HOUR),
-        kill(Target::Node(1), 0, HOUR),
-        kill(Target::Node(2), long.as_millis() as u64, HOUR),
+        kill(Target::node(1), 0, HOUR),
+        kill(Target::node(1), 0, HOUR),
+        kill(Target::node(2), long.as_millis() as u64, HOUR),
     ];
     let log = stage.run_until(&faults, 2).await;
     assert_eq!(log.failures.len(), 1, "{log:?}");
@@ -243,7 +244,7 @@ async fn a_minority_and_a_majority_are_drawn_from_the_seed() {
     ] {
         let stage = StandIns::new(nodes).await;
         let down = || (1..=u64::from(nodes)).filter(|node| stage.cluster.is_down(*node)).count();
-        let faults = [kill(target, 0, HOUR)];
+        let faults = [kill(target.clone(), 0, HOUR)];
         let (log, ()) = tokio::join!(stage.inject_all(&faults), end_when(&stage, || down() == count));
         assert_eq!(nodes_of(&log, EventKind::Fault).len(), count, "{target} of {nodes}");
         assert!(log.failures.is_empty(), "{:?}", log.failures);
@@ -253,7 +254,7 @@ async fn a_minority_and_a_majority_are_drawn_from_the_seed() {
 #[tokio::test]
 async fn a_fault_that_waits_for_a_healthy_cluster_spares_one_that_does_not_answer() {
     let stage = StandIns::new(1).await;
-    let waiting = [Fault { when: When::Healthy, ..kill(Target::Node(1), 0, HOUR) }];
+    let waiting = [Fault { when: When::Healthy, ..kill(Target::node(1), 0, HOUR) }];
     let ending = async {
         // The stand-ins do not answer, so the fault waits until the load is over.
         tokio::time::sleep(Duration::from_millis(300)).await;
@@ -267,7 +268,7 @@ async fn a_fault_that_waits_for_a_healthy_cluster_spares_one_that_does_not_answe
 #[tokio::test]
 async fn who_is_restarted_is_back_as_soon_as_it_has_ended() {
     let stage = StandIns::new(1).await;
-    let restart = Fault { kind: Restart.into(), heal: None, ..kill(Target::Node(1), 0, HOUR) };
+    let restart = Fault { kind: Restart.into(), heal: None, ..kill(Target::node(1), 0, HOUR) };
     let log = stage.inject_all(&[restart]).await;
     assert!(log.failures.is_empty(), "{:?}", log.failures);
     let [injected, healed] = &log.events[..] else { panic!("{:?}", log.events) };

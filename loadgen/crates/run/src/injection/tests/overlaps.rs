@@ -6,7 +6,7 @@ use loadgen_cluster::{
     access::NodeAccess,
     link::{DirectedLink, Links, Shape},
 };
-use loadgen_scenario::{After, Trigger, fault::AnyKind};
+use loadgen_scenario::{After, Trigger, fault::FaultKind};
 
 use super::*;
 
@@ -106,14 +106,14 @@ impl Cluster for Recording {
 /// Reads `kill:n1@1+2`, or `kill:n1@1+2:heal`, which also waits until a second after that event.
 fn fault(text: &str) -> Fault {
     let parts: Vec<_> = text.split([':', '@', '+']).collect();
-    let selector = match parts[1] {
-        "leader" => Selector::Target(Target::Leader),
-        "random" => Selector::Target(Target::Random),
-        "all" => Selector::Target(Target::All),
-        "follower" => Selector::Follower,
-        "same" => Selector::Same,
-        "others" => Selector::Others,
-        name => Selector::Named(vec![name.to_owned()]),
+    let target = match parts[1] {
+        "leader" => Target::Leader,
+        "random" => Target::Random,
+        "all" => Target::All,
+        "follower" => Target::Follower,
+        "same" => Target::Same,
+        "others" => Target::Others,
+        name => loadgen_scenario::Member::named(name, 9).into(),
     };
     let seconds = |index: usize| Duration::from_secs(parts[index].parse().unwrap());
     let mut events = [After::Injection, After::Election, After::Heal, After::AllHealed].into_iter();
@@ -122,7 +122,8 @@ fn fault(text: &str) -> Fault {
     Fault {
         at: seconds(2),
         heal: Some(seconds(3)),
-        ..Fault::triggered(&AnyKind::named(parts[0]).unwrap(), selector, trigger)
+        trigger,
+        ..Fault::new(FaultKind::named(parts[0]).unwrap(), target)
     }
 }
 

@@ -145,7 +145,7 @@ fn probe(custom: &Custom, scenario: &Scenario) -> Op {
     let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
         return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
     };
-    let all = named.by_kind.values().flatten().filter(|_| !scenario.faults.is_empty());
+    let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
     let safe = all.filter(|(name, weight)| *weight > 0 && requests[name].method == "GET");
     Op {
         f: safe.max_by_key(|(_, weight)| *weight).map_or("", |(name, _)| name),

@@ -5,25 +5,21 @@ use std::collections::BTreeSet;
 use loadgen_cluster::{LinkNeeds, process_name};
 use veil_types::NodeId;
 
-use super::{cut::Cutting, partition::Partition, probe::both_ways};
+use super::{cut::Cutting, probe::both_ways};
 use crate::{
-    Cluster,
+    Cluster, Member,
     document::{Invalid, Item},
-    fault::{Cut, Definition, Dice, Effect, Extra, FaultKind, Setting, Settings, Topology},
+    fault::{Cut, Definition, Dice, Effect, Setting, Settings, Topology},
 };
 
 const EXPECTED: &str = "groups = [[\"n1\", \"n2\"], [\"n3\"]], or \"n1+n2/n3\"";
 
+/// The groups, and how the links between them are cut.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(crate) struct Groups {
+pub struct Groups {
     groups: Members,
-    cut: Cut,
-}
-
-impl Extra for Groups {
-    fn nearest(&self) -> FaultKind {
-        Partition { cut: self.cut }.into()
-    }
+    /// Silently or with resets.
+    pub cut: Cut,
 }
 
 impl Definition for Groups {
@@ -91,12 +87,17 @@ impl Definition for Groups {
     }
 
     /// Those outside the group with the most nodes. Each link that is cut has an end among them.
-    fn own_targets(&self, nodes: u32) -> Option<Vec<String>> {
+    fn own_targets(&self, nodes: u32) -> Option<Vec<Member>> {
         let size = |group: &&BTreeSet<String>| node_names(nodes).filter(|name| group.contains(name)).count();
         let largest = self.groups.0.iter().max_by_key(size);
         let outside =
             self.names().into_iter().filter(|name| largest.is_none_or(|group| !group.contains(*name)));
-        Some(outside.filter(|name| !self.groups.apart_from(name).is_empty()).map(str::to_owned).collect())
+        Some(
+            outside
+                .filter(|name| !self.groups.apart_from(name).is_empty())
+                .map(|name| Member::named(name, nodes))
+                .collect(),
+        )
     }
 
     fn names(&self) -> Vec<&str> {

@@ -1,20 +1,19 @@
 //! `ring`: each node only reaches its neighbours by ID. Every node sees a majority, and no two see the same one.
 
-use loadgen_cluster::{LinkNeeds, process_name};
+use loadgen_cluster::LinkNeeds;
 use veil_types::NodeId;
 
-use super::{cut::Cutting, partition::Partition, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, Extra, FaultKind, Settings, Topology};
+use super::{cut::Cutting, probe::both_ways};
+use crate::{
+    Member,
+    fault::{Cut, Definition, Effect, Settings, Topology},
+};
 
+/// How the links are cut.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(crate) struct Ring {
-    cut: Cut,
-}
-
-impl Extra for Ring {
-    fn nearest(&self) -> FaultKind {
-        Partition { cut: self.cut }.into()
-    }
+pub struct Ring {
+    /// Silently or with resets.
+    pub cut: Cut,
 }
 
 impl Definition for Ring {
@@ -55,7 +54,7 @@ impl Definition for Ring {
         4
     }
 
-    fn own_targets(&self, nodes: u32) -> Option<Vec<String>> {
-        Some((1..=u64::from(nodes)).map(process_name).collect())
+    fn own_targets(&self, nodes: u32) -> Option<Vec<Member>> {
+        Some((1..=u64::from(nodes)).map(Member::Node).collect())
     }
 }

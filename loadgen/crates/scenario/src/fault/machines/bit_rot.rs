@@ -8,92 +8,61 @@ use veil_types::NodeId;
 use super::rotting::Rotting;
 use crate::{
     document::{Invalid, Item, quoted, size},
-    fault::{
-        Capability, Definition, Effect, Extra, FaultKind, ProcessState, Setting, Settings, nodes::replace,
-    },
+    fault::{Capability, Definition, Effect, ProcessState, Setting, Settings, nodes::replace},
 };
 
 const MAX_BITS: u32 = 100_000;
 
-/// The fault with its default settings.
-#[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct BitRot;
-
-/// The fault with the settings for which [`BitRot`] has no room.
+/// Which files are damaged, and how.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub(crate) struct FileRot {
+pub struct BitRot {
     files: Files,
     bits: Bits,
     truncate: Truncate,
 }
 
-impl Extra for FileRot {
-    fn nearest(&self) -> FaultKind {
-        BitRot.into()
-    }
-}
-
-/// The methods that do not depend on the settings.
-macro_rules! common {
-    () => {
-        fn name(&self) -> &'static str {
-            "bit_rot"
-        }
-
-        fn about(&self) -> &'static str {
-            "its files are damaged; restarted, and replaced or repaired if it refuses them"
-        }
-
-        fn participle(&self) -> &'static str {
-            "left with damaged files"
-        }
-
-        fn capability(&self) -> Capability {
-            Capability::Disk
-        }
-
-        fn process_state(&self) -> ProcessState {
-            ProcessState::Unstable
-        }
-
-        fn restarts_real_nodes(&self) -> bool {
-            true
-        }
-
-        /// If a majority loses data, it is lost for good.
-        fn has_one_target(&self) -> bool {
-            true
-        }
-
-        fn least_nodes(&self) -> u32 {
-            1
-        }
-
-        /// The members can only be changed while all other nodes are available.
-        fn affected(&self, nodes: usize) -> usize {
-            nodes
-        }
-
-        fn recovery(&self, usually: Duration) -> Duration {
-            usually.max(replace::RECOVERY)
-        }
-    };
-}
-
 impl Definition for BitRot {
-    common!();
-
-    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        FileRot::default().effect(nodes, node)
+    fn name(&self) -> &'static str {
+        "bit_rot"
     }
 
-    fn not_simulated(&self, nodes: u32) -> Option<&'static str> {
-        (nodes < 3).then_some("it replaces the node, so cluster.nodes must be at least 3")
+    fn about(&self) -> &'static str {
+        "its files are damaged; restarted, and replaced or repaired if it refuses them"
     }
-}
 
-impl Definition for FileRot {
-    common!();
+    fn participle(&self) -> &'static str {
+        "left with damaged files"
+    }
+
+    fn capability(&self) -> Capability {
+        Capability::Disk
+    }
+
+    fn process_state(&self) -> ProcessState {
+        ProcessState::Unstable
+    }
+
+    fn restarts_real_nodes(&self) -> bool {
+        true
+    }
+
+    /// If a majority loses data, it is lost for good.
+    fn has_one_target(&self) -> bool {
+        true
+    }
+
+    fn least_nodes(&self) -> u32 {
+        1
+    }
+
+    /// The members can only be changed while all other nodes are available.
+    fn affected(&self, nodes: usize) -> usize {
+        nodes
+    }
+
+    fn recovery(&self, usually: Duration) -> Duration {
+        usually.max(replace::RECOVERY)
+    }
 
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let how = self.truncate.0.unwrap_or(Corruption::Flip(self.bits.0.unwrap_or(1)));
@@ -102,7 +71,9 @@ impl Definition for FileRot {
 
     fn not_simulated(&self, nodes: u32) -> Option<&'static str> {
         let has_settings = *self != Self::default();
-        has_settings.then_some("files, bits and truncate need real nodes").or(BitRot.not_simulated(nodes))
+        has_settings
+            .then_some("files, bits and truncate need real nodes")
+            .or((nodes < 3).then_some("it replaces the node, so cluster.nodes must be at least 3"))
     }
 
     fn settings(&mut self) -> Settings<'_> {

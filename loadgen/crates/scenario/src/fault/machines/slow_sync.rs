@@ -5,26 +5,19 @@ use std::time::Duration;
 use loadgen_cluster::disk::DiskFault;
 use veil_types::NodeId;
 
-use super::{
-    disk_hang::{DiskHang, Stall},
-    disturbance::disturbance,
-};
-use crate::fault::{Capability, Definition, Effect, Extra, FaultKind, Settings};
+use super::{disk_hang::Stall, disturbance::disturbance};
+use crate::fault::{Capability, Definition, Effect, Settings};
 
+/// How much longer a sync takes.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct SlowSync {
-    stall: Stall,
+pub struct SlowSync {
+    /// The added time.
+    pub stall: Stall,
 }
 
 impl Default for SlowSync {
     fn default() -> Self {
         Self { stall: Stall(Duration::from_millis(100)) }
-    }
-}
-
-impl Extra for SlowSync {
-    fn nearest(&self) -> FaultKind {
-        DiskHang { stall: self.stall }.into()
     }
 }
 

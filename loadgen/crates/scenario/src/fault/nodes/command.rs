@@ -3,8 +3,7 @@
 use loadgen_cluster::{Cluster, DriverError, operator::Action};
 use veil_types::NodeId;
 
-use super::restart::Restart;
-use crate::fault::{AnyKind, Capability, Definition, Effect, Extra, FaultFuture, FaultKind};
+use crate::fault::{Capability, Definition, Effect, FaultFuture, FaultKind};
 
 #[derive(Debug, Clone, PartialEq)]
 struct Command {
@@ -14,20 +13,14 @@ struct Command {
 
 impl crate::Cluster {
     /// The faults that the scenario defines.
-    pub(crate) fn own_faults(&self) -> Vec<AnyKind> {
+    pub(crate) fn own_faults(&self) -> Vec<FaultKind> {
         let actions = || self.custom.iter().flat_map(|custom| custom.actions()).map(|command| command.action);
         let fault = |action| {
             let Action::Inject(name) = action else { return None };
             let has_heal = actions().any(|action| action == Action::Heal(name));
-            Some(AnyKind::extra(Command { name, has_heal }))
+            Some(Command { name, has_heal }.into())
         };
         actions().filter_map(fault).collect()
-    }
-}
-
-impl Extra for Command {
-    fn nearest(&self) -> FaultKind {
-        Restart.into()
     }
 }
 

@@ -62,7 +62,7 @@ async fn each_fault_disturbs_its_own_links_and_leaves_them_as_they_were() {
     ];
     for (nodes, kind, expected) in cases {
         let fake = FakeCluster::new(nodes);
-        let effect = effect_of(kind, &fake, if nodes == 5 { 4 } else { 3 });
+        let effect = effect_of(kind.clone(), &fake, if nodes == 5 { 4 } else { 3 });
         effect.inject(&fake).await.unwrap();
         assert_eq!(fake.disturbed(), expected, "{kind:?}");
         effect.stay(&fake, Box::pin(async {})).await.unwrap();
@@ -107,7 +107,7 @@ async fn a_cut_that_lets_a_connection_through_is_found() {
     ];
     for kind in kinds {
         let mut fake = FakeCluster::new(5);
-        let effect = effect_of(kind, &fake, 1);
+        let effect = effect_of(kind.clone(), &fake, 1);
         let before = effect.verify(&fake, &healthy).await;
         assert!(matches!(before, Err(FaultError::NotCut { .. })), "{kind:?}: {before:?}");
         effect.inject(&fake).await.unwrap();
@@ -149,7 +149,7 @@ async fn a_cut_that_takes_other_links_along_is_found() {
 async fn a_heal_that_does_not_heal_is_found_unless_something_else_is_wrong() {
     for kind in [Partition { cut: SILENT }.into(), slow(50)] {
         let mut fake = FakeCluster::new(3);
-        let effect = effect_of(kind, &fake, 1);
+        let effect = effect_of(kind.clone(), &fake, 1);
         effect.inject(&fake).await.unwrap();
         effect.heal(&fake).await.unwrap();
         effect.verify_healed(&fake, &healthy).await.unwrap();
@@ -213,7 +213,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     for period_ms in [100, 400, 1_000, 5_000] {
         let kind = Flapping { period: Period(Duration::from_millis(period_ms)), cut: SILENT };
         let fake = FakeCluster::new(3);
-        let effect = effect_of(kind, &fake, 2);
+        let effect = effect_of(kind.clone(), &fake, 2);
         effect.inject(&fake).await.unwrap();
         let mut verified = Ok(());
         let until = async { verified = effect.verify(&fake, &healthy).await };
@@ -224,7 +224,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     for (lie, expected) in [(true, "still came through"), (false, "connections still fail")] {
         let mut fake = FakeCluster::new(3);
         fake.lie = Some(lie);
-        let error = effect_of(kind, &fake, 2).verify(&fake, &healthy).await.unwrap_err().to_string();
+        let error = effect_of(kind.clone(), &fake, 2).verify(&fake, &healthy).await.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -234,7 +234,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
 fn every_fault_is_documented_with_its_settings() {
     let page = include_str!("../../../../../../docs/reference/scenario-keys.md");
     let rows: Vec<Vec<_>> = page.lines().map(|line| line.split(" | ").collect()).collect();
-    for kind in AnyKind::each() {
+    for kind in FaultKind::each() {
         let name = format!("`{}`", kind.name());
         for key in kind.setting_keys() {
             let told = |row: &Vec<&str>| {

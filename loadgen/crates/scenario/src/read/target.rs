@@ -1,73 +1,72 @@
 //! Reads the target of a fault.
 
-use loadgen_cluster::process_name;
 use veil_types::text::folded;
 
 use crate::{
-    Cluster, Database, Load, Selector, Target,
+    Cluster, Database, Load, Member, Target,
     custom::NEEDS_STATUS,
     document::{Invalid, Item, Section},
-    fault::{AnyKind, Capability, NodeKind},
+    fault::{Capability, FaultKind, NodeKind},
 };
 
 /// Reads the target of a `[[fault]]` of this type.
-pub(super) fn selector(
+pub(super) fn target(
     section: &Section,
-    kind: &AnyKind,
+    kind: &FaultKind,
     cluster: &Cluster,
     load: &Load,
-) -> Result<Selector, Invalid> {
+) -> Result<Target, Invalid> {
     if !cluster.names_leader()
         && section.get("when").is_some_and(|item| item.string("").is_ok_and(|when| folded(when) != "due"))
     {
         return Err(section.invalid("when", "waits for a leader, and none is known", NEEDS_STATUS));
     }
-    let selector = match (kind.own_targets(cluster.nodes), section.get("target")) {
+    let target = match (kind.own_targets(cluster.nodes), section.get("target")) {
         (Some(_), Some(item)) => {
             let wrong = format!("cannot be combined with {}, which chooses its own nodes", kind.name());
             return Err(item.invalid(wrong, "no target"));
         }
-        (Some(names), None) => Selector::Named(names),
+        (Some(members), None) => Target::Members(members),
         (None, Some(item)) => given(&item, kind, cluster, load, section.get("after").is_some())?,
-        (None, None) => Selector::Target(Target::Leader),
+        (None, None) => Target::Leader,
     };
-    let wrong = match selector {
-        _ if cluster.names_leader() => return Ok(selector),
-        Selector::Target(Target::Leader) if cluster.nodes == 1 => {
-            return Ok(Selector::Target(Target::Node(1)));
+    let wrong = match target {
+        _ if cluster.names_leader() => return Ok(target),
+        Target::Leader if cluster.nodes == 1 => {
+            return Ok(Target::node(1));
         }
-        Selector::Target(Target::Leader) => "is the leader, and none is known",
-        Selector::Follower => "is a follower, and no leader is known",
-        _ => return Ok(selector),
+        Target::Leader => "is the leader, and none is known",
+        Target::Follower => "is a follower, and no leader is known",
+        _ => return Ok(target),
     };
     Err(section.invalid("target", wrong, format!("\"random\", a node, or {NEEDS_STATUS}")))
 }
 
 /// The keywords that are possible targets of this fault.
-fn keywords(kind: &AnyKind, cluster: &Cluster, has_trigger: bool) -> Vec<Selector> {
+fn keywords(kind: &FaultKind, cluster: &Cluster, has_trigger: bool) -> Vec<Target> {
     let several = !kind.has_one_target();
     let keywords = [
-        (Selector::Target(Target::Leader), true),
-        (Selector::Follower, cluster.nodes > 1),
+        (Target::Leader, true),
+        (Target::Follower, cluster.nodes > 1),
         // The nodes of other systems assign no tasks.
-        (Selector::Target(Target::Coordinator), cluster.node_kind() == NodeKind::Veil),
-        (Selector::Target(Target::Random), true),
-        (Selector::Target(Target::Minority), several && cluster.nodes > 2),
-        (Selector::Target(Target::Majority), several),
-        (Selector::Target(Target::All), several),
-        (Selector::Same, several && has_trigger),
-        (Selector::Others, several && has_trigger && cluster.nodes > 1),
+        (Target::Coordinator, cluster.node_kind() == NodeKind::Veil),
+        (Target::Random, true),
+        (Target::Minority, several && cluster.nodes > 2),
+        (Target::Majority, several),
+        (Target::All, several),
+        (Target::Same, several && has_trigger),
+        (Target::Others, several && has_trigger && cluster.nodes > 1),
     ];
-    keywords.into_iter().filter_map(|(selector, is_possible)| is_possible.then_some(selector)).collect()
+    keywords.into_iter().filter_map(|(target, is_possible)| is_possible.then_some(target)).collect()
 }
 
 fn given(
     item: &Item,
-    kind: &AnyKind,
+    kind: &FaultKind,
     cluster: &Cluster,
     load: &Load,
     has_trigger: bool,
-) -> Result<Selector, Invalid> {
+) -> Result<Target, Invalid> {
     let servers = cluster.store.as_ref().map_or(0, Database::servers);
     let range = |letter, count| match count {
         0 => None,
@@ -75,7 +74,7 @@ fn given(
         _ => Some(format!("{letter}1 to {letter}{count}")),
     };
     let keywords = keywords(kind, cluster, has_trigger);
-    let mut listed: Vec<_> = keywords.iter().map(Selector::to_string).collect();
+    let mut listed: Vec<_> = keywords.iter().map(Target::to_string).collect();
     listed.extend(range('n', cluster.nodes));
     listed.extend(range('d', servers));
     listed.extend((cluster.node_kind() == NodeKind::Compose).then(|| "the name of a service".to_owned()));
@@ -91,31 +90,31 @@ fn given(
         nodes.sort_unstable();
         nodes.dedup();
         return match nodes[..] {
-            [node] => Ok(Selector::Target(Target::Node(node))),
+            [node] => Ok(Target::node(node)),
             _ if kind.has_one_target() => {
                 Err(item.invalid(format!("is several nodes, and {} affects one", kind.name()), expected))
             }
-            _ => Ok(Selector::Named(nodes.into_iter().map(process_name).collect())),
+            _ => Ok(Target::Members(nodes.into_iter().map(Member::Node).collect())),
         };
     }
     // Only some faults make sense for what is not a node.
-    let require = |what: &str, suits: &dyn Fn(&AnyKind) -> bool| {
+    let require = |what: &str, suits: &dyn Fn(&FaultKind) -> bool| {
         if suits(kind) {
             return Ok(());
         }
-        let suited = AnyKind::names(|kind| suits(kind) && kind.own_targets(cluster.nodes).is_none());
+        let suited = FaultKind::names(|kind| suits(kind) && kind.own_targets(cluster.nodes).is_none());
         let wrong = format!("{what} cannot be combined with {}", kind.name());
         Err(item.invalid(wrong, format!("a node, or one of {}", suited.join(", "))))
     };
     if let Some(server) =
-        (1..=u64::from(servers)).map(Target::Database).find(|server| server.to_string() == text)
+        (1..=u64::from(servers)).map(Member::Database).find(|server| server.to_string() == text)
     {
         // A single server has no links to others.
         require("a server of this database", &|kind| {
             matches!(kind.capability(), Capability::Process | Capability::Cpu | Capability::Network)
                 && (servers > 1 || kind.suits_peers())
         })?;
-        return Ok(Selector::Target(server));
+        return Ok(server.into());
     }
     let wrong = match text {
         "all" | "minority" | "majority" | "same" | "others" if kind.has_one_target() => {
@@ -129,12 +128,12 @@ fn given(
                 !matches!(kind.capability(), Capability::Programs | Capability::Command)
                     && !kind.has_one_target()
             })?;
-            return Ok(Selector::Named(vec![name.to_owned()]));
+            return Ok(Member::Service(name.to_owned()).into());
         }
         "peer" => {
             require("\"peer\"", &|kind| kind.suits_peers())?;
             if load.has_peers() {
-                return Ok(Selector::Target(Target::Peer));
+                return Ok(Target::Peer);
             }
             return Err(
                 item.invalid("there are no peers", "load.mix to have fetch, story or thumbnail above 0")

@@ -1,0 +1,50 @@
+//! Reads what releases up to 0.1.3 stored about named requests.
+//!
+//! They recorded each request as one of 20 built-in operations. If there were more, the rarest shared the operation `other`,
+//! which the mix of the stored scenario then names.
+
+use std::cmp::Reverse;
+
+use toml::{Table, Value};
+use veil_types::text::folded;
+
+use crate::{
+    OperationId,
+    OperationKind::{self, *},
+    custom::{NamedRequests, OperationNames},
+};
+
+/// What the first, second, … request was recorded as.
+pub const PLACEHOLDERS: [OperationKind; 20] = [
+    Register, Seal, Discover, View, Grant, Request, Group, Inbox, Session, Approve, Revoke, Read, Write, Cas,
+    Get, Put, Append, Add, Transfer, Txn,
+];
+const OTHER: &str = "other";
+
+/// The operation that such a release has recorded as `kind`.
+pub fn operation(kind: OperationKind, names: OperationNames) -> OperationId {
+    let own = names.own().zip(PLACEHOLDERS).find(|(_, placeholder)| *placeholder == kind);
+    own.map_or(kind.into(), |((id, _), _)| id)
+}
+
+/// Whether the mix or a limit of a scenario names `other`.
+pub(crate) fn names_other(scenario: &Table) -> bool {
+    let mix = scenario.get("load").and_then(|load| load.get("mix")?.as_table());
+    let limits = scenario.get("pass").and_then(|pass| pass.get("limits")?.as_array());
+    let limited =
+        limits.into_iter().flatten().filter_map(Value::as_str).filter_map(|limit| limit.split('.').next());
+    mix.into_iter().flat_map(Table::keys).map(String::as_str).chain(limited).any(|name| folded(name) == OTHER)
+}
+
+/// Makes the rarest requests one operation, `other`, if there are more than placeholders.
+pub fn group_rarest(named: &mut NamedRequests) {
+    if named.by_operation.len() <= PLACEHOLDERS.len() {
+        return;
+    }
+    let mut frequent: Vec<_> = named.by_operation.values().flatten().copied().collect();
+    frequent.sort_by_key(|(_, weight)| Reverse(*weight));
+    let rare = frequent.split_off(PLACEHOLDERS.len() - 1);
+    frequent.sort_unstable();
+    let alone = frequent.into_iter().map(|request| (request.0, vec![request]));
+    *named = NamedRequests::grouped(alone.chain([(OTHER, rare)]));
+}
