@@ -20,7 +20,10 @@ use loadgen::{
 };
 use rand::Rng;
 
-use super::{analysis::Assessment, run::RunDirectory};
+use super::{
+    analysis::{Assessment, assess},
+    run::RunDirectory,
+};
 
 /// The facts that are known before a run: all but the build.
 pub fn expected(scenario: &Scenario, machine: &Machine) -> Facts {
@@ -37,7 +40,7 @@ pub fn facts(scenario: &Scenario, manifest: &Manifest) -> Facts {
 /// # Errors
 /// If it cannot be read.
 pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
-    evaluation_experiment::gate::read_run(path).map(released)
+    regrouped(evaluation_experiment::gate::read_run(path)?)
 }
 
 /// Reads all runs that a path stands for, in the order in which they were executed.
@@ -45,7 +48,17 @@ pub fn read_run(path: &Path) -> Result<Numbers, SetError> {
 /// # Errors
 /// When there are none, or too many, or one cannot be read.
 pub fn read_set(path: &Path) -> Result<Vec<Numbers>, SetError> {
-    evaluation_experiment::gate::read_set(path).map(released)
+    evaluation_experiment::gate::read_set(path)?.into_iter().map(regrouped).collect()
+}
+
+/// Evaluates a run again if it has more named requests than there are placeholders.
+fn regrouped(numbers: evaluation_experiment::gate::Numbers) -> Result<Numbers, SetError> {
+    let (scenario, _) = evaluation_run::load_scenario(&numbers.run.join(loadgen::record::file::SCENARIO))?;
+    if scenario.operation_names().own().len() <= loadgen_scenario::legacy::PLACEHOLDERS.len() {
+        return Ok(released(numbers));
+    }
+    let run = RunDirectory::open(&numbers.run)?;
+    Ok(Numbers::of(&numbers.run, &run, &assess(&run)))
 }
 
 /// Compares pairs of runs, one of the base and one of the head. Each pair must have been executed in random order. If the

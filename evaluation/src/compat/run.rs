@@ -128,14 +128,15 @@ impl RunDirectory {
         nodes: Vec<NodeSample>,
         readback: Option<Readback>,
     ) -> Self {
-        released(evaluation_run::RunDirectory::from_parts(
+        let inner = evaluation_run::RunDirectory::from_parts(
             scenario.to_inner(),
             manifest,
-            history.to_inner_with(scenario.names()),
+            Default::default(),
             events,
             nodes,
             readback,
-        ))
+        );
+        Self { scenario, history, ..released(inner) }
     }
 
     /// The times in which the machine itself stalled.

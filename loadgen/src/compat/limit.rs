@@ -6,6 +6,7 @@ use loadgen_record::{
     Event, MachineSample, Manifest, NodeSample, RecordError,
     limit::{LimitReport, Range, Stall},
 };
+use loadgen_scenario::OperationId;
 
 use super::{
     convert::{OperationNames, Released, convert, each_to_inner, released},
@@ -97,7 +98,18 @@ impl Judged {
     /// # Errors
     /// If its records cannot be read.
     pub fn of(folder: &Path, scenario: &Scenario, manifest: &Manifest) -> Result<Self, RecordError> {
-        loadgen_record::limit::Judged::of(folder, &scenario.to_inner(), manifest).map(released)
+        let mut inner = scenario.to_inner();
+        // The history may tell requests apart that the released scenario has grouped.
+        if let Ok(stored) = loadgen_scenario::Scenario::load(&folder.join(loadgen_record::file::SCENARIO))
+            && stored.operation_names().own().len() > scenario.names().own().len()
+        {
+            for id in inner.pass.limits.iter_mut().filter_map(|limit| limit.operation.as_mut()) {
+                let names = stored.operation_names();
+                *id = names.exactly(scenario.names().of(*id)).unwrap_or(OperationId::own(names.own().len()));
+            }
+            inner.cluster.custom = stored.cluster.custom;
+        }
+        loadgen_record::limit::Judged::of(folder, &inner, manifest).map(released)
     }
 
     /// Those that certainly do not hold.

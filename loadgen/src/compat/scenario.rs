@@ -37,7 +37,8 @@ impl Released for Scenario {
     fn from_inner(mut inner: Self::Inner) -> Self {
         let all = inner.operation_names();
         if let Some(named) = inner.cluster.custom.as_mut().and_then(|custom| custom.client.named.as_mut()) {
-            legacy::group_rarest(named);
+            let limited = inner.pass.limits.iter().filter_map(|limit| limit.operation);
+            legacy::group_rarest(named, &Vec::from_iter(limited.map(|id| folded(all.of(id)))));
         }
         let grouped = inner.operation_names();
         for (id, weight) in std::mem::take(&mut inner.load.mix) {

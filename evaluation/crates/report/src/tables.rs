@@ -1,11 +1,13 @@
 //! The evidence for faults, the long waits and the errors as tables of text, the same in every format.
 
+use std::cmp::Reverse;
+
 use std::collections::BTreeMap;
 
 use evaluation_analysis::{assessment::Assessment, waits::Wait};
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::quantity::thousands;
-use loadgen_scenario::custom::OperationNames;
+use loadgen_scenario::{OperationId, custom::OperationNames};
 
 use crate::words::time;
 
@@ -62,7 +64,7 @@ pub fn causes(assessment: &Assessment) -> String {
     let mut counts = BTreeMap::new();
     assessment.waits.iter().for_each(|wait| *counts.entry(wait.cause).or_insert(0) += 1);
     let mut counts: Vec<_> = counts.into_iter().collect();
-    counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    counts.sort_by_key(|(_, count)| Reverse(*count));
     let counts = counts.into_iter().map(|(cause, count)| format!("{} {}", cause.words(), thousands(count)));
     counts.collect::<Vec<_>>().join(", ")
 }
@@ -80,4 +82,12 @@ pub fn errors(assessment: &Assessment, most: usize, names: OperationNames) -> Ta
             error.example.clone(),
         ]
     })
+}
+
+/// The operations for which plots and the brief summary have room. Tables and files have all.
+pub(crate) fn busiest(assessment: &Assessment) -> Vec<OperationId> {
+    let mut kinds: Vec<_> = assessment.by_operation.keys().copied().collect();
+    kinds.sort_by_key(|kind| Reverse(assessment.by_operation[kind].offered));
+    kinds.truncate(20);
+    kinds
 }

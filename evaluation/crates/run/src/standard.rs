@@ -64,7 +64,11 @@ impl Events {
     }
 
     pub(crate) fn invoke_named(&mut self, op: u64, at_ns: i64, call: NamedCall) -> Event {
-        let event = invocation(self.names.of(call.kind), parse(call.value), at_ns);
+        let mut event = invocation(self.names.of(call.kind), parse(call.value), at_ns);
+        // Without the scenario, only their numbers tell requests apart.
+        if let Some(index) = call.kind.own_index().filter(|index| *index >= self.names.own().len()) {
+            event.f = format!("request-{index}");
+        }
         self.assign(
             op,
             call.node.clone(),

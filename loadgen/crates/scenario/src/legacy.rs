@@ -27,22 +27,25 @@ pub fn operation(kind: OperationKind, names: OperationNames) -> OperationId {
     own.map_or(kind.into(), |((id, _), _)| id)
 }
 
-/// Whether the mix or a limit of a scenario names `other`.
-pub(crate) fn names_other(scenario: &Table) -> bool {
+/// The operations that the mix and the limits of a scenario name, if `other` is among them.
+pub(crate) fn named_beside_other(scenario: &Table) -> Option<Vec<String>> {
     let mix = scenario.get("load").and_then(|load| load.get("mix")?.as_table());
     let limits = scenario.get("pass").and_then(|pass| pass.get("limits")?.as_array());
     let limited =
         limits.into_iter().flatten().filter_map(Value::as_str).filter_map(|limit| limit.split('.').next());
-    mix.into_iter().flat_map(Table::keys).map(String::as_str).chain(limited).any(|name| folded(name) == OTHER)
+    let names: Vec<_> =
+        mix.into_iter().flat_map(Table::keys).map(String::as_str).chain(limited).map(folded).collect();
+    names.iter().any(|name| name == OTHER).then_some(names)
 }
 
-/// Makes the rarest requests one operation, `other`, if there are more than placeholders.
-pub fn group_rarest(named: &mut NamedRequests) {
+/// Makes the rarest requests one operation, `other`, if there are more than placeholders. Those with the folded names
+/// in `spared` are the last to join it.
+pub fn group_rarest(named: &mut NamedRequests, spared: &[String]) {
     if named.by_operation.len() <= PLACEHOLDERS.len() {
         return;
     }
     let mut frequent: Vec<_> = named.by_operation.values().flatten().copied().collect();
-    frequent.sort_by_key(|(_, weight)| Reverse(*weight));
+    frequent.sort_by_cached_key(|(name, weight)| Reverse((spared.contains(&folded(name)), *weight)));
     let rare = frequent.split_off(PLACEHOLDERS.len() - 1);
     frequent.sort_unstable();
     let alone = frequent.into_iter().map(|request| (request.0, vec![request]));

@@ -1,6 +1,10 @@
 //! The load: operations, users and rates.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -77,6 +81,19 @@ impl Load {
     /// Whether an operation has a weight above zero.
     pub fn sends(&self, operation: impl Into<OperationId>) -> bool {
         self.mix.get(&operation.into()).is_some_and(|weight| *weight > 0)
+    }
+
+    /// The operations whose downtime and recovery are judged one by one. Of many named requests, the rare ones only count
+    /// together with all others: the time between two of their failures says little about the service.
+    pub fn main_operations(&self) -> BTreeSet<OperationId> {
+        const FEW: usize = 20;
+        const MIN_SHARE: f64 = 0.02;
+        let total: f64 = self.mix.values().copied().map(f64::from).sum();
+        let own = self
+            .mix
+            .iter()
+            .filter(|(_, weight)| self.mix.len() <= FEW || f64::from(**weight) >= MIN_SHARE * total);
+        own.map(|(id, _)| *id).chain(OperationKind::KNOWN.map(Into::into)).collect()
     }
 
     /// How long all stages last.

@@ -78,7 +78,9 @@ pub struct Plan {
 /// of a day needs no more memory than one of a second.
 #[derive(Debug, Clone)]
 pub struct Operations {
-    load: Load,
+    clients: u32,
+    /// Each operation, with the sum of the weights up to it.
+    mix: Vec<(OperationId, u32)>,
     part: Part,
     due: Schedule<ChaCha8Rng>,
     rng: ChaCha8Rng,
@@ -97,8 +99,8 @@ impl Operations {
         let mut rng = self.rng.clone();
         rng.set_stream(TURNS + u64::from(user));
         rng.set_word_pos(u128::from(number) * WORDS);
-        let op = self.op + number * u64::from(self.load.clients) + u64::from(user);
-        Scheduled { op, due_ns, kind: kind(&self.load, &mut rng), user, draw: rng.next_u64() }
+        let op = self.op + number * u64::from(self.clients) + u64::from(user);
+        Scheduled { op, due_ns, kind: kind(&self.mix, &mut rng), user, draw: rng.next_u64() }
     }
 }
 
@@ -108,8 +110,8 @@ impl Iterator for Operations {
     fn next(&mut self) -> Option<Scheduled> {
         loop {
             let due_ns = self.due.next()?;
-            let (kind, draw) = (kind(&self.load, &mut self.rng), self.rng.next_u64());
-            let planned = Scheduled { op: self.op, due_ns, kind, user: user(draw, self.load.clients), draw };
+            let (kind, draw) = (kind(&self.mix, &mut self.rng), self.rng.next_u64());
+            let planned = Scheduled { op: self.op, due_ns, kind, user: user(draw, self.clients), draw };
             self.op += 1;
             if self.part.has(planned.user) {
                 return Some(planned);
@@ -139,7 +141,21 @@ impl Plan {
         let mut due = ChaCha8Rng::seed_from_u64(seed);
         due.set_stream(DUE_TIMES);
         let op = first_image + u64::from(images);
-        Self { set_up, load: Operations { load: load.clone(), part, due: schedule(load, due), rng, op } }
+        let mix = load.mix.iter().scan(0, |sum, (id, weight)| {
+            *sum += weight;
+            Some((*id, *sum))
+        });
+        Self {
+            set_up,
+            load: Operations {
+                clients: load.clients,
+                mix: mix.collect(),
+                part,
+                due: schedule(load, due),
+                rng,
+                op,
+            },
+        }
     }
 }
 
@@ -150,18 +166,9 @@ pub fn population(load: &Load) -> u32 {
     load.clients.max(least * load.generators)
 }
 
-fn kind(load: &Load, rng: &mut ChaCha8Rng) -> OperationId {
-    let total: u32 = load.mix.values().sum();
-    let mut left = rng.random_range(0..total);
-    let chosen = load.mix.iter().find(|(_, weight)| match left.checked_sub(**weight) {
-        Some(rest) => {
-            left = rest;
-            false
-        }
-        None => true,
-    });
-    // A number below the sum of the weights always selects one of them.
-    *chosen.expect("the weights add up to their sum").0
+fn kind(mix: &[(OperationId, u32)], rng: &mut ChaCha8Rng) -> OperationId {
+    let drawn = rng.random_range(0..mix.last().map_or(0, |(_, total)| *total));
+    mix[mix.partition_point(|(_, sum)| *sum <= drawn)].0
 }
 
 /// Selects a user with a random number. All users are equally likely.

@@ -2,7 +2,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     rc::Rc,
 };
 
@@ -59,7 +59,7 @@ struct Period {
 }
 
 impl Period {
-    fn of(operations: impl Iterator<Item = Operation>) -> Self {
+    fn of(main: &BTreeSet<OperationId>, operations: impl Iterator<Item = Operation>) -> Self {
         let mut by_kind: BTreeMap<OperationId, Vec<f64>> = BTreeMap::new();
         for operation in operations {
             by_kind
@@ -68,6 +68,7 @@ impl Period {
                 .push(operation.latency_ns().map_or(f64::INFINITY, milliseconds));
         }
         let all = Waits::of(by_kind.values().flatten().copied());
+        by_kind.retain(|kind, _| main.contains(kind));
         let by_kind = by_kind.into_iter().map(|(kind, waits)| (kind, Waits::of(waits.into_iter())));
         Self { all, by_kind: by_kind.collect() }
     }
@@ -131,6 +132,8 @@ pub(super) struct Service<'a> {
     /// In the order in which they were due.
     operations: Rows<'a, Operation>,
     kinds: Vec<OperationId>,
+    /// The operations that are judged one by one.
+    pub(super) main: BTreeSet<OperationId>,
     /// The outages of all operations together.
     stretches: Stretches,
     /// The outages of each kind of operation, if there are several: users who requested other kinds do not count.
@@ -193,6 +196,7 @@ impl<'a> Service<'a> {
             successes: successes.finish(),
             operations,
             kinds,
+            main: run.scenario.load.main_operations(),
             stretches: Stretches::new(all.finish()),
             by_kind: by_kind
                 .into_iter()
@@ -371,13 +375,16 @@ impl<'a> Service<'a> {
 
     /// How long users waited whose operations were due between two times.
     fn waits_between(&self, from_s: f64, to_s: f64) -> Period {
-        Period::of(self.operations.due_between(from_s, to_s).iter())
+        Period::of(&self.main, self.operations.due_between(from_s, to_s).iter())
     }
 
     /// The same, but without operations that ended later: what came later affected them.
     fn waits_within(&self, from_s: f64, to_s: f64) -> Period {
         let demand = demand(self.run);
-        Period::of(self.operations.due_between(from_s, to_s).iter().filter(|one| demand(one).end_s <= to_s))
+        Period::of(
+            &self.main,
+            self.operations.due_between(from_s, to_s).iter().filter(|one| demand(one).end_s <= to_s),
+        )
     }
 
     /// Operations due in `[from_s, to_s)` that were not answered in time.

@@ -72,8 +72,10 @@ impl Unavailable {
     ) -> Self {
         let all = Self::of(service, None, (window, begun), quiet);
         let length = |stretch: &Stretch| stretch.to_s.min(window.seen_s) - stretch.from_s;
-        let each =
-            service.kinds().map(|kind| (kind, length(&window.longest(service.stretches(Some(kind)), begun))));
+        let each = service
+            .kinds()
+            .filter(|kind| service.main.contains(kind))
+            .map(|kind| (kind, length(&window.longest(service.stretches(Some(kind)), begun))));
         let mut longer: Vec<(OperationId, f64)> = each.filter(|kind| kind.1 > length(&all.stretch)).collect();
         longer.sort_by(|a, b| b.1.total_cmp(&a.1));
         let longer = longer.into_iter().map(|(kind, _)| {

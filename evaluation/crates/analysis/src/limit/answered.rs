@@ -129,7 +129,9 @@ pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: 
         nobody.get(next).is_some_and(|time| time.0 <= until_s)
     };
     let operations = || run.rows_after_warmup().filter(|o| counts(o, stalls));
-    let offered = shares(operations());
+    let main = run.scenario.load.main_operations();
+    let mut offered = shares(operations());
+    offered.retain(|kind, all| all.offered >= MIN_OFFERED || kind.is_none_or(|kind| main.contains(&kind)));
     let judged =
         if nobody.is_empty() { offered.clone() } else { shares(operations().filter(|o| !is_left_out(o))) };
     let found = offered.into_iter().map(|(kind, all)| {
@@ -181,14 +183,20 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         _ => is_ok(o),
     };
     let should_serve_s = should_serve_from(run, failovers);
+    let main = run.scenario.load.main_operations();
     let mut ends = [End::default(); OperationId::COUNT];
+    let mut rare = End::default();
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;
     for operation in run.rows().reversed().filter(|o| has_ended(o) && counts(o, stalls)) {
         ends[operation.kind.index()].add(operation.due_s(), is_served(&operation), should_serve_s);
+        if !main.contains(&operation.kind) {
+            rare.add(operation.due_s(), is_served(&operation), should_serve_s);
+        }
     }
-    let asked = OperationId::all().zip(ends).filter(|(_, end)| end.all.offered > 0);
+    let asked = OperationId::all().map(Some).zip(ends).filter(|(_, end)| end.all.offered > 0);
     let kinds = asked.clone().count() as u64;
+    let asked = asked.chain((rare.all.offered > 0).then_some((None, rare)));
     let unanswered = asked.filter(|(_, end)| end.last.ratio() < HALF).filter_map(|(kind, end)| {
         let End { bad: Share { ok, offered }, bad_from_s, .. } = end;
         // Without a fault, single failures are left to the limits on the share of answers.
@@ -197,10 +205,14 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
         }
         let is_proven =
             end.last_s - bad_from_s.max(should_serve_s) >= DECIDING_S && end.owed >= MIN_UNANSWERED;
+        // The last one of a rare request may well have fallen into a fault.
+        if !is_proven && kind.is_some_and(|kind| !main.contains(&kind)) {
+            return None;
+        }
         let so = if is_proven { "it never recovered" } else { TOO_SOON };
         let shown = format!(
             "{ok} of {offered} for {} from {bad_from_s:.1} s on: {so}",
-            run.scenario.operation_name(kind)
+            kind.map_or("the rare requests", |kind| run.scenario.operation_name(kind))
         );
         Some((offered, Found { holds: false, unseen: !is_proven, value: None, shown, samples: offered }))
     });

@@ -243,8 +243,10 @@ fn unavailable(delays: Delays<'_>, fault: &Failover) -> Seen {
     let lateness = delays.generator;
     let stalled_ms = |outage: &Unavailable| delays.stalled_ms(outage.stretch.from_s, outage.stretch.to_s);
     let least_ms = |outage: &Unavailable| (outage.figure_ms() - stalled_ms(outage)).max(0.0);
+    let main = delays.run.scenario.load.main_operations();
+    let each = fault.unavailable_by_operation.iter().filter(|(kind, _)| main.contains(kind));
     // Of equals, the last one is taken.
-    let all = fault.unavailable_by_operation.values().chain(fault.stretches());
+    let all = each.map(|(_, outage)| outage).chain(fault.stretches());
     let longest = all.max_by(|a, b| least_ms(a).total_cmp(&least_ms(b))).unwrap_or(&fault.unavailable);
     // The other one may have been longer, because its end was not observed.
     let most = fault.stretches().map(|u| u.at_most_ms().unwrap_or(f64::INFINITY) - stalled_ms(u));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use evaluation_run::{Release, RunDirectory};
-use loadgen_record::table::Sorter;
+use loadgen_record::table::{Sorter, Table};
 use loadgen_scenario::OperationId;
 
 use super::first::observe;
@@ -20,20 +20,30 @@ pub struct Gaps {
     pub resolution_ms: Option<f64>,
 }
 
+/// When each of these operations, which are sorted, was answered, s.
+fn answer_times(run: &RunDirectory, kinds: &[OperationId]) -> Vec<(OperationId, Table<f64>)> {
+    let mut times_s: Vec<_> = kinds.iter().map(|_| Sorter::new(run.storage())).collect();
+    for operation in run.rows() {
+        if let Ok(place) = kinds.binary_search(&operation.kind)
+            && let Some(at_s) = operation.latency_ns().and(operation.done_s())
+        {
+            times_s[place].push(at_s);
+        }
+    }
+    kinds.iter().copied().zip(times_s.into_iter().map(Sorter::finish)).collect()
+}
+
 /// The deprecated figures of each fault.
 pub fn gaps(run: &RunDirectory, failovers: &[Failover]) -> Vec<Gaps> {
     if failovers.is_empty() {
         return Vec::new();
     }
-    // One kind after the other, because each sort needs a buffer.
-    let answers = |kind: OperationId| {
-        let mut times_s = Sorter::new(run.storage());
-        let answered =
-            run.rows().iter().filter(|o| o.kind == kind).filter_map(|o| o.latency_ns().and(o.done_s()));
-        answered.for_each(|at_s| times_s.push(at_s));
-        (kind, times_s.finish())
-    };
-    let times_s: Vec<_> = RunDirectory::kinds_among(run.rows()).into_iter().map(answers).collect();
+    // Each sort needs a buffer, so one pass takes either a frequent kind, or a tenth of the rare ones.
+    let main = run.scenario.load.main_operations();
+    let (frequent, rare): (Vec<_>, Vec<_>) =
+        RunDirectory::kinds_among(run.rows()).into_iter().partition(|kind| main.contains(kind));
+    let passes = frequent.chunks(1).chain(rare.chunks(rare.len() / 10 + 1));
+    let times_s: Vec<_> = passes.flat_map(|kinds| answer_times(run, kinds)).collect();
     let by_kind: Vec<_> =
         times_s.iter().map(|(kind, times_s)| (*kind, Answers::new(run, times_s.rows()))).collect();
     let gaps = |fault: &Failover, to_s: f64, longest, resolution_ms| {

@@ -77,7 +77,7 @@ impl Comparison {
         let is_coarse = |metric: &Metric| {
             2 * base.iter().filter(|run| run.profile.coarse.contains(metric)).count() >= base.len()
         };
-        profile.coarse = Metric::all().into_iter().filter(is_coarse).collect();
+        profile.coarse = Metric::all_named(profile.names).filter(is_coarse).collect();
         let names = profile.names;
         let limits = rule.limits.clone().with(profile);
         let decision = decide(&pairs, &limits, rule.looks, disturbed, &mut ChaCha8Rng::seed_from_u64(1))?;

@@ -87,7 +87,7 @@ impl Metric {
     }
 
     /// All metrics of a scenario with these names for requests.
-    fn all_named(names: OperationNames) -> impl Iterator<Item = Self> {
+    pub(super) fn all_named(names: OperationNames) -> impl Iterator<Item = Self> {
         let common = Self::all()
             .into_iter()
             .filter(move |metric| names.own().len() == 0 || !matches!(metric, Self::Median(_)));

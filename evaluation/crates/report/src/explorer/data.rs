@@ -204,7 +204,11 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
     let of_kind = |(kind, tally): (&OperationId, &Tally)| {
         (*kind, Counts::new(run.scenario.operation_name(*kind), tally, columns, column_s, run.precision()))
     };
-    let mut kinds: BTreeMap<OperationId, Counts> = assessment.by_operation.iter().map(of_kind).collect();
+    let mut kinds: BTreeMap<OperationId, Counts> = crate::tables::busiest(assessment)
+        .iter()
+        .map(|kind| (kind, &assessment.by_operation[kind]))
+        .map(of_kind)
+        .collect();
     for operation in run.rows() {
         all.add(&operation);
         if let Some(counts) = kinds.get_mut(&operation.kind) {

@@ -66,10 +66,11 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     std::iter::once(all).chain(by_name(run, assessment)).collect()
 }
 
-/// A line for each named request, in panels of as many as have their own colours.
+/// A line for each of the busiest named requests, in panels of as many as have their own colours.
 fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     const IN_A_PANEL: usize = 5;
-    let named = run.scenario.operation_names().own();
+    let busiest = crate::tables::busiest(assessment);
+    let named = run.scenario.operation_names().own().filter(|(kind, _)| busiest.contains(kind));
     let tallies = named.filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?)));
     let parts = tallies.filter(|(_, tally)| tally.ok > 0).enumerate().map(|(place, (name, tally))| Part {
         name: name.to_owned(),
@@ -79,7 +80,12 @@ fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     });
     let parts: Vec<Part> = parts.collect();
     let mut drawing = Drawing::new();
-    drawing.head("Latency by percentile, for each request", (LEFT, 28.0), 15.0);
+    let which = if busiest.len() < assessment.by_operation.len() {
+        "the most frequent requests"
+    } else {
+        "each request"
+    };
+    drawing.head(&format!("Latency by percentile, for {which}"), (LEFT, 28.0), 15.0);
     let mut top = 0.0;
     for panel in parts.chunks(IN_A_PANEL) {
         let legend: Vec<_> = panel.iter().map(|part| (Mark::Line, part.ink, part.name.as_str())).collect();

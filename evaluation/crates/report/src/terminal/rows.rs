@@ -92,8 +92,14 @@ fn errors(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
 
 /// That of all requests, and of each named one if there are several.
 fn latencies(assessment: &Assessment, names: OperationNames) -> Vec<String> {
-    let named: Vec<_> =
-        names.own().filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?))).collect();
+    let busiest = crate::tables::busiest(assessment);
+    let others = assessment.by_operation.len() - busiest.len();
+    let others = (others > 0).then(|| format!("and {others} more in the report"));
+    let named: Vec<_> = names
+        .own()
+        .filter(|(kind, _)| busiest.contains(kind))
+        .filter_map(|(kind, name)| Some((name, assessment.by_operation.get(&kind)?)))
+        .collect();
     let each = named.iter().filter(|_| named.len() > 1).map(|(name, tally)| {
         format!("{name} ({} of {} ok): {}", thousands(tally.ok), thousands(tally.offered), quantiles(tally))
     });
@@ -102,7 +108,7 @@ fn latencies(assessment: &Assessment, names: OperationNames) -> Vec<String> {
     } else {
         ""
     };
-    std::iter::once(quantiles(&assessment.total) + scope).chain(each).collect()
+    std::iter::once(quantiles(&assessment.total) + scope).chain(each).chain(others).collect()
 }
 
 fn quantiles(total: &Tally) -> String {

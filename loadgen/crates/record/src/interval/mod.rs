@@ -15,7 +15,7 @@ use loadgen_scenario::{OperationId, OutcomeKind};
 /// The operations of one or several load generators that ended within an interval.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Interval {
-    /// The ended operations, grouped by kind and outcome.
+    /// The ended operations, grouped and sorted by kind and outcome.
     pub ended: Vec<Ended>,
     /// Why operations were not answered, and how many.
     pub errors: Reasons,
@@ -69,10 +69,12 @@ impl Interval {
     }
 
     fn group(&mut self, kind: OperationId, outcome: OutcomeKind, measured: bool) -> &mut Times {
-        let is_it = |ended: &Ended| (ended.kind, ended.outcome, ended.measured) == (kind, outcome, measured);
-        let place = self.ended.iter().position(is_it).unwrap_or_else(|| {
-            self.ended.push(Ended { kind, outcome, measured, times: Times::default() });
-            self.ended.len() - 1
+        let found = self.ended.binary_search_by_key(&(kind, outcome, measured), |ended| {
+            (ended.kind, ended.outcome, ended.measured)
+        });
+        let place = found.unwrap_or_else(|place| {
+            self.ended.insert(place, Ended { kind, outcome, measured, times: Times::default() });
+            place
         });
         &mut self.ended[place].times
     }

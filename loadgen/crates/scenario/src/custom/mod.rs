@@ -145,7 +145,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     }
     let mut verbatim: Table =
         text.parse().map_err(|error: toml::de::Error| node.invalid(error.message(), "TOML"))?;
-    let names_other = legacy::names_other(&verbatim);
+    let beside_other = legacy::named_beside_other(&verbatim);
     verbatim.retain(|key, _| VERBATIM.contains(&key));
     let table = verbatim.get_mut("node").and_then(|node| node.as_table_mut());
     let (node, folder) = Node::read(&node, table.as_deref())?;
@@ -156,8 +156,8 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     let client = root.need("client", "[client] with command or http")?;
     let mut workload = Workload::read(&root.section("workload", &WORKLOAD)?, Some(Model::Load))?;
     let mut client = Client::read(&client, &node.ports, workload.model)?;
-    if let Some(named) = client.named.as_mut().filter(|_| names_other) {
-        legacy::group_rarest(named);
+    if let Some((named, spared)) = client.named.as_mut().zip(beside_other) {
+        legacy::group_rarest(named, &spared);
     }
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.
     if client.named.is_none() {
