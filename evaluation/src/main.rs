@@ -34,10 +34,9 @@ use evaluation_run::escape;
 use indicatif::ProgressBar;
 use loadgen_console::{self as console, Verbosity};
 use loadgen_run::cli::{
-    Failure, LONG_VERSION, Reseed, RunArgs, ShellCommand, end_on_signals,
+    self, Failure, LONG_VERSION, Recorded, Reseed, RunArgs, ShellCommand, end_on_signals_with,
     examples::{self, InitArgs},
     node::{self as child, NodeCommand},
-    run_scenario,
     trial::{self, TryArgs},
 };
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
@@ -299,11 +298,16 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
             if all.runs() > 1 {
                 return experiment::begin(*run, &all, RESEED, json, junit.as_deref());
             }
-            let data = loadgen_run::HeldData::begin();
-            match run_scenario(*run, all.only()?, RESEED) {
-                Ok(folder) => {
+            let mut options = run.into_options(all.only()?)?;
+            let data = options.retention.hold();
+            match cli::execute(options, RESEED) {
+                Ok(Recorded { folder, .. }) => {
                     let folder_name = escape::line(&folder.display().to_string());
-                    end_on_signals(format!("no report was made; `evaluation report {folder_name}` makes it"));
+                    let held = data.folders();
+                    end_on_signals_with(
+                        format!("no report was made; `evaluation report {folder_name}` makes it"),
+                        move || held.discard(),
+                    );
                     report(&folder, json, detail, junit.as_deref(), file.as_deref(), Some(data))
                 }
                 Err(Failure::Interrupted) => Ok(Verdict::Inconclusive.into()),

@@ -29,7 +29,7 @@ pub fn run_scenario(args: RunArgs, scenario: Scenario, reseed: Option<Reseed>) -
 /// # Errors
 /// When there is nothing to judge.
 pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, Failure> {
-    loadgen_run::cli::execute(options.to_inner(), reseed)
+    loadgen_run::cli::execute(options.into_inner(), reseed)
 }
 
 /// Carries out a simulated run.
@@ -37,7 +37,7 @@ pub fn execute(options: RunOptions, reseed: Option<Reseed>) -> Result<Recorded, 
 /// # Errors
 /// When it cannot be carried out there, or at all.
 pub fn simulate(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
-    loadgen_run::cli::simulate(options.to_inner(), reseed)
+    loadgen_run::cli::simulate(options.into_inner(), reseed)
 }
 
 /// The command line of `run`.

@@ -9,7 +9,7 @@ use loadgen_cluster::{
 };
 use loadgen_record::Event;
 use loadgen_run::{
-    Finished, GeneratorError, RunError, WatchOptions,
+    Finished, GeneratorError, Retention, RunError, WatchOptions,
     injection::{FaultLog, Progress, Targets},
 };
 use loadgen_workload::{
@@ -25,7 +25,7 @@ use tokio::{
 use veil_wire::client::Leadership;
 
 use super::{
-    convert::{Released, convert, each_to_inner, released},
+    convert::{Released, each_to_inner, released},
     fault::Fault,
     live::Interval,
     scenario::{Load, Scenario},
@@ -40,7 +40,7 @@ use super::{
 /// If the scenario cannot be carried out, or the run cannot be recorded. All nodes and generators that were started are
 /// then ended.
 pub async fn run(options: RunOptions, stop: watch::Receiver<bool>) -> Result<PathBuf, RunError> {
-    loadgen_run::run(options.to_inner(), stop).await
+    loadgen_run::run(options.into_inner(), stop).await
 }
 
 /// What to run, and where to record it.
@@ -65,9 +65,19 @@ pub struct RunOptions {
     pub watch: WatchOptions,
 }
 
-convert!(RunOptions = loadgen_run::RunOptions {
-    name, out, nodes, program, keep_data, latencies, watch; scenario
-});
+impl RunOptions {
+    pub(super) fn into_inner(self) -> loadgen_run::RunOptions {
+        let Self { scenario, name, out, nodes, program, keep_data, latencies, watch } = self;
+        let defaults = loadgen_run::RunOptions::new(scenario.to_inner(), name, out, program);
+        loadgen_run::RunOptions {
+            nodes,
+            retention: Retention::keep_if(keep_data),
+            latencies,
+            watch,
+            ..defaults
+        }
+    }
+}
 
 /// The generators of a run. Dropping it ends them.
 pub struct Pool(loadgen_run::Pool);

@@ -22,6 +22,7 @@ pub mod operator;
 #[doc(hidden)]
 pub mod options;
 pub mod pool;
+pub mod retention;
 #[doc(hidden)]
 pub mod spec;
 

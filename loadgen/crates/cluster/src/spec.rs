@@ -16,7 +16,7 @@ use veil_types::{Member, NodeId};
 
 use crate::{
     DriverError, Host, LinkNeeds, NodeLimits, NodeStates, ProgramStage, access::NodeAccess, launch::Launch,
-    link::Shape, operator::Operator,
+    link::Shape, operator::Operator, retention::Retention,
 };
 
 /// The address of the link proxy for clients. One that also connects from it spares the proxy the search for its process.
@@ -123,8 +123,8 @@ pub struct DriverOptions {
     pub seed: u64,
     /// What each container may use.
     pub limits: NodeLimits,
-    /// Keep the data of the nodes.
-    pub keep_data: bool,
+    /// What becomes of the data of the nodes.
+    pub retention: Retention,
     /// Whether their data folders are on the faulty file system.
     pub faulty_disks: bool,
     /// The other Compose services whose volumes are.
@@ -135,7 +135,7 @@ pub struct DriverOptions {
 
 impl DriverOptions {
     /// Nodes on this machine, without limits.
-    pub fn new(folder: PathBuf, program: PathBuf, links: LinkNeeds, seed: u64, keep_data: bool) -> Self {
+    pub fn new(folder: PathBuf, program: PathBuf, links: LinkNeeds, seed: u64, retention: Retention) -> Self {
         Self {
             folder,
             program,
@@ -146,14 +146,14 @@ impl DriverOptions {
             wipes: false,
             faulty_disks: false,
             faulty_services: Vec::new(),
-            keep_data,
+            retention,
         }
     }
 
     /// The part of a Veil cluster's settings that concerns its driver.
     pub fn of(options: &crate::StartOptions) -> Self {
         let crate::StartOptions { folder, program, links, seed, limits, keep_data, .. } = options.clone();
-        Self { limits, ..Self::new(folder, program, links, seed, keep_data) }
+        Self { limits, ..Self::new(folder, program, links, seed, Retention::keep_if(keep_data)) }
     }
 }
 

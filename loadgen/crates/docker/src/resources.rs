@@ -226,8 +226,8 @@ impl Resources {
         self.note_crash(container).await;
         log_failure(container.save_log().await);
         let Container { engine, name, folder, .. } = container;
-        if !self.options.keep_data {
-            crate::save::hold_volumes(engine, name, folder).await;
+        if !self.options.retention.keeps() {
+            crate::save::hold_volumes(engine, name, folder, &self.options.retention).await;
         } else if self.project.is_none() {
             log_failure(disk::copy(engine, name, folder).await);
         } else {

@@ -4,8 +4,7 @@ use std::{fs, io::Write as _, path::Path, time::Duration};
 
 use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptionsBuilder};
 use futures_util::StreamExt as _;
-use loadgen_cluster::{DriverError, error::at_path};
-use loadgen_drivers::held;
+use loadgen_cluster::{DriverError, error::at_path, retention::Retention};
 
 use crate::{engine::Engine, error::failed};
 
@@ -33,12 +32,12 @@ pub(crate) async fn timed_log(
 }
 
 /// Saves the volumes of a container in its folder until the verdict is known, unless that costs too much.
-pub(crate) async fn hold_volumes(engine: &Engine, name: &str, folder: &Path) {
-    if held::is_wanted(folder) {
+pub(crate) async fn hold_volumes(engine: &Engine, name: &str, folder: &Path, retention: &Retention) {
+    if retention.holds(folder) {
         let data = folder.join("data");
         // First, so that it is also removed if the copy is interrupted.
         if fs::create_dir(&data).is_ok() {
-            held::release(data.clone(), None);
+            retention.release(data.clone(), None);
             let saving = tokio::time::timeout(HOLD_TIMEOUT, volumes(engine, name, &data, MAX_HELD_BYTES));
             // The report of a failed run says so if there is no data.
             let _ = match saving.await {

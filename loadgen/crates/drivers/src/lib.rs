@@ -10,7 +10,6 @@ pub mod disks;
 pub mod fabric;
 #[doc(hidden)]
 pub mod gates;
-pub mod held;
 pub mod isolated;
 pub mod key;
 pub mod log_times;
@@ -23,6 +22,8 @@ pub mod ready;
 pub mod routes;
 mod simulated;
 
-pub use blueprint::{PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses};
+pub use blueprint::{
+    PeerOptions, PeerProcesses, ProcessCluster, ServerOptions, ServerProcesses, start_peers,
+};
 pub use process::Processes;
 pub use simulated::{SimulatedCluster, first_panic, in_simulation};

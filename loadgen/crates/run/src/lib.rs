@@ -20,6 +20,7 @@ mod loading;
 mod machine;
 mod manifest;
 pub mod observe;
+mod options;
 mod pool;
 mod probe;
 mod progress;
@@ -46,13 +47,11 @@ pub use available::available_faults;
 pub use error::RunError;
 pub use folder::make as make_folder;
 use journal::Journal;
+pub use loadgen_cluster::retention::{HeldData, Retention};
 use loadgen_cluster::{
     Cluster,
-    access::NodeAccess,
     pool::{Launcher, Part},
 };
-#[doc(hidden)]
-pub use loadgen_drivers::held::HeldData;
 pub use loadgen_record::is_running;
 use loadgen_record::{
     Event, Manifest, file, problems::NodeProblem, write_events, write_node_samples, write_stage_samples,
@@ -64,8 +63,7 @@ use loadgen_workload::{
 };
 use loading::load;
 pub use machine::describe as describe_machine;
-#[doc(hidden)]
-pub use machine::skip_flush;
+pub use options::RunOptions;
 pub use pool::{Finished, GeneratorError, Pool, Tally};
 use probe::Probe;
 use probe::Stalls;
@@ -82,28 +80,6 @@ use watching::Watching;
 /// they get it immediately.
 fn start_delay() -> Duration {
     Duration::from_millis(if executor::is_simulated() { 50 } else { 500 })
-}
-
-/// What to run, and where to record it.
-#[derive(Debug, Clone)]
-pub struct RunOptions {
-    /// The scenario to run.
-    pub scenario: Scenario,
-    /// The name of the scenario file, without folder and extension. Run folders are named after it.
-    pub name: String,
-    /// The folder in which the run directory is created.
-    pub out: PathBuf,
-    /// The addresses of an existing cluster, and how to access it. If `None`, a cluster is started.
-    pub nodes: Option<(Vec<String>, NodeAccess)>,
-    /// The executable that acts as a node, see [`cli::node`], and as a generator, see
-    /// [`loadgen_workload::generator::child`].
-    pub program: PathBuf,
-    /// Keep the nodes' data folders.
-    pub keep_data: bool,
-    /// Also record latencies in a separate file, for other tools. The history contains them anyway.
-    pub latencies: bool,
-    /// How the load is watched.
-    pub watch: WatchOptions,
 }
 
 /// Runs a scenario and records it. Returns the folder of the run.
@@ -131,7 +107,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     }
     // The run always starts the peers of simulated users itself, and they have data, too.
     let is_existing = options.nodes.is_some() || options.scenario.cluster.is_running();
-    if is_existing && options.keep_data && !options.scenario.load.has_peers() {
+    if is_existing && options.retention.keeps() && !options.scenario.load.has_peers() {
         return Err(RunError::NothingToKeep);
     }
     available::check(&options.scenario)?;
@@ -281,7 +257,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
     if let Some(cluster) = &cluster {
         injection::check_names(&scenario.faults, &loadgen_scenario::fault::Topology::of(&**cluster))?;
     }
-    if cluster.is_some() && !scenario.cluster.is_running() {
+    if options.flush && cluster.is_some() && !scenario.cluster.is_running() {
         let _step = Step::begin("waiting for the disk to be idle");
         machine::flush(folder).await;
     }

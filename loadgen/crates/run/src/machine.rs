@@ -1,9 +1,6 @@
 //! Describes this machine, for `run.json`.
 
-use std::{
-    sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
-};
+use std::time::Duration;
 
 use loadgen_record::Machine;
 use sysinfo::{CpuRefreshKind, MemoryRefreshKind, RefreshKind, System};
@@ -12,18 +9,11 @@ use veil_env::executor;
 /// The maximum time to wait for the disk.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 
-static SKIPS_FLUSH: AtomicBool = AtomicBool::new(false);
-
-/// Keeps this process from waiting for an idle disk, because nobody judges the latencies of its runs.
-pub fn skip_flush() {
-    SKIPS_FLUSH.store(true, Ordering::Relaxed);
-}
-
 /// Writes pending data to disk. Otherwise the output of a compiler, or a new container image, would be written in the
 /// middle of the run, and delay every sync of a node. Only the file system of this folder is synced, so that the faulty
 /// disks of other runs keep their unsynced data.
 pub(crate) async fn flush(folder: &std::path::Path) {
-    if executor::is_simulated() || SKIPS_FLUSH.load(Ordering::Relaxed) {
+    if executor::is_simulated() {
         return;
     }
     let Ok(folder) = std::fs::File::open(folder) else { return };

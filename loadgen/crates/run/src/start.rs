@@ -9,11 +9,12 @@ use std::{
 use loadgen_cluster::{
     Cluster, Driver, DriverError, Host, LinkNeeds, NodePrograms, StartOptions,
     access::NodeAccess,
+    retention::Retention,
     spec::{Blueprint, DriverOptions},
 };
 use loadgen_docker::{ContainerCluster, Origin};
 use loadgen_drivers::{
-    PeerOptions, PeerProcesses, Processes, SimulatedCluster,
+    PeerProcesses, Processes, SimulatedCluster,
     blueprint::{Servers, VeilNodes},
 };
 use loadgen_scenario::{Database, System, Target, fault::Capability};
@@ -36,7 +37,7 @@ pub(crate) async fn launch(
 
 /// What a run in this directory asks of the driver of its nodes.
 pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions {
-    let RunOptions { scenario, program, keep_data, .. } = options;
+    let RunOptions { scenario, program, retention, .. } = options;
     let cluster = &scenario.cluster;
     let mut links = scenario.link_needs(|target| *target != Target::Peer && !target.is_database());
     if cluster.distance.round_trips().next().is_some() {
@@ -54,7 +55,7 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
         hosts: hosts_in_use(cluster.driver, &cluster.hosts),
         limits: cluster.limits,
-        ..DriverOptions::new(run.join("nodes"), program.clone(), links, scenario.seed, *keep_data)
+        ..DriverOptions::new(run.join("nodes"), program.clone(), links, scenario.seed, retention.clone())
     }
 }
 
@@ -137,7 +138,12 @@ pub struct SystemOptions {
 /// If a server is not installed or does not start. All servers that were started are then ended.
 pub async fn start_servers(options: SystemOptions) -> Result<Option<Started>, SystemError> {
     let SystemOptions { system, nodes, links, seed, folder, program, keep_data } = options;
-    start_store(system, nodes, DriverOptions::new(folder, program, links, seed, keep_data)).await
+    start_store(
+        system,
+        nodes,
+        DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data)),
+    )
+    .await
 }
 
 pub(crate) async fn start_store(
@@ -165,7 +171,7 @@ pub(crate) struct LogDatabase {
 
 /// Starts the servers of the database, if the scenario asks for that.
 pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Result<LogDatabase, RunError> {
-    let RunOptions { scenario, program, keep_data, .. } = options;
+    let RunOptions { scenario, program, retention, .. } = options;
     let (system, nodes) = match &scenario.cluster.store {
         Some(database @ Database::Started(system)) => (*system, database.servers()),
         Some(Database::Existing(address)) => {
@@ -173,16 +179,10 @@ pub(crate) async fn start_database(options: &RunOptions, folder: &Path) -> Resul
         }
         None => return Ok(LogDatabase::default()),
     };
-    let options = SystemOptions {
-        system,
-        nodes,
-        links: scenario.link_needs(Target::is_database),
-        seed: scenario.seed,
-        folder: folder.join("database"),
-        program: program.clone(),
-        keep_data: *keep_data,
-    };
-    let servers = start_servers(options).await?.map(|started| started.cluster);
+    let links = scenario.link_needs(Target::is_database);
+    let options =
+        DriverOptions::new(folder.join("database"), program.clone(), links, scenario.seed, retention.clone());
+    let servers = start_store(system, nodes, options).await?.map(|started| started.cluster);
     let address = servers.as_ref().map(|servers| {
         let all: Vec<_> = servers.members().iter().map(|member| member.client.as_str()).collect();
         format!("mysql://root@{}/veil", all.join(","))
@@ -197,16 +197,10 @@ pub(crate) async fn start_peers(
     nodes: &[String],
     access: &NodeAccess,
 ) -> Result<PeerProcesses, RunError> {
-    let RunOptions { scenario, program, keep_data, .. } = options;
+    let RunOptions { scenario, program, retention, .. } = options;
     let _step = Step::begin("starting peers");
-    let options = PeerOptions {
-        folder: folder.join("peers"),
-        program: program.clone(),
-        nodes: nodes.to_vec(),
-        access,
-        links: scenario.link_needs(|target| *target == Target::Peer),
-        seed: scenario.seed,
-        keep_data: *keep_data,
-    };
-    Ok(PeerProcesses::start(options).await?)
+    let links = scenario.link_needs(|target| *target == Target::Peer);
+    let options =
+        DriverOptions::new(folder.join("peers"), program.clone(), links, scenario.seed, retention.clone());
+    Ok(loadgen_drivers::start_peers(options, nodes.to_vec(), access).await?)
 }

@@ -25,7 +25,7 @@ use evaluation_report::ci;
 use evaluation_run::{RunDirectory, escape};
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_run::{
-    HeldData, RunOptions,
+    Retention, RunOptions,
     cli::{Failure, RunArgs, execute},
     live::DisplayMode,
     make_folder,
@@ -143,8 +143,9 @@ impl Runner {
                 return Ok(end);
             }
             let repetition = self.steps.iter().filter(|step| step.rate == rate).count();
-            let data = HeldData::begin();
-            let Some(step) = self.run(self.plan.step(rate, repetition), rate)? else {
+            let mut retention = self.options.retention.clone();
+            let data = retention.hold();
+            let Some(step) = self.run(self.plan.step(rate, repetition), rate, retention)? else {
                 return Ok(End::Interrupted);
             };
             if let Some(custom) = &mut self.plan.base.cluster.custom {
@@ -175,11 +176,12 @@ impl Runner {
     }
 
     /// Makes and judges a run; `None` if the user has ended it.
-    fn run(&self, scenario: Scenario, rate: f64) -> anyhow::Result<Option<Step>> {
+    fn run(&self, scenario: Scenario, rate: f64, retention: Retention) -> anyhow::Result<Option<Step>> {
         if self.stop.load(Ordering::Relaxed) {
             return Ok(None);
         }
-        let mut options = RunOptions { scenario, name: format!("rate-{rate}"), ..self.options.clone() };
+        let mut options =
+            RunOptions { scenario, name: format!("rate-{rate}"), retention, ..self.options.clone() };
         if options.scenario.load.length() < LONG_STEP {
             options.watch.shown = DisplayMode::Not;
         }
@@ -218,7 +220,7 @@ impl Runner {
         for attempt in 0.. {
             let scenario = self.plan.probe();
             let rate = scenario.load.rate_at(Duration::ZERO);
-            let state = match self.run(scenario, rate) {
+            let state = match self.run(scenario, rate, self.options.retention.clone()) {
                 Ok(None) => return Some(End::Interrupted),
                 Ok(Some(Step { figures, run, .. })) => {
                     self.remove(run);
@@ -249,7 +251,7 @@ impl Runner {
 
     /// Keeps only the run directories of the last step at each bound, and of a step that may end the search.
     fn prune(&mut self) {
-        if self.options.keep_data {
+        if self.options.retention.keeps() {
             return;
         }
         let bounds = self.search.bounds();

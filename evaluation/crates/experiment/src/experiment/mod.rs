@@ -18,7 +18,7 @@ use anyhow::Context as _;
 use clap::Args;
 use loadgen_console as console;
 use loadgen_run::{
-    RunOptions, WatchOptions,
+    Retention, RunOptions, WatchOptions,
     cli::{Failure, Reseed, RunArgs, WatchArgs, end_on_signals, execute},
     make_folder,
 };
@@ -163,18 +163,14 @@ fn run_missing(folder: &Path, index: &mut Index, run_settings: &RunSettings) -> 
         let settings = escape::line(&table::name(&index.runs[place].settings));
         let left = humantime::format_duration(left);
         console::remark(format_args!("run {} of {count}: {settings}; about {left} left", place + 1));
-        let options = RunOptions {
-            scenario: index.runs[place].scenario()?,
-            name: index.name.clone(),
-            out: index::runs(folder),
-            nodes: None,
-            program: program.clone(),
-            keep_data: run_settings.keep_data,
-            latencies: true,
+        let scenario = index.runs[place].scenario()?;
+        let mut options = RunOptions {
+            retention: Retention::keep_if(run_settings.keep_data),
             watch: run_settings.watch.clone(),
+            ..RunOptions::new(scenario, index.name.clone(), index::runs(folder), program.clone())
         };
         let began = Instant::now();
-        let data = loadgen_run::HeldData::begin();
+        let data = options.retention.hold();
         match execute(options, run_settings.reseed) {
             Ok(recorded) if !recorded.stopped => {
                 index.runs[place].record(&recorded.folder)?;

@@ -14,7 +14,7 @@ use evaluation_run::RunDirectory;
 use loadgen_console as console;
 use loadgen_record::{Event, EventKind};
 use loadgen_run::{
-    HeldData, RunOptions, WatchOptions,
+    Retention, RunOptions,
     cli::{Failure, Reseed, execute},
 };
 use loadgen_scenario::{
@@ -80,18 +80,13 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Exi
     if let Some(custom) = scenario.cluster.custom.as_mut().filter(|_| args.prepared) {
         custom.node.skip_prepare();
     }
-    loadgen_run::skip_flush();
-    let options = RunOptions {
-        scenario,
-        name: args.scenario.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
-        out: args.scenario.with_file_name(""),
-        nodes: None,
-        program: std::env::current_exe()?,
-        keep_data: args.keep_data,
-        latencies: true,
-        watch: WatchOptions::default(),
+    let name = args.scenario.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let mut options = RunOptions {
+        retention: Retention::keep_if(args.keep_data),
+        flush: false,
+        ..RunOptions::new(scenario, name, args.scenario.with_file_name(""), std::env::current_exe()?)
     };
-    let held = HeldData::begin();
+    let held = options.retention.hold();
     let folder = match execute(options, reseed) {
         Ok(recorded) if !recorded.stopped => recorded.folder,
         Ok(_) | Err(Failure::Interrupted) => return Ok(Verdict::Inconclusive.into()),

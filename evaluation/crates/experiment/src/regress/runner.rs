@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use evaluation_analysis::verdict::Verdict;
 use loadgen_console as console;
 use loadgen_run::{
-    RunOptions, WatchOptions,
+    RunOptions,
     cli::{Failure, execute},
 };
 use loadgen_scenario::Scenario;
@@ -122,16 +122,8 @@ pub(super) fn prepared_run(file: &Path, out: PathBuf) -> anyhow::Result<ExitCode
     if let Some(custom) = &mut scenario.cluster.custom {
         custom.node.skip_prepare();
     }
-    let options = RunOptions {
-        scenario,
-        name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
-        out,
-        nodes: None,
-        program: std::env::current_exe()?,
-        keep_data: false,
-        latencies: true,
-        watch: WatchOptions::default(),
-    };
+    let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let options = RunOptions::new(scenario, name, out, std::env::current_exe()?);
     match execute(options, None) {
         Ok(_) => Ok(ExitCode::SUCCESS),
         Err(Failure::Interrupted) => Ok(Verdict::Inconclusive.into()),

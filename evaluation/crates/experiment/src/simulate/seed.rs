@@ -14,7 +14,7 @@ use evaluation_check::CheckResult;
 use evaluation_run::{RunDirectory, escape};
 use loadgen_console as console;
 use loadgen_run::{
-    RunOptions, WatchOptions,
+    RunOptions,
     cli::{Reseed, simulate},
 };
 use loadgen_scenario::{Driver, Scenario};
@@ -178,15 +178,9 @@ fn try_to_write(folder: &Path) -> io::Result<()> {
 fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedResult {
     let seed = scenario.seed;
     let options = RunOptions {
-        scenario,
-        name: "seed".to_owned(),
-        out: args.out.clone(),
-        nodes: None,
-        program: PathBuf::new(),
-        keep_data: false,
         // No check reads them.
         latencies: false,
-        watch: WatchOptions::default(),
+        ..RunOptions::new(scenario, "seed".to_owned(), args.out.clone(), PathBuf::new())
     };
     let run = simulate(options, reseed).and_then(|folder| Ok(RunDirectory::open(&folder)?));
     match run {

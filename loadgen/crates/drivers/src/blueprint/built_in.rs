@@ -13,6 +13,7 @@ use loadgen_cluster::{
     DriverError, FirstRun, LinkNeeds, NodeStates, Server,
     access::NodeAccess,
     link::Shape,
+    retention::Retention,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
 };
 use tokio::{
@@ -67,7 +68,7 @@ impl ServerProcesses {
     pub async fn start(options: ServerOptions) -> Result<Self, DriverError> {
         let ServerOptions { folder, program, servers, states, links, seed, greeting, keep_data } = options;
         let servers = Servers::new(servers, states, greeting).await?;
-        let options = DriverOptions::new(folder, program, links, seed, keep_data);
+        let options = DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data));
         Processes::start(options, Arc::new(servers)).await.map(Self)
     }
 }

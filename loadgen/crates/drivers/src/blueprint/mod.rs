@@ -6,5 +6,5 @@ mod peers;
 mod veil;
 
 pub use built_in::{ServerOptions, ServerProcesses, Servers};
-pub use peers::{PeerOptions, PeerProcesses};
+pub use peers::{PeerOptions, PeerProcesses, start_peers};
 pub use veil::{ProcessCluster, VeilNodes};

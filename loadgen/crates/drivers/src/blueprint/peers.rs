@@ -6,6 +6,7 @@ use loadgen_cluster::{
     DriverError, FIRST_PEER, LinkNeeds,
     access::NodeAccess,
     error::at_path,
+    retention::Retention,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Ready, Routing},
 };
 use loadgen_peer::{HostConfig, Libraries};
@@ -54,19 +55,31 @@ impl PeerProcesses {
     /// If a process does not start. All processes that were started are then killed.
     pub async fn start(options: PeerOptions<'_>) -> Result<Self, DriverError> {
         let PeerOptions { folder, program, nodes, access, links, seed, keep_data } = options;
-        let peers = Peers { program: program.clone(), nodes, access: access.clone() };
-        let options = DriverOptions::new(folder, program, links, seed, keep_data);
-        let processes = Processes::start(options, Arc::new(peers)).await?;
-        // Load generators may run in another folder.
-        let folders = processes.data_folders().map(|data| data.canonicalize().map_err(at_path(data)));
-        let libraries = Libraries { folders: folders.collect::<Result<_, _>>()? };
-        Ok(Self { processes, libraries })
+        let options = DriverOptions::new(folder, program, links, seed, Retention::keep_if(keep_data));
+        start_peers(options, nodes, access).await
     }
 
     /// Where their users keep their images.
     pub fn libraries(&self) -> &Libraries {
         &self.libraries
     }
+}
+
+/// Starts the peer processes of the nodes with these addresses, and waits until they listen.
+///
+/// # Errors
+/// If a process does not start. All processes that were started are then killed.
+pub async fn start_peers(
+    options: DriverOptions,
+    nodes: Vec<String>,
+    access: &NodeAccess,
+) -> Result<PeerProcesses, DriverError> {
+    let peers = Peers { program: options.program.clone(), nodes, access: access.clone() };
+    let processes = Processes::start(options, Arc::new(peers)).await?;
+    // Load generators may run in another folder.
+    let folders = processes.data_folders().map(|data| data.canonicalize().map_err(at_path(data)));
+    let libraries = Libraries { folders: folders.collect::<Result<_, _>>()? };
+    Ok(PeerProcesses { processes, libraries })
 }
 
 struct Peers {

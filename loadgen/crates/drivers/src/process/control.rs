@@ -7,12 +7,12 @@ use loadgen_cluster::{
     DriverError, DriverFuture, LinkControl, NodeControl, ProgramControl, ProgramStage,
     error::{LocalError, at_path},
     link::{DirectedLink, Shape, Traffic},
+    retention::remove_folder,
 };
 use veil_types::NodeId;
 
 use super::{Node, Processes};
 use crate::fabric::Fabric;
-use crate::held::remove_folder;
 
 impl NodeControl for Processes {
     fn kill(&self, node: NodeId) -> DriverFuture<'_> {

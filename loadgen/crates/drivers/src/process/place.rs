@@ -11,6 +11,7 @@ use loadgen_cluster::{
     DriverError, LinkNeeds,
     error::{LocalError, at_path},
     process_name,
+    retention::Retention,
     spec::{DriverOptions, Layout, Placement, Routing},
 };
 use socket2::Socket;
@@ -21,7 +22,6 @@ use veil_types::NodeId;
 use crate::{
     fabric::Fabric,
     gates::{FOR_CLIENTS, Gates},
-    held,
     isolated::Isolated,
     log_times::LogWatcher,
     routes::Routes,
@@ -93,7 +93,7 @@ pub(super) struct Folders {
     pub(super) user: Option<(u32, u32)>,
     /// Holds files and data if that user cannot enter the run directory.
     pub(super) temporary: Option<TempDir>,
-    keep_data: bool,
+    retention: Retention,
     _log: LogWatcher,
 }
 
@@ -119,7 +119,7 @@ impl Folders {
             data: home.join("data"),
             user,
             temporary,
-            keep_data: options.keep_data,
+            retention: options.retention.clone(),
         };
         [&home, &folders.dir, &folders.data].into_iter().try_for_each(|path| folders.make(path))?;
         Ok(folders)
@@ -150,11 +150,7 @@ impl Drop for Folders {
             self.data = inside;
             self.temporary = None;
         }
-        if self.keep_data {
-            self.temporary.take().into_iter().for_each(held::keep_outside);
-        } else {
-            held::release(self.data.clone(), self.temporary.take());
-        }
+        self.retention.release(self.data.clone(), self.temporary.take());
     }
 }
 

@@ -42,7 +42,7 @@ use loadgen_scenario::{Driver, Scenario, ScenarioText, fault::table};
 use loadgen_workload::generator::child::{self as generate, GenerateArgs};
 
 use self::node::NodeCommand;
-use crate::{RunError, RunOptions, WatchOptions, live::DisplayMode, run};
+use crate::{Retention, RunError, RunOptions, WatchOptions, live::DisplayMode, run};
 
 /// How long interrupted work may take to finish.
 const ENDING: Duration = Duration::from_secs(2);
@@ -186,8 +186,12 @@ impl RunArgs {
         };
         let nodes = nodes.map(|nodes| access(&nodes).map(|access| (nodes, access))).transpose()?;
         let program = std::env::current_exe().context("cannot find this executable")?;
-        let watch = watch.options();
-        Ok(RunOptions { scenario, name, out, nodes, program, keep_data, latencies: true, watch })
+        Ok(RunOptions {
+            nodes,
+            retention: Retention::keep_if(keep_data),
+            watch: watch.options(),
+            ..RunOptions::new(scenario, name, out, program)
+        })
     }
 
     /// The scenario file, if there is one: neither standard input nor the default.
@@ -305,13 +309,18 @@ fn run_name(scenario: &Path) -> String {
 
 /// From now on, a signal that ends a session makes this program print `what` and exit with code 3.
 pub fn end_on_signals(what: String) {
+    end_on_signals_with(what, || ());
+}
+
+/// Like [`end_on_signals`], and calls `clean_up` before it exits.
+pub fn end_on_signals_with(what: String, clean_up: impl FnOnce() + Send + 'static) {
     std::thread::spawn(move || {
         let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
         runtime.block_on(async {
             let Ok(mut stops) = Stops::listen() else { return };
             stops.next().await;
             console::aside(what);
-            loadgen_drivers::held::discard();
+            clean_up();
             std::process::exit(3);
         });
     });

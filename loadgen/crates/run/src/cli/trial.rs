@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::values::{parse_set, set};
 use crate::{
-    RunOptions, WatchOptions,
+    RunOptions,
     redaction::Redaction,
     system::{SystemUnderTest as _, custom::CustomSystem},
 };
@@ -48,9 +48,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     })?;
     let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
-    let (name, out, watch) = (String::new(), folder.path().to_owned(), WatchOptions::default());
-    let options =
-        RunOptions { scenario, name, out, nodes: None, program, keep_data: false, latencies: false, watch };
+    let options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         super::faults::print(&options, &custom.node).await?;

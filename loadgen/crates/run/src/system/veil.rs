@@ -47,7 +47,7 @@ pub(super) struct Veil {
 
 impl SystemUnderTest for Veil {
     async fn start(options: &RunOptions, folder: &Path) -> Result<Self, RunError> {
-        let RunOptions { scenario, program, keep_data, .. } = options;
+        let RunOptions { scenario, program, retention, .. } = options;
         let wanted = &scenario.cluster;
         let nodes = if let Some((addresses, access)) = options.nodes.clone() {
             if wanted.distance != Distance::default() || wanted.programs.named().count() > 0 {
@@ -77,7 +77,7 @@ impl SystemUnderTest for Veil {
                 slow_disk: wanted.slow_disk,
                 coordinator: wanted.coordinator,
                 store,
-                keep_data: *keep_data,
+                keep_data: retention.keeps(),
             };
             let cluster = start_nodes(wanted.driver, placing, options, wanted.programs.clone()).await?;
             Nodes { database, ..Nodes::of(cluster) }

@@ -1,0 +1,49 @@
+//! The options of a run.
+
+use std::path::PathBuf;
+
+use loadgen_cluster::{access::NodeAccess, retention::Retention};
+use loadgen_scenario::Scenario;
+
+use crate::WatchOptions;
+
+/// What to run, and where to record it.
+#[derive(Debug, Clone)]
+pub struct RunOptions {
+    /// The scenario to run.
+    pub scenario: Scenario,
+    /// The name of the scenario file, without folder and extension. Run folders are named after it.
+    pub name: String,
+    /// The folder in which the run directory is created.
+    pub out: PathBuf,
+    /// The addresses of an existing cluster, and how to access it. If `None`, a cluster is started.
+    pub nodes: Option<(Vec<String>, NodeAccess)>,
+    /// The executable that acts as a node, see [`crate::cli::node`], and as a generator, see
+    /// [`loadgen_workload::generator::child`].
+    pub program: PathBuf,
+    /// What becomes of the nodes' data folders.
+    pub retention: Retention,
+    /// Wait for an idle disk before the load. A run whose latencies nobody judges need not.
+    pub flush: bool,
+    /// Also record latencies in a separate file, for other tools. The history contains them anyway.
+    pub latencies: bool,
+    /// How the load is watched.
+    pub watch: WatchOptions,
+}
+
+impl RunOptions {
+    /// A run that starts its own cluster, measures latencies, and removes the nodes' data.
+    pub fn new(scenario: Scenario, name: String, out: PathBuf, program: PathBuf) -> Self {
+        Self {
+            scenario,
+            name,
+            out,
+            nodes: None,
+            program,
+            retention: Retention::Remove,
+            flush: true,
+            latencies: true,
+            watch: WatchOptions::default(),
+        }
+    }
+}
