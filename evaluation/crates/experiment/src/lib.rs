@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod capacity;
+mod child;
 pub mod experiment;
 pub mod gate;
 pub mod history;

@@ -7,22 +7,16 @@ use evaluation_analysis::{
     anomalies,
     assessment::{Assessment, assess},
     rules::Kind,
-    verdict::Verdict,
 };
 use evaluation_check::CheckResult;
 use evaluation_run::RunDirectory;
-use loadgen_console as console;
 use loadgen_record::{Event, EventKind};
-use loadgen_run::{
-    Retention, RunOptions,
-    cli::{Failure, Reseed, execute},
-};
-use loadgen_scenario::{
-    Implied, OperationId, OperationKind, OutcomeKind, Scenario, Target, fault::ProcessState,
-};
+use loadgen_run::{Retention, RunOptions, cli::Reseed};
+use loadgen_scenario::{Implied, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState};
 use serde::{Deserialize, Serialize};
 
 use super::pace::{MIN_PATIENCE, Pace};
+use crate::child;
 
 /// An operation with a lower latency has not waited in a queue.
 const FAST_NS: u64 = 25_000_000;
@@ -74,31 +68,23 @@ pub(super) struct Outcome {
 /// # Errors
 /// If the run cannot be made or read.
 pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
-    #[cfg(target_os = "linux")]
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))?;
-    let mut scenario = Scenario::load(&args.scenario)?;
-    if let Some(custom) = scenario.cluster.custom.as_mut().filter(|_| args.prepared) {
-        custom.node.skip_prepare();
-    }
-    let name = args.scenario.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    child::reply(judge(args, reseed))
+}
+
+fn judge(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Outcome> {
     let mut options = RunOptions {
         retention: Retention::keep_if(args.keep_data),
         flush: false,
-        ..RunOptions::new(scenario, name, args.scenario.with_file_name(""), std::env::current_exe()?)
+        ..child::options(&args.scenario, args.scenario.with_file_name(""), args.prepared)?
     };
     let held = options.retention.hold();
-    let folder = match execute(options, reseed) {
-        Ok(recorded) if !recorded.stopped => recorded.folder,
-        Ok(_) | Err(Failure::Interrupted) => return Ok(Verdict::Inconclusive.into()),
-        Err(Failure::Unusable(error)) => return Err(error),
-    };
+    let folder = child::record(options, reseed)?;
     let outcome = examine(RunDirectory::open_lean(&folder)?);
     if !outcome.findings.is_empty() {
         held.keep();
     }
     let folder = folder.file_name().unwrap_or_default().into();
-    console::print(&serde_json::to_string(&Outcome { folder, ..outcome })?)?;
-    Ok(ExitCode::SUCCESS)
+    Ok(Outcome { folder, ..outcome })
 }
 
 fn examine(mut run: RunDirectory) -> Outcome {

@@ -7,8 +7,8 @@ mod isolation;
 mod jobs;
 mod pace;
 mod plan;
+mod pool;
 mod reduce;
-mod runner;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -40,8 +40,8 @@ use self::{
     isolation::Isolation,
     jobs::Jobs,
     plan::{Planner, Settings},
+    pool::{Judged, Pool},
     reduce::Reducer,
-    runner::{Judged, Runner},
     summary::{Smallest, Summary},
 };
 use crate::search::{LEAST, Progress, Runs, parse_limit};
@@ -115,24 +115,24 @@ impl HuntArgs {
 /// If the scenario cannot be run on this machine, or the result cannot be written.
 pub fn main(args: &HuntArgs, detail: Detail) -> anyhow::Result<ExitCode> {
     let base = args.base()?;
-    let runner = Runner::new(&args.run.output, args.run.name(), args.run.keep_data)?;
+    let pool = Pool::new(&args.run.output, args.run.name(), args.run.keep_data)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let summary = runtime.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let interrupt = async {
             stops.next().await;
-            runner.is_interrupted.set(true);
+            pool.is_interrupted.set(true);
             std::future::pending().await
         };
         tokio::select! {
-            summary = hunt(args, base, &runner) => summary,
+            summary = hunt(args, base, &pool) => summary,
             never = interrupt => never,
         }
     })?;
     report(args, &summary, detail)
 }
 
-async fn hunt(args: &HuntArgs, base: Scenario, runner: &Runner) -> anyhow::Result<Summary> {
+async fn hunt(args: &HuntArgs, base: Scenario, pool: &Pool) -> anyhow::Result<Summary> {
     let available = loadgen_run::available_faults(&base, &std::env::current_exe()?).await;
     let (kinds, mut not_tried) = args.faults.choose(&base.cluster, &available)?;
     console::remark(format_args!(
@@ -162,7 +162,7 @@ async fn hunt(args: &HuntArgs, base: Scenario, runner: &Runner) -> anyhow::Resul
         planner: Planner::new(base, kinds, settings),
         progress: Progress::begin(Duration::from_secs(10)),
     };
-    let found = search.run(runner, args.time_limit).await?;
+    let found = search.run(pool, args.time_limit).await?;
     let Search { mut summary, jobs, planner, progress } = search;
     let Some((scenario, run)) = found else { return Ok(summary) };
     let finding = escape::line(&run.outcome.findings[0].text);
@@ -170,7 +170,7 @@ async fn hunt(args: &HuntArgs, base: Scenario, runner: &Runner) -> anyhow::Resul
     progress
         .remark(&format!("shrinking for up to {}; Ctrl-C skips that", format_duration(args.shrink_limit)));
     let shrunk_from = scenario.faults.len();
-    let mut reducer = Reducer { runner, jobs, progress, planner: &planner, scenario, run };
+    let mut reducer = Reducer { pool, jobs, progress, planner: &planner, scenario, run };
     let reproduction = reducer.reduce(args.shrink_limit).await?;
     let path = reducer.run.keep(&args.run.output)?.join(LEAST);
     let rate = match reproduction.runs {
@@ -193,22 +193,21 @@ struct Search {
 }
 
 impl Search {
-    async fn run(&mut self, runner: &Runner, limit: Duration) -> anyhow::Result<Option<(Scenario, Judged)>> {
+    async fn run(&mut self, pool: &Pool, limit: Duration) -> anyhow::Result<Option<(Scenario, Judged)>> {
         let Self { summary, jobs, planner, progress } = self;
         let began = Instant::now();
         let mut runs = Runs::new();
         let mut errors = 0;
         let run = |drawn: anyhow::Result<Scenario>| async move {
             let scenario = drawn?;
-            anyhow::Ok((runner.run(&scenario).await, scenario))
+            anyhow::Ok((pool.run(&scenario).await, scenario))
         };
         let found = loop {
             let begin = |running| {
                 let elapsed = began.elapsed();
                 // A node that never recovers keeps its run waiting, and must not be missed for that.
-                if runner.is_interrupted.get() || elapsed.saturating_sub(limit) > 2 * planner.pace.deadline()
-                {
-                    runner.cancel();
+                if pool.is_interrupted.get() || elapsed.saturating_sub(limit) > 2 * planner.pace.deadline() {
+                    pool.cancel();
                     return None;
                 }
                 progress.show(format!(
@@ -239,7 +238,7 @@ impl Search {
                 Some(Ok((Ok(Some(judged)), scenario))) => {
                     errors = 0;
                     summary.add(&judged.outcome);
-                    runner.is_prepared.set(!jobs.is_serial());
+                    pool.is_prepared.set(!jobs.is_serial());
                     if !judged.outcome.findings.is_empty() {
                         planner.pace.restarts.extend(&judged.outcome.pace.restarts);
                         break Ok(Some((scenario, judged)));
@@ -259,10 +258,10 @@ impl Search {
             }
         };
         summary.seconds = began.elapsed().as_secs_f64();
-        if runner.is_interrupted.get() {
+        if pool.is_interrupted.get() {
             summary.interrupted = Some("stopped by the user".to_owned());
         }
-        runner.drain(runs).await;
+        pool.drain(runs).await;
         found
     }
 }

@@ -8,7 +8,7 @@ use super::{
     faults::is_survivable,
     jobs::Jobs,
     plan::Planner,
-    runner::{Judged, Runner},
+    pool::{Judged, Pool},
     summary::Reproduction,
 };
 use crate::search::{Progress, Runs, shrink::shrink};
@@ -20,7 +20,7 @@ const TRIES: usize = 2;
 
 /// The smallest failing run so far.
 pub(super) struct Reducer<'a> {
-    pub(super) runner: &'a Runner,
+    pub(super) pool: &'a Pool,
     pub(super) jobs: Jobs,
     pub(super) progress: Progress,
     pub(super) planner: &'a Planner,
@@ -76,15 +76,15 @@ impl Reducer<'_> {
         began: Instant,
         limit: Duration,
     ) -> Reproduction {
-        let runner = self.runner;
-        let run = |scenario: &'s Scenario| async move { (scenario, runner.run(scenario).await) };
+        let pool = self.pool;
+        let run = |scenario: &'s Scenario| async move { (scenario, pool.run(scenario).await) };
         let mut counted = Reproduction::default();
         let mut runs = Runs::new();
         loop {
             let begin = |running| {
                 let left = limit.saturating_sub(began.elapsed());
-                if left.is_zero() || runner.is_interrupted.get() {
-                    runner.cancel();
+                if left.is_zero() || pool.is_interrupted.get() {
+                    pool.cancel();
                     return None;
                 }
                 let faults = self.scenario.faults.len();
@@ -107,7 +107,7 @@ impl Reducer<'_> {
                 break;
             }
         }
-        runner.drain(runs).await;
+        pool.drain(runs).await;
         counted
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A bug that survives means that a checker or a scenario is missing. The bugs are listed in [`veil_types::mutant`].
 
-mod runner;
+mod fate;
 mod table;
 
 use std::{fs, path::PathBuf, process::ExitCode, time::Instant};
@@ -14,7 +14,7 @@ use loadgen_console as console;
 use serde::Serialize;
 use veil_types::mutant::{Mutant, Needs};
 
-use self::runner::Runner;
+use crate::child::{Interrupted, Interrupts};
 
 /// The command line of `evaluation mutants`.
 #[derive(Debug, Args)]
@@ -270,16 +270,26 @@ impl Row {
 /// # Errors
 /// If a scenario fails without a bug, a run cannot be started, or the table cannot be written.
 pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
+    match plant(args) {
+        Err(error) if error.is::<Interrupted>() => {
+            console::aside(Interrupted);
+            Ok(Verdict::Inconclusive.into())
+        }
+        done => done,
+    }
+}
+
+fn plant(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
     let wanted = args.wanted();
     if args.list {
         console::print(&table::list(&wanted))?;
         return Ok(ExitCode::SUCCESS);
     }
     fs::create_dir_all(&args.out).with_context(|| args.out.display().to_string())?;
-    let runner = Runner::new(args.out.clone(), args.simulations)?;
+    let interrupts = Interrupts::listen()?;
     for scene in Scene::ALL.into_iter().filter(|scene| wanted.iter().any(|m| args.scene(*m) == Some(*scene)))
     {
-        let (fate, name) = (runner.run_once(scene, None)?, scene.name());
+        let (fate, name) = (fate::of(scene, None, args, &interrupts)?, scene.name());
         let told = table::fate(&fate);
         // A finding in a scenario without a bug would occur with every bug. On a busy machine, such a run may also be
         // inconclusive, which does not devalue other findings.
@@ -294,7 +304,7 @@ pub fn main(args: &MutantsArgs) -> anyhow::Result<ExitCode> {
     for mutant in wanted {
         let (began, scene) = (Instant::now(), args.scene(mutant));
         let fate = match scene {
-            Some(scene) => runner.run_once(scene, Some(mutant))?,
+            Some(scene) => fate::of(scene, Some(mutant), args, &interrupts)?,
             None => Fate::not_run(mutant),
         };
         let row = Row::new(mutant, scene, fate, began.elapsed().as_secs());
@@ -381,7 +391,7 @@ mod tests {
     #[test]
     fn every_scene_has_a_scenario() {
         for scene in Scene::ALL {
-            loadgen_scenario::Scenario::load(&runner::file(scene)).unwrap();
+            loadgen_scenario::Scenario::load(&fate::file(scene)).unwrap();
         }
     }
 }

@@ -3,13 +3,12 @@
 mod build;
 mod calibration;
 mod git;
-mod interrupt;
 mod limits;
 mod machine;
 mod plan;
 mod recorded;
-mod runner;
 mod same;
+mod series;
 mod session;
 mod source;
 mod stage;
@@ -31,14 +30,14 @@ pub use self::recorded::compare;
 use self::{
     calibration::Calibration,
     git::Repository,
-    interrupt::Interrupted,
     limits::require,
     plan::RepeatedScenario,
-    runner::{Built, Runner},
+    series::{Built, Series},
     session::Session,
     source::Source,
 };
 use crate::{
+    child::Interrupted,
     gate::{Comparison, Finding, Limits, Looks, Rule, show},
     overlay,
 };
@@ -210,12 +209,12 @@ pub fn main(args: RegressArgs) -> anyhow::Result<ExitCode> {
             console::print(&format!("{}\n", program.display()))?;
             Ok(ExitCode::SUCCESS)
         }
-        Some(RegressCommand::PreparedRun { scenario, out }) => runner::prepared_run(&scenario, out),
+        Some(RegressCommand::PreparedRun { scenario, out }) => series::prepared_run(&scenario, out),
         None => gate(&args.gate),
     };
     match done {
         Err(error) if error.is::<Interrupted>() => {
-            console::aside(Interrupted);
+            console::aside("interrupted: nothing was compared");
             Ok(Verdict::Inconclusive.into())
         }
         done => done,
@@ -261,7 +260,7 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
         let varied = [session.versions[index].varied(), judging.varied.clone()].concat();
         let rule = Rule { limits, looks, varied: &varied };
         comparisons.push(run_until_clear(
-            session.runner(index)?,
+            session.series(index)?,
             rule,
             runner_args.looks(),
             session.others(index),
@@ -282,39 +281,39 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
 /// Executes pairs of runs until the results are clear, or were examined for the last time. `others` is the percentage of the
 /// CPU that other programs may use.
 fn run_until_clear(
-    mut runner: Runner<'_>,
+    mut series: Series<'_>,
     rule: Rule<'_>,
     [first, last]: [usize; LOOKS],
     others: Option<f64>,
 ) -> anyhow::Result<Comparison> {
-    let name = &runner.plan.name;
+    let name = &series.plan.name;
     let mut comparison = loop {
-        runner.add_pair()?;
-        let pairs = runner.pairs();
-        let is_wrong = runner.runs[1].last().is_some_and(|run| !run.numbers.violations.is_empty());
+        series.add_pair()?;
+        let pairs = series.pairs();
+        let is_wrong = series.runs[1].last().is_some_and(|run| !run.numbers.violations.is_empty());
         if is_wrong || pairs == first || pairs == last {
-            let disturbed = others.and_then(|limit| runner.disturbance.beyond(limit));
+            let disturbed = others.and_then(|limit| series.disturbance.beyond(limit));
             let comparison =
-                Comparison::of(name, &runner.runs, rule, disturbed.as_deref()).map_err(incomparable)?;
+                Comparison::of(name, &series.runs, rule, disturbed.as_deref()).map_err(incomparable)?;
             if comparison.decision.verdict != Verdict::Inconclusive || pairs == last {
                 break comparison;
             }
             console::remark(format_args!("{name}: undecided after pair {pairs}"));
         }
     };
-    comparison.versions = Some(runner.labels.clone());
+    comparison.versions = Some(series.labels.clone());
     let decision = &mut comparison.decision;
-    if let Built::Custom(stage) = &mut runner.built {
+    if let Built::Custom(stage) = &mut series.built {
         decision.notes.append(&mut stage.notes);
     }
-    decision.notes.extend(runner.disturbance.in_words());
+    decision.notes.extend(series.disturbance.in_words());
     let is_undecided = decision.rows.iter().any(|row| row.finding == Finding::Undecided);
     if decision.verdict == Verdict::Inconclusive && is_undecided {
         decision.notes.push(IF_UNDECIDED.to_owned());
     }
     if let Some(worst) = decision.worst {
-        let runs = runner.runs.each_ref().map(|runs| runs[worst].numbers.run.clone());
-        let made = overlay::make_lean(&runs, Some(&runner.out.join("worst-pair")))?;
+        let runs = series.runs.each_ref().map(|runs| runs[worst].numbers.run.clone());
+        let made = overlay::make_lean(&runs, Some(&series.out.join("worst-pair")))?;
         decision.notes.push(format!("the pair to look at: {}", made.html.display()));
     }
     Ok(comparison)
@@ -328,18 +327,18 @@ fn calibrate(args: &CalibrateArgs) -> anyhow::Result<ExitCode> {
     let limits = Limits::default();
     let rule = Rule { limits: &limits, looks: Looks { each: LOOKS, scenarios: plans.len() }, varied: &[] };
     for (index, plan) in plans.iter().enumerate() {
-        let mut runner = session.runner(index)?;
+        let mut series = session.series(index)?;
         let [_, last] = runner_args.looks();
-        while runner.pairs() < last {
-            runner.add_pair()?;
+        while series.pairs() < last {
+            series.add_pair()?;
         }
-        if let Some(why) = session.others(index).and_then(|limit| runner.disturbance.beyond(limit)) {
+        if let Some(why) = session.others(index).and_then(|limit| series.disturbance.beyond(limit)) {
             anyhow::bail!("{} cannot be calibrated now: {why}", plan.name);
         }
-        let decision = Comparison::of(&plan.name, &runner.runs, rule, None).map_err(incomparable)?.decision;
-        let facts = runner.runs[0].first().map(|run| run.numbers.facts.clone()).unwrap_or_default();
+        let decision = Comparison::of(&plan.name, &series.runs, rule, None).map_err(incomparable)?.decision;
+        let facts = series.runs[0].first().map(|run| run.numbers.facts.clone()).unwrap_or_default();
         console::print(&format!("{}\n", calibration.add(&plan.name, facts, &decision, plan.names())?))?;
-        runner.disturbance.in_words().iter().for_each(console::remark);
+        series.disturbance.in_words().iter().for_each(console::remark);
     }
     calibration.write(&args.calibration)?;
     console::aside(format_args!("calibration: {}", args.calibration.display()));

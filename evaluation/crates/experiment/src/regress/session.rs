@@ -9,14 +9,14 @@ use loadgen_scenario::Driver;
 
 use super::{
     RunnerArgs,
-    interrupt::{Interrupted, Interrupts},
     machine::{self, Disturbance},
     plan::RepeatedScenario,
-    runner::{Built, Runner},
     same,
+    series::{Built, Series},
     source::{Source, Versions},
     stage::Stage,
 };
+use crate::child::{Interrupted, Interrupts};
 
 /// How much of the CPU other programs may use beside Veil, whose latencies are mostly CPU time, percent.
 const OTHERS_BESIDE_VEIL: f64 = 20.0;
@@ -74,7 +74,7 @@ impl<'a> Session<'a> {
 
     /// Makes both versions ready for the scenario with this index. The user's system is built only now, because the build for
     /// one scenario may replace that for another.
-    pub(super) fn runner(&self, index: usize) -> anyhow::Result<Runner<'_>> {
+    pub(super) fn series(&self, index: usize) -> anyhow::Result<Series<'_>> {
         let plan = &self.plans[index];
         let versions = &self.versions[index];
         let out = self.out.join(&plan.name);
@@ -88,7 +88,7 @@ impl<'a> Session<'a> {
                 }
             }
         };
-        Ok(Runner {
+        Ok(Series {
             plan,
             built,
             labels: &versions.labels,

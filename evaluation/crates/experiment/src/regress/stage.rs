@@ -16,11 +16,10 @@ use toml::Value;
 use super::{
     SIDES,
     git::{self, Repository},
-    interrupt::Interrupts,
     plan::RepeatedScenario,
     source::{Source, Versions},
 };
-use crate::search::this_program;
+use crate::child::{Interrupts, this_program};
 
 /// How many lines of a failed build are shown.
 const SHOWN_LINES: usize = 20;
@@ -225,7 +224,7 @@ impl Stage {
             self.prepare(side, interrupts)?;
             self.installed = Some(side);
         }
-        let mut command = this_program()?;
+        let mut command = this_program();
         command.args(["--quiet", "regress", "prepared-run"]).arg(self.file(side));
         command.envs(self.scenarios[side].secret_variables());
         Ok(command)

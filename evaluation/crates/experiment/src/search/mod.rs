@@ -2,17 +2,12 @@
 
 pub(crate) mod shrink;
 
-use std::{
-    env,
-    process::Stdio,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use indicatif::ProgressBar;
 use loadgen_console as console;
-use tokio::{process::Command, time::timeout};
+use tokio::time::timeout;
 
 /// The scenario with the fewest faults, in the run directory.
 pub(crate) const LEAST: &str = "least.toml";
@@ -74,16 +69,6 @@ impl Drop for Progress {
     fn drop(&mut self) {
         self.spinner.finish_and_clear();
     }
-}
-
-/// Starts the program that runs now, even if a new build has replaced its file.
-pub(crate) fn this_program() -> anyhow::Result<Command> {
-    let mut command = match cfg!(target_os = "linux") {
-        true => Command::new("/proc/self/exe"),
-        false => Command::new(env::current_exe().context("cannot find this executable")?),
-    };
-    command.arg0("evaluation").stdin(Stdio::null());
-    Ok(command)
 }
 
 /// Reads a time limit on the command line.

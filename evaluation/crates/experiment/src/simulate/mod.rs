@@ -4,8 +4,8 @@
 
 mod backlog;
 mod liveness;
-mod runner;
 mod seed;
+mod simulator;
 mod summary;
 mod vary;
 
@@ -25,7 +25,7 @@ use loadgen_run::cli::ScenarioArgs;
 use loadgen_scenario::{Arrival, Driver, Scenario};
 
 use self::{
-    runner::Runner,
+    simulator::Simulator,
     summary::{Kept, Summary},
 };
 use crate::search::{LEAST, Progress, Runs, cpus, parse_limit, shrink::shrink};
@@ -128,11 +128,11 @@ pub fn main(args: &SimulateArgs) -> anyhow::Result<ExitCode> {
 
 async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<ExitCode> {
     let mut stops = Stops::listen().context("cannot wait for signals")?;
-    let (runner, began, mut summary) = (Runner::new(args)?, Instant::now(), Summary::default());
+    let (simulator, began, mut summary) = (Simulator::new(args)?, Instant::now(), Summary::default());
     let ended = tokio::select! {
         biased;
         () = stops.next() => None,
-        ended = run_seeds(args, &runner, scenario, &mut summary) => Some(ended),
+        ended = run_seeds(args, &simulator, scenario, &mut summary) => Some(ended),
     };
     summary.seconds = began.elapsed().as_secs_f64();
     summary.interrupted = !matches!(ended, Some(Ok(())));
@@ -142,7 +142,7 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
         first.kept = tokio::select! {
             biased;
             () = stops.next() => None,
-            kept = keep(&runner, scenario, &first.result, &args.output) => {
+            kept = keep(&simulator, scenario, &first.result, &args.output) => {
                 kept.inspect_err(|error| console::error(console::sentence(error))).ok()
             }
         };
@@ -158,7 +158,7 @@ async fn simulate(args: &SimulateArgs, scenario: &Scenario) -> anyhow::Result<Ex
 /// Runs seeds, and counts them in `summary`.
 async fn run_seeds(
     args: &SimulateArgs,
-    runner: &Runner,
+    simulator: &Simulator,
     scenario: &Scenario,
     summary: &mut Summary,
 ) -> anyhow::Result<()> {
@@ -168,7 +168,7 @@ async fn run_seeds(
     let mut progress = Progress::begin(Duration::from_secs(60));
     let mut seeds = (first..=last).take_while(|_| late.is_none_or(|late| Instant::now() < late));
     let run = |seed| async move {
-        let result = async { runner.run_seed(&runner.draw(scenario, seed)?, seed).await }.await;
+        let result = async { simulator.run_seed(&simulator.draw(scenario, seed)?, seed).await }.await;
         (seed, result.with_context(|| format!("seed {seed} cannot be run")))
     };
     let jobs = cpus();
@@ -198,16 +198,21 @@ async fn run_seeds(
 }
 
 /// Runs a seed once more, with a report, and finds the fewest faults that still break an invariant.
-async fn keep(runner: &Runner, scenario: &Scenario, result: &SeedResult, out: &Path) -> anyhow::Result<Kept> {
-    let settled = runner.draw(scenario, result.seed)?.settle()?;
-    let run = runner.report(&settled, out).await?;
+async fn keep(
+    simulator: &Simulator,
+    scenario: &Scenario,
+    result: &SeedResult,
+    out: &Path,
+) -> anyhow::Result<Kept> {
+    let settled = simulator.draw(scenario, result.seed)?.settle()?;
+    let run = simulator.report(&settled, out).await?;
     let mut least = settled;
     // Limits may refer to a fault that is removed, and are not needed here.
     least.pass.limits.retain(|limit| !limit.metric.is_about_faults());
     least.faults = shrink(least.faults.clone(), async |offered| {
         for faults in offered {
             let fewer = Scenario { faults, ..least.clone() };
-            if runner.run_seed(&fewer, fewer.seed).await?.is_broken_like(result) {
+            if simulator.run_seed(&fewer, fewer.seed).await?.is_broken_like(result) {
                 return Ok(Some(fewer.faults));
             }
         }

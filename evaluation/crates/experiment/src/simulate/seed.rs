@@ -24,6 +24,7 @@ use super::{
     backlog,
     liveness::{self, Liveness},
 };
+use crate::child;
 
 /// The command line of the hidden subcommand that runs one seed.
 #[derive(Debug, Args)]
@@ -155,6 +156,10 @@ impl Finding {
 /// # Errors
 /// If the scenario cannot be read, this machine has no room for the recordings, or the result cannot be printed.
 pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitCode> {
+    child::reply(run_and_clean_up(args, reseed))
+}
+
+fn run_and_clean_up(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<SeedResult> {
     // A simulation that hangs would otherwise keep a processor busy for ever.
     #[cfg(target_os = "linux")]
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
@@ -166,8 +171,7 @@ pub fn run_seed(args: &SeedArgs, reseed: Option<Reseed>) -> anyhow::Result<ExitC
     // Whoever made the folder removes it in the end, too.
     let _ = fs::remove_dir_all(&args.out);
     can_write.with_context(|| args.out.display().to_string())?;
-    console::print(&(serde_json::to_string(&result)? + "\n"))?;
-    Ok(ExitCode::SUCCESS)
+    Ok(result)
 }
 
 /// Fails if the real disk is full. That breaks a run in many ways, none of which is the fault of its simulation.

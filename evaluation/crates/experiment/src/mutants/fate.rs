@@ -2,17 +2,20 @@
 //! process does not.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
 };
 
 use anyhow::Context as _;
+use evaluation_run::escape;
 use serde::Deserialize;
 use veil_types::mutant::{Mutant, VARIABLE};
 
-use super::{Fate, Finding, Scene, Witness};
-use crate::simulate::SeedResult;
+use super::{Fate, Finding, MutantsArgs, Scene, Witness};
+use crate::{
+    child::{Interrupts, this_program},
+    simulate::SeedResult,
+};
 
 /// How the last message of a failing node begins.
 const LAST_WORDS: [&str; 2] = ["panicked at", "this node cannot continue"];
@@ -26,51 +29,37 @@ pub(super) fn file(scene: Scene) -> PathBuf {
 /// The default number of simulations.
 const SIMULATED: u64 = 40;
 
-/// Runs scenarios.
-pub(super) struct Runner {
-    program: PathBuf,
-    out: PathBuf,
-    seeds: Option<u64>,
-}
-
-impl Runner {
-    /// Runs are stored in `out`, with a folder for each bug. `seeds` is the number of simulations, if requested.
-    pub(super) fn new(out: PathBuf, seeds: Option<u64>) -> anyhow::Result<Self> {
-        let program = env::current_exe().context("cannot find this executable")?;
-        Ok(Self { program, out, seeds })
+/// Runs a scenario, and returns what its report says about the bug. Each bug has a folder for its runs.
+pub(super) fn of(
+    scene: Scene,
+    mutant: Option<Mutant>,
+    args: &MutantsArgs,
+    interrupts: &Interrupts,
+) -> anyhow::Result<Fate> {
+    let out = match mutant {
+        Some(mutant) => args.out.join(mutant.name()),
+        None => args.out.join(format!("control-{}", scene.name())),
+    };
+    let seeds = args.simulations.or(scene.is_simulated().then_some(SIMULATED));
+    let mut command = this_program();
+    command.arg("--quiet").arg(if seeds.is_some() { "simulate" } else { "run" });
+    command.arg(file(scene)).arg("--json").arg("--out").arg(&out);
+    match mutant {
+        Some(mutant) => command.env(VARIABLE, mutant.name()),
+        None => command.env_remove(VARIABLE),
+    };
+    if let Some(seeds) = seeds {
+        command.args(["--all", "--seeds", &format!("1..{seeds}")]);
+        command.args(scene.checks_liveness().then_some("--liveness"));
+        return Ok(interrupts.run(command)?.result::<Seeds>().context("there is no result")?.fate());
     }
-
-    /// Runs a scenario, and returns what its report says about the bug.
-    pub(super) fn run_once(&self, scene: Scene, mutant: Option<Mutant>) -> anyhow::Result<Fate> {
-        let out = match mutant {
-            Some(mutant) => self.out.join(mutant.name()),
-            None => self.out.join(format!("control-{}", scene.name())),
-        };
-        let seeds = self.seeds.or(scene.is_simulated().then_some(SIMULATED));
-        let mut command = Command::new(&self.program);
-        command.arg(if seeds.is_some() { "simulate" } else { "run" });
-        command.arg(file(scene)).arg("--json").arg("--out").arg(&out).stdin(Stdio::null());
-        match mutant {
-            Some(mutant) => command.env(VARIABLE, mutant.name()),
-            None => command.env_remove(VARIABLE),
-        };
-        if let Some(seeds) = seeds {
-            command.args(["--all", "--seeds", &format!("1..{seeds}")]);
-            command.args(scene.checks_liveness().then_some("--liveness"));
-            let output = command.output().context("cannot start the simulation")?;
-            let seeds = serde_json::from_slice::<Seeds>(&output.stdout);
-            let printed = || format!("there is no result: {}", String::from_utf8_lossy(&output.stderr));
-            return Ok(seeds.with_context(printed)?.fate());
+    Ok(match interrupts.run(command)?.result::<Summary>() {
+        Ok(summary) => {
+            let ended = last_words(&out.join(&summary.run).join("nodes"));
+            summary.fate(ended)
         }
-        let output = command.output().context("cannot start a run")?;
-        let Ok(summary) = serde_json::from_slice::<Summary>(&output.stdout) else {
-            let printed = String::from_utf8_lossy(&output.stderr);
-            let reason = printed.lines().last().unwrap_or("there was no output");
-            return Ok(Fate::Inconclusive { reason: format!("there is no report: {reason}") });
-        };
-        let ended = last_words(&out.join(&summary.run).join("nodes"));
-        Ok(summary.fate(ended))
-    }
+        Err(error) => Fate::Inconclusive { reason: escape::line(&format!("there is no report: {error}")) },
+    })
 }
 
 /// The last message of a node that has ended by itself, if there is one.

@@ -1,28 +1,19 @@
-//! Makes each run in a child process, and ends those that are no longer needed.
+//! The runs of a hunt. Each has a scratch folder, and is cancelled when it is no longer needed.
 
 use std::{
     cell::Cell,
     fs,
     path::{Path, PathBuf},
-    pin::pin,
-    process::Stdio,
-    time::Duration,
 };
 
 use anyhow::Context as _;
 use loadgen_record::file;
 use loadgen_scenario::Scenario;
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use tokio::{sync::watch, time::timeout};
+use tokio::sync::watch;
 
 use super::attempt::Outcome;
-use crate::search::{Runs, this_program};
-
-/// The interval between the signals that end a run. At the second one, it removes its nodes and mounts, and exits.
-const SIGNAL_INTERVAL: Duration = Duration::from_millis(200);
-/// After this many signals, it is killed.
-const MAX_SIGNALS: u32 = 150;
+use crate::{child, search::Runs};
 
 /// A run that was judged. Dropping it removes its directory.
 pub(super) struct Judged {
@@ -56,7 +47,7 @@ impl Judged {
 }
 
 /// Starts the runs of a hunt.
-pub(super) struct Runner {
+pub(super) struct Pool {
     out: PathBuf,
     name: String,
     keep_data: bool,
@@ -67,7 +58,7 @@ pub(super) struct Runner {
     cancelled: watch::Sender<bool>,
 }
 
-impl Runner {
+impl Pool {
     pub(super) fn new(out: &Path, name: String, keep_data: bool) -> anyhow::Result<Self> {
         fs::create_dir_all(out).with_context(|| out.display().to_string())?;
         Ok(Self {
@@ -98,39 +89,24 @@ impl Runner {
             TempDir::with_prefix_in(".hunt", &self.out).with_context(|| self.out.display().to_string())?;
         let file = scratch.path().join(format!("{}.toml", self.name));
         fs::write(&file, scenario.to_redacted_toml()).with_context(|| file.display().to_string())?;
-        let mut command = this_program()?;
+        let mut command = child::this_program();
         command.args(["--quiet", "attempt"]).arg(&file).envs(scenario.secret_variables());
         command
             .args(self.is_prepared.get().then_some("--prepared"))
             .args(self.keep_data.then_some("--keep-data"));
-        // In a group of its own, it does not get Ctrl-C.
-        command.process_group(0).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-        let child = command.spawn().context("cannot start a process")?;
-        let pid = child.id().and_then(|id| Pid::from_raw(id as i32)).context("the process has no ID")?;
-        let mut ending = pin!(child.wait_with_output());
-        let cancelled = async { _ = self.cancelled.subscribe().wait_for(|cancelled| *cancelled).await };
-        let output = tokio::select! {
-            biased;
-            output = &mut ending => output?,
-            () = cancelled => {
-                for _ in 0..MAX_SIGNALS {
-                    if kill_process(pid, Signal::TERM).is_err() || timeout(SIGNAL_INTERVAL, &mut ending).await.is_ok() {
-                        break;
-                    }
-                }
-                return Ok(None);
-            }
+        let mut cancelled = self.cancelled.subscribe();
+        let Some(exited) = child::run(command, cancelled.wait_for(|cancelled| *cancelled)).await? else {
+            return Ok(None);
         };
-        if let Ok(outcome) = serde_json::from_slice(&output.stdout) {
-            return Ok(Some(Judged { outcome, scratch }));
+        match exited.result() {
+            Ok(outcome) => Ok(Some(Judged { outcome, scratch })),
+            Err(error) => {
+                // The message may point to a log.
+                if error.to_string().contains(&*scratch.path().to_string_lossy()) {
+                    let _ = scratch.keep();
+                }
+                Err(error.into())
+            }
         }
-        let printed = String::from_utf8_lossy(&output.stderr);
-        let why = printed.split_once("error: ").map(|(_, why)| why.trim().to_owned());
-        let why = why.unwrap_or_else(|| format!("the run ended with {}: {}", output.status, printed.trim()));
-        // The message may point to a log.
-        if why.contains(&*scratch.path().to_string_lossy()) {
-            let _ = scratch.keep();
-        }
-        Err(anyhow::Error::msg(why))
     }
 }

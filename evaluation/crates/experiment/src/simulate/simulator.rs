@@ -2,22 +2,21 @@
 
 use std::{
     cell::Cell,
-    fs, io,
-    os::unix::process::ExitStatusExt as _,
+    fs,
     path::{Path, PathBuf},
-    process::{self, Output},
+    process,
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use evaluation_analysis::verdict::EXIT_UNUSABLE;
 use loadgen_scenario::{Scenario, ScenarioError};
 use serde::Deserialize;
 use tempfile::TempDir;
-use tokio::{process::Command, time::timeout};
+use tokio::time::sleep;
 
 use super::{SeedResult, SimulateArgs, backlog, vary};
-use crate::search::this_program;
+use crate::child::{self, ChildError};
 
 /// The variable in which `cargo run` passes the path of the source tree. Asking git for the commit takes longer than
 /// running a seed.
@@ -26,11 +25,9 @@ const TREE: &str = "CARGO_MANIFEST_DIR";
 /// its clock.
 const HUNG_AFTER: Duration = Duration::from_secs(300);
 const SLOWEST: u32 = 20;
-/// The signals with which a user or the kernel ends a process. They say nothing about its simulation.
-const FROM_OUTSIDE: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGKILL, libc::SIGTERM];
 
 /// Starts a process for each seed. Dropping one of its futures kills that process.
-pub(super) struct Runner {
+pub(super) struct Simulator {
     /// For what they record.
     folder: TempDir,
     /// How many were started.
@@ -45,7 +42,7 @@ pub(super) struct Runner {
     backlog: bool,
 }
 
-impl Runner {
+impl Simulator {
     pub(super) fn new(args: &SimulateArgs) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         let SimulateArgs { twice, liveness, vary_load, backlog, .. } = *args;
@@ -76,27 +73,21 @@ impl Runner {
         let file = self.write(scenario)?;
         let out = file.with_extension("");
         fs::create_dir(&out).with_context(|| out.display().to_string())?;
-        let mut command = this_program()?;
+        let mut command = child::this_program();
         command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
         command.args(self.liveness.then_some("--liveness")).args(self.backlog.then_some("--catch-up"));
-        // In a group of its own, it does not get Ctrl-C, which would look like the end of its simulation.
-        command.arg("--parent").arg(process::id().to_string()).process_group(0);
+        command.arg("--parent").arg(process::id().to_string());
         let limit = hung_after(scenario);
-        let output = output_within(command, limit).await.context("cannot start a process")?;
+        let exited = child::run(command, sleep(limit)).await?;
         fs::remove_file(&file).with_context(|| file.display().to_string())?;
-        let Some(output) = output else { return Ok(SeedResult::hung(seed, limit)) };
-        if let Ok(result) = serde_json::from_slice(&output.stdout) {
-            return Ok(result);
+        let Some(exited) = exited else { return Ok(SeedResult::hung(seed, limit)) };
+        match exited.result() {
+            // It has panicked or crashed.
+            Err(ChildError::NoReply { status, stderr }) if status.code() != Some(EXIT_UNUSABLE.into()) => {
+                Ok(SeedResult::nothing(seed, format!("{status}: {stderr}")))
+            }
+            result => Ok(result?),
         }
-        let printed = String::from_utf8_lossy(&output.stderr);
-        if output.status.code() == Some(EXIT_UNUSABLE.into()) {
-            bail!("{}", printed.trim().trim_start_matches("error: "));
-        }
-        if output.status.signal().is_some_and(|signal| FROM_OUTSIDE.contains(&signal)) {
-            bail!("its process was ended from outside, with {}", output.status);
-        }
-        // It has panicked or crashed.
-        Ok(SeedResult::nothing(seed, format!("{}: {}", output.status, printed.trim())))
     }
 
     /// Runs a scenario with its own seed, and returns the run directory, with a report.
@@ -107,13 +98,11 @@ impl Runner {
         }
         let file = self.folder.path().join(format!("seed-{}.toml", scenario.seed));
         fs::rename(self.write(scenario)?, &file)?;
-        let mut command = this_program()?;
+        let mut command = child::this_program();
         command.arg("run").arg(&file).arg("--json").arg("--output").arg(out);
-        let output = output_within(command, hung_after(scenario)).await.context("cannot start a process")?;
-        let output = output.context("there is no report: the simulation hangs")?;
-        let summary = serde_json::from_slice::<Summary>(&output.stdout);
-        let printed = || format!("there is no report: {}", String::from_utf8_lossy(&output.stderr).trim());
-        Ok(out.join(summary.with_context(printed)?.run))
+        let exited = child::run(command, sleep(hung_after(scenario))).await?;
+        let exited = exited.context("there is no report: the simulation hangs")?;
+        Ok(out.join(exited.result::<Summary>().context("there is no report")?.run))
     }
 
     /// Writes a scenario to a new file.
@@ -124,7 +113,7 @@ impl Runner {
     }
 }
 
-impl Drop for Runner {
+impl Drop for Simulator {
     /// A process that was just killed may still finish creating a file, so that the first attempt to remove the folder fails.
     /// The second is that of [`TempDir`].
     fn drop(&mut self) {
@@ -134,25 +123,4 @@ impl Drop for Runner {
 
 fn hung_after(scenario: &Scenario) -> Duration {
     HUNG_AFTER.saturating_add(scenario.load.length().saturating_mul(SLOWEST))
-}
-
-/// Runs a command to its end. `None` if that takes longer than `limit`; it is then killed.
-async fn output_within(mut command: Command, limit: Duration) -> io::Result<Option<Output>> {
-    timeout(limit, command.kill_on_drop(true).output()).await.ok().transpose()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_process_that_hangs_is_not_waited_for() {
-        let shell = async |script: &str, limit| {
-            let mut command = Command::new("sh");
-            command.args(["-c", script]);
-            output_within(command, limit).await.unwrap().map(|output| output.stdout)
-        };
-        assert_eq!(shell("printf done", HUNG_AFTER).await, Some(b"done".to_vec()));
-        assert_eq!(shell("exec sleep 3600", Duration::from_millis(10)).await, None);
-    }
 }

@@ -3,25 +3,21 @@
 use std::{
     collections::BTreeSet,
     fs,
-    io::{Read as _, Seek as _},
     path::{Path, PathBuf},
-    process::{ExitCode, Stdio},
+    process::ExitCode,
 };
 
 use anyhow::Context as _;
-use evaluation_analysis::verdict::Verdict;
 use loadgen_console as console;
-use loadgen_run::{
-    RunOptions,
-    cli::{Failure, execute},
-};
-use loadgen_scenario::Scenario;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::process::Command;
 
-use super::{SIDES, interrupt::Interrupts, machine::Disturbance, plan::RepeatedScenario, stage::Stage};
-use crate::gate::{JudgedRun, run_folders};
+use super::{SIDES, machine::Disturbance, plan::RepeatedScenario, stage::Stage};
+use crate::{
+    child::{self, Interrupts},
+    gate::{JudgedRun, run_folders},
+};
 
 /// The two versions, ready to run.
 pub(super) enum Built {
@@ -32,7 +28,7 @@ pub(super) enum Built {
 }
 
 /// Executes pairs of runs of one scenario.
-pub(super) struct Runner<'a> {
+pub(super) struct Series<'a> {
     pub(super) plan: &'a RepeatedScenario,
     pub(super) built: Built,
     pub(super) labels: &'a [String; 2],
@@ -47,7 +43,7 @@ pub(super) struct Runner<'a> {
     pub(super) runs: [Vec<JudgedRun>; 2],
 }
 
-impl Runner<'_> {
+impl Series<'_> {
     /// The number of pairs that were run.
     pub(super) fn pairs(&self) -> usize {
         self.runs[0].len()
@@ -57,7 +53,7 @@ impl Runner<'_> {
     pub(super) fn add_pair(&mut self) -> anyhow::Result<()> {
         let number = self.pairs();
         for side in if head_first(self.order, number) { [1, 0] } else { [0, 1] } {
-            let mut command = match &mut self.built {
+            let command = match &mut self.built {
                 Built::Programs(programs) => {
                     let mut command = Command::new(&programs[side]);
                     command.arg("run").arg(&self.plan.file).args(self.plan.options(number));
@@ -66,16 +62,15 @@ impl Runner<'_> {
                 Built::Custom(stage) => stage.command(side, self.interrupts)?,
             };
             let out = self.out.join(SIDES[side]);
-            let run = self.disturbance.during(|| record(&mut command, &out, self.interrupts)).with_context(
-                || {
+            let run =
+                self.disturbance.during(|| record(command, &out, self.interrupts)).with_context(|| {
                     format!(
                         "the {}, {}, has recorded no run of {}",
                         SIDES[side],
                         self.labels[side],
                         self.plan.file.display()
                     )
-                },
-            )?;
+                })?;
             self.runs[side].push(JudgedRun::read(&run)?);
         }
         console::remark(format_args!("{}: pair {} is done", self.plan.name, number + 1));
@@ -90,45 +85,24 @@ fn head_first(order: u64, number: usize) -> bool {
     random.random::<bool>() != (number % 2 == 1)
 }
 
-/// Has a command record a run in `out`. Returns the run directory.
-fn record(command: &mut Command, out: &Path, interrupts: &Interrupts) -> anyhow::Result<PathBuf> {
+/// Has a command record a run in `out`. Returns the run directory, which is the only result that every release has.
+fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::Result<PathBuf> {
     let finished = || run_folders(out).unwrap_or_default();
     let before: BTreeSet<PathBuf> = finished().into_iter().collect();
     fs::create_dir_all(out).with_context(|| out.display().to_string())?;
-    let mut errors = tempfile::tempfile()?;
-    command.arg("--out").arg(out).stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors.try_clone()?);
-    // In a group of its own, it does not get Ctrl-C.
-    let ended = interrupts.wait(|| command.process_group(0).spawn(), |child| child);
+    command.arg("--out").arg(out);
+    let ended = interrupts.run(command);
     if ended.is_err() {
         let begun = fs::read_dir(out)?.flatten().map(|entry| entry.path());
         begun.filter(|run| !before.contains(run)).for_each(|run| drop(fs::remove_dir_all(run)));
     }
-    let status = ended?;
-    let mut printed = Vec::new();
-    errors.rewind()?;
-    errors.read_to_end(&mut printed)?;
-    finished().into_iter().find(|run| !before.contains(run)).with_context(|| {
-        let printed = String::from_utf8_lossy(&printed);
-        let why = printed.split_once("error: ").map(|(_, why)| why.trim()).or_else(|| printed.lines().last());
-        why.map_or_else(|| format!("it ended with {status}"), str::to_owned)
-    })
+    let exited = ended?;
+    finished().into_iter().find(|run| !before.contains(run)).ok_or_else(|| exited.error().into())
 }
 
 /// Records one run of a system that is already built. It is what [`Stage::command`] starts.
 pub(super) fn prepared_run(file: &Path, out: PathBuf) -> anyhow::Result<ExitCode> {
-    #[cfg(target_os = "linux")]
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))?;
-    let mut scenario = Scenario::load(file)?;
-    if let Some(custom) = &mut scenario.cluster.custom {
-        custom.node.skip_prepare();
-    }
-    let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let options = RunOptions::new(scenario, name, out, std::env::current_exe()?);
-    match execute(options, None) {
-        Ok(_) => Ok(ExitCode::SUCCESS),
-        Err(Failure::Interrupted) => Ok(Verdict::Inconclusive.into()),
-        Err(Failure::Unusable(error)) => Err(error),
-    }
+    child::reply(child::options(file, out, true).and_then(|options| child::record(options, None)).map(drop))
 }
 
 #[cfg(test)]

@@ -1,0 +1,52 @@
+//! The child's side: it makes a run, and replies.
+
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use evaluation_run::escape;
+use loadgen_console as console;
+use loadgen_run::{
+    RunOptions,
+    cli::{Failure, Reseed, execute},
+};
+use loadgen_scenario::Scenario;
+use rustix::process::{Signal, set_parent_process_death_signal};
+use serde::{Deserialize, Serialize};
+
+/// The reply of a child that has no result.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ErrorReply {
+    pub(super) error: String,
+}
+
+/// Prints a result or an error as a line of JSON. The error is also returned.
+pub(crate) fn reply(result: anyhow::Result<impl Serialize>) -> anyhow::Result<ExitCode> {
+    let json = match &result {
+        Ok(value) => serde_json::to_string(value),
+        Err(error) => serde_json::to_string(&ErrorReply { error: escape::lines(&console::sentence(error)) }),
+    };
+    console::print(&(json? + "\n"))?;
+    result.map(|_| ExitCode::SUCCESS)
+}
+
+/// The options for a run of a scenario file, which names it. With `is_prepared`, it leaves out `node.prepare`.
+pub(crate) fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<RunOptions> {
+    let mut scenario = Scenario::load(file)?;
+    if let Some(custom) = scenario.cluster.custom.as_mut().filter(|_| is_prepared) {
+        custom.node.skip_prepare();
+    }
+    let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    Ok(RunOptions::new(scenario, name, out, std::env::current_exe()?))
+}
+
+/// Makes a run, which stops if the parent dies. Returns the run directory.
+pub(crate) fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
+    set_parent_process_death_signal(Some(Signal::TERM))?;
+    match execute(options, reseed) {
+        Ok(recorded) if !recorded.stopped => Ok(recorded.folder),
+        Ok(_) | Err(Failure::Interrupted) => anyhow::bail!("the run was stopped by a signal"),
+        Err(Failure::Unusable(error)) => Err(error),
+    }
+}
