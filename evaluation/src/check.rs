@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
 use evaluation_analysis::verdict::{EXIT_UNUSABLE, Verdict};
-use evaluation_consistency::{Analysis, AnyModel, Level, Model, Options, Settings, Validity};
+use evaluation_consistency::{Analysis, Isolation, Model, Options, Validity};
 use evaluation_run::escape;
 use loadgen_console as console;
 use serde_json::{Value, json};
@@ -28,12 +28,12 @@ pub(crate) struct CheckArgs {
     files: Vec<PathBuf>,
     /// The workload of the histories.
     #[arg(short, long, value_name = "NAME")]
-    #[arg(value_parser = PossibleValuesParser::new(AnyModel::all().map(|model| PossibleValue::new(model.name()).aliases(model.alias()))).try_map(|name| name.to_lowercase().parse::<AnyModel>()))]
-    model: AnyModel,
+    #[arg(value_parser = PossibleValuesParser::new(Model::ALL.iter().map(|model| PossibleValue::new(model.name()).aliases(model.alias()))).try_map(|name| name.to_lowercase().parse::<Model>()))]
+    model: Model,
     /// list-append, rw-register: the level that the system promises. The default is strict-serializable.
     #[arg(long, value_name = "LEVEL")]
-    #[arg(value_parser = PossibleValuesParser::new(Level::all().map(Level::name)).try_map(|name| name.to_lowercase().parse::<Level>()))]
-    isolation: Option<Level>,
+    #[arg(value_parser = PossibleValuesParser::new(Isolation::ALL.iter().copied().map(Isolation::name)).try_map(|name| name.to_lowercase().parse::<Isolation>()))]
+    isolation: Option<Isolation>,
     /// set-full: forbid stale reads.
     #[arg(long)]
     linearizable: bool,
@@ -58,18 +58,18 @@ pub(crate) struct CheckArgs {
 }
 
 impl CheckArgs {
-    fn settings(&self) -> anyhow::Result<Settings> {
+    fn options(&self) -> anyhow::Result<Options> {
         ensure!(
             self.isolation.is_none() || self.model.has_transactions(),
             "--isolation is for the model list-append or rw-register, not for {}",
             self.model
         );
         for (flag, is_given, model) in [
-            ("--linearizable", self.linearizable, AnyModel::SetFull),
-            ("--no-duplicates", self.no_duplicates, AnyModel::Queue),
-            ("--total", self.total.is_some(), AnyModel::Base(Model::Bank)),
-            ("--negative-balances", self.negative_balances, AnyModel::Base(Model::Bank)),
-            ("--initial", self.initial.is_some(), AnyModel::Base(Model::CasRegister)),
+            ("--linearizable", self.linearizable, Model::SetFull),
+            ("--no-duplicates", self.no_duplicates, Model::Queue),
+            ("--total", self.total.is_some(), Model::Bank),
+            ("--negative-balances", self.negative_balances, Model::Bank),
+            ("--initial", self.initial.is_some(), Model::CasRegister),
         ] {
             ensure!(
                 !is_given || model == self.model,
@@ -77,27 +77,23 @@ impl CheckArgs {
                 self.model
             );
         }
-        let usual = Settings::from(Options {
-            total: self.total,
-            negative_balances: self.negative_balances,
-            initial: self.initial.clone().unwrap_or_default(),
-            ..Options::default()
-        });
-        Ok(Settings {
-            level: self.isolation.unwrap_or(usual.level),
-            duplicates: !self.no_duplicates,
-            linearizable: self.linearizable,
-            ..usual
-        })
+        let mut options = Options::default();
+        options.isolation = self.isolation.unwrap_or_default();
+        options.total = self.total;
+        options.negative_balances = self.negative_balances;
+        options.initial = self.initial.clone().unwrap_or_default();
+        options.no_duplicates = self.no_duplicates;
+        options.linearizable = self.linearizable;
+        Ok(options)
     }
 }
 
 pub(crate) fn main(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let settings = args.settings()?;
+    let options = args.options()?;
     let (mut verdicts, mut drawn) = (Vec::new(), 0);
     for file in &args.files {
         let name = file.display().to_string();
-        let analysis = judge(file, args.model, &settings);
+        let analysis = judge(file, args.model, &options);
         verdicts.push(analysis.as_ref().ok().map(|analysis| analysis.validity));
         let (mut object, text) = match analysis {
             Ok(analysis) => {
@@ -127,8 +123,8 @@ pub(crate) fn main(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     })
 }
 
-fn judge(file: &Path, model: AnyModel, settings: &Settings) -> anyhow::Result<Analysis> {
-    Ok(evaluation_consistency::check_any(&crate::history_file::read(file)?, model, settings)?)
+fn judge(file: &Path, model: Model, options: &Options) -> anyhow::Result<Analysis> {
+    Ok(evaluation_consistency::check(&crate::history_file::read(file)?, model, options)?)
 }
 
 /// Writes a file for each anomaly, and returns their paths. `drawn` numbers them across all histories.

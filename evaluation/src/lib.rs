@@ -9,11 +9,11 @@
 #![allow(deprecated, reason = "the names of earlier releases are defined and exported here")]
 
 mod compat;
+pub mod consistency;
 #[doc(hidden)]
 mod deprecated;
 
 pub use evaluation_analysis::inference;
-pub use evaluation_consistency as consistency;
 #[cfg(feature = "mutants")]
 pub use evaluation_experiment::mutants;
 pub use evaluation_experiment::{history, regress};

@@ -6,9 +6,9 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
     let Ok(history) = read(data) else { return };
-    let options =
-        Options { isolation: Isolation::ALL[data.len() % Isolation::ALL.len()], ..Options::default() };
-    for analysis in Model::ALL.into_iter().filter_map(|model| check(&history, model, &options).ok()) {
+    let mut options = Options::default();
+    options.isolation = Isolation::ALL[data.len() % Isolation::ALL.len()];
+    for analysis in Model::ALL.iter().filter_map(|&model| check(&history, model, &options).ok()) {
         for anomaly in &analysis.anomalies {
             let shown = format!("{}{anomaly}{}", analysis.summary, anomaly.svg());
             assert!(!shown.contains(|c: char| c.is_control() && c != '\n'));

@@ -2,6 +2,7 @@
 //! those of the package `loadgen`.
 
 pub(crate) mod analysis;
+pub(crate) mod consistency;
 pub(crate) mod gate;
 pub(crate) mod report;
 pub(crate) mod run;

@@ -1,6 +1,6 @@
 //! The answers of a custom system obey the model of its workload.
 
-use evaluation_consistency::{Analysis, Anomaly, Options, Settings, Validity};
+use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
 use evaluation_run::{RunDirectory, standard::StandardHistory};
 use loadgen_scenario::custom::{Model, Workload};
 
@@ -70,16 +70,15 @@ fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, 
         "set" if !recorded.has_earlier_rules => "set-full",
         name => name,
     };
-    let settings = Settings {
-        linearizable: workload.linearizable,
-        lacks_final_read: !recorded.has_final_answer,
-        level: workload.isolation.parse()?,
-        lists_all: true,
-        duplicates: workload.duplicates,
-        is_drain_partial: recorded.unread.as_ref().is_none_or(|unread| !unread.is_empty()),
-        ..Options { total: Some(workload.total.into()), ..Options::default() }.into()
-    };
-    Ok(evaluation_consistency::check_any(&recorded.history, model.parse()?, &settings)?)
+    let mut options = Options::default();
+    options.isolation = workload.isolation.parse()?;
+    options.total = Some(workload.total.into());
+    options.no_duplicates = !workload.duplicates;
+    options.partial_drain = recorded.unread.as_ref().is_none_or(|unread| !unread.is_empty());
+    options.linearizable = workload.linearizable;
+    options.no_final_read = !recorded.has_final_answer;
+    options.all_anomalies = true;
+    Ok(evaluation_consistency::check(&recorded.history, model.parse()?, &options)?)
 }
 
 /// What a valid history does not show, if anything.

@@ -21,6 +21,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let Ok(operations) = first.parse() else {
         return arguments[1..].iter().try_for_each(|path| measure(path, &std::fs::read(path)?, model));
     };
+    if !database::MODELS.contains(&model) {
+        return Err(format!("{model} cannot be simulated; give files").into());
+    }
     for behaviour in [Behaviour::Atomic, Behaviour::AppliesFailures] {
         let (mut writer, mut file) = (Writer::default(), Vec::new());
         let simulation =

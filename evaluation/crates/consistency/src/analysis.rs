@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::{AnyModel, History, Level, Model, Type, history::Op};
+use crate::{History, Isolation, Model, Type, history::Op};
 
 /// Maximum number of counter-examples with one name. The others are counted.
 const MAX_EXAMPLES: u64 = 3;
@@ -223,17 +223,17 @@ impl Findings {
         }
     }
 
-    pub fn conclude(self, history: &History, model: AnyModel, level: Level) -> Analysis {
+    pub fn conclude(self, history: &History, model: Model, isolation: Isolation) -> Analysis {
         let Self { checked, undecided, remark, mut anomalies, counts, .. } = self;
         let promise = match model {
-            AnyModel::Base(Model::CasRegister | Model::KeyValue) => "linearizable",
-            AnyModel::Base(Model::Set) | AnyModel::SetFull => "no element is lost",
-            AnyModel::Base(Model::Counter) => "every read is within its bounds",
-            AnyModel::Base(Model::Bank) => "every read has the right total",
-            AnyModel::Base(Model::ListAppend) | AnyModel::RwRegister => level.name(),
-            AnyModel::Queue => "no message is known to be lost",
-            AnyModel::UniqueIds => "every ID is unique",
-            AnyModel::Mutex => "the lock has one holder at a time",
+            Model::CasRegister | Model::KeyValue => "linearizable",
+            Model::Set | Model::SetFull => "no element is lost",
+            Model::Counter => "every read is within its bounds",
+            Model::Bank => "every read has the right total",
+            Model::ListAppend | Model::RwRegister => isolation.name(),
+            Model::Queue => "no message is known to be lost",
+            Model::UniqueIds => "every ID is unique",
+            Model::Mutex => "the lock has one holder at a time",
         };
         let (validity, result) = if !counts.is_empty() {
             let found: Vec<_> = counts.iter().map(|(name, count)| format!("{name} ({count})")).collect();

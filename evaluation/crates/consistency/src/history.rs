@@ -196,14 +196,6 @@ impl History {
         self.ops.is_empty()
     }
 
-    /// Gives a function a name that no other has.
-    #[doc(hidden)]
-    pub fn rename(&mut self, old: &str, new: &str) {
-        for name in std::mem::take(&mut self.functions).all {
-            self.functions.number(if name == old { new } else { name.as_str() });
-        }
-    }
-
     /// Whether the process has an operation in flight.
     pub(crate) fn is_busy(&mut self, process: u64) -> bool {
         self.in_flight.get(self.processes.number(&process) as usize).is_some_and(|op| *op != NONE)

@@ -7,13 +7,15 @@ mod analysis;
 mod bank;
 mod counter;
 mod cycles;
-mod extended;
 mod history;
+mod isolation;
 mod linearizable;
 mod list_append;
 mod model;
 mod mutex;
+mod name;
 mod object;
+mod options;
 mod queue;
 mod read;
 mod rw_register;
@@ -25,14 +27,19 @@ mod value;
 pub mod wgl;
 mod write;
 
-#[doc(hidden)]
-pub use self::extended::{AnyModel, Level, Settings};
-use self::{analysis::Findings, extended::Order, object::Object};
+use self::{
+    analysis::Findings,
+    isolation::{Level, Order},
+    object::Object,
+};
 pub use self::{
     analysis::{Analysis, Anomaly, Dependency, Edge, Operation, Validity},
     history::{Event, History, HistoryError, Type},
-    model::{Isolation, Model, Options, UnknownName},
+    isolation::Isolation,
+    model::Model,
+    name::{UnknownName, by_name},
     object::CheckError,
+    options::Options,
     read::{MAX_ENTRY_BYTES, MAX_FILE_BYTES, ReadError, read},
     value::MAX_DEPTH,
     write::Writer,
@@ -43,47 +50,26 @@ pub use self::{
 /// Without a successful operation, the result is [`Validity::Unknown`]. It is an error if an operation does not belong to
 /// the model, or has a value of the wrong shape.
 pub fn check(history: &History, model: Model, options: &Options) -> Result<Analysis, CheckError> {
-    check_any(history, AnyModel::Base(model), &options.clone().into())
-}
-
-/// Like [`check`], for any model and isolation level.
-#[doc(hidden)]
-pub fn check_any(history: &History, model: AnyModel, settings: &Settings) -> Result<Analysis, CheckError> {
-    let options = &settings.options;
     let objects = Object::all(history, model)?;
-    let mut findings = Findings::new(settings.lists_all);
-    let mut level = settings.level;
+    let mut findings = Findings::new(options.all_anomalies);
+    let mut level = options.isolation.level();
     if history.lacks_invocations && level.order.take_if(|order| *order == Order::RealTime).is_some() {
         findings.note("invocations are missing, so real-time order was not checked".to_owned());
     }
-    let mut each = |check: &dyn Fn(&Object, &Options, &mut Findings) -> Result<(), CheckError>| {
-        objects.iter().try_for_each(|object| check(object, options, &mut findings))
-    };
+    let mut each = objects.iter();
+    let found = &mut findings;
     match model {
-        AnyModel::Base(Model::Set) => {
-            each(&|object, _, findings| set::check(object, set::Rules::default(), findings))
-        }
-        AnyModel::SetFull => {
-            each(&|object, _, findings| set::check(object, set::Rules::full(settings), findings))
-        }
-        AnyModel::Base(Model::Counter) => each(&counter::check),
-        AnyModel::Base(Model::Bank) => each(&bank::check),
-        AnyModel::Base(Model::ListAppend) => {
-            each(&|object, _, findings| list_append::check(object, level, findings))
-        }
-        AnyModel::RwRegister => each(&|object, _, findings| rw_register::check(object, level, findings)),
-        AnyModel::Queue => each(&|object, _, findings| queue::check(object, settings, findings)),
-        AnyModel::UniqueIds => each(&|object, _, findings| unique_ids::check(object, findings)),
-        AnyModel::Mutex => {
-            objects.iter().for_each(|object| mutex::check(object, &mut findings));
-            Ok(())
-        }
-        AnyModel::Base(Model::CasRegister) => {
-            linearizable::check::<linearizable::Register>(&objects, options, &mut findings)
-        }
-        AnyModel::Base(Model::KeyValue) => {
-            linearizable::check::<linearizable::Text>(&objects, options, &mut findings)
-        }
-    }?;
-    Ok(findings.conclude(history, model, level))
+        Model::CasRegister => linearizable::check::<linearizable::Register>(&objects, options, found)?,
+        Model::KeyValue => linearizable::check::<linearizable::Text>(&objects, options, found)?,
+        Model::Set => each.try_for_each(|object| set::check(object, set::Rules::default(), found))?,
+        Model::SetFull => each.try_for_each(|object| set::check(object, set::Rules::full(options), found))?,
+        Model::Counter => each.try_for_each(|object| counter::check(object, options, found))?,
+        Model::Bank => each.try_for_each(|object| bank::check(object, options, found))?,
+        Model::ListAppend => each.try_for_each(|object| list_append::check(object, level, found))?,
+        Model::RwRegister => each.try_for_each(|object| rw_register::check(object, level, found))?,
+        Model::Queue => each.try_for_each(|object| queue::check(object, options, found))?,
+        Model::UniqueIds => each.try_for_each(|object| unique_ids::check(object, found))?,
+        Model::Mutex => each.for_each(|object| mutex::check(object, found)),
+    }
+    Ok(findings.conclude(history, model, options.isolation))
 }

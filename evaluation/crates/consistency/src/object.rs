@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::HashMap};
 use serde_json::Value;
 
 use crate::{
-    AnyModel, History, Operation,
+    History, Model, Operation,
     history::{NONE, Op},
     value::{Interner, brief, show},
 };
@@ -35,13 +35,13 @@ pub(crate) struct Object<'h> {
 }
 
 impl<'h> Object<'h> {
-    pub fn all(history: &'h History, model: AnyModel) -> Result<Vec<Self>, CheckError> {
+    pub fn all(history: &'h History, model: Model) -> Result<Vec<Self>, CheckError> {
         let whole =
             Self { history, ops: Vec::new(), key: None, has_tuples: false, shown: RefCell::default() };
         if let Some(op) = history.ops.iter().find(|op| !model.functions().contains(&history.f(op))) {
             let fits =
-                |other: &AnyModel| history.ops.iter().all(|op| other.functions().contains(&history.f(op)));
-            let fitting: Vec<_> = AnyModel::all().filter(fits).map(AnyModel::name).collect();
+                |other: &Model| history.ops.iter().all(|op| other.functions().contains(&history.f(op)));
+            let fitting: Vec<_> = Model::ALL.iter().copied().filter(fits).map(Model::name).collect();
             let hint =
                 if fitting.is_empty() { String::new() } else { format!(" (try {})", fitting.join(" or ")) };
             let (f, known) = (brief(history.f(op)), model.functions().join(", "));

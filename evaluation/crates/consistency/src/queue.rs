@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use crate::{
-    CheckError, Settings, Type,
+    CheckError, Options, Type,
     analysis::Findings,
     history::Op,
     object::Object,
@@ -20,7 +20,7 @@ struct Message<'h> {
     deliveries: Vec<&'h Op>,
 }
 
-pub(crate) fn check(object: &Object, settings: &Settings, findings: &mut Findings) -> Result<(), CheckError> {
+pub(crate) fn check(object: &Object, options: &Options, findings: &mut Findings) -> Result<(), CheckError> {
     let mut atoms = Atoms::default();
     let mut messages = HashMap::<Atom, Message>::new();
     let (enqueues, mut takes): (Vec<&Op>, Vec<&Op>) =
@@ -56,7 +56,7 @@ pub(crate) fn check(object: &Object, settings: &Settings, findings: &mut Finding
                 }
                 0 => findings.add("unexpected", || describe(", although nobody had enqueued it")),
                 copies if copies > deliveries.len() => {}
-                _ if settings.duplicates => repeated += 1,
+                _ if !options.no_duplicates => repeated += 1,
                 _ => findings.add("duplicate", || describe(" more often than it was enqueued")),
             }
             deliveries.push(op);
@@ -67,13 +67,13 @@ pub(crate) fn check(object: &Object, settings: &Settings, findings: &mut Finding
     }
     let missing =
         messages.values().flat_map(|one| one.sent.iter().filter(|op| op.is_ok()).skip(one.deliveries.len()));
-    judge_missing(object, missing.copied().collect(), settings, findings);
+    judge_missing(object, missing.copied().collect(), options, findings);
     findings.checked += object.ops.iter().filter(|op| op.is_ok()).count() as u64;
     Ok(())
 }
 
 /// Judges the acknowledged enqueues whose messages were never delivered.
-fn judge_missing(object: &Object, mut missing: Vec<&Op>, settings: &Settings, findings: &mut Findings) {
+fn judge_missing(object: &Object, mut missing: Vec<&Op>, options: &Options, findings: &mut Findings) {
     let count = missing.len();
     if count == 0 {
         return;
@@ -81,8 +81,7 @@ fn judge_missing(object: &Object, mut missing: Vec<&Op>, settings: &Settings, fi
     let unknown = |f| object.ops.iter().filter(|op| op.outcome == Type::Info && object.f(op) == f).count();
     let undrained =
         format!("the queue was not drained after the last enqueue; undelivered messages: {count}");
-    let Some(drain) = final_drain(object).filter(|_| !settings.is_drain_partial && unknown("drain") == 0)
-    else {
+    let Some(drain) = final_drain(object).filter(|_| !options.partial_drain && unknown("drain") == 0) else {
         findings.undecided = Some(undrained);
         return;
     };

@@ -4,7 +4,7 @@
 use std::{collections::HashMap, mem::replace};
 
 use crate::{
-    CheckError, Settings, Type,
+    CheckError, Options, Type,
     analysis::Findings,
     history::Op,
     object::Object,
@@ -19,16 +19,12 @@ pub(crate) struct Rules {
     /// No read may be stale.
     is_linearizable: bool,
     /// The last read may be from a replica that was still behind, and so proves no loss.
-    lacks_final_read: bool,
+    no_final_read: bool,
 }
 
 impl Rules {
-    pub fn full(settings: &Settings) -> Self {
-        Self {
-            is_full: true,
-            is_linearizable: settings.linearizable,
-            lacks_final_read: settings.lacks_final_read,
-        }
+    pub fn full(options: &Options) -> Self {
+        Self { is_full: true, is_linearizable: options.linearizable, no_final_read: options.no_final_read }
     }
 }
 
@@ -80,7 +76,7 @@ pub(crate) fn check(object: &Object, rules: Rules, findings: &mut Findings) -> R
     let mut set = Set { object, rules, atoms: Atoms::default(), all: HashMap::new(), watched: Vec::new() };
     let acknowledged = set.add_all();
     let reads = || object.ops.iter().copied().filter(|op| op.is_ok() && object.f(op) == "read");
-    let last = reads().next_back().filter(|_| !rules.lacks_final_read);
+    let last = reads().next_back().filter(|_| !rules.no_final_read);
     let mut due = 0;
     for read in reads() {
         for (_, atom) in acknowledged[due..].iter().take_while(|(add, _)| add.end < read.begin) {
@@ -104,7 +100,7 @@ pub(crate) fn check(object: &Object, rules: Rules, findings: &mut Findings) -> R
     let of_key = object.of_key();
     let mut remarks = set.report(findings);
     match acknowledged.len() - due {
-        _ if rules.lacks_final_read => findings.undecided = Some("no final read was answered".to_owned()),
+        _ if rules.no_final_read => findings.undecided = Some("no final read was answered".to_owned()),
         0 => {}
         unread if rules.is_full && due > 0 => {
             remarks.push(format!("adds{of_key} after the last read: {unread}"));

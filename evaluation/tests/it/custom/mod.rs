@@ -194,17 +194,17 @@ fn has(programs: &[&str]) -> bool {
 /// `loadgen` cannot depend on the checkers, and these know no scenarios. So each has its own names.
 #[test]
 fn scenarios_and_checkers_name_the_same_workloads_operations_and_isolation_levels() {
-    use evaluation_consistency::{AnyModel, Level};
+    use evaluation_consistency::{Isolation, Model};
     use loadgen_scenario::custom::{self, Workload};
 
     for model in custom::Model::ALL.into_iter().filter(|model| model.probe().is_some()) {
         let sent = model.mix().iter().map(|(kind, _)| model.function(*kind));
         // A run drains with dequeues.
         let judged =
-            model.name().parse::<AnyModel>().unwrap().functions().iter().copied().filter(|f| *f != "drain");
+            model.name().parse::<Model>().unwrap().functions().iter().copied().filter(|f| *f != "drain");
         assert_eq!(BTreeSet::from_iter(sent), BTreeSet::from_iter(judged));
     }
-    assert_eq!(Workload::ISOLATIONS, Vec::from_iter(Level::all().map(Level::name)));
+    assert_eq!(Workload::ISOLATIONS, Vec::from_iter(Isolation::ALL.iter().copied().map(Isolation::name)));
 }
 
 #[test]

@@ -9,8 +9,8 @@ use crate::{
     Dependency::{self, Realtime, Rw, Wr, Ww},
     Edge, Level,
     analysis::Findings,
-    extended::Order,
     history::NONE,
+    isolation::Order,
     object::Object,
 };
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::registers::{Access, Registers};
-use crate::{Level, extended::Order, history::NONE, object::Object};
+use crate::{Level, history::NONE, isolation::Order, object::Object};
 
 /// With how many predecessors an access is compared. That keeps the work linear.
 const MAX_PREDECESSORS: usize = 32;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use evaluation_consistency::{AnyModel, Event, History, Model, Options, Settings, Type, Validity, check_any};
+use evaluation_consistency::{Event, History, Model, Options, Type, Validity, check};
 use serde_json::{Value, json};
 
-use crate::database::Random;
+use crate::{database::Random, options_with};
 
 const HISTORIES: u64 = 3000;
 
@@ -48,7 +48,7 @@ fn draw(
     (0..count).map(op).collect()
 }
 
-fn judge(ops: &[Op], model: AnyModel, settings: &Settings) -> Validity {
+fn judge(ops: &[Op], model: Model, options: &Options) -> Validity {
     let mut events: Vec<_> =
         ops.iter().flat_map(|op| [(op.begin, Type::Invoke, op), (op.end, op.outcome, op)]).collect();
     events.sort_by_key(|(time, ..)| *time);
@@ -65,7 +65,7 @@ fn judge(ops: &[Op], model: AnyModel, settings: &Settings) -> Validity {
         };
         history.push(event).expect("events pair up");
     }
-    check_any(&history, model, settings).expect("events fit the model").validity
+    check(&history, model, options).expect("events fit the model").validity
 }
 
 /// Whether some order executes all successful operations. `step` gives the states that an operation may lead to.
@@ -87,8 +87,8 @@ fn can_run<S>(
 
 /// No valid history is accused, and at most `missed_percent` of the others pass.
 fn compare(
-    model: AnyModel,
-    settings: &Settings,
+    model: Model,
+    options: &Options,
     missed_percent: u64,
     case: impl Fn(&mut Random) -> (Vec<Op>, bool),
 ) {
@@ -96,16 +96,16 @@ fn compare(
     let mut missed = Vec::new();
     for seed in 0..HISTORIES {
         let (ops, is_valid) = case(&mut Random(seed));
-        let validity = judge(&ops, model, settings);
-        assert!(!is_valid || validity == Validity::Valid, "{model} {settings:?} accuses {ops:?}");
+        let validity = judge(&ops, model, options);
+        assert!(!is_valid || validity == Validity::Valid, "{model} {options:?} accuses {ops:?}");
         invalid += u64::from(!is_valid);
         missed.extend((!is_valid && validity != Validity::Invalid).then_some(ops));
     }
-    assert!((100..HISTORIES - 100).contains(&invalid), "{model} {settings:?}: {invalid} are invalid");
+    assert!((100..HISTORIES - 100).contains(&invalid), "{model} {options:?}: {invalid} are invalid");
     let count = missed.len() as u64;
     assert!(
         100 * count <= missed_percent * invalid,
-        "{model} {settings:?} misses {count} of {invalid}: {:?}",
+        "{model} {options:?} misses {count} of {invalid}: {:?}",
         missed[0]
     );
 }
@@ -113,7 +113,7 @@ fn compare(
 #[test]
 fn mutex() {
     for has_tokens in [false, true] {
-        compare(AnyModel::Mutex, &Options::default().into(), 0, |random| {
+        compare(Model::Mutex, &Options::default(), 0, |random| {
             let ops = draw(random, 8, |random, number| {
                 let f = if number % 2 == 0 && random.below(8) > 0 { "acquire" } else { "release" };
                 let token = if f == "acquire" { number } else { number.saturating_sub(1) } / 2;
@@ -131,7 +131,7 @@ fn mutex() {
 
 #[test]
 fn unique_ids() {
-    compare(AnyModel::UniqueIds, &Options::default().into(), 0, |random| {
+    compare(Model::UniqueIds, &Options::default(), 0, |random| {
         let ops = draw(random, 5, |random, _| ("generate", json!(u64::MAX - random.below(8))));
         let is_valid = can_run(&ops, &Vec::new(), &Op::precedes, &|used, op| {
             Vec::from_iter(
@@ -145,8 +145,8 @@ fn unique_ids() {
 #[test]
 fn queue() {
     for duplicates in [false, true] {
-        let settings = Settings { duplicates, ..Options::default().into() };
-        compare(AnyModel::Queue, &settings, 0, |random| {
+        let options = options_with(|it| it.no_duplicates = !duplicates);
+        compare(Model::Queue, &options, 0, |random| {
             let mut ops = draw(random, 6, |random, number| match number % 2 + random.below(8) / 7 {
                 0 => ("enqueue", json!(number / 2)),
                 _ => ("dequeue", json!((number / 2).saturating_sub(random.below(4) / 3))),
@@ -179,13 +179,10 @@ fn queue() {
 fn a_message_is_only_lost_after_a_complete_drain() {
     let op = |f, value, begin| Op { process: 0, f, value, outcome: Type::Ok, begin, end: begin + 1 };
     let ops = [op("enqueue", json!(1), 0), op("enqueue", json!(2), 2), op("drain", json!([2]), 4)];
-    let settings = Settings::from(Options::default());
-    assert_eq!(judge(&ops, AnyModel::Queue, &settings), Validity::Invalid);
-    assert_eq!(judge(&ops[..2], AnyModel::Queue, &settings), Validity::Unknown);
-    assert_eq!(
-        judge(&ops, AnyModel::Queue, &Settings { is_drain_partial: true, ..settings }),
-        Validity::Unknown
-    );
+    let options = Options::default();
+    assert_eq!(judge(&ops, Model::Queue, &options), Validity::Invalid);
+    assert_eq!(judge(&ops[..2], Model::Queue, &options), Validity::Unknown);
+    assert_eq!(judge(&ops, Model::Queue, &options_with(|it| it.partial_drain = true)), Validity::Unknown);
 }
 
 type Store = BTreeMap<Option<u64>, Value>;
@@ -231,12 +228,9 @@ fn transactions(random: &mut Random, write: &str) -> Vec<Op> {
 fn isolation_levels() {
     let levels = ["", "strong-session-", "strong-"]
         .map(|order| [(order, "serializable"), (order, "snapshot-isolation")]);
-    for (model, write) in [(AnyModel::RwRegister, "w"), (AnyModel::Base(Model::ListAppend), "append")] {
+    for (model, write) in [(Model::RwRegister, "w"), (Model::ListAppend, "append")] {
         for (order, isolation) in levels.concat() {
-            let settings = Settings {
-                level: format!("{order}{isolation}").parse().unwrap(),
-                ..Options::default().into()
-            };
+            let options = options_with(|it| it.isolation = format!("{order}{isolation}").parse().unwrap());
             let precedes = |one: &Op, other: &Op| {
                 !order.is_empty()
                     && one.precedes(other)
@@ -261,12 +255,12 @@ fn isolation_levels() {
                 }))
             };
             // Writes that nobody read have no known order.
-            compare(model, &settings, 5, |random| {
+            compare(model, &options, 5, |random| {
                 let ops = transactions(random, write);
                 let is_valid = can_run(&ops, &vec![(None, Store::new())], &precedes, &commit);
                 if is_valid && let Ok(level) = format!("{order}read-committed").parse() {
                     assert_eq!(
-                        judge(&ops, model, &Settings { level, ..settings.clone() }),
+                        judge(&ops, model, &options_with(|it| it.isolation = level)),
                         Validity::Valid,
                         "{ops:?}"
                     );

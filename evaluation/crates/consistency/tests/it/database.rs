@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use evaluation_consistency::{Event, Model, Type, wgl::mixed};
 use serde_json::{Value, json};
 
+/// The models that it can simulate.
+pub const MODELS: [Model; 6] =
+    [Model::CasRegister, Model::KeyValue, Model::Set, Model::Counter, Model::Bank, Model::ListAppend];
+
 pub type State = BTreeMap<String, Value>;
 
 /// How the database runs an operation.
@@ -132,6 +136,7 @@ impl Simulation {
                 let from = random.below(3);
                 ("transfer", None, json!({"from": from, "to": (from + 1) % 3, "amount": 1 + random.below(5)}))
             }
+            (model, _) => unreachable!("{model} is not simulated"),
         }
     }
 

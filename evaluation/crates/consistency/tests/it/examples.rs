@@ -6,7 +6,7 @@ use evaluation_consistency::{
 };
 use serde_json::json;
 
-use crate::names;
+use crate::{names, options_with};
 
 /// Judges operations that follow one another. Each is `f argument`, with `=> result` or a `fail` or `info` before it.
 fn serial(model: Model, options: &Options, operations: &[&str]) -> Result<Analysis, CheckError> {
@@ -77,7 +77,7 @@ fn each_anomaly_of_transactions_is_forbidden_from_its_level_on() {
         for isolation in [ReadUncommitted, ReadCommitted, SnapshotIsolation, Serializable, StrictSerializable]
         {
             is_forbidden |= isolation == weakest;
-            let options = Options { isolation, ..Options::default() };
+            let options = options_with(|it| it.isolation = isolation);
             let found = names(&serial(Model::ListAppend, &options, &operations).unwrap());
             assert!(
                 if is_forbidden { found.contains(&name) } else { found.is_empty() },
@@ -109,7 +109,7 @@ fn a_long_cycle_is_found_and_shown_in_part() {
     let length = 20_000;
     let step = |key| format!("txn [[:append {key} 1] [:r {} [1]]]", (key + 1) % length);
     let operations: Vec<_> = (0..length).map(step).collect();
-    let options = Options { isolation: Isolation::ReadCommitted, ..Options::default() };
+    let options = options_with(|it| it.isolation = Isolation::ReadCommitted);
     let analysis =
         serial(Model::ListAppend, &options, &Vec::from_iter(operations.iter().map(String::as_str)));
     let cycle = analysis.unwrap().anomalies.remove(0);
@@ -157,17 +157,14 @@ fn the_rules_of_sets_counters_banks_and_registers() {
 #[test]
 fn options_change_the_rules() {
     let found = |model, options, operation| names(&serial(model, &options, &[operation]).unwrap());
-    let overdrawn = Options { negative_balances: true, total: Some(9), ..Options::default() };
+    let overdrawn = options_with(|it| (it.negative_balances, it.total) = (true, Some(9)));
     assert_eq!(found(Model::Bank, overdrawn, "read nil => {0 11 1 -1}"), ["wrong total"]);
-    assert!(
-        found(Model::CasRegister, Options { initial: json!(0), ..Options::default() }, "read nil => 0")
-            .is_empty()
-    );
+    assert!(found(Model::CasRegister, options_with(|it| it.initial = json!(0)), "read nil => 0").is_empty());
 }
 
 #[test]
 fn a_history_that_shows_nothing_says_so() {
-    for model in Model::ALL {
+    for &model in Model::ALL {
         assert_eq!(judged(model, &[]).validity, Validity::Unknown);
     }
     assert_eq!(judged(Model::CasRegister, &["info write 1", "fail read nil"]).validity, Validity::Unknown);

@@ -5,8 +5,8 @@ use evaluation_consistency::{
 };
 
 use crate::{
-    database::{Behaviour, Random, Simulation},
-    events, judge, names,
+    database::{Behaviour, MODELS, Random, Simulation},
+    events, judge, names, options_with,
 };
 
 fn judge_file(file: &[u8], model: Model) -> Analysis {
@@ -95,7 +95,7 @@ fn an_error_names_its_line() {
 
 #[test]
 fn what_is_written_is_read_back() {
-    for model in Model::ALL {
+    for model in MODELS {
         let history = events(Simulation::new(model, Behaviour::Overwrites, 3));
         let expected = judge(&history, model, Isolation::default());
         assert_eq!(expected.validity, Validity::Invalid, "{model}");
@@ -145,7 +145,7 @@ fn a_damaged_file_is_judged_or_refused() {
     const DAMAGE: &[u8] = b"0123456789012345{}[]()\"\\#_:; \n-u\xff\xc3";
     let (mut random, mut outcomes) = (Random(0), [0; 2]);
     let mut files: Vec<_> = FILES.iter().map(|file| (Model::CasRegister, file.as_bytes().to_vec())).collect();
-    for model in Model::ALL {
+    for model in MODELS {
         let (mut writer, mut file) = (Writer::default(), Vec::new());
         let simulation = Simulation { operations: 8, ..Simulation::new(model, Behaviour::Atomic, 0) };
         simulation.run(|event| writer.write_edn(&mut file, &event).unwrap());
@@ -169,11 +169,9 @@ fn a_damaged_file_is_judged_or_refused() {
 
 #[test]
 fn transactions_need_neither_invocations_nor_processes() {
-    use evaluation_consistency::{AnyModel, Settings, check_any};
-
     let anomalies = |text: &str, level: &str| {
-        let settings = Settings { level: level.parse().unwrap(), ..Options::default().into() };
-        names(&check_any(&read(text.as_bytes()).unwrap(), AnyModel::RwRegister, &settings).unwrap())
+        let options = options_with(|it| it.isolation = level.parse().unwrap());
+        names(&check(&read(text.as_bytes()).unwrap(), Model::RwRegister, &options).unwrap())
     };
     let bare = "{:process 0 :type :ok :value [[:w :x 1]]} {:process 0 :type :ok :value [[:r :x nil]]}";
     for text in [bare, &format!("{{:process 0 :type :invoke :value [[:w :x 1]]}} {bare}")] {

@@ -18,10 +18,16 @@ fn events(simulation: Simulation) -> Vec<Event> {
     events
 }
 
+fn options_with(change: impl FnOnce(&mut Options)) -> Options {
+    let mut options = Options::default();
+    change(&mut options);
+    options
+}
+
 fn judge(events: &[Event], model: Model, isolation: Isolation) -> Analysis {
     let mut history = History::default();
     events.iter().for_each(|event| history.push(event.clone()).expect("events pair up"));
-    check(&history, model, &Options { isolation, ..Options::default() }).expect("events fit the model")
+    check(&history, model, &options_with(|it| it.isolation = isolation)).expect("events fit the model")
 }
 
 fn names(analysis: &Analysis) -> Vec<&'static str> {

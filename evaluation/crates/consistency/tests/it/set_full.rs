@@ -1,23 +1,23 @@
 //! Following the elements of a set through all reads.
 
-use evaluation_consistency::{Analysis, AnyModel, Options, Settings, Validity, check_any, read};
+use evaluation_consistency::{Analysis, Model, Options, Validity, check, read};
 
-use crate::names;
+use crate::{names, options_with};
 
 /// Adds 1 with this outcome, and then reads once for each character: `+` with the element, `-` without.
-fn judged(model: &str, outcome: &str, reads: &str, settings: &Settings) -> Analysis {
+fn judged(model: &str, outcome: &str, reads: &str, options: &Options) -> Analysis {
     let mut log = format!("0 :invoke :add 1\n0 :{outcome} :add 1\n");
     for read in reads.chars() {
         log += &format!("1 :invoke :read nil\n1 :ok :read [{}]\n", if read == '+' { "1" } else { "" });
     }
-    let model: AnyModel = model.parse().expect("it is a model");
-    check_any(&read(log.as_bytes()).expect("it is a log"), model, settings).expect("it fits the model")
+    let model: Model = model.parse().expect("it is a model");
+    check(&read(log.as_bytes()).expect("it is a log"), model, options).expect("it fits the model")
 }
 
 #[test]
 fn every_sequence_of_five_reads_is_classified() {
-    let lenient = Settings::from(Options::default());
-    let strict = Settings { linearizable: true, ..lenient.clone() };
+    let lenient = Options::default();
+    let strict = options_with(|it| it.linearizable = true);
     for (bits, outcome) in (0..32).flat_map(|bits| [(bits, "ok"), (bits, "info")]) {
         let reads = format!("{bits:05b}").replace('0', "-").replace('1', "+");
         let due = if outcome == "ok" { &reads } else { reads.trim_start_matches('-') };
@@ -39,6 +39,6 @@ fn every_sequence_of_five_reads_is_classified() {
 
 #[test]
 fn a_read_during_the_load_proves_no_loss() {
-    let settings = Settings { lacks_final_read: true, ..Options::default().into() };
-    assert_eq!(judged("set-full", "ok", "+-", &settings).validity, Validity::Unknown);
+    let options = options_with(|it| it.no_final_read = true);
+    assert_eq!(judged("set-full", "ok", "+-", &options).validity, Validity::Unknown);
 }

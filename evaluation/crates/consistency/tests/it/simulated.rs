@@ -6,7 +6,7 @@ use evaluation_consistency::{Dependency, Event, Isolation, Model, Type, Validity
 use serde_json::Value;
 
 use crate::{
-    database::{Behaviour, Simulation, State, apply},
+    database::{Behaviour, MODELS, Simulation, State, apply},
     events, judge, names,
 };
 
@@ -23,7 +23,7 @@ fn found(model: Model, behaviour: Behaviour, isolation: Isolation) -> BTreeSet<&
 
 #[test]
 fn a_correct_database_is_valid() {
-    for model in Model::ALL {
+    for model in MODELS {
         for seed in 0..8 {
             let history = events(Simulation::new(model, Behaviour::Atomic, seed));
             let analysis = judge(&history, model, Isolation::StrictSerializable);
