@@ -29,17 +29,17 @@ fn the_page_of_scenario_keys_is_up_to_date() {
     let mut body = "[Scenarios](scenarios.md) explains what they do.\n".to_owned();
     for table in loadgen_scenario::keys::tables() {
         body += &format!("\n## {}\n\n| key | default | description |\n| --- | --- | --- |\n", table.title);
-        for key in table.keys {
+        for key in &table.keys {
             let is_value =
                 key.default.starts_with(|c: char| !c.is_alphabetic()) || key.default.parse::<bool>().is_ok();
-            let default = if is_value { format!("`{}`", key.default) } else { key.default.to_owned() };
+            let default = if is_value { format!("`{}`", key.default) } else { key.default.clone() };
             let names = key.schema["enum"].as_array().filter(|names| names.len() < 10).into_iter().flatten();
             let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
             let names = if names.is_empty() { String::new() } else { names.join(", ") + ": " };
             body += &format!("| `{}` | {default} | {names}{} |\n", key.name, key.about);
         }
     }
-    generated("scenario-keys", "Scenario keys", "`loadgen/crates/scenario/src/keys.rs`", &body);
+    generated("scenario-keys", "Scenario keys", "the tables of keys in `loadgen/crates/scenario`", &body);
 }
 
 #[test]

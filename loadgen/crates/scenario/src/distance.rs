@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use veil_types::NodeId;
 
-use crate::document::{Invalid, Item, Keys, quoted, time};
+use crate::document::{Invalid, Item, quoted, time};
 
 /// The longest round trip.
 const LONGEST: Duration = Duration::from_secs(2);
@@ -72,7 +72,7 @@ impl Distance {
             return Ok(Self::of(nodes, |(from, _)| if from == OUTSIDE { Duration::ZERO } else { between }));
         }
         if item.is_string() {
-            let Some(sites) = item.choice(&PRESETS, &[])? else { return Ok(Self::Random) };
+            let Some(sites) = item.choice(&PRESETS)? else { return Ok(Self::Random) };
             return Ok(Self::of(nodes, |(from, to)| {
                 let [from, to] = [from, to].map(|id| id.saturating_sub(1) as usize % 3);
                 Duration::from_micros(sites[if from == to { 0 } else { from + to }])
@@ -81,7 +81,7 @@ impl Distance {
         let keys: Vec<String> = pairs(nodes).map(key).collect();
         let known: Vec<&str> =
             ["nodes", "clients"].into_iter().chain(keys.iter().map(String::as_str)).collect();
-        let section = item.section(&Keys { known: &known, later: &[] })?;
+        let section = item.section(&known)?;
         let mut given = BTreeMap::new();
         for (key, item) in known.iter().filter_map(|key| Some((*key, section.get(key)?))) {
             given.insert(key, round_trip(&item)?);

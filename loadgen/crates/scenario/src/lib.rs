@@ -12,7 +12,6 @@ mod distance;
 mod document;
 mod error;
 mod experiment;
-
 pub mod fault;
 mod file;
 #[doc(hidden)]
@@ -25,14 +24,13 @@ mod load;
 mod operation;
 #[doc(hidden)]
 pub mod random;
-mod read;
 mod settle;
 mod shipped;
 mod system;
+mod tables;
 mod target;
 #[cfg(test)]
 mod tests;
-mod write;
 
 use std::time::Duration;
 
@@ -42,13 +40,11 @@ pub use check::HistoryCheck;
 pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
-
 pub use file::ScenarioText;
 pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 #[doc(hidden)]
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
-
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
 pub use operation::{OperationId, OperationKind, OutcomeKind};

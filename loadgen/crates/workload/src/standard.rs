@@ -3,54 +3,23 @@
 
 use loadgen_scenario::{
     Load, OperationKind,
-    custom::{Model, Workload},
+    custom::{Draw, Model, ModelSpec, NO_TOKEN, Objects, Workload},
 };
 use loadgen_systems::custom::Op;
 use rand::{Rng, RngExt as _, seq::IndexedRandom as _};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::Planned;
 
 /// After this many operations, reads of a set get rarer.
 const SMALL_SET: f64 = 2000.0;
-/// The maximum of an addition to a counter, and of a transfer.
-const MAX_AMOUNT: u32 = 5;
-/// The maximum number of reads and appends in a transaction.
-const MAX_STEPS: u64 = 4;
-/// A token that never holds the lock.
-const NO_TOKEN: u64 = 0;
 
 /// Draws the key and the argument of an operation.
 pub(crate) fn draw(workload: &Workload, Planned { op, kind, .. }: Planned, rng: &mut impl Rng) -> Op {
-    let Workload { model, keys, operations_per_key, accounts, .. } = *workload;
-    let uses = if model.has_transactions() { op * (MAX_STEPS + 1) / 2 } else { op };
-    let generation =
-        if model == Model::Load { 0 } else { uses / u64::from(operations_per_key) / u64::from(keys) };
-    let first = (generation * u64::from(keys)) as u32;
-    let write = if model == Model::RwRegister { "w" } else { "append" };
-    let value = match (kind, model) {
-        (OperationKind::Add, Model::Queue) | (OperationKind::Cas, Model::Mutex) => json!(op + 1),
-        (_, Model::Mutex) => json!(NO_TOKEN),
-        (OperationKind::Write, Model::Load) | (OperationKind::Add, Model::Set) => json!(op),
-        (OperationKind::Write, _) => json!(op + 1),
-        // Nobody writes 0. The generator replaces it once it knows a value of the key.
-        (OperationKind::Cas, _) => json!([0, op + 1]),
-        (OperationKind::Put | OperationKind::Append, _) => json!(format!("x{op};")),
-        (OperationKind::Add, _) => json!(rng.random_range(1..=MAX_AMOUNT)),
-        (OperationKind::Transfer, _) => {
-            let from = rng.random_range(0..accounts);
-            let to = (from + rng.random_range(1..accounts)) % accounts;
-            json!({ "from": from, "to": to, "amount": rng.random_range(1..=MAX_AMOUNT) })
-        }
-        (OperationKind::Txn, _) => (0..rng.random_range(1..=MAX_STEPS))
-            .map(|step| match (first + rng.random_range(0..keys), rng.random()) {
-                (key, true) => json!([write, key, op * MAX_STEPS + step]),
-                (key, false) => json!(["r", key, null]),
-            })
-            .collect(),
-        _ => Value::Null,
-    };
-    Op { f: model.function(kind), key: has_keys(model).then(|| first + rng.random_range(0..keys)), value }
+    let model = workload.model;
+    let mut draw = Draw { workload, op, rng };
+    let value = ModelSpec::of(model).function(kind).map_or(Value::Null, |f| (f.argument)(&mut draw));
+    Op { f: model.function(kind), key: has_keys(model).then(|| draw.key()), value }
 }
 
 /// Draws one of the requests of a named operation. Each has a key, and the number of its operation as its
@@ -73,27 +42,25 @@ pub(crate) fn thin_reads(planned: Planned, rng: &mut impl Rng) -> Planned {
 }
 
 fn has_keys(model: Model) -> bool {
-    matches!(model, Model::CasRegister | Model::KeyValue | Model::Load)
+    ModelSpec::of(model).objects == Objects::Keys
 }
 
-/// The argument of `setup`: the balances of a bank.
+/// The operation `setup`. Its argument is the initial state, such as the balances of a bank.
 pub fn setup(workload: &Workload) -> Op {
-    let Workload { model, accounts, total, .. } = *workload;
-    let balance =
-        |account: u32| (account.to_string(), json!(total / accounts + u32::from(account < total % accounts)));
-    let value = (model == Model::Bank).then(|| (0..accounts).map(balance).collect::<Map<_, _>>());
-    Op { value: json!(value), ..Op::plain("setup") }
+    let value = ModelSpec::of(workload.model).setup.map_or(Value::Null, |state| state(workload));
+    Op { value, ..Op::plain("setup") }
 }
 
 /// The operation that reads this key, or the only object; `None` if the workload has no such read.
 pub fn read(model: Model, key: u32) -> Option<Op> {
-    let value = if model.has_transactions() { json!([["r", key, null]]) } else { Value::Null };
-    Some(Op { f: model.reading()?.name(), key: has_keys(model).then_some(key), value })
+    let is_transaction = ModelSpec::of(model).objects == Objects::Transactions;
+    let value = if is_transaction { json!([["r", key, null]]) } else { Value::Null };
+    Some(Op { f: model.function(model.reading()?), key: has_keys(model).then_some(key), value })
 }
 
 /// An operation that shows that a node works, and that leaves an empty system empty; `None` if nothing is checked.
 pub fn probe(model: Model) -> Option<Op> {
-    let value = json!((model == Model::Mutex).then_some(NO_TOKEN));
+    let value = json!(ModelSpec::of(model).has_tokens.then_some(NO_TOKEN));
     read(model, 0).or(Some(Op { value, ..Op::plain(model.function(model.probe()?)) }))
 }
 
@@ -121,17 +88,5 @@ pub fn written_keys(kind: OperationKind, key: Option<u32>, value: &str) -> Vec<u
 
 /// Whether that is what [`probe`] returns before the load.
 pub fn is_initial(workload: &Workload, read: &Value) -> bool {
-    let is_empty = |list: &Value| list.is_null() || *list == json!([]);
-    match workload.model {
-        Model::KeyValue => read.is_null() || read == "",
-        Model::Set => is_empty(read),
-        Model::Counter => read.is_null() || read.as_f64() == Some(0.0),
-        Model::Bank => read.as_object().is_some_and(|all| {
-            all.values().map(Value::as_f64).sum::<Option<f64>>() == Some(workload.total.into())
-        }),
-        Model::RwRegister => read[0][0] == "r" && read[0][2].is_null(),
-        Model::UniqueIds | Model::Mutex => true,
-        Model::ListAppend => read[0][0] == "r" && is_empty(&read[0][2]),
-        _ => read.is_null(),
-    }
+    (ModelSpec::of(workload.model).is_initial)(workload, read)
 }

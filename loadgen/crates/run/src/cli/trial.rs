@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_scenario::{
     Scenario, ScenarioText,
-    custom::{Answer, Custom, Driving, Model, NamedRequests, Workload},
+    custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
 };
 use loadgen_systems::custom::{Answered, Op, shown};
 use loadgen_workload::standard;
@@ -103,7 +103,10 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
         };
         let mut has_skipped = false;
         let mut ids = vec![Value::Null];
-        for (op, answer, value) in script(&custom.workload) {
+        let key = standard::probe(model).map_or(Some(0), |read| read.key);
+        for TrialStep { f, argument, answer, result: value } in (ModelSpec::of(model).trial)(&custom.workload)
+        {
+            let op = Op { f, key, value: argument };
             if !is_used(&op) {
                 has_skipped = true;
                 continue;
@@ -185,61 +188,5 @@ fn show((node, answered): (usize, &Answered)) {
             line.chars().map(|c| if veil_types::is_unprintable(c) { ' ' } else { c }).collect();
         // A closed output is reported with the result.
         let _ = console::print(&format!("n{} {}\n", node + 1, line.trim_end()));
-    }
-}
-
-/// Operations, each with its answer and its result on a system that has only seen those before it.
-fn script(workload: &Workload) -> Vec<(Op, Answer, Option<Value>)> {
-    let key = standard::probe(workload.model).map_or(Some(0), |read| read.key);
-    let change = |f, value| (Op { f, key, value }, Answer::Ok, None);
-    let refused = |f, value| (Op { f, key, value }, Answer::Fail, None);
-    let read = |f, result| (Op { f, key, value: Value::Null }, Answer::Ok, Some(result));
-    match workload.model {
-        Model::CasRegister => vec![
-            change("write", json!(1)),
-            read("read", json!(1)),
-            change("cas", json!([1, 2])),
-            refused("cas", json!([1, 3])),
-            read("read", json!(2)),
-        ],
-        Model::KeyValue => {
-            vec![change("put", json!("a;")), change("append", json!("b;")), read("get", json!("a;b;"))]
-        }
-        Model::Set => vec![change("add", json!(1)), read("read", json!([1]))],
-        Model::Counter => vec![change("add", json!(2)), change("add", json!(3)), read("read", json!(5))],
-        Model::Bank => {
-            let mut after = standard::setup(workload).value;
-            for (account, change) in [("0", -1), ("1", 1)] {
-                after[account] = json!(after[account].as_i64().unwrap_or_default() + change);
-            }
-            let transfer = |amount: u32| json!({ "from": 0, "to": 1, "amount": amount });
-            vec![
-                change("transfer", transfer(1)),
-                refused("transfer", transfer(workload.total + 1)),
-                read("read", after),
-            ]
-        }
-        Model::ListAppend => {
-            let steps = |list| json!([["append", 0, 1], ["append", 0, 2], ["r", 0, list]]);
-            vec![(Op { f: "txn", key, value: steps(Value::Null) }, Answer::Ok, Some(steps(json!([1, 2]))))]
-        }
-        Model::RwRegister => {
-            let steps = |value| json!([["w", 0, 1], ["w", 0, 2], ["r", 0, value], ["r", 1, null]]);
-            vec![(Op { f: "txn", key, value: steps(Value::Null) }, Answer::Ok, Some(steps(json!(2))))]
-        }
-        Model::Queue => {
-            vec![change("enqueue", json!(1)), read("dequeue", json!(1)), read("dequeue", Value::Null)]
-        }
-        Model::UniqueIds => vec![change("generate", Value::Null); 2],
-        Model::Mutex => vec![
-            change("acquire", json!(1)),
-            refused("acquire", json!(2)),
-            refused("release", json!(2)),
-            change("release", json!(1)),
-            refused("release", json!(1)),
-            change("acquire", json!(3)),
-            change("release", json!(3)),
-        ],
-        _ => vec![change("write", json!(1)), change("read", Value::Null)],
     }
 }

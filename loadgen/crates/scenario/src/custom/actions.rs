@@ -9,15 +9,49 @@ use loadgen_cluster::{
 use serde_json::Value as Json;
 use veil_types::{NodeId, text::keyword};
 
-use super::{Address, Custom, Template, named::intern};
+use super::{Address, Custom, Template, named::intern, node::commands};
 use crate::{
     document::{Invalid, Item, Section},
     fault::FaultKind,
-    keys::{OWN_FAULT, REPLACE},
+    keys::{REQUIRED, format::*, table},
 };
 
 const MAX_FAULTS: usize = 64;
 const MAX_NAME: usize = 32;
+
+table! {
+    ReplaceKeys "replace" "`[node.replace]`" {
+        /// replaces `node.command`
+        command = commands();
+        /// adds to `node.env`
+        env = map(text());
+        /// adds to `node.files`
+        files = map(text());
+        /// adds to `[vars]`
+        vars = map(any());
+        /// replaces `node.init`
+        init = commands();
+        /// a command that removes the old member
+        remove = list(text());
+        /// a command that runs before the replacement starts
+        add = list(text());
+        /// a command that runs once the replacement is ready
+        join = list(text());
+        /// how long each of these commands may take
+        timeout: Duration = positive_duration().or(NodeSpec::TIMEOUT);
+    }
+}
+
+table! {
+    OwnFaultKeys "own_fault" "`[node.faults.NAME]`" {
+        /// a command that injects the fault
+        inject = list(text()).by_default(REQUIRED);
+        /// a command that heals it; without one, the fault ends with `inject`
+        heal = list(text());
+        /// how long each of these commands may take
+        timeout: Duration = positive_duration().or(NodeSpec::TIMEOUT);
+    }
+}
 
 /// The command that performs an action.
 #[derive(Debug, Clone, PartialEq)]
@@ -35,7 +69,8 @@ pub struct ActionCommand {
 /// Reads all such commands in `[node]`.
 pub(super) fn read(node: &Section) -> Result<Vec<ActionCommand>, Invalid> {
     let membership = [Action::Remove, Action::Add, Action::Join];
-    let mut all = commands(&node.section("replace", &REPLACE)?, "node.replace", &membership)?;
+    let replace = ReplaceKeys::within(node, "replace")?;
+    let mut all = given(&replace, "node.replace", &membership, replace.timeout()?)?;
     let Some(table) = node.get("faults") else { return Ok(all) };
     let mut faults = table.entries("a table for each fault, such as [node.faults.compact]")?;
     if faults.len() > MAX_FAULTS {
@@ -47,15 +82,20 @@ pub(super) fn read(node: &Section) -> Result<Vec<ActionCommand>, Invalid> {
     for item in faults {
         let name = fault_name(&item, item.name_in(&table), &taken)?;
         taken.push(name);
-        let section = item.section(&OWN_FAULT)?;
-        section.need("inject", "a command, such as inject = [\"sh\", \"compact.sh\"]")?;
-        all.extend(commands(&section, item.key(), &[Action::Inject(name), Action::Heal(name)])?);
+        let keys = OwnFaultKeys::of(&item)?;
+        keys.need("inject", "a command, such as inject = [\"sh\", \"compact.sh\"]")?;
+        all.extend(given(&keys, item.key(), &[Action::Inject(name), Action::Heal(name)], keys.timeout()?)?);
     }
     Ok(all)
 }
 
-fn commands(section: &Section, table: &str, actions: &[Action]) -> Result<Vec<ActionCommand>, Invalid> {
-    let timeout = section.get("timeout").map_or(Ok(NodeSpec::TIMEOUT), |item| item.duration_above_zero())?;
+/// The commands that a table gives for these actions.
+fn given(
+    section: &Section,
+    table: &str,
+    actions: &[Action],
+    timeout: Duration,
+) -> Result<Vec<ActionCommand>, Invalid> {
     let command = |&action: &Action| {
         let words = Template::command(&section.get(action.key())?);
         Some(words.map(|words| ActionCommand { action, table: table.to_owned(), words, timeout }))

@@ -1,17 +1,74 @@
 //! `[client]`: a program that speaks JSON lines, or templates of HTTP requests.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{HttpSettings, Model, NamedRequests, Request, Template, Timeouts, named::check_name};
-use crate::document::{Invalid, Item, Keys};
-use crate::keys::{CLIENT, TIMEOUTS};
+use super::{
+    Function, HttpSettings, HttpVersion, Model, ModelSpec, NamedRequests, Request, Template, Timeouts,
+    named::check_name,
+    node::{command, env},
+    request::{DataFiles, data, headers, version},
+    timeouts::TimeoutKeys,
+};
+use crate::{
+    document::{Invalid, Item},
+    keys::{
+        Scope::{ClientProgram, Http},
+        format::*,
+        table,
+    },
+};
 
-/// The operations of the standard workloads, and those of the run itself.
-const FUNCTIONS: [&str; 16] = [
-    "read", "write", "cas", "get", "put", "append", "add", "transfer", "txn", "enqueue", "dequeue",
-    "generate", "acquire", "release", "setup", "status",
-];
+const PEM: &str = "the path of a PEM file";
 const MAX_REQUESTS: usize = crate::OperationId::MAX_OWN;
+
+table! {
+    ClientKeys "client" "`[client]`" {
+        /// a program that speaks JSON lines; [Clients](../testing/your-own-system.md#clients) explains this table
+        command: Vec<Template> = command().only_for(ClientProgram);
+        /// its environment variables
+        env: Vec<(String, Template)> = env().only_for(ClientProgram);
+        /// client processes per node and load generator, up to 256
+        processes: u32 = count(1..=256).or(4).only_for(ClientProgram);
+        /// concurrent requests per client process
+        in_flight: u32 = count(1..=1_000_000).or(1).only_for(ClientProgram);
+        /// whether it takes the operation `setup`
+        setup: bool = flag().or(false).only_for(ClientProgram);
+        /// whether it takes the operation `status`
+        status: bool = flag().or(false).only_for(ClientProgram);
+        /// instead of a program, a request for each operation, or [requests with your own
+        /// names](../testing/load-testing.md#several-requests)
+        http = map(subtable("request"));
+        /// the headers of all requests
+        headers: Vec<(String, Template)> = map(text()).read(headers).or_value(Vec::new()).only_for(Http);
+        /// [CSV files](../testing/load-testing.md#values), by the name of their placeholder
+        data: DataFiles = map(either(text(), subtable("data"))).read(data).or_value(BTreeMap::new()).only_for(Http);
+        /// 1.1 or 2
+        http_version: Option<HttpVersion> = number().read(version).optional().by_default("negotiated").only_for(Http);
+        /// follow up to 10 redirects
+        redirects: bool = flag().or(false).only_for(Http);
+        /// ask for compressed responses
+        compressed: bool = flag().or(false).only_for(Http);
+        /// use HTTPS for nodes whose address has no scheme
+        tls: Option<bool> = flag().optional().by_default("with one of the next keys").only_for(Http);
+        /// a PEM file with the certificates to trust
+        ca: Option<PathBuf> = path(PEM).optional().by_default("the system's").only_for(Http);
+        /// a PEM file with the client certificate
+        cert: Option<PathBuf> = path(PEM).optional().only_for(Http);
+        /// a PEM file with its private key
+        key: Option<PathBuf> = path(PEM).optional().by_default("in `cert`").only_for(Http);
+        /// accept any certificate
+        insecure: bool = flag().or(false).only_for(Http);
+        /// the name that certificates must have
+        server_name: Option<String> = string("a host name").optional().by_default("the node's host").only_for(Http);
+        /// which node is asked
+        route: Route = named([("any", Route::Any), ("fixed", Route::Fixed), ("leader", Route::Leader)]).or("fixed");
+        /// whether a client fails over to other nodes, so that it may succeed [while its node is
+        /// down](run-directory.md#fault-evidence)
+        failover: bool = flag().or(false);
+        /// [time limits](time-limits.md) outside the load
+        timeouts = subtable("timeouts");
+    }
+}
 
 /// How operations reach the nodes.
 #[derive(Debug, Clone, PartialEq)]
@@ -70,12 +127,12 @@ pub enum Route {
 
 impl Client {
     pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)], model: Model) -> Result<Self, Invalid> {
-        let section = item.section(&CLIENT)?;
-        let settings = HttpSettings::read(&section)?;
+        let keys = ClientKeys::of(item)?;
+        let settings = HttpSettings::read(&keys)?;
         let mut named = None;
-        let (driving, has_setup, has_status) = match section.get("http") {
+        let (driving, has_setup, has_status) = match keys.http() {
             Some(http) => {
-                if let Some(item) = CLIENT.known[..6].iter().find_map(|key| section.get(key)) {
+                if let Some(item) = ClientKeys::table().given(ClientProgram, &keys) {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
                 let (requests, is_named) = requests(&http, ports, &settings, model)?;
@@ -88,33 +145,27 @@ impl Client {
                 (Driving::Http(requests), has_setup, has_status)
             }
             None => {
-                if let Some(item) = HttpSettings::KEYS.iter().find_map(|key| section.get(key)) {
+                if let Some(item) = ClientKeys::table().given(Http, &keys) {
                     return Err(
                         item.invalid("is a setting of client.http", "no such key with a client program")
                     );
                 }
-                let count = |key, default, most| {
-                    section.get(key).map_or(Ok(default), |item| item.integer_u32(1..=most))
-                };
-                let flag = |key| section.get(key).map_or(Ok(false), |item| item.boolean());
+                keys.need("command", "a client program, or client.http")?;
                 let program = Driving::Program {
-                    command: Template::command(
-                        &section.need("command", "a client program, or client.http")?,
-                    )?,
-                    env: Template::table(section.get("env"), "a table of environment variables")?,
-                    processes: count("processes", 4, 256)?,
-                    in_flight: count("in_flight", 1, 1_000_000)?,
+                    command: keys.command()?,
+                    env: keys.env()?,
+                    processes: keys.processes()?,
+                    in_flight: keys.in_flight()?,
                 };
-                (program, flag("setup")?, flag("status")?)
+                (program, keys.setup()?, keys.status()?)
             }
         };
-        let routes = [("any", Route::Any), ("fixed", Route::Fixed), ("leader", Route::Leader)];
-        let route = section.get("route").map_or(Ok(Route::Fixed), |item| item.choice(&routes, &[]))?;
+        let route = keys.route()?;
         if route == Route::Leader && !has_status {
-            return Err(section.invalid("route", "no leader is known", super::NEEDS_STATUS));
+            return Err(keys.invalid("route", "no leader is known", super::NEEDS_STATUS));
         }
-        let timeouts = Timeouts::read(&section.section("timeouts", &TIMEOUTS)?)?;
-        let fails_over = section.get("failover").map_or(Ok(false), |item| item.boolean())?;
+        let timeouts = Timeouts::read(&TimeoutKeys::within(&keys, "timeouts")?)?;
+        let fails_over = keys.failover()?;
         Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named })
     }
 
@@ -122,8 +173,19 @@ impl Client {
     /// that it saves.
     #[doc(hidden)]
     pub fn is_standard(&self, name: &str) -> bool {
-        self.named.is_none() && FUNCTIONS.contains(&name)
+        self.named.is_none() && functions().contains(&name)
     }
+}
+
+/// The operations of the standard workloads, and those of the run itself.
+fn functions() -> Vec<&'static str> {
+    let mut names = Vec::new();
+    for name in Function::all().map(|function| function.name).chain(["setup", "status"]) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
 }
 
 /// Whether the run itself sends this request. A weight makes it part of the load instead.
@@ -153,7 +215,7 @@ fn requests(
             let expected = "another name for a request that saves values, such as login";
             return Err(item.invalid("cannot save values, because the clients do not send it", expected));
         }
-        if model != Model::Load && request.weight.is_some() {
+        if ModelSpec::of(model).is_checked() && request.weight.is_some() {
             return Err(
                 item.invalid(format!("has a weight, and the workload is {}", model.name()), "load.mix")
             );
@@ -161,14 +223,14 @@ fn requests(
         names.push(name);
         requests.insert(name, request);
     }
-    if model != Model::Load {
+    if ModelSpec::of(model).is_checked() {
         // Any other request is a misspelt operation.
         names.retain(|name| !requests[name].save.is_empty());
-        table.section(&Keys { known: &[&FUNCTIONS[..], &names].concat(), later: &[] })?;
+        table.section(&[functions(), names].concat())?;
         return Ok((requests, false));
     }
     let is_standard =
-        requests.iter().all(|(name, request)| FUNCTIONS.contains(name) && request.weight.is_none())
+        requests.iter().all(|(name, request)| functions().contains(name) && request.weight.is_none())
             && (requests.contains_key("read") || requests.contains_key("write"));
     let mut load = requests.iter().filter(|(name, request)| !is_of_the_run(name, request));
     if load.all(|(_, request)| request.weight == Some(0)) {

@@ -4,20 +4,23 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use loadgen_cluster::compose::{ComposeOptions, External};
 
-use super::{Custom, TemplateError};
-use crate::document::{Invalid, Item, Section};
+use super::{Custom, TemplateError, node::NodeKeys};
+use crate::{
+    document::{Invalid, Item},
+    keys::Scope,
+};
 
 const FILES: &str = "the path of a Compose file, or a list of them";
 const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
-const EXTERNAL: [(&str, External); 3] =
+pub(super) const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
 /// Builds and pulls can be slow.
-const TIMEOUT: Duration = Duration::from_secs(30 * 60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// Reads the project, if there is one. Its paths are still relative, and it has no variables yet.
-pub(super) fn read(section: &Section) -> Result<Option<ComposeOptions>, Invalid> {
-    let Some(item) = section.get("compose") else {
-        return match ["external", "compose_timeout"].into_iter().find_map(|key| section.get(key)) {
+pub(super) fn read(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
+    let Some(item) = keys.compose() else {
+        return match NodeKeys::table().given(Scope::Compose, keys) {
             Some(item) => Err(item.invalid("given without node.compose", "no such key")),
             None => Ok(None),
         };
@@ -26,7 +29,7 @@ pub(super) fn read(section: &Section) -> Result<Option<ComposeOptions>, Invalid>
     if files.is_empty() {
         return Err(item.invalid("is empty", FILES));
     }
-    let list = section.need("services", SERVICES)?;
+    let list = keys.need("services", SERVICES)?;
     let services = strings(&list, SERVICES)?;
     if !(1..=9).contains(&services.len()) {
         return Err(list.invalid("is empty or too long", SERVICES));
@@ -37,8 +40,8 @@ pub(super) fn read(section: &Section) -> Result<Option<ComposeOptions>, Invalid>
         services,
         env: BTreeMap::new(),
         local_ports: Vec::new(),
-        external: section.get("external").map_or(Ok(External::Shared), |item| item.choice(&EXTERNAL, &[]))?,
-        timeout: section.get("compose_timeout").map_or(Ok(TIMEOUT), |item| item.duration_above_zero())?,
+        external: keys.external()?,
+        timeout: keys.compose_timeout()?,
     }))
 }
 

@@ -1,29 +1,30 @@
 //! A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
 
-mod actions;
-mod client;
+pub(crate) mod actions;
+pub(crate) mod client;
 mod compose;
 mod encoding;
 #[cfg(test)]
 mod http_tests;
 mod jinja;
+mod models;
 mod named;
-mod node;
+pub(crate) mod node;
 mod render;
-mod request;
+pub(crate) mod request;
 mod running;
 mod secrets;
 mod template;
 #[cfg(test)]
 mod tests;
-mod timeouts;
-mod workload;
+pub(crate) mod timeouts;
+pub(crate) mod workload;
 
 use std::path::PathBuf;
 
 use toml::{Table, Value};
 
-pub(crate) use self::workload::RENAMED;
+use self::workload::WorkloadKeys;
 #[doc(hidden)]
 pub use self::{
     actions::ActionCommand,
@@ -35,16 +36,16 @@ pub use self::{
 };
 pub use self::{
     client::{Client, Driving, Route},
+    models::{Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep},
     node::{Node, Source},
     request::{Answer, Request, Response},
     running::Address,
     template::{Template, TemplateError, render_command},
-    workload::{Model, Workload},
+    workload::Workload,
 };
 use crate::{
     Cluster, HistoryCheck, Images, Load, Origin,
     document::{Invalid, Section},
-    keys::WORKLOAD,
     legacy,
 };
 
@@ -91,7 +92,9 @@ impl Custom {
 
     /// The default checks, and all that are possible.
     pub(crate) fn checks(&self) -> (Vec<HistoryCheck>, Vec<HistoryCheck>) {
-        let usual = Vec::from_iter((self.workload.model != Model::Load).then_some(HistoryCheck::Consistency));
+        let usual = Vec::from_iter(
+            ModelSpec::of(self.workload.model).is_checked().then_some(HistoryCheck::Consistency),
+        );
         let terms = self.client.has_status.then_some(HistoryCheck::OneLeaderATerm);
         (usual.clone(), usual.into_iter().chain(terms).collect())
     }
@@ -154,7 +157,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         node.remove("folder");
     }
     let client = root.need("client", "[client] with command or http")?;
-    let mut workload = Workload::read(&root.section("workload", &WORKLOAD)?, Some(Model::Load))?;
+    let mut workload = Workload::read(&WorkloadKeys::within(root, "workload")?, Some(Model::Load))?;
     let mut client = Client::read(&client, &node.ports, workload.model)?;
     if let Some((named, spared)) = client.named.as_mut().zip(beside_other) {
         legacy::group_rarest(named, &spared);
@@ -162,7 +165,7 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.
     if client.named.is_none() {
         let item = root.need("workload", "[workload] with a name, such as \"cas-register\"")?;
-        workload = Workload::read(&item.section(&WORKLOAD)?, None)?;
+        workload = Workload::read(&WorkloadKeys::of(&item)?, None)?;
     }
     Ok(Some(Box::new(Custom { folder, node, client, workload, verbatim })))
 }

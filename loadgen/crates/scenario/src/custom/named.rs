@@ -7,7 +7,7 @@ use std::{
 
 use veil_types::text::folded;
 
-use super::Model;
+use super::{Function, Model};
 use crate::{
     OperationId, OperationKind,
     document::{Invalid, Item},
@@ -66,7 +66,7 @@ impl OperationNames {
         if !self.own.is_empty() {
             return self.own().find(|(_, own)| folded(own) == name).map(|(id, _)| id);
         }
-        let renamed = super::RENAMED.iter().find(|(.., own)| *own == name).map(|(_, kind, _)| *kind);
+        let renamed = Function::named(&name).map(|function| function.kind);
         OperationKind::KNOWN.into_iter().find(|kind| kind.name() == name).or(renamed).map(Into::into)
     }
 }

@@ -6,12 +6,140 @@ use std::{
     time::Duration,
 };
 
-use loadgen_cluster::{Driver, compose::ComposeOptions, spec::NodeSpec};
+use loadgen_cluster::{
+    Driver,
+    compose::{ComposeOptions, External},
+    spec::NodeSpec,
+};
 use toml::Table;
 
-use super::{ActionCommand, Template, actions, request::port, running::NAMES};
-use crate::document::{Invalid, Item, Keys, Section};
-use crate::keys::{NODE, READY, REPLACE, SINGLE, UPGRADE};
+use super::{
+    ActionCommand, Template,
+    actions::{self, ReplaceKeys},
+    compose,
+    request::port,
+    running::NAMES,
+};
+use crate::{
+    document::{Invalid, Item, Section},
+    keys::{self, Key, Scope, format::*, table},
+};
+
+table! {
+    NodeKeys "node" "`[node]`" {
+        /// a program and its arguments; [Nodes](../testing/your-own-system.md#nodes) explains this table
+        command = commands();
+        /// the URL or `HOST:PORT` of each node that is [already running](../testing/load-testing.md#running-nodes);
+        /// nothing is started then
+        address = either(text(), list(text()));
+        /// what runs before a node's first start
+        init = commands();
+        /// environment variables
+        env = map(text());
+        /// templates of files, by name
+        files = map(text());
+        /// an image that the engine has
+        image = text();
+        /// a Compose file, or several
+        compose = either(text(), list(text()));
+        /// its services that are nodes; a repeated name is the next replica
+        services = list(text());
+        /// what the run gets for Compose's writable bind mounts and external resources
+        external: External = named(compose::EXTERNAL).or("shared").only_for(Scope::Compose);
+        /// how long Compose may take to build, and to start the services
+        compose_timeout: Duration = positive_duration().or(compose::TIMEOUT).only_for(Scope::Compose);
+        /// whether commands use this machine's network, or each node has [its own](../testing/isolated-nodes.md)
+        network: bool = named([("shared", false), ("isolated", true)]).or("shared");
+        /// names, or names with numbers
+        ports = either(list(text()), map(number())).by_default("[\"client\"]");
+        /// the readiness probe
+        ready = subtable("ready");
+        /// a command that runs once, before everything
+        prepare: Option<Vec<Template>> = command().optional();
+        /// the user that runs the commands if the run is started as root
+        user: Option<String> = string("a string").optional();
+        /// the signal for a graceful shutdown
+        stop_signal: &'static str = word(&["TERM", "INT", "QUIT"]).or("TERM");
+        /// how long a graceful shutdown may take
+        stop_timeout: Duration = positive_duration().or(NodeSpec::TIMEOUT);
+        /// where relative paths start
+        folder: String = string("a string").or_value(".".to_owned()).by_default("that of the file");
+        /// how the fault `replace` [replaces a node](../testing/operator-actions.md#replace)
+        replace = subtable("replace");
+        /// what the fault `upgrade` [changes](../testing/operator-actions.md#upgrade)
+        upgrade = subtable("upgrade");
+        /// [your own faults](../testing/operator-actions.md#your-own-faults), by name
+        faults = map(subtable("own_fault"));
+        ..NAMES.map(single_node)
+    }
+}
+
+table! {
+    SingleKeys "single" "`[node.n1]`" {
+        /// replaces `node.command`
+        command: Option<Vec<Vec<Template>>> = commands().optional();
+        /// replaces `node.init`
+        init: Option<Vec<Vec<Template>>> = commands().optional();
+        /// adds to `node.env`
+        env: Vec<(String, Template)> = env();
+        /// adds to `node.files`
+        files: Vec<(String, Template)> = templates("a table from the names of files to their texts");
+        /// adds to `[vars]`
+        vars = map(any());
+    }
+}
+
+table! {
+    UpgradeKeys "upgrade" "`[node.upgrade]`" {
+        /// replaces `node.command`
+        command = commands();
+        /// adds to `node.env`
+        env = map(text());
+        /// adds to `node.files`
+        files = map(text());
+        /// adds to `[vars]`
+        vars = map(any());
+        /// replaces `node.image`
+        image: Option<String> = string("the name of an image").optional();
+    }
+}
+
+table! {
+    ReadyKeys "ready" "`node.ready`" {
+        /// the name of a port that must accept
+        port = text().by_default("the first");
+        /// a path that must answer 2xx there
+        http: Option<String> = string("a string").optional();
+        /// instead, a command that must succeed
+        command = list(text());
+        /// how long a start may take
+        timeout: Duration = positive_duration().or(NodeSpec::TIMEOUT);
+    }
+}
+
+fn single_node(name: &'static str) -> Key {
+    subtable("single").key(name, if name == NAMES[0] { "settings of this node alone" } else { "likewise" })
+}
+
+pub(super) fn command() -> Format<Vec<Template>> {
+    list(text()).read(Template::command)
+}
+
+/// One command, or a list of them.
+pub(super) fn commands() -> Format<Vec<Vec<Template>>> {
+    either(command(), list(command())).read(|item| match item.array("") {
+        Ok(all) if all.first().is_some_and(Item::is_array) => all.iter().map(Template::command).collect(),
+        _ => Template::command(item).map(|command| vec![command]),
+    })
+}
+
+pub(super) fn env() -> Format<Vec<(String, Template)>> {
+    templates("a table of environment variables")
+}
+
+fn templates(expected: &'static str) -> Format<Vec<(String, Template)>> {
+    map(text()).read(move |item| Template::table(item, expected)).or_value(Vec::new())
+}
 
 /// What the nodes of a custom system are.
 #[derive(Debug, Clone, PartialEq)]
@@ -126,16 +254,13 @@ pub(super) struct Settings {
 impl Settings {
     fn read(section: &Section, source: &Source) -> Result<Self, Invalid> {
         source.check(section)?;
-        // One command, or a list of them.
-        let commands = |item: Item| match item.array("") {
-            Ok(all) if all.first().is_some_and(Item::is_array) => all.iter().map(Template::command).collect(),
-            _ => Template::command(&item).map(|command| vec![command]),
-        };
+        // All tables that describe nodes have these keys.
+        let keys = SingleKeys(section.clone());
         let settings = Self {
-            commands: section.get("command").map(commands).transpose()?,
-            init: section.get("init").map(commands).transpose()?,
-            env: Template::table(section.get("env"), "a table of environment variables")?,
-            files: Template::table(section.get("files"), "a table from the names of files to their texts")?,
+            commands: keys.command()?,
+            init: keys.init()?,
+            env: keys.env()?,
+            files: keys.files()?,
             ..Self::default()
         };
         if *source != Source::Commands && settings.commands.as_ref().is_some_and(|all| all.len() > 1) {
@@ -161,49 +286,43 @@ pub(super) enum Probe {
 impl Node {
     /// Reads the table, which is `verbatim` as plain values. Also returns the folder that it names.
     pub(super) fn read(item: &Item, verbatim: Option<&Table>) -> Result<(Self, PathBuf), Invalid> {
-        let section = item.section(&NODE)?;
+        let section = NodeKeys::of(item)?;
         // With an address nothing is started, so the keys that say how are only checked.
-        let address = section.get("address");
-        let compose = super::compose::read(&section)?;
+        let address = section.address();
+        let compose = compose::read(&section)?;
         let source = match Source::read(&section, compose.as_ref()) {
             Err(_) if address.is_some() => Source::Commands,
             source => source?,
         };
         let all = Settings::read(&section, &source)?;
-        let networks = [("shared", false), ("isolated", true)];
-        let is_isolated = section.get("network").map_or(Ok(false), |item| item.choice(&networks, &[]))?;
+        let is_isolated = section.network()?;
         let ports = ports(&section, &source, is_isolated || address.is_some())?;
         let addresses = address.map_or(Ok(Vec::new()), |item| super::running::read(&item, &ports))?;
         let is_running = !addresses.is_empty();
-        let overrides = |name: &str, keys: &Keys| -> Result<_, Invalid> {
+        let overrides = |name: &str, table: &keys::Table| -> Result<_, Invalid> {
             let Some(item) = section.get(name) else { return Ok(None) };
-            let own = item.section(keys)?;
+            let own = item.section(&table.names())?;
             if let Some(env) = own.get("env").filter(|_| compose.is_some()) {
                 return Err(env.invalid("cannot change for a Compose service", "no such key, or node.image"));
             }
             own.get("vars").map(|vars| vars.entries("a table of values for templates")).transpose()?;
             let vars = verbatim.and_then(|node| node.get(name)?.get("vars")?.as_table()).cloned();
-            let image = own.get("image").map(|item| item.string("the name of an image")).transpose()?;
+            let image = UpgradeKeys(own.clone()).image()?;
             let settings = Settings::read(&own, &source)?;
-            Ok(Some(Settings { vars: vars.unwrap_or_default(), image: image.map(str::to_owned), ..settings }))
+            Ok(Some(Settings { vars: vars.unwrap_or_default(), image, ..settings }))
         };
         let mut single = BTreeMap::new();
         for (id, name) in (1..).zip(NAMES) {
-            single.extend(overrides(name, &SINGLE)?.map(|settings| (id, settings)));
+            single.extend(overrides(name, SingleKeys::table())?.map(|settings| (id, settings)));
         }
-        let replacement = overrides("replace", &REPLACE)?;
-        let upgrade = overrides("upgrade", &UPGRADE)?;
+        let replacement = overrides("replace", ReplaceKeys::table())?;
+        let upgrade = overrides("upgrade", UpgradeKeys::table())?;
         if upgrade == Some(Settings::default()) {
             return Err(section.invalid("upgrade", "changes nothing", "command, image, env, files or vars"));
         }
-        let text = |section: &Section, key| {
-            section.get(key).map(|item| item.string("a string").map(str::to_owned)).transpose()
-        };
-        let probe = section.section("ready", &READY)?;
-        let ready = match (probe.get("command"), text(&probe, "http")?) {
-            (Some(command), None) if probe.get("port").is_none() => {
-                Probe::Command(Template::command(&command)?)
-            }
+        let probe = ReadyKeys::within(&section, "ready")?;
+        let ready = match (probe.command(), probe.http()?) {
+            (Some(command), None) if probe.port().is_none() => Probe::Command(Template::command(&command)?),
             (Some(command), _) => {
                 return Err(command.invalid("cannot be combined with port or http", "one probe"));
             }
@@ -212,32 +331,28 @@ impl Node {
             }
             (None, path) => Probe::Port(port(&probe, &ports)?, path),
         };
-        let signals = ["TERM", "INT", "QUIT"].map(|name| (name, name));
         let node = Self {
             source: if is_running { Source::Commands } else { source },
             compose: compose.filter(|_| !is_running),
             addresses,
             ports,
-            user: text(&section, "user")?,
+            user: section.user()?,
             is_isolated: is_isolated && !is_running,
-            prepare: section.get("prepare").map(|item| Template::command(&item)).transpose()?,
+            prepare: section.prepare()?,
             all,
             single,
             replacement,
             upgrade,
             actions: actions::read(&section)?,
             ready,
-            ready_timeout: probe
-                .get("timeout")
-                .map_or(Ok(if is_running { Duration::ZERO } else { NodeSpec::TIMEOUT }), |item| {
-                    item.duration_above_zero()
-                })?,
-            stop_signal: section.get("stop_signal").map_or(Ok("TERM"), |item| item.choice(&signals, &[]))?,
-            stop_timeout: section
-                .get("stop_timeout")
-                .map_or(Ok(NodeSpec::TIMEOUT), |item| item.duration_above_zero())?,
+            ready_timeout: match probe.get("timeout") {
+                None if is_running => Duration::ZERO,
+                _ => probe.timeout()?,
+            },
+            stop_signal: section.stop_signal()?,
+            stop_timeout: section.stop_timeout()?,
         };
-        Ok((node, text(&section, "folder")?.unwrap_or_else(|| ".".to_owned()).into()))
+        Ok((node, section.folder()?.into()))
     }
 
     /// Whether the run gives each node a network namespace. Containers have theirs from the engine.

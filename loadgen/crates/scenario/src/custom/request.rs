@@ -2,14 +2,65 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Template, encoding::Place};
+use super::{Template, client::ClientKeys, encoding::Place, template::CONDITION};
 use crate::{
     document::{Invalid, Item, Section, one_of},
-    keys::{DATA, REQUEST, RESPONSE},
+    keys::{REQUIRED, format::*, table},
 };
 
 /// The placeholders that a saved value or a table of data must not hide.
 const PLACEHOLDERS: [&str; 9] = ["vars", "env", "key", "value", "client", "run", "body", "status", "headers"];
+const ORDERS: [(&str, RowOrder); 3] =
+    [("random", RowOrder::Random), ("sequential", RowOrder::Sequential), ("client", RowOrder::Client)];
+const CSV: &str = "the path of a CSV file";
+
+pub(super) type DataFiles = BTreeMap<String, (PathBuf, RowOrder)>;
+
+table! {
+    DataKeys "data" "`client.data.NAME`" {
+        /// a CSV file with a header
+        file: PathBuf = path(CSV).required(CSV);
+        /// a request gets any row, the next one, or that of its client
+        order: RowOrder = named(ORDERS).or("random");
+    }
+}
+
+table! {
+    RequestKeys "request" "`[client.http.read]`" {
+        /// method and path
+        request = text().by_default(REQUIRED);
+        /// the name of its port
+        port = text().by_default("the first");
+        /// its headers
+        headers: Vec<(String, Template)> = map(text()).read(headers).or_value(Vec::new());
+        /// its body
+        body = text();
+        /// instead, a file that is sent as it is
+        body_file: Option<PathBuf> = path("the path of a file").optional();
+        /// compress the body
+        gzip: bool = flag().or(false);
+        /// its relative frequency in the workload `load`
+        weight: Option<u32> = count(0..=1_000_000).optional().by_default("1");
+        /// expressions for [values that its client keeps](../testing/load-testing.md#logins)
+        save: Vec<(String, Template)> = map(text()).read(save).or_value(Vec::new());
+        /// response rules; the first match applies
+        responses: Vec<Response> = list(subtable("response")).read(responses).or_value(Vec::new());
+    }
+}
+
+table! {
+    ResponseKeys "response" "`client.http.read.responses[]`" {
+        /// the HTTP status codes that the rule matches
+        status: Vec<u32> = either(number(), list(number())).read(codes).or_value(Vec::new()).by_default("any 2xx");
+        /// an expression that must hold too
+        when: Option<Template> = expression(CONDITION, "an expression such as \"not body.succeeded\"");
+        /// the operation's outcome
+        r#type: Answer = named([("ok", Answer::Ok), ("fail", Answer::Fail), ("info", Answer::Info)]).or("ok");
+        /// an expression for its result
+        value: Option<Template> =
+            expression("", "an expression such as \"body.value\" or \"none\"").by_default("\"body\"");
+    }
+}
 
 /// The template of an HTTP request.
 #[derive(Debug, Clone, PartialEq)]
@@ -102,69 +153,44 @@ pub enum RowOrder {
 }
 
 impl HttpSettings {
-    /// Its keys in `[client]`.
-    pub(super) const KEYS: [&str; 11] = [
-        "headers",
-        "http_version",
-        "redirects",
-        "compressed",
-        "tls",
-        "ca",
-        "cert",
-        "key",
-        "insecure",
-        "server_name",
-        "data",
-    ];
-
-    pub(super) fn read(client: &Section) -> Result<Self, Invalid> {
-        let flag = |key| client.get(key).map_or(Ok(false), |item| item.boolean());
-        let file = |key| client.get(key).map(|item| path(&item, "the path of a PEM file")).transpose();
+    pub(super) fn read(client: &ClientKeys) -> Result<Self, Invalid> {
         if client.get("key").is_some() {
             client.need("cert", "the certificate that belongs to client.key")?;
         }
-        let version = |item: Item| match item.number("1.1 or 2")? {
-            1.1 => Ok(HttpVersion::One),
-            2.0 => Ok(HttpVersion::Two),
-            other => Err(item.invalid(format!("{other} is not supported"), "1.1 or 2")),
-        };
-        let server_name = client.get("server_name").map(|item| item.string("a host name")).transpose()?;
         let needs_tls = ["ca", "cert", "insecure", "server_name"].iter().any(|key| client.get(key).is_some());
         Ok(Self {
-            headers: headers(client.get("headers"))?,
-            version: client.get("http_version").map(version).transpose()?,
-            redirects: flag("redirects")?,
-            compressed: flag("compressed")?,
-            tls: client.get("tls").map_or(Ok(needs_tls), |item| item.boolean())?,
-            ca: file("ca")?,
-            cert: file("cert")?,
-            key: file("key")?,
-            insecure: flag("insecure")?,
-            server_name: server_name.map(str::to_owned),
-            data: client.get("data").map(|table| data(&table)).transpose()?.unwrap_or_default(),
+            headers: client.headers()?,
+            version: client.http_version()?,
+            redirects: client.redirects()?,
+            compressed: client.compressed()?,
+            tls: client.tls()?.unwrap_or(needs_tls),
+            ca: client.ca()?,
+            cert: client.cert()?,
+            key: client.key()?,
+            insecure: client.insecure()?,
+            server_name: client.server_name()?,
+            data: client.data()?,
         })
     }
 }
 
-fn path(item: &Item, expected: &str) -> Result<PathBuf, Invalid> {
-    match item.string(expected)? {
-        "" => Err(item.invalid("is empty", expected)),
-        path => Ok(path.into()),
+pub(super) fn version(item: &Item) -> Result<HttpVersion, Invalid> {
+    match item.number("1.1 or 2")? {
+        1.1 => Ok(HttpVersion::One),
+        2.0 => Ok(HttpVersion::Two),
+        other => Err(item.invalid(format!("{other} is not supported"), "1.1 or 2")),
     }
 }
 
-fn data(table: &Item) -> Result<BTreeMap<String, (PathBuf, RowOrder)>, Invalid> {
-    const FILE: &str = "the path of a CSV file";
-    let orders =
-        [("random", RowOrder::Random), ("sequential", RowOrder::Sequential), ("client", RowOrder::Client)];
+pub(super) fn data(table: &Item) -> Result<DataFiles, Invalid> {
     let entry = |item: &Item| {
         let name = placeholder(item, table)?;
         if item.is_string() {
-            return Ok((name, (path(item, FILE)?, RowOrder::Random)));
+            return Ok((name, (item.path(CSV)?, RowOrder::Random)));
         }
-        let section = item.section(&DATA)?;
-        let order = section.get("order").map_or(Ok(RowOrder::Random), |item| item.choice(&orders, &[]))?;
-        Ok((name, (path(&section.need("file", FILE)?, FILE)?, order)))
+        let keys = DataKeys::of(item)?;
+        let order = keys.order()?;
+        Ok((name, (keys.file()?, order)))
     };
     table.entries("a table such as { users = \"users.csv\" }")?.iter().map(entry).collect()
 }
@@ -183,11 +209,10 @@ fn placeholder(item: &Item, table: &Item) -> Result<String, Invalid> {
     }
 }
 
-fn headers(table: Option<Item>) -> Result<Vec<(String, Template)>, Invalid> {
-    let Some(table) = table else { return Ok(Vec::new()) };
+pub(super) fn headers(table: &Item) -> Result<Vec<(String, Template)>, Invalid> {
     let mut headers: Vec<(String, Template)> = Vec::new();
     for item in table.entries("a table of headers")? {
-        let name = item.name_in(&table);
+        let name = item.name_in(table);
         if name.is_empty()
             || !name.chars().all(|c| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c))
         {
@@ -210,35 +235,32 @@ impl Request {
         settings: &HttpSettings,
     ) -> Result<Self, Invalid> {
         const EXPECTED: &str = "a method and a path, such as \"GET /keys/{{ key }}\"";
-        let section = item.section(&REQUEST)?;
-        let line = section.need("request", EXPECTED)?;
+        let keys = RequestKeys::of(item)?;
+        let line = keys.need("request", EXPECTED)?;
         let parts = line.string(EXPECTED)?.trim().split_once(' ').map(|(method, path)| (method, path.trim()));
         let parts = parts.filter(|(method, path)| {
             method.chars().all(|c| c.is_ascii_alphabetic() || c == '-') && path.starts_with('/')
         });
         let (method, target) = parts.ok_or_else(|| line.invalid("is not possible", EXPECTED))?;
-        let headers = headers(section.get("headers"))?;
+        let headers = keys.headers()?;
         let mut all_headers = headers.iter().chain(&settings.headers);
         let content_type = all_headers.find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
         let place = Place::of_body(content_type.map(|(_, template)| template.source()));
         let body = |item: Item| Template::at(place, &item, item.string("a string")?);
-        if let Some(file) = section.get("body_file").filter(|_| section.get("body").is_some()) {
+        if let Some(file) = keys.get("body_file").filter(|_| keys.body().is_some()) {
             return Err(file.invalid("cannot be combined with body", "one or the other"));
         }
-        let responses = section.get("responses").map_or(Ok(Vec::new()), |item| {
-            item.array("a list such as [{ status = 409, type = \"fail\" }]")
-        })?;
         Ok(Self {
             method: method.to_ascii_uppercase(),
             path: Template::at(Place::Path, &line, target)?,
-            port: port(&section, ports)?,
-            body: section.get("body").map(body).transpose()?,
+            port: port(&keys, ports)?,
+            body: keys.body().map(body).transpose()?,
             headers,
-            responses: responses.iter().map(Response::read).collect::<Result<_, _>>()?,
-            body_file: section.get("body_file").map(|item| path(&item, "the path of a file")).transpose()?,
-            gzip: section.get("gzip").map_or(Ok(false), |item| item.boolean())?,
-            save: section.get("save").map_or(Ok(Vec::new()), |table| save(&table))?,
-            weight: section.get("weight").map(|item| item.integer_u32(0..=1_000_000)).transpose()?,
+            responses: keys.responses()?,
+            body_file: keys.body_file()?,
+            gzip: keys.gzip()?,
+            save: keys.save()?,
+            weight: keys.weight()?,
         })
     }
 
@@ -267,28 +289,22 @@ fn save(table: &Item) -> Result<Vec<(String, Template)>, Invalid> {
     Ok(entries.iter().map(entry).collect::<Result<BTreeMap<_, _>, Invalid>>()?.into_iter().collect())
 }
 
-impl Response {
-    fn read(item: &Item) -> Result<Self, Invalid> {
-        let section = item.section(&RESPONSE)?;
-        let codes = match section.get("status") {
-            Some(item) if item.is_array() => item.array("status codes")?,
-            one => one.into_iter().collect(),
-        };
-        let answers = [("ok", Answer::Ok), ("fail", Answer::Fail), ("info", Answer::Info)];
-        let expression = |key, filters, expected| {
-            section.get(key).map(|item| Template::expression(&item, filters, expected)).transpose()
-        };
-        Ok(Self {
-            status: codes.iter().map(|code| code.integer_u32(100..=599)).collect::<Result<_, _>>()?,
-            when: expression(
-                "when",
-                super::template::CONDITION,
-                "an expression such as \"not body.succeeded\"",
-            )?,
-            answer: section.get("type").map_or(Ok(Answer::Ok), |item| item.choice(&answers, &[]))?,
-            value: expression("value", "", "an expression such as \"body.value\" or \"none\"")?,
-        })
-    }
+fn responses(list: &Item) -> Result<Vec<Response>, Invalid> {
+    list.array("a list such as [{ status = 409, type = \"fail\" }]")?.iter().map(response).collect()
+}
+
+fn response(item: &Item) -> Result<Response, Invalid> {
+    let keys = ResponseKeys::of(item)?;
+    Ok(Response { status: keys.status()?, when: keys.when()?, answer: keys.r#type()?, value: keys.value()? })
+}
+
+fn codes(item: &Item) -> Result<Vec<u32>, Invalid> {
+    let codes = if item.is_array() { &item.array("status codes")?[..] } else { std::slice::from_ref(item) };
+    codes.iter().map(|code| code.integer_u32(100..=599)).collect()
+}
+
+fn expression(filters: &'static str, expected: &'static str) -> Format<Option<Template>> {
+    text().read(move |item| Template::expression(item, filters, expected)).optional()
 }
 
 /// How an operation has ended, in Jepsen's words.
@@ -304,9 +320,9 @@ pub enum Answer {
 }
 
 /// The name of the port that a table names; by default, the first one.
-pub(super) fn port(section: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
+pub(super) fn port(keys: &Section, ports: &[(String, Option<u16>)]) -> Result<String, Invalid> {
     let names: Vec<&str> = ports.iter().map(|(name, _)| name.as_str()).collect();
-    let Some(item) = section.get("port") else { return Ok(names[0].to_owned()) };
+    let Some(item) = keys.get("port") else { return Ok(names[0].to_owned()) };
     match item.string(one_of(&names))? {
         name if names.contains(&name) => Ok(name.to_owned()),
         name => Err(item.invalid(format_args!("\"{name}\" is not in node.ports"), one_of(&names))),

@@ -62,9 +62,8 @@ impl Template {
     }
 
     /// A table of templates.
-    pub(crate) fn table(item: Option<Item>, expected: &str) -> Result<Vec<(String, Self)>, Invalid> {
-        let Some(table) = item else { return Ok(Vec::new()) };
-        let entry = |item: &Item| Ok((item.name_in(&table).to_owned(), Self::read(item, "a string")?));
+    pub(crate) fn table(table: &Item, expected: &str) -> Result<Vec<(String, Self)>, Invalid> {
+        let entry = |item: &Item| Ok((item.name_in(table).to_owned(), Self::read(item, "a string")?));
         let mut entries = table.entries(expected)?;
         // A copy of the scenario has them sorted, and must be equal.
         entries.sort_by(|a, b| a.key().cmp(b.key()));

@@ -2,7 +2,23 @@
 
 use std::time::Duration;
 
-use crate::document::{Invalid, Section};
+use crate::{
+    document::Invalid,
+    keys::{format::*, table},
+};
+
+table! {
+    TimeoutKeys "timeouts" "`[client.timeouts]`" {
+        /// for each step before the load: starting clients, `setup`, finding a leader, the first read
+        setup: Duration = positive_duration().or("2m");
+        /// for one `status`
+        status: Duration = positive_duration().or("10s");
+        /// for one final read
+        final_read: Duration = positive_duration().or("2m");
+        /// how long final reads that fail or differ are repeated
+        convergence: Duration = positive_duration().or("1m");
+    }
+}
 
 /// The time limits of operations that are not part of the load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,15 +34,12 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    pub(super) fn read(section: &Section) -> Result<Self, Invalid> {
-        let read = |key, default_s| {
-            section.get(key).map_or(Ok(Duration::from_secs(default_s)), |item| item.duration_above_zero())
-        };
+    pub(super) fn read(keys: &TimeoutKeys) -> Result<Self, Invalid> {
         Ok(Self {
-            setup: read("setup", 120)?,
-            status: read("status", 10)?,
-            final_read: read("final_read", 120)?,
-            convergence: read("convergence", 60)?,
+            setup: keys.setup()?,
+            status: keys.status()?,
+            final_read: keys.final_read()?,
+            convergence: keys.convergence()?,
         })
     }
 }

@@ -1,6 +1,6 @@
 //! A value of a file, and what can be read from it.
 
-use std::{fmt::Display, ops::RangeInclusive, time::Duration};
+use std::{fmt::Display, ops::RangeInclusive, path::PathBuf, time::Duration};
 
 use toml::{Spanned, de::DeValue};
 use veil_types::text::{
@@ -8,7 +8,7 @@ use veil_types::text::{
     quantity::{self, BadRate},
 };
 
-use super::{Invalid, Keys, Section, Source, one_of};
+use super::{Invalid, Section, Source, one_of};
 
 /// Maximum duration in a file.
 pub const MAX_DURATION: Duration = Duration::from_secs(24 * 3600);
@@ -45,13 +45,13 @@ impl<'a> Item<'a> {
     }
 
     /// A table with these keys.
-    pub fn section(&self, keys: &Keys) -> Result<Section<'a>, Invalid> {
+    pub fn section(&self, keys: &[&str]) -> Result<Section<'a>, Invalid> {
         match self.value.get_ref() {
             DeValue::Table(table) => {
                 let at = self.value.span().start;
                 Section::new(self.source, self.key.clone(), at, Some(table), keys)
             }
-            _ => Err(self.wrong_type(format_args!("a table with {}", one_of(keys.known)))),
+            _ => Err(self.wrong_type(format_args!("a table with {}", one_of(keys)))),
         }
     }
 
@@ -109,6 +109,14 @@ impl<'a> Item<'a> {
     /// The value as a string.
     pub fn string(&self, expected: impl Display) -> Result<&'a str, Invalid> {
         (self.value.get_ref().as_str()).ok_or_else(|| self.wrong_type(expected))
+    }
+
+    /// A path that is not empty.
+    pub(crate) fn path(&self, expected: &str) -> Result<PathBuf, Invalid> {
+        match self.string(expected)? {
+            "" => Err(self.invalid("is empty", expected)),
+            path => Ok(path.into()),
+        }
     }
 
     /// The value as a boolean.
@@ -185,6 +193,15 @@ impl<'a> Item<'a> {
         }
     }
 
+    /// `length`, which was read from this value, unless it is longer than `most`.
+    pub(crate) fn at_most(&self, most: Duration, length: Duration) -> Result<Duration, Invalid> {
+        if length <= most {
+            return Ok(length);
+        }
+        let wrong = format!("{} is too long", humantime::format_duration(length));
+        Err(self.invalid(wrong, format_args!("at most \"{}\"", humantime::format_duration(most))))
+    }
+
     /// A size: a string with a unit. At least one byte.
     pub fn bytes(&self) -> Result<u64, Invalid> {
         self.number_of_bytes("", SIZE, |text| quantity::bytes(text).ok_or(BadRate::Other))
@@ -220,19 +237,14 @@ impl<'a> Item<'a> {
     }
 
     /// One of some names.
-    pub fn choice<T: Copy>(&self, known: &[(&'static str, T)], later: &[&str]) -> Result<T, Invalid> {
+    pub fn choice<T: Copy>(&self, known: &[(&'static str, T)]) -> Result<T, Invalid> {
         let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
         let expected = one_of(&names);
         let text = self.string(&expected)?;
         if let Some((_, value)) = known.iter().find(|(name, _)| keyword(name) == keyword(text)) {
             return Ok(*value);
         }
-        let wrong = if later.contains(&text) {
-            format!("\"{text}\" is not supported yet")
-        } else {
-            format!("\"{text}\" is unknown")
-        };
-        Err(self.invalid(wrong, expected))
+        Err(self.invalid(format_args!("\"{text}\" is unknown"), expected))
     }
 }
 

@@ -2,7 +2,7 @@
 
 mod item;
 
-use std::{borrow::Cow, fmt::Display, time::Duration};
+use std::{fmt::Display, time::Duration};
 
 use toml::de::DeTable;
 use veil_types::text::quantity;
@@ -68,16 +68,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// The keys that a table may hold.
-#[derive(Debug, Clone, Copy)]
-pub struct Keys<'k> {
-    /// The supported keys.
-    pub known: &'k [&'k str],
-    /// Keys that are part of the format, but not supported by this version.
-    pub later: &'k [&'static str],
-}
-
 /// A table whose keys are all known. One that the file leaves out is empty.
+#[derive(Clone)]
 pub struct Section<'a> {
     source: &'a Source<'a>,
     key: String,
@@ -87,7 +79,7 @@ pub struct Section<'a> {
 
 impl<'a> Section<'a> {
     /// The top-level table of the file.
-    pub fn root(source: &'a Source<'a>, table: &'a DeTable<'a>, keys: &Keys) -> Result<Self, Invalid> {
+    pub fn root(source: &'a Source<'a>, table: &'a DeTable<'a>, keys: &[&str]) -> Result<Self, Invalid> {
         Self::new(source, String::new(), 0, Some(table), keys)
     }
 
@@ -96,27 +88,23 @@ impl<'a> Section<'a> {
         key: String,
         at: usize,
         table: Option<&'a DeTable<'a>>,
-        keys: &Keys,
+        keys: &[&str],
     ) -> Result<Self, Invalid> {
         let section = Self { source, key, at, table };
         // Sorted by position in the file, because the table may have another order.
         let mut unknown: Vec<_> = (table.into_iter().flat_map(|table| table.keys()))
-            .filter(|key| !keys.known.contains(&&**key.get_ref()))
+            .filter(|key| !keys.contains(&&**key.get_ref()))
             .collect();
         unknown.sort_by_key(|key| key.span().start);
         let Some(first) = unknown.first() else {
             return Ok(section);
         };
         let name = &**first.get_ref();
-        let wrong = if keys.later.contains(&name) {
-            Cow::from("not supported yet")
-        } else {
-            match nearest(&veil_types::text::folded(name), keys.known) {
-                Some(near) => Cow::from(format!("unknown key, perhaps {near} was meant")),
-                None => Cow::from("unknown key"),
-            }
+        let wrong = match nearest(&veil_types::text::folded(name), keys) {
+            Some(near) => format!("unknown key, perhaps {near} was meant"),
+            None => "unknown key".to_owned(),
         };
-        let expected = one_of(keys.known);
+        let expected = one_of(keys);
         Err(source.invalid(first.span().start, &section.path(name), wrong, expected))
     }
 
@@ -135,7 +123,7 @@ impl<'a> Section<'a> {
     }
 
     /// The table under a key; an empty one if the file has none.
-    pub fn section(&self, name: &str, keys: &Keys) -> Result<Self, Invalid> {
+    pub fn section(&self, name: &str, keys: &[&str]) -> Result<Self, Invalid> {
         match self.get(name) {
             Some(item) => item.section(keys),
             None => Self::new(self.source, self.path(name), self.at, None, keys),

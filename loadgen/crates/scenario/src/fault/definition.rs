@@ -5,7 +5,7 @@ use std::{fmt::Debug, time::Duration};
 use loadgen_cluster::{Driver, LinkNeeds, NodeLimits};
 use veil_types::NodeId;
 
-use super::{Capability, Effect, NodeKind, Settings, Topology, setting::Dice};
+use super::{Capability, Effect, FaultKey, NodeKind, Settings, Topology, setting::Dice};
 use crate::{Cluster, Member};
 
 /// What a fault does to the process of its node. This decides how it overlaps with others there.
@@ -99,9 +99,14 @@ pub trait Definition: Debug + Send + Sync {
         Ok(())
     }
 
+    /// Declares its settings, in the order in which they are written.
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        Vec::new()
+    }
+
     /// Its settings with their keys, in the order in which they are written.
     fn settings(&mut self) -> Settings<'_> {
-        Vec::new()
+        self.keys().into_iter().map(|FaultKey { key, setting }| (key.name, setting)).collect()
     }
 
     /// The problem with the combination of settings, and what was expected; `None` if it makes sense.

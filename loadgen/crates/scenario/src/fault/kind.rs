@@ -3,10 +3,15 @@
 use std::{
     any::Any,
     ops::{Deref, DerefMut},
+    sync::LazyLock,
 };
 
-use super::{Definition, on_request, usual};
-use crate::{Cluster, Driver};
+use super::{Definition, FaultKey, on_request, usual};
+use crate::{Cluster, Driver, keys::Key};
+
+/// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
+const LISTED_FIRST: [&str; 9] =
+    ["upgrade", "ignore", "one_way", "flapping", "throttle", "disk_hang", "link", "clock", "groups"];
 
 /// `Clone` and `PartialEq` for trait objects.
 trait Value: Definition + Any {
@@ -55,14 +60,9 @@ impl FaultKind {
     }
 
     /// The keys of the settings of all faults, without duplicates.
-    pub(crate) fn all_setting_keys() -> Vec<&'static str> {
-        let mut keys = Vec::new();
-        for key in Self::each().iter().flat_map(Self::setting_keys) {
-            if !keys.contains(&key) {
-                keys.push(key);
-            }
-        }
-        keys
+    pub(crate) fn all_keys() -> &'static [Key] {
+        static KEYS: LazyLock<Vec<Key>> = LazyLock::new(all_keys);
+        &KEYS
     }
 
     /// Its settings as a scenario has them.
@@ -113,6 +113,33 @@ impl FaultKind {
             .or(capability.missing_with(cluster.driver, cluster.node_kind()))
             .or(self.unavailable(cluster.driver))
     }
+}
+
+fn all_keys() -> Vec<Key> {
+    let mut declared = Vec::new();
+    for mut kind in FaultKind::each() {
+        let fault = format!("`{}`", kind.name());
+        for FaultKey { mut key, setting } in kind.keys() {
+            if key.default.is_empty() {
+                key.default = setting.write().filter(|value| value != "[]").unwrap_or_default();
+            }
+            declared.push((fault.clone(), key));
+        }
+    }
+    let kinds = LISTED_FIRST.into_iter().filter_map(FaultKind::named).chain(FaultKind::each());
+    let names = kinds.flat_map(|kind| kind.setting_keys());
+    names.filter_map(|name| merged(declared.extract_if(.., |(_, key)| key.name == name).collect())).collect()
+}
+
+/// One key for all the faults that declare it. Its description says what it means for each of them.
+fn merged(declared: Vec<(String, Key)>) -> Option<Key> {
+    let mut key = declared.first()?.1.clone();
+    let meanings = declared.chunk_by(|a, b| a.1.about == b.1.about).map(|same| {
+        let faults = Vec::from_iter(same.iter().map(|(fault, _)| fault.as_str()));
+        format!("{}: {}", faults.join(", "), same[0].1.about)
+    });
+    key.about = Vec::from_iter(meanings).join(". ");
+    Some(key)
 }
 
 impl<T: Definition + Any + Clone + PartialEq> From<T> for FaultKind {

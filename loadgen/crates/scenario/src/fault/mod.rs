@@ -25,7 +25,7 @@ pub use self::{
     links::{flapping::Period, link::Reach, one_way::Direction},
     machines::{clock::Speed, disk_hang::Stall},
     nodes::throttle::Share,
-    setting::{Cut, Dice, Setting, Settings},
+    setting::{Cut, Dice, FaultKey, Setting, Settings},
     topology::Topology,
 };
 pub(crate) use self::{capability::NodeKind, topology::SERVICE_PREFIX};

@@ -2,7 +2,13 @@
 
 use rand::{Rng, RngExt as _};
 
-use crate::document::{Invalid, Item, quoted};
+use crate::{
+    document::{Invalid, Item, quoted},
+    keys::{
+        Key, ToToml,
+        format::{Format, choice},
+    },
+};
 
 /// The settings of a fault with their keys.
 pub type Settings<'a> = Vec<(&'static str, Box<dyn Setting + 'a>)>;
@@ -34,6 +40,53 @@ impl<T: Setting> Setting for &mut T {
 
     fn draw(&mut self, dice: &mut Dice) {
         (**self).draw(dice);
+    }
+}
+
+/// A key of `[[fault]]` that a fault declares, with the setting that holds its value. If a file leaves the key out, the
+/// setting keeps its value from the fault's `Default`. The reference shows that value, unless the format names one.
+pub struct FaultKey<'a> {
+    pub(super) key: Key,
+    pub(super) setting: Box<dyn Setting + 'a>,
+}
+
+impl<'a> FaultKey<'a> {
+    /// A plain field, which the format reads.
+    pub(super) fn field<T: ToToml + 'static>(
+        name: &'static str,
+        value: &'a mut T,
+        format: Format<T>,
+        about: &str,
+    ) -> Self {
+        let key = format.key(name, about);
+        Self { key: key.clone(), setting: Box::new(Field { key, value, format }) }
+    }
+
+    /// A setting that reads, writes and draws itself.
+    pub(super) fn new<T: 'static>(
+        name: &'static str,
+        setting: impl Setting + 'a,
+        format: Format<T>,
+        about: &str,
+    ) -> Self {
+        Self { key: format.key(name, about), setting: Box::new(setting) }
+    }
+}
+
+struct Field<'a, T> {
+    key: Key,
+    value: &'a mut T,
+    format: Format<T>,
+}
+
+impl<T: ToToml> Setting for Field<'_, T> {
+    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
+        *self.value = (self.format.read)(item)?;
+        Ok(())
+    }
+
+    fn write(&self) -> Option<String> {
+        self.key.write(self.value)
     }
 }
 
@@ -87,11 +140,15 @@ impl Cut {
             Self::Reset => "reset",
         }
     }
+
+    pub(super) fn key(&mut self) -> FaultKey<'_> {
+        FaultKey::new("cut", self, choice(&Self::ALL, Self::name), "how links are [cut](scenarios.md#cuts)")
+    }
 }
 
 impl Setting for Cut {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        *self = item.choice(&Self::ALL.map(|cut| (cut.name(), cut)), &[])?;
+        *self = item.choice(&Self::ALL.map(|cut| (cut.name(), cut)))?;
         Ok(())
     }
 

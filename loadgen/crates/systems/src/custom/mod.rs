@@ -17,7 +17,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use loadgen_cluster::spec::Placement;
 use loadgen_record::{Outcome, Reply};
 use loadgen_scenario::custom::{
-    Address, AddressError, Answer, Custom, Driving, Endpoint, Secrets, TemplateError, Timeouts,
+    Address, AddressError, Answer, Custom, Driving, Endpoint, Function, Secrets, TemplateError, Timeouts,
 };
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
@@ -100,7 +100,7 @@ impl Op {
 
     /// Whether a healthy system may decline it.
     fn is_conditional(&self) -> bool {
-        matches!(self.f, "cas" | "transfer" | "txn" | "acquire" | "release")
+        Function::named(self.f).is_some_and(|function| function.is_conditional)
     }
 }
 
@@ -151,7 +151,7 @@ impl Answered {
         let reason = self.error.as_deref().map(shown);
         match (self.answer, reason) {
             (Answer::Ok, _) => {
-                let has_result = matches!(op.f, "read" | "get" | "txn" | "dequeue" | "generate");
+                let has_result = Function::named(op.f).is_some_and(Function::has_result);
                 Outcome::Ok(Reply::Value(if has_result { &self.value } else { &op.value }.to_string()))
             }
             // The system has answered, so this is no outage.

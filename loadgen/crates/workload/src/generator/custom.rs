@@ -13,7 +13,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{
     Load, OperationId,
-    custom::{Custom, Model, NamedRequests, Route, Workload},
+    custom::{Custom, ModelSpec, NamedRequests, Route, Workload},
 };
 use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op, Turn};
 use parking_lot::Mutex;
@@ -127,11 +127,11 @@ impl Clients {
             client.check(user, &Op { key: Some(0), value: 0.into(), ..Op::plain("") }).map_err(failed)?;
         }
         let Workload { model, keys, .. } = custom.workload;
-        let steering =
-            matches!(model, Model::CasRegister | Model::KeyValue).then(|| Mutex::new(Steering::new(keys)));
-        let thins_reads = model == Model::Set
+        let spec = ModelSpec::of(model);
+        let steering = spec.has_linearizable_keys.then(|| Mutex::new(Steering::new(keys)));
+        let thins_reads = spec.reads_all_elements
             && load.mix == model.mix().iter().map(|&(kind, weight)| (kind.into(), weight)).collect();
-        let tokens = (model == Model::Mutex).then(Mutex::default);
+        let tokens = spec.has_tokens.then(Mutex::default);
         Ok(Self {
             tokens,
             run: run.to_owned(),
@@ -192,7 +192,7 @@ impl Clients {
             *self.statuses.lock().entry((op.f, status)).or_default() += 1;
         }
         // Only a checker needs them.
-        if let Some(client) = answered.client.filter(|_| self.workload.model != Model::Load) {
+        if let Some(client) = answered.client.filter(|_| ModelSpec::of(self.workload.model).is_checked()) {
             self.assigned.lock().push([turn.number, client]);
         }
         let outcome = answered.outcome(op);

@@ -14,7 +14,8 @@ use super::{
 };
 use crate::{
     document::{Invalid, Item, time},
-    fault::{Cut, Definition, Dice, Effect, FaultError, FaultFuture, Healthy, Setting, Settings},
+    fault::{Cut, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Setting},
+    keys::format::*,
 };
 
 /// The number of periods within which the fault must be observed, both cut and not cut, and the maximum time for that
@@ -49,8 +50,16 @@ impl Definition for Flapping {
         Box::new(Alternating { cutting, period: self.period.0 })
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("period", Box::new(&mut self.period)), ("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![
+            FaultKey::new(
+                "period",
+                &mut self.period,
+                text(),
+                "from one cut to the next, at least 100 ms; a cut lasts half of it",
+            ),
+            self.cut.key(),
+        ]
     }
 
     fn link_needs(&self) -> LinkNeeds {

@@ -9,7 +9,8 @@ use super::{cut::Cutting, probe::both_ways};
 use crate::{
     Cluster, Member,
     document::{Invalid, Item},
-    fault::{Cut, Definition, Dice, Effect, Setting, Settings, Topology},
+    fault::{Cut, Definition, Dice, Effect, FaultKey, Setting, Topology},
+    keys::format::*,
 };
 
 const EXPECTED: &str = "groups = [[\"n1\", \"n2\"], [\"n3\"]], or \"n1+n2/n3\"";
@@ -45,8 +46,16 @@ impl Definition for Groups {
         Box::new(Cutting::new(both_ways(node, apart.flat_map(|name| topology.named(name))), self.cut))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("groups", Box::new(&mut self.groups)), ("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![
+            FaultKey::new(
+                "groups",
+                &mut self.groups,
+                either(list(list(text())), text()),
+                "who still [reaches whom](scenarios.md#partitions): `[[\"n1\", \"n2\"], [\"n3\"]]` or `\"n1+n2/n3\"`",
+            ),
+            self.cut.key(),
+        ]
     }
 
     /// Gives nodes their usual names, and puts those that are not listed into a further group.

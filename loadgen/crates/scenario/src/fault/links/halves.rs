@@ -4,7 +4,7 @@ use loadgen_cluster::{LinkNeeds, link::DirectedLink};
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, Settings};
+use crate::fault::{Cut, Definition, Effect, FaultKey};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -30,8 +30,8 @@ impl Definition for Halves {
         Box::new(Cutting::new(links(nodes, node), self.cut))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![self.cut.key()]
     }
 
     fn link_needs(&self) -> LinkNeeds {

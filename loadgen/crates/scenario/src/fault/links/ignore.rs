@@ -7,7 +7,7 @@ use loadgen_cluster::{
 use veil_types::NodeId;
 
 use super::{cut::Cutting, probe::both_ways};
-use crate::fault::{Cut, Definition, Effect, Settings};
+use crate::fault::{Cut, Definition, Effect, FaultKey};
 
 /// How the links are cut.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -37,8 +37,8 @@ impl Definition for Ignore {
         true
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![self.cut.key()]
     }
 
     fn link_needs(&self) -> LinkNeeds {

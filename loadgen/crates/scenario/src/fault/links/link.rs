@@ -13,8 +13,9 @@ use super::{
     probe::{self, Probe, probe},
 };
 use crate::{
-    document::{Invalid, Item, quoted, size, time},
-    fault::{Definition, Dice, Effect, FaultError, FaultFuture, Healthy, Setting, Settings},
+    document::{Invalid, Item, quoted, size},
+    fault::{Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, Healthy, Setting},
+    keys::format::*,
 };
 
 /// How long a connection without any delay may take on a busy machine.
@@ -59,15 +60,30 @@ impl Definition for Link {
         self.links == Reach::All
     }
 
-    fn settings(&mut self) -> Settings<'_> {
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
         let Quality { delay, jitter, loss, resets, rate } = &mut self.quality;
         vec![
-            ("delay", Box::new(Time(delay))),
-            ("jitter", Box::new(Time(jitter))),
-            ("loss", Box::new(Portion(loss))),
-            ("resets", Box::new(Portion(resets))),
-            ("rate", Box::new(Rate(rate))),
-            ("links", Box::new(&mut self.links)),
+            FaultKey::field("delay", delay, duration().or_omitted("0s"), "fixed delay in each direction"),
+            FaultKey::field(
+                "jitter",
+                jitter,
+                duration().or_omitted("0s"),
+                "random delay up to this for each chunk of data",
+            ),
+            FaultKey::field("loss", loss, portion(), "fraction of chunks that arrive 200 ms late"),
+            FaultKey::field("resets", resets, portion(), "fraction of chunks at which the connection breaks"),
+            FaultKey::new(
+                "rate",
+                Rate(rate),
+                text().by_default("no limit"),
+                "for all its connections together, in each direction",
+            ),
+            FaultKey::new(
+                "links",
+                &mut self.links,
+                choice(&Reach::ALL, Reach::name),
+                "with or without the links to clients",
+            ),
         ]
     }
 
@@ -118,7 +134,7 @@ impl Reach {
 
 impl Setting for Reach {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        *self = item.choice(&Self::ALL.map(|reach| (reach.name(), reach)), &[])?;
+        *self = item.choice(&Self::ALL.map(|reach| (reach.name(), reach)))?;
         Ok(())
     }
 
@@ -127,36 +143,15 @@ impl Setting for Reach {
     }
 }
 
-/// A duration. Left out if it is zero.
-pub(crate) struct Time<'a>(pub(crate) &'a mut Duration);
-
-impl Setting for Time<'_> {
-    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        *self.0 = item.duration()?;
-        Ok(())
-    }
-
-    fn write(&self) -> Option<String> {
-        (!self.0.is_zero()).then(|| time(*self.0))
-    }
-}
-
-/// A share of all pieces of data. Left out if it is zero.
-struct Portion<'a>(&'a mut f64);
-
-impl Setting for Portion<'_> {
-    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        const EXPECTED: &str = "a share from 0 to 1";
-        match item.share(EXPECTED)? {
-            share if (0.0..=1.0).contains(&share) => *self.0 = share,
-            share => return Err(item.invalid(format_args!("{share} is not possible"), EXPECTED)),
-        }
-        Ok(())
-    }
-
-    fn write(&self) -> Option<String> {
-        (*self.0 > 0.0).then(|| self.0.to_string())
-    }
+/// A share of all pieces of data.
+fn portion() -> Format<f64> {
+    const EXPECTED: &str = "a share from 0 to 1";
+    let format = number().read(|item| match item.share(EXPECTED)? {
+        // A negative zero would be written.
+        share if (0.0..=1.0).contains(&share) => Ok(share.abs()),
+        share => Err(item.invalid(format_args!("{share} is not possible"), EXPECTED)),
+    });
+    format.or_omitted(0)
 }
 
 /// A rate in bytes per second, which is left out if there is no limit.

@@ -7,7 +7,8 @@ use veil_types::NodeId;
 use super::cut::Cutting;
 use crate::{
     document::{Invalid, Item, quoted},
-    fault::{Cut, Definition, Dice, Effect, Setting, Settings},
+    fault::{Cut, Definition, Dice, Effect, FaultKey, Setting},
+    keys::format::*,
 };
 
 /// Which direction is cut, and how.
@@ -36,8 +37,16 @@ impl Definition for OneWay {
         Box::new(Cutting::new(links(nodes, node, self.direction), self.cut))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("direction", Box::new(&mut self.direction)), ("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![
+            FaultKey::new(
+                "direction",
+                &mut self.direction,
+                choice(&Direction::ALL, Direction::name),
+                "the others do not hear the node, or it does not hear them",
+            ),
+            self.cut.key(),
+        ]
     }
 
     fn link_needs(&self) -> LinkNeeds {
@@ -70,7 +79,7 @@ impl Direction {
 
 impl Setting for Direction {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        *self = item.choice(&Self::ALL.map(|direction| (direction.name(), direction)), &[])?;
+        *self = item.choice(&Self::ALL.map(|direction| (direction.name(), direction)))?;
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use veil_types::NodeId;
 use super::{cut::Cutting, probe::both_ways};
 use crate::{
     Member,
-    fault::{Cut, Definition, Effect, Settings, Topology},
+    fault::{Cut, Definition, Effect, FaultKey, Topology},
 };
 
 /// How the links are cut.
@@ -41,8 +41,8 @@ impl Definition for Ring {
         self.effect(&topology.nodes, node)
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("cut", Box::new(&mut self.cut))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![self.cut.key()]
     }
 
     fn link_needs(&self) -> LinkNeeds {

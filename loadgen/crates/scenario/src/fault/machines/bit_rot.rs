@@ -8,7 +8,8 @@ use veil_types::NodeId;
 use super::rotting::Rotting;
 use crate::{
     document::{Invalid, Item, quoted, size},
-    fault::{Capability, Definition, Effect, ProcessState, Setting, Settings, nodes::replace},
+    fault::{Capability, Definition, Effect, FaultKey, ProcessState, Setting, nodes::replace},
+    keys::format::*,
 };
 
 const MAX_BITS: u32 = 100_000;
@@ -16,8 +17,8 @@ const MAX_BITS: u32 = 100_000;
 /// Which files are damaged, and how.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct BitRot {
-    files: Files,
-    bits: Bits,
+    files: Option<String>,
+    bits: Option<u32>,
     truncate: Truncate,
 }
 
@@ -65,8 +66,8 @@ impl Definition for BitRot {
     }
 
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
-        let how = self.truncate.0.unwrap_or(Corruption::Flip(self.bits.0.unwrap_or(1)));
-        Box::new(Rotting::new(node, self.files.0.as_deref().unwrap_or("*"), how))
+        let how = self.truncate.0.unwrap_or(Corruption::Flip(self.bits.unwrap_or(1)));
+        Box::new(Rotting::new(node, self.files.as_deref().unwrap_or("*"), how))
     }
 
     fn not_simulated(&self, nodes: u32) -> Option<&'static str> {
@@ -76,50 +77,41 @@ impl Definition for BitRot {
             .or((nodes < 3).then_some("it replaces the node, so cluster.nodes must be at least 3"))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![
-            ("files", Box::new(&mut self.files)),
-            ("bits", Box::new(&mut self.bits)),
-            ("truncate", Box::new(&mut self.truncate)),
+            FaultKey::field(
+                "files",
+                &mut self.files,
+                text().read(pattern).or("*").optional(),
+                "a glob pattern for the files in the data folder. Without `/`, it matches their names",
+            ),
+            FaultKey::field(
+                "bits",
+                &mut self.bits,
+                count(1..=MAX_BITS).or(1).optional(),
+                "how many bits flip in each of them",
+            ),
+            FaultKey::new(
+                "truncate",
+                &mut self.truncate,
+                either(flag(), text()).or(false),
+                "instead, each loses this size at its end; with `true`, a random part",
+            ),
         ]
     }
 
     fn contradiction(&self) -> Option<(&'static str, &'static str)> {
-        self.bits.0.and(self.truncate.0).map(|_| ("has both bits and truncate", "one of them"))
+        self.bits.and(self.truncate.0).map(|_| ("has both bits and truncate", "one of them"))
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
-struct Files(Option<String>);
-
-impl Setting for Files {
-    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        const EXPECTED: &str = "a pattern relative to the data folder, such as \"*.wal\"";
-        let pattern = item.string(EXPECTED)?;
-        if pattern.contains("{{") || pattern.split('/').any(|part| matches!(part, "" | "." | "..")) {
-            return Err(item.invalid(format_args!("{pattern:?} can match no file"), EXPECTED));
-        }
-        self.0 = Some(pattern.to_owned());
-        Ok(())
+fn pattern(item: &Item) -> Result<String, Invalid> {
+    const EXPECTED: &str = "a pattern relative to the data folder, such as \"*.wal\"";
+    let pattern = item.string(EXPECTED)?;
+    if pattern.contains("{{") || pattern.split('/').any(|part| matches!(part, "" | "." | "..")) {
+        return Err(item.invalid(format_args!("{pattern:?} can match no file"), EXPECTED));
     }
-
-    fn write(&self) -> Option<String> {
-        self.0.as_deref().map(quoted)
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Default)]
-struct Bits(Option<u32>);
-
-impl Setting for Bits {
-    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        self.0 = Some(item.integer_u32(1..=MAX_BITS)?);
-        Ok(())
-    }
-
-    fn write(&self) -> Option<String> {
-        self.0.map(|bits| bits.to_string())
-    }
+    Ok(pattern.to_owned())
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

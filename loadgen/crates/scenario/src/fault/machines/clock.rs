@@ -7,10 +7,8 @@ use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{
-        Capability, Definition, Dice, Effect, FaultError, FaultFuture, NodeKind, Setting, Settings,
-        links::link::Time,
-    },
+    fault::{Capability, Definition, Dice, Effect, FaultError, FaultFuture, FaultKey, NodeKind, Setting},
+    keys::format::*,
 };
 
 /// Fifty years, which keeps the time of real nodes after 1970.
@@ -69,12 +67,23 @@ impl Definition for Clock {
         Box::new(ClockSkew { node, wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped } })
     }
 
-    fn settings(&mut self) -> Settings<'_> {
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        let Self { ahead, behind, speed, stopped } = self;
         vec![
-            ("ahead", Box::new(Time(&mut self.ahead))),
-            ("behind", Box::new(Time(&mut self.behind))),
-            ("speed", Box::new(&mut self.speed)),
-            ("stopped", Box::new(Stopped(&mut self.stopped))),
+            FaultKey::field("ahead", ahead, duration().or_omitted("0s"), "offset of the wall clock"),
+            FaultKey::field("behind", behind, duration().or_omitted("0s"), "the same in the other direction"),
+            FaultKey::new(
+                "speed",
+                speed,
+                number().or(1),
+                "how fast time passes, 0.1 to 10; simulated nodes only",
+            ),
+            FaultKey::field(
+                "stopped",
+                stopped,
+                flag().or_omitted(false),
+                "the wall clock is frozen; timers keep running",
+            ),
         ]
     }
 
@@ -118,20 +127,6 @@ impl Setting for Speed {
 
     fn write(&self) -> Option<String> {
         (*self != Self::default()).then(|| self.0.to_string())
-    }
-}
-
-/// Whether the time of day stands still. Left out if it does not.
-struct Stopped<'a>(&'a mut bool);
-
-impl Setting for Stopped<'_> {
-    fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        *self.0 = item.boolean()?;
-        Ok(())
-    }
-
-    fn write(&self) -> Option<String> {
-        self.0.then(|| "true".to_owned())
     }
 }
 

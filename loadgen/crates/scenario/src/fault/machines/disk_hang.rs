@@ -8,7 +8,8 @@ use veil_types::NodeId;
 use super::disturbance::disturbance;
 use crate::{
     document::{Invalid, Item, time},
-    fault::{Capability, Definition, Dice, Effect, Setting, Settings},
+    fault::{Capability, Definition, Dice, Effect, FaultKey, Setting},
+    keys::format::*,
 };
 
 /// How long writes hang.
@@ -39,8 +40,13 @@ impl Definition for DiskHang {
         disturbance(node, DiskFault::Hang(self.stall.0))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("stall", Box::new(&mut self.stall))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![FaultKey::new(
+            "stall",
+            &mut self.stall,
+            text().or("1500ms"),
+            "how long a write hangs, at most 10 s",
+        )]
     }
 
     /// When the disk is healed, the last write and its sync may both still hang.
@@ -66,15 +72,7 @@ impl Default for Stall {
 
 impl Setting for Stall {
     fn read(&mut self, item: &Item) -> Result<(), Invalid> {
-        match item.duration_above_zero()? {
-            stall if stall <= Self::MAX_STALL => *self = Self(stall),
-            stall => {
-                return Err(item.invalid(
-                    format_args!("{} is too long", humantime::format_duration(stall)),
-                    format_args!("at most \"{}\"", humantime::format_duration(Self::MAX_STALL)),
-                ));
-            }
-        }
+        self.0 = item.at_most(Self::MAX_STALL, item.duration_above_zero()?)?;
         Ok(())
     }
 

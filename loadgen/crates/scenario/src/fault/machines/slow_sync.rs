@@ -6,7 +6,10 @@ use loadgen_cluster::disk::DiskFault;
 use veil_types::NodeId;
 
 use super::{disk_hang::Stall, disturbance::disturbance};
-use crate::fault::{Capability, Definition, Effect, Settings};
+use crate::{
+    fault::{Capability, Definition, Effect, FaultKey},
+    keys::format::*,
+};
 
 /// How much longer a sync takes.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,8 +49,8 @@ impl Definition for SlowSync {
         disturbance(node, DiskFault::SlowSync(self.stall.0))
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("stall", Box::new(&mut self.stall))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![FaultKey::new("stall", &mut self.stall, text(), "the same for a sync, by default 100 ms")]
     }
 
     fn recovery(&self, usually: Duration) -> Duration {

@@ -6,7 +6,8 @@ use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Dice, Effect, FaultFuture, ProcessState, Setting, Settings},
+    fault::{Capability, Definition, Dice, Effect, FaultFuture, FaultKey, ProcessState, Setting},
+    keys::format::*,
 };
 
 /// How much processor time the node still gets.
@@ -49,8 +50,8 @@ impl Definition for Throttle {
         true
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("share", Box::new(&mut self.share))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![FaultKey::new("share", &mut self.share, number(), "of one CPU, 0.05 to 1")]
     }
 }
 

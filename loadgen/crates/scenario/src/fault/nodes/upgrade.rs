@@ -5,7 +5,8 @@ use veil_types::NodeId;
 
 use crate::{
     document::{Invalid, Item},
-    fault::{Capability, Definition, Effect, FaultFuture, ProcessState, Setting, Settings},
+    fault::{Capability, Definition, Effect, FaultFuture, FaultKey, ProcessState, Setting},
+    keys::format::*,
 };
 
 /// The settings of an upgrade.
@@ -43,8 +44,13 @@ impl Definition for Upgrade {
         Box::new(Upgrading { node, to: self.to })
     }
 
-    fn settings(&mut self) -> Settings<'_> {
-        vec![("back", Box::new(&mut self.to))]
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        vec![FaultKey::new(
+            "back",
+            &mut self.to,
+            flag().or(false),
+            "go back to `cluster.program`, or to `[node]`",
+        )]
     }
 
     fn heals_by_itself(&self) -> bool {

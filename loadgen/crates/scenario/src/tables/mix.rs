@@ -1,14 +1,13 @@
-//! Reads `load.mix`, the frequency of each operation.
+//! `load.mix`, the frequency of each operation.
 
 use std::collections::BTreeMap;
 
 use crate::{
     OperationId, OperationKind,
     custom::{Custom, OperationNames},
-    document::{Invalid, Item, Keys, Section, one_of},
+    document::{Invalid, Item, Section, one_of, quoted},
+    keys::Raw,
 };
-
-const MIX: Keys<'static> = Keys { known: &OperationKind::NAMES, later: &[] };
 
 /// The name of the predefined mix.
 const EVERYTHING: &str = "everything";
@@ -35,7 +34,7 @@ pub(crate) fn custom(load: &Section, custom: &Custom) -> Result<Mix, Invalid> {
 }
 
 fn named(item: &Item) -> Result<Mix, Invalid> {
-    let expected = format!("\"{EVERYTHING}\", or a table with {}", one_of(MIX.known));
+    let expected = format!("\"{EVERYTHING}\", or a table with {}", one_of(&OperationKind::NAMES));
     match &*veil_types::text::folded(item.string(&expected)?) {
         EVERYTHING => Ok(OperationKind::ALL.map(|kind| (kind.into(), kind.weight_in_everything())).into()),
         other => Err(item.invalid(format_args!("\"{other}\" is unknown"), expected)),
@@ -44,7 +43,7 @@ fn named(item: &Item) -> Result<Mix, Invalid> {
 
 fn table(item: &Item, kinds: &[OperationId], names: OperationNames) -> Result<Mix, Invalid> {
     let known: Vec<_> = kinds.iter().map(|kind| names.of(*kind)).collect();
-    let section = item.section(&Keys { known: &known, later: &[] })?;
+    let section = item.section(&known)?;
     let weight = |kind: OperationId| {
         let weight = section.get(names.of(kind)).map_or(Ok(0), |item| item.integer_u32(0..=1_000_000))?;
         Ok((kind, weight))
@@ -54,4 +53,12 @@ fn table(item: &Item, kinds: &[OperationId], names: OperationNames) -> Result<Mi
         return Err(item.invalid("is all zero", "at least one operation above 0"));
     }
     Ok(mix)
+}
+
+pub(super) fn write(mix: &Mix, names: OperationNames) -> Raw {
+    let weights = mix.iter().map(|(operation, weight)| match names.of(*operation) {
+        name if name.is_ascii() => format!("{name} = {weight}"),
+        name => format!("{} = {weight}", quoted(name)),
+    });
+    Raw(format!("{{ {} }}", Vec::from_iter(weights).join(", ")))
 }

@@ -1,17 +1,18 @@
 //! Checks `repeat` and `[matrix]`, as far as this is possible without computing the combinations.
 
+use super::RootKeys;
 use crate::{
     Experiment,
-    document::{Invalid, Item, Section},
+    document::{Invalid, Item},
 };
 
 const EXPECTED: &str = "keys of the scenario with lists of values, such as cluster.nodes = [1, 3]";
 
 /// Makes sure that every key in `[matrix]` has a list of values, and that there are not too many runs.
-pub(crate) fn check(root: &Section) -> Result<(), Invalid> {
+pub(crate) fn check(root: &RootKeys) -> Result<(), Invalid> {
     let most = Experiment::MAX_RUNS;
-    let repeat = root.get("repeat").map_or(Ok(1), |item| item.integer(1..=most as u64))? as usize;
-    let Some(matrix) = root.get("matrix") else { return Ok(()) };
+    let repeat = root.repeat()? as usize;
+    let Some(matrix) = root.matrix() else { return Ok(()) };
     match combinations(&matrix)?.saturating_mul(repeat) {
         runs if runs > most => {
             Err(matrix.invalid(format_args!("stands for {runs} runs"), format_args!("at most {most}")))

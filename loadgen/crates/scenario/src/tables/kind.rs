@@ -4,13 +4,19 @@ use crate::{
     Cluster,
     document::{Invalid, Item, Section},
     fault::FaultKind,
+    keys::format::{Format, either, text, word},
 };
+
+/// A built-in fault, or one of `[node.faults]`.
+pub(super) fn name() -> Format {
+    either(word(&FaultKind::names(|_| true)), text())
+}
 
 /// The fault that `item` names, in `[[fault]]` or `[chaos]`.
 pub(crate) fn named(item: &Item, cluster: &Cluster) -> Result<FaultKind, Invalid> {
     let kinds = [FaultKind::each(), cluster.own_faults()].concat();
     let named: Vec<_> = kinds.iter().map(|kind| (kind.name(), kind)).collect();
-    item.choice(&named, &[]).cloned()
+    item.choice(&named).cloned()
 }
 
 /// Reads the type of a `[[fault]]`.
@@ -19,8 +25,8 @@ pub(crate) fn kind(section: &Section, cluster: &Cluster) -> Result<FaultKind, In
     let mut kind = named(&item, cluster)?;
     let name = kind.name();
     let own = kind.setting_keys();
-    let misplaced = |key: &&str| !own.contains(key) && section.get(key).is_some();
-    if let Some(key) = FaultKind::all_setting_keys().into_iter().find(misplaced) {
+    let mut others = FaultKind::all_keys().iter().map(|key| key.name).filter(|key| !own.contains(key));
+    if let Some(key) = others.find(|key| section.get(key).is_some()) {
         let takers = FaultKind::names(|kind| kind.setting_keys().contains(&key)).join(", ");
         return Err(section.invalid(
             key,

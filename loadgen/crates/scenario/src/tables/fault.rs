@@ -1,4 +1,4 @@
-//! Reads `[[fault]]`.
+//! `[[fault]]`.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use super::{kind, target::target};
 use crate::{
     After, Cluster, Fault, Load, Target, Trigger, When,
     custom::NEEDS_STATUS,
-    document::{Invalid, Item, Section},
+    document::{Invalid, Item},
     fault::FaultKind,
-    keys::FAULT,
+    keys::{Entries, REQUIRED, format::*, table},
     target::MAX_FAULTS,
 };
 
@@ -16,6 +16,43 @@ use crate::{
 pub(crate) const HEAL_GRACE: Duration = Duration::from_secs(60);
 
 pub(crate) const BETWEEN: &str = "two times such as [\"30s\", \"50s\"]";
+
+table! {
+    FaultKeys "fault" "`[[fault]]`" write(fault: &Fault, nodes: u32) {
+        /// when to inject it; before the last stage ends
+        at = text() => fault.at;
+        /// instead of `at`: the interval at which it is repeated
+        every = text();
+        /// with `every`: the start and the exclusive end of the repetitions
+        between = list(text());
+        /// a uniform random delay up to this, at most `every`
+        spread: Duration = duration().or_omitted("0s") => fault.spread;
+        /// otherwise, it also [waits for a healthy cluster](scenarios.md#timing)
+        when: When = named(When::NAMES).or_omitted("due") => fault.when.name();
+        /// it also waits for this [event](scenarios.md#triggers) of the previous fault
+        after: Option<After> = choice(&After::ALL, After::name).optional()
+            => fault.trigger.map(|trigger| trigger.after.name());
+        /// with `after`: the time from the event to the injection
+        wait: Duration = duration().or("0s") => fault.trigger.map(|trigger| trigger.wait);
+        /// the [fault type](faults.md), which says what settings it takes
+        r#do = kind::name().by_default(REQUIRED) => fault.kind.name();
+        /// see [Targets](scenarios.md#targets)
+        target = text().by_default("\"leader\"")
+            => fault.kind.own_targets(nodes).is_none().then(|| fault.target.to_string());
+        /// how long after its scheduled time, or its wait, it is healed; at most 1 min after the last stage. Not with
+        /// `restart`
+        heal: Option<Duration> = positive_duration().optional().by_default("the end of the load") => fault.heal;
+        ..FaultKind::all_keys().iter().cloned()
+    }
+}
+
+/// The keys of a fault, with its settings after its name.
+pub(super) fn write(fault: &Fault, cluster: &Cluster) -> Entries {
+    let Entries(mut entries) = FaultKeys::write(fault, cluster.nodes);
+    let at = entries.iter().take_while(|(key, _)| *key != "do").count() + 1;
+    entries.splice(at..at, fault.kind.written());
+    Entries(entries)
+}
 
 /// The fault schedule for this load, in order of time. Repeated faults are listed individually.
 pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Result<Vec<Fault>, Invalid> {
@@ -25,27 +62,27 @@ pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Resu
     };
     let mut faults = Vec::new();
     for item in list.array("[[fault]], in double brackets")? {
-        let section = item.section(&FAULT)?;
-        let kind = kind::kind(&section, cluster)?;
+        let keys = FaultKeys::of(&item)?;
+        let kind = kind::kind(&keys, cluster)?;
         let template = Fault {
-            spread: spread(&section)?,
-            when: section.get("when").map_or(Ok(When::Due), |item| item.choice(&When::NAMES, &[]))?,
-            heal: heal(&section, &kind)?,
-            target: target(&section, &kind, cluster, load)?,
-            trigger: trigger(&section, cluster)?,
+            spread: spread(&keys)?,
+            when: keys.when()?,
+            heal: heal(&keys, &kind)?,
+            target: target(&keys, &kind, cluster, load)?,
+            trigger: trigger(&keys, cluster)?,
             at: Duration::ZERO,
             kind,
         };
-        for at in times(&section, end)? {
+        for at in times(&keys, end)? {
             faults.push(Fault { at, ..template.clone() });
             if faults.len() > MAX_FAULTS {
                 let wrong = format!("more than {MAX_FAULTS} faults");
-                let name = if section.get("every").is_some() { "every" } else { "at" };
-                return Err(section.invalid(name, wrong, format_args!("at most {MAX_FAULTS} in all")));
+                let name = if keys.every().is_some() { "every" } else { "at" };
+                return Err(keys.invalid(name, wrong, format_args!("at most {MAX_FAULTS} in all")));
             }
             let latest = at + template.spread;
             if !template.spread.is_zero() && latest >= end {
-                return Err(section.invalid(
+                return Err(keys.invalid(
                     "spread",
                     format_args!("the fault is injected as late as {}", humantime::format_duration(latest)),
                     format_args!(
@@ -56,7 +93,7 @@ pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Resu
             }
             if template.heal.is_some_and(|heal| latest + heal > end + HEAL_GRACE) {
                 let healed = humantime::format_duration(latest + template.heal.unwrap_or_default());
-                return Err(section.invalid(
+                return Err(keys.invalid(
                     "heal",
                     format_args!("the fault is healed at {healed}"),
                     format_args!(
@@ -74,18 +111,16 @@ pub(crate) fn faults(list: Option<Item>, load: &Load, cluster: &Cluster) -> Resu
     Ok(faults)
 }
 
-fn trigger(section: &Section, cluster: &Cluster) -> Result<Option<Trigger>, Invalid> {
-    let wait = section.get("wait");
-    let Some(item) = section.get("after") else {
-        return wait.map_or(Ok(None), |wait| {
+fn trigger(keys: &FaultKeys, cluster: &Cluster) -> Result<Option<Trigger>, Invalid> {
+    let Some(after) = keys.after()? else {
+        return keys.get("wait").map_or(Ok(None), |wait| {
             Err(wait.invalid("given without after", "after = \"heal\" or another event"))
         });
     };
-    let after = item.choice(&After::ALL.map(|after| (after.name(), after)), &[])?;
     if after == After::Election && !cluster.names_leader() {
-        return Err(item.invalid("waits for a leader, and none is known", NEEDS_STATUS));
+        return Err(keys.invalid("after", "waits for a leader, and none is known", NEEDS_STATUS));
     }
-    Ok(Some(Trigger { after, wait: wait.map_or(Ok(Duration::ZERO), |wait| wait.duration())? }))
+    Ok(Some(Trigger { after, wait: keys.wait()? }))
 }
 
 /// Checks that each fault that refers to the previous one has a suitable one.
@@ -108,26 +143,29 @@ fn check_chains(list: &Item, faults: &[Fault]) -> Result<(), Invalid> {
     Ok(())
 }
 
-fn heal(section: &Section, kind: &FaultKind) -> Result<Option<Duration>, Invalid> {
-    match section.get("heal") {
+fn heal(keys: &FaultKeys, kind: &FaultKind) -> Result<Option<Duration>, Invalid> {
+    match keys.get("heal") {
         Some(item) if kind.heals_by_itself() => {
             let wrong = format!("cannot be combined with {}, which heals by itself", kind.name());
             Err(item.invalid(wrong, "no heal"))
         }
-        item => item.map(|item| item.duration_above_zero()).transpose(),
+        _ => keys.heal(),
     }
 }
 
 /// The maximum random delay of a fault. It must be injected before its next repetition is due.
-fn spread(section: &Section) -> Result<Duration, Invalid> {
-    let Some(item) = section.get("spread") else { return Ok(Duration::ZERO) };
-    let spread = item.duration()?;
-    let every = section.get("every").map(|every| every.duration()).transpose()?;
+fn spread(keys: &FaultKeys) -> Result<Duration, Invalid> {
+    let spread = keys.spread()?;
+    let every = keys.every().filter(|_| !spread.is_zero()).map(|every| every.duration()).transpose()?;
     match every {
         Some(every) if spread > every => {
             let expected =
                 format_args!("at most {}, as every says", humantime::format_duration(every)).to_string();
-            Err(item.invalid(format_args!("{} is too long", humantime::format_duration(spread)), expected))
+            Err(keys.invalid(
+                "spread",
+                format_args!("{} is too long", humantime::format_duration(spread)),
+                expected,
+            ))
         }
         _ => Ok(spread),
     }
@@ -135,8 +173,8 @@ fn spread(section: &Section) -> Result<Duration, Invalid> {
 
 /// When the fault is injected: once at `at`, or at intervals of `every` from the first time of `between` until just
 /// before the second one.
-fn times(section: &Section, end: Duration) -> Result<Vec<Duration>, Invalid> {
-    match (section.get("at"), section.get("every"), section.get("between")) {
+fn times(keys: &FaultKeys, end: Duration) -> Result<Vec<Duration>, Invalid> {
+    match (keys.at(), keys.every(), keys.between()) {
         (Some(at), None, None) => Ok(vec![before_end(&at, end)?]),
         (None, Some(every), Some(limits)) => {
             let every = every.duration_above_zero()?;
@@ -145,10 +183,10 @@ fn times(section: &Section, end: Duration) -> Result<Vec<Duration>, Invalid> {
             // One more than allowed is enough for the caller to refuse.
             Ok(times.take_while(|at| *at < last).take(MAX_FAULTS + 1).collect())
         }
-        (None, None, None) => Err(section.invalid("at", "missing", "at = \"15s\", or every and between")),
-        (None, Some(_), None) => Err(section.invalid("between", "missing", BETWEEN)),
-        (None, None, Some(_)) => Err(section.invalid("every", "missing", "every = \"15s\"")),
-        (Some(_), ..) => Err(section.invalid("at", "given with every or between", "one or the other")),
+        (None, None, None) => Err(keys.invalid("at", "missing", "at = \"15s\", or every and between")),
+        (None, Some(_), None) => Err(keys.invalid("between", "missing", BETWEEN)),
+        (None, None, Some(_)) => Err(keys.invalid("every", "missing", "every = \"15s\"")),
+        (Some(_), ..) => Err(keys.invalid("at", "given with every or between", "one or the other")),
     }
 }
 

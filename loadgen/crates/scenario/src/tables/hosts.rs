@@ -1,15 +1,34 @@
-//! Reads the hosts on which nodes are placed.
+//! `cluster.hosts`: the hosts on which nodes are placed.
 
 use std::{net::IpAddr, path::PathBuf};
 
 use crate::{
     Host,
     document::{Invalid, Item},
-    keys::HOST,
+    keys::{format::*, table},
 };
 
 /// The maximum number of hosts. Each one has a watchdog, and is listed in the description of the run.
 const MAX_HOSTS: usize = 16;
+
+const ENGINE: &str = "the address of a Docker engine, such as \"unix:///run/b.sock\", \
+                      \"tcp://10.0.0.2:2376\" or \"ssh://root@10.0.0.2\"";
+const ADDRESS: &str = "the IP address of the host, such as \"10.0.0.2\"";
+const SOCKET: &str = "the path of the engine's socket on the host, such as \"/var/run/docker.sock\"";
+
+table! {
+    HostKeys "host" "`cluster.hosts[]`" write(host: &Host) {
+        /// its Docker engine: `unix://`, `tcp://` or `ssh://`
+        engine: String = parsed(ENGINE, |url| is_possible(url).then(|| url.to_owned())).required(ENGINE) => host.engine;
+        /// for `tcp://`, a folder with `ca.pem`, `cert.pem` and `key.pem`
+        certificates = text() => host.certificates;
+        /// its IP address
+        address: IpAddr = parsed(ADDRESS, |ip| ip.parse::<IpAddr>().ok()).required(ADDRESS) => host.address.to_string();
+        /// the engine's socket on the host itself
+        socket: PathBuf = parsed(SOCKET, |path| path.starts_with('/').then(|| PathBuf::from(path))).or(Host::SOCKET)
+            => host.socket;
+    }
+}
 
 /// The hosts on which nodes are placed, without duplicates.
 pub(crate) fn hosts(item: &Item) -> Result<Vec<Host>, Invalid> {
@@ -32,30 +51,18 @@ pub(crate) fn hosts(item: &Item) -> Result<Vec<Host>, Invalid> {
 }
 
 fn host(item: &Item) -> Result<Host, Invalid> {
-    const ENGINE: &str = "the address of a Docker engine, such as \"unix:///run/b.sock\", \
-                          \"tcp://10.0.0.2:2376\" or \"ssh://root@10.0.0.2\"";
-    const ADDRESS: &str = "the IP address of the host, such as \"10.0.0.2\"";
-    const SOCKET: &str = "the path of the engine's socket on the host, such as \"/var/run/docker.sock\"";
-    let section = item.section(&HOST)?;
-    let engine = section.need("engine", ENGINE)?;
-    let url = engine.string(ENGINE)?;
-    if !is_possible(url) {
-        return Err(engine.invalid(format_args!("\"{url}\" is not possible"), ENGINE));
-    }
-    let certificates = section.get("certificates").map(|item| certificates(&item, url)).transpose()?;
-    let address = section.need("address", ADDRESS)?;
-    let text = address.string(ADDRESS)?;
-    let ip = text
-        .parse::<IpAddr>()
-        .map_err(|_| address.invalid(format_args!("\"{text}\" is not possible"), ADDRESS))?;
-    let socket = match section.get("socket") {
-        None => Host::SOCKET,
-        Some(item) => match item.string(SOCKET)? {
-            path if path.starts_with('/') => path,
-            path => return Err(item.invalid(format_args!("\"{path}\" is not possible"), SOCKET)),
-        },
-    };
-    Ok(Host { engine: url.to_owned(), certificates, address: ip, socket: socket.into() })
+    let keys = HostKeys::of(item)?;
+    let engine = keys.engine()?;
+    let certificates = keys.certificates().map(|item| certificates(&item, &engine)).transpose()?;
+    Ok(Host { engine, certificates, address: keys.address()?, socket: keys.socket()? })
+}
+
+/// A string that `parse` accepts.
+fn parsed<T: 'static>(expected: &'static str, parse: fn(&str) -> Option<T>) -> Format<T> {
+    text().read(move |item| {
+        let text = item.string(expected)?;
+        parse(text).ok_or_else(|| item.invalid(format_args!("\"{text}\" is not possible"), expected))
+    })
 }
 
 fn is_possible(engine: &str) -> bool {
@@ -74,8 +81,5 @@ fn certificates(item: &Item, engine: &str) -> Result<PathBuf, Invalid> {
     if !engine.starts_with("tcp://") {
         return Err(item.invalid(format_args!("is not for \"{engine}\""), "an engine at a tcp:// address"));
     }
-    match item.string(EXPECTED)? {
-        "" => Err(item.invalid("is empty", EXPECTED)),
-        folder => Ok(folder.into()),
-    }
+    item.path(EXPECTED)
 }

@@ -1,0 +1,220 @@
+//! `[cluster]`.
+
+use std::{path::PathBuf, time::Duration};
+
+use veil_config::{ConfigError, CoordinatorConfig, ExperimentConfig, SealingConfig};
+use veil_election::{Detection, Strategy, balance::PolicyName};
+
+use super::{
+    hosts::{HostKeys, hosts},
+    system,
+};
+use crate::{
+    Cluster, Database, Distance, Driver, Host, NodeLimits, NodePrograms, SlowDisk, System,
+    custom::{Custom, Source},
+    document::{Invalid, Item, Section, size},
+    keys::{
+        REQUIRED, Raw,
+        Scope::{ResourceLimits, VeilNodes},
+        format::*,
+        table,
+    },
+};
+
+const PROGRAM: &str = "the path of an executable such as \"./previous/veil\"";
+
+table! {
+    ClusterKeys "cluster" "`[cluster]`" write(cluster: &Cluster) {
+        /// Veil, or a [built-in system](../testing/external-systems.md)
+        system: System = choice(&System::ALL, System::name).or_omitted("veil") => system::written_name(cluster.system);
+        /// its settings
+        etcd = subtable("etcd") => system::settings(cluster.system, "etcd");
+        /// its settings
+        mariadb = subtable("mariadb") => system::settings(cluster.system, "mariadb");
+        /// its settings
+        galera = subtable("galera") => system::settings(cluster.system, "galera");
+        /// 1, 3 or 5; with MariaDB, 1; of your own system, 1 to 9
+        nodes = number().by_default("3") => cluster.nodes;
+        /// up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them
+        /// only as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
+        workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers;
+        /// processes, [containers](../testing/docker-driver.md), [on several hosts](../testing/hosts.md), or
+        /// [simulated](../testing/simulated-driver.md)
+        driver: Option<Driver> = choice(&Driver::ALL, Driver::name).optional().by_default("\"process\"")
+            => cluster.driver.name();
+        /// the [machines](../testing/hosts.md#hosts) of the `hosts` driver
+        hosts: Vec<Host> = list(subtable("host")).read(hosts).or_value(Vec::new())
+            => (!cluster.hosts.is_empty()).then(|| Vec::from_iter(cluster.hosts.iter().map(HostKeys::write)));
+        /// `false`: plain TCP; not in containers
+        tls: Option<bool> = flag().optional().by_default("true") => cluster.tls;
+        /// for each container, such as `0.5`
+        cpus: Option<f64> = number().read(cpus).optional().by_default("no limit").only_for(ResourceLimits)
+            => cluster.limits.cpus;
+        /// for each container
+        memory: Option<u64> = bytes().optional().by_default("\"4GiB\"").only_for(ResourceLimits)
+            => cluster.limits.memory_bytes.map(size);
+        /// size of each node's disk, then held in memory. For containers and simulated nodes; `disk_full` needs it on
+        /// hosts and in simulations
+        disk: Option<u64> = bytes().optional().by_default("no limit").only_for(ResourceLimits)
+            => cluster.limits.disk_bytes.map(size);
+        /// one node whose disk is slow
+        slow_disk = subtable("slow_disk").only_for(VeilNodes) => cluster.slow_disk.map(SlowDiskKeys::write);
+        /// how a [worker](../internals/workers.md#policies) is chosen
+        policy: PolicyName = choice(&PolicyName::ALL, PolicyName::name).or_omitted("health").only_for(VeilNodes)
+            => cluster.policy.name();
+        /// [added to each seal](../internals/workers.md#experiments), at most 10 s
+        simulated_work: Duration = text().read(simulated_work).or_omitted("0s").only_for(VeilNodes)
+            => cluster.simulated_work;
+        /// a [strategy](../internals/coordinators.md), or a table
+        coordinator: CoordinatorConfig =
+            either(strategy(), subtable("coordinator")).read(coordinator).or("raft").only_for(VeilNodes)
+            => Some(&cluster.coordinator).filter(|own| **own != Default::default()).map(CoordinatorKeys::write);
+        /// keep the log [in a database](../operating/sql-store.md#experiments). With processes, without `slow_disk`
+        store = text().only_for(VeilNodes) => cluster.store.as_ref().map(Database::text);
+        /// the executable with which nodes start: `veil`, `loadgen` or `evaluation` since 0.1.1. With processes or
+        /// Docker. **The run executes it, so read a stranger's scenario first**
+        program: Option<PathBuf> = path(PROGRAM).optional().by_default("the running program").only_for(VeilNodes)
+            => cluster.programs.initial;
+        /// the same for the fault `upgrade`
+        upgrade_to: Option<PathBuf> = path(PROGRAM).optional().by_default("the running program").only_for(VeilNodes)
+            => cluster.programs.upgraded;
+        /// [round trips](scenarios.md#distance)
+        distance = either(text(), map(text())) => cluster.distance.write().map(Raw);
+    }
+}
+
+table! {
+    SlowDiskKeys "slow_disk" "`cluster.slow_disk`" write(disk: SlowDisk) {
+        /// the node ID
+        node = number().by_default(REQUIRED) => disk.node;
+        /// how much longer each sync takes, at most 10 s
+        sync: Duration = text().read(sync_delay).required("how much longer each sync takes, such as \"20ms\"")
+            => disk.sync;
+    }
+}
+
+table! {
+    CoordinatorKeys "coordinator" "`cluster.coordinator`" write(config: &CoordinatorConfig) {
+        /// all keys are [those of `node.toml`](node-configuration.md#coordinator)
+        strategy: Strategy = strategy().required("strategy = \"load_bully\" or another one") => config.strategy.name();
+        /// how a failure is noticed
+        detect: Option<Detection> = choice(&Detection::ALL, Detection::name).optional() => config.detect.name();
+        /// the interval of heartbeats
+        heartbeat: Option<Duration> = positive_duration().optional() => config.heartbeat;
+        /// the silence that counts as a failure
+        failure_timeout: Option<Duration> = positive_duration().optional() => config.failure_timeout;
+        /// how long an election waits for answers
+        answer_timeout: Option<Duration> = positive_duration().optional() => config.answer_timeout;
+    }
+}
+
+pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cluster, Invalid> {
+    let system = system::system(keys, custom.is_some())?;
+    let source = custom.as_ref().map(|custom| &custom.node.source);
+    let running = custom.as_ref().map_or(0, |custom| custom.node.running());
+    let nodes = match (keys.nodes(), source) {
+        (None, _) if running > 0 => running,
+        (Some(item), _) if running > 0 => {
+            item.integer_among(&[running], "the number of addresses in node.address")?
+        }
+        (None, Some(Source::Compose { services, .. })) => services.len() as u32,
+        (Some(item), Some(Source::Compose { services, .. })) => {
+            item.integer_among(&[services.len() as u32], "the number of node.services")?
+        }
+        (Some(item), Some(_)) => item.integer_u32(1..=system.most_nodes())?,
+        (Some(item), None) => item.integer_among(&[1, 3, 5], "1, 3 or 5")?,
+        (None, _) => system.most_nodes().min(3),
+    };
+    let driver = keys.driver()?.unwrap_or(source.map_or(Driver::Process, |source| source.drivers()[0]));
+    system::suits_cluster(system, source, nodes, driver, keys)?;
+    let workers = keys.workers()?;
+    Ok(Cluster {
+        system,
+        nodes,
+        workers,
+        driver,
+        hosts: keys.hosts()?,
+        limits: NodeLimits { cpus: keys.cpus()?, memory_bytes: keys.memory()?, disk_bytes: keys.disk()? },
+        tls: keys.tls()?.unwrap_or(system == System::Veil),
+        slow_disk: keys.slow_disk().map(|item| slow_disk(&item, nodes)).transpose()?,
+        policy: keys.policy()?,
+        simulated_work: keys.simulated_work()?,
+        coordinator: keys.coordinator()?,
+        store: keys.store().map(|item| store(&item, driver, keys)).transpose()?,
+        programs: NodePrograms { initial: keys.program()?, upgraded: keys.upgrade_to()? },
+        distance: keys
+            .distance()
+            .map_or(Ok(Distance::default()), |item| Distance::read(&item, nodes + workers))?,
+        custom,
+    })
+}
+
+/// A database on loopback. Only nodes that are processes on this machine can reach it.
+fn store(item: &Item, driver: Driver, cluster: &Section) -> Result<Database, Invalid> {
+    const EXPECTED: &str =
+        "\"mariadb\", \"galera\", or an address such as \"mysql://root@127.0.0.1:3306/veil\"";
+    let Some(database) = Database::parse(item.string(EXPECTED)?) else {
+        return Err(item.invalid("the address does not begin with mysql://", EXPECTED));
+    };
+    if database.has_password() {
+        let wrong = "the address has a password, which every report would show";
+        return Err(item.invalid(wrong, "the password in the environment variable MYSQL_PWD"));
+    }
+    if driver != Driver::Process {
+        let wrong = format!("\"{}\" cannot be combined with store", driver.name());
+        return Err(cluster.invalid("driver", wrong, "\"process\""));
+    }
+    match cluster.get("slow_disk") {
+        Some(slow) => Err(slow.invalid("cannot be combined with store", "no such key")),
+        None => Ok(database),
+    }
+}
+
+fn simulated_work(item: &Item) -> Result<Duration, Invalid> {
+    item.at_most(SealingConfig::MAX_SIMULATED_WORK, item.duration()?)
+}
+
+fn strategy() -> Format<Strategy> {
+    choice(&Strategy::ALL, Strategy::name)
+}
+
+/// The name of a strategy, or a table with its timeouts.
+fn coordinator(item: &Item) -> Result<CoordinatorConfig, Invalid> {
+    if item.is_string() {
+        return (strategy().read)(item).map(CoordinatorConfig::of);
+    }
+    let keys = CoordinatorKeys::of(item)?;
+    let default = CoordinatorConfig::of(keys.strategy()?);
+    let config = CoordinatorConfig {
+        strategy: default.strategy,
+        detect: keys.detect()?.unwrap_or(default.detect),
+        heartbeat: keys.heartbeat()?.unwrap_or(default.heartbeat),
+        failure_timeout: keys.failure_timeout()?.unwrap_or(default.failure_timeout),
+        answer_timeout: keys.answer_timeout()?.unwrap_or(default.answer_timeout),
+    };
+    match config.check() {
+        Ok(()) => Ok(config),
+        Err(ConfigError::Value { field, value, expected }) => {
+            Err(item.invalid(format_args!("{field} is {value}"), expected))
+        }
+        Err(error) => Err(item.invalid(error, "timeouts that a node takes")),
+    }
+}
+
+fn slow_disk(item: &Item, nodes: u32) -> Result<SlowDisk, Invalid> {
+    let keys = SlowDiskKeys::of(item)?;
+    let node = keys.need("node", "a node ID, such as 2")?.integer_u32(1..=nodes)?;
+    Ok(SlowDisk { node, sync: keys.sync()? })
+}
+
+fn sync_delay(item: &Item) -> Result<Duration, Invalid> {
+    item.at_most(ExperimentConfig::MAX_SYNC_DELAY, item.duration_above_zero()?)
+}
+
+fn cpus(item: &Item) -> Result<f64, Invalid> {
+    const EXPECTED: &str = "a number of CPUs above 0 and up to 1024, such as 0.5";
+    match item.number(EXPECTED)? {
+        cpus if cpus > 0.0 && cpus <= 1024.0 => Ok(cpus),
+        cpus => Err(item.invalid(format_args!("{cpus} is not possible"), EXPECTED)),
+    }
+}

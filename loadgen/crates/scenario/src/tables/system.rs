@@ -1,0 +1,183 @@
+//! Reads which system the nodes run, with its settings, and checks that the system supports everything that the
+//! scenario uses.
+
+use std::time::Duration;
+
+use super::cluster::ClusterKeys;
+use crate::{
+    Driver, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate,
+    System,
+    custom::Source,
+    document::{Invalid, Item, Section, one_of},
+    keys::{Entries, Scope, format::*, table},
+};
+
+/// The maximum election timeout that etcd accepts.
+const MAX_ELECTION: Duration = Duration::from_secs(50);
+/// The minimum election timeout that etcd accepts, in heartbeats.
+const HEARTBEATS: u32 = 5;
+/// The time of five heartbeats, because Galera sends at most ten per second.
+const MIN_SUSPECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+table! {
+    EtcdKeys "etcd" "`cluster.etcd`" write(etcd: EtcdSettings) {
+        /// interval of the leader's heartbeats
+        heartbeat: Duration = text().read(milliseconds).or(EtcdSettings::DEFAULT.heartbeat) => etcd.heartbeat;
+        /// election timeout: five heartbeats to 50 s
+        election: Duration = text().read(milliseconds).or(EtcdSettings::DEFAULT.election) => etcd.election;
+        /// how `discover` reads
+        read: EtcdRead = choice(&EtcdRead::ALL, EtcdRead::name).or(EtcdSettings::DEFAULT.read.name())
+            => etcd.read.name();
+    }
+}
+
+table! {
+    MariaDbKeys "mariadb" "`cluster.mariadb`" write(mariadb: MariaDbSettings) {
+        /// how a view is taken
+        update: MariaDbUpdate =
+            choice(&MariaDbUpdate::ALL, MariaDbUpdate::name).or(MariaDbSettings::DEFAULT.update.name())
+            => mariadb.update.name();
+        /// when the log is written
+        flush: MariaDbFlush = choice(&MariaDbFlush::ALL, MariaDbFlush::name).or(MariaDbSettings::DEFAULT.flush.name())
+            => mariadb.flush.name();
+    }
+}
+
+table! {
+    GaleraKeys "galera" "`cluster.galera`" write(galera: GaleraSettings) {
+        /// silence after which a node is excluded, at least 500 ms. Galera's other timeouts change in proportion
+        suspect_timeout: Duration = text().read(milliseconds).or(GaleraSettings::DEFAULT.suspect_timeout)
+            => galera.suspect_timeout;
+        /// whether a node catches up before it reads
+        sync_wait: bool = flag().or(GaleraSettings::DEFAULT.sync_wait) => galera.sync_wait;
+        /// when the log is written
+        flush: MariaDbFlush = choice(&MariaDbFlush::ALL, MariaDbFlush::name).or(GaleraSettings::DEFAULT.flush.name())
+            => galera.flush.name();
+    }
+}
+
+/// Reads `system` and the settings of that system.
+pub(crate) fn system(cluster: &ClusterKeys, is_custom: bool) -> Result<System, Invalid> {
+    let system = match cluster.get("system") {
+        _ if !is_custom => cluster.system()?,
+        None => System::Custom,
+        Some(item) => return Err(item.invalid("cannot be combined with [node]", "one or the other")),
+    };
+    let mut others = System::ALL.into_iter().map(System::name).filter(|name| *name != system.name());
+    if let Some(item) = others.find_map(|name| cluster.get(name)) {
+        let wrong = format!("given with system = \"{}\"", system.name());
+        return Err(item.invalid(wrong, "the settings of that system only"));
+    }
+    let Some(item) = cluster.get(system.name()) else { return Ok(system) };
+    Ok(match system {
+        System::Etcd(_) => System::Etcd(etcd(&EtcdKeys::of(&item)?)?),
+        System::MariaDb(_) => System::MariaDb(mariadb(&MariaDbKeys::of(&item)?)?),
+        System::Galera(_) => System::Galera(galera(&GaleraKeys::of(&item)?)?),
+        _ => system,
+    })
+}
+
+/// The value of `system`. A custom system has none.
+pub(super) fn written_name(system: System) -> Option<&'static str> {
+    System::ALL.into_iter().map(System::name).find(|name| *name == system.name())
+}
+
+/// The settings of the system, if they belong under this key.
+pub(super) fn settings(system: System, key: &str) -> Option<Entries> {
+    match system {
+        _ if system.name() != key => None,
+        System::Etcd(settings) => Some(EtcdKeys::write(settings)),
+        System::MariaDb(settings) => Some(MariaDbKeys::write(settings)),
+        System::Galera(settings) => Some(GaleraKeys::write(settings)),
+        _ => None,
+    }
+}
+
+fn mariadb(keys: &MariaDbKeys) -> Result<MariaDbSettings, Invalid> {
+    Ok(MariaDbSettings { update: keys.update()?, flush: keys.flush()? })
+}
+
+fn galera(keys: &GaleraKeys) -> Result<GaleraSettings, Invalid> {
+    let suspect_timeout = keys.suspect_timeout()?;
+    if suspect_timeout < MIN_SUSPECT_TIMEOUT {
+        let wrong = format!("{} is not possible", humantime::format_duration(suspect_timeout));
+        return Err(keys.invalid("suspect_timeout", wrong, "at least \"500ms\""));
+    }
+    Ok(GaleraSettings { suspect_timeout, sync_wait: keys.sync_wait()?, flush: keys.flush()? })
+}
+
+fn etcd(keys: &EtcdKeys) -> Result<EtcdSettings, Invalid> {
+    let (heartbeat, election) = (keys.heartbeat()?, keys.election()?);
+    if election < heartbeat * HEARTBEATS || election > MAX_ELECTION {
+        let wrong = format!("{} is not possible", humantime::format_duration(election));
+        let expected = format!("at least {HEARTBEATS} heartbeats, and at most \"50s\"");
+        return Err(keys.invalid("election", wrong, expected));
+    }
+    Ok(EtcdSettings { heartbeat, election, read: keys.read()? })
+}
+
+/// A duration in whole milliseconds, because it becomes an option of a program.
+fn milliseconds(item: &Item) -> Result<Duration, Invalid> {
+    let time = item.duration_above_zero()?;
+    match time.subsec_nanos() % 1_000_000 {
+        0 => Ok(time),
+        _ => Err(item.invalid("has fractions of a millisecond", "whole milliseconds")),
+    }
+}
+
+/// Checks that a cluster of another system uses no features that only Veil has.
+pub(crate) fn suits_cluster(
+    system: System,
+    source: Option<&Source>,
+    nodes: u32,
+    driver: Driver,
+    cluster: &ClusterKeys,
+) -> Result<(), Invalid> {
+    if system == System::Veil {
+        return Ok(());
+    }
+    let name = system.name();
+    if nodes > system.most_nodes() {
+        let wrong = format!("{nodes} cannot be combined with system = \"{name}\"");
+        return Err(cluster.invalid("nodes", wrong, system.most_nodes()));
+    }
+    if let Some(source) = source.filter(|source| !source.drivers().contains(&driver)) {
+        let names: Vec<_> = source.drivers().iter().map(|driver| driver.name()).collect();
+        let wrong = format!("\"{}\" cannot be combined with node.{}", driver.name(), source.key());
+        return Err(cluster.invalid("driver", wrong, one_of(&names)));
+    }
+    if source.is_none() && driver != Driver::Process {
+        let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
+        return Err(cluster.invalid("driver", wrong, "\"process\""));
+    }
+    let table = ClusterKeys::table();
+    let limit =
+        table.given(Scope::ResourceLimits, cluster).filter(|_| !matches!(source, Some(Source::Image(_))));
+    if let Some(item) = table.given(Scope::VeilNodes, cluster).or(limit) {
+        return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
+    }
+    match cluster.get("tls") {
+        Some(item) if item.boolean()? => {
+            let wrong = format!("true cannot be combined with system = \"{name}\"");
+            Err(item.invalid(wrong, "false: its nodes speak plain TCP, on loopback"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks that the load has only operations that the system supports.
+pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Result<(), Invalid> {
+    if load.multicast && system != System::Veil {
+        let wrong = format!("true cannot be combined with system = \"{}\"", system.name());
+        return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
+    }
+    let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).filter_map(|(id, _)| id.built_in());
+    match asked.find(|kind| system != System::Custom && !system.offers(*kind)) {
+        Some(kind) => {
+            let wrong = format!("{} cannot be combined with system = \"{}\"", kind.name(), system.name());
+            let offered = System::OPERATIONS.map(|kind| kind.name()).join(", ");
+            Err(section.invalid("mix", wrong, format!("none but {offered}")))
+        }
+        None => Ok(()),
+    }
+}
