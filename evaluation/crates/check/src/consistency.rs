@@ -2,7 +2,7 @@
 
 use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
 use evaluation_run::{RunDirectory, standard::StandardHistory};
-use loadgen_scenario::custom::{Model, Workload};
+use loadgen_scenario::custom::{Ending, Model, ModelSpec, Workload};
 
 use crate::{CheckResult, Checker, Evidence, Examined};
 
@@ -89,7 +89,7 @@ fn blind_spot(recorded: &StandardHistory, model: Model) -> Option<String> {
         Some(unread) => {
             unread.iter().next().map(|(node, why)| format!("{node} did not answer the final read: {why}"))
         }
-        None if matches!(model, Model::UniqueIds | Model::Mutex) => None,
+        None if ModelSpec::of(model).ending == Ending::Probe => None,
         None => Some("there was no final read".to_owned()),
     };
     unread.or(idle)

@@ -29,7 +29,7 @@ use std::sync::OnceLock;
 
 use evaluation_run::{History, RunDirectory, parallel};
 use loadgen_record::{Event, Manifest, NodeReadback, NodeSample, Readback};
-use loadgen_scenario::{HistoryCheck, OperationKind, System, custom::Workload};
+use loadgen_scenario::{HistoryCheck, OperationKind, custom::Workload};
 
 #[doc(hidden)]
 pub use self::anomalies::{Located, anomalies};
@@ -173,7 +173,7 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         history: &run.history,
         whole: run.history_flaw.is_none() && !is_cut_off(&run.manifest),
         own: run.manifest.driver != Manifest::EXISTING,
-        inboxes: run.scenario.cluster.system == System::Veil,
+        inboxes: run.scenario.system().has_inboxes,
         stories: run.scenario.load.sends(OperationKind::Story),
         nodes: &run.node_ids(),
         readback: run.readback.as_ref(),

@@ -2,7 +2,7 @@
 
 use evaluation_run::{NodeLog, RunDirectory};
 use loadgen_record::{Containers, Manifest, NodeLimits, NodeManifest, quantity::time};
-use loadgen_scenario::System;
+use loadgen_scenario::{System, SystemProperties};
 
 use crate::words;
 
@@ -71,10 +71,8 @@ pub fn facts(run: &RunDirectory) -> Vec<(&'static str, String)> {
 
 /// The system that the nodes ran, unless it was Veil.
 fn of_system(system: System) -> String {
-    match system {
-        System::Veil | System::Custom => String::new(),
-        other => format!(" of {}", other.name()),
-    }
+    let SystemProperties { has_product_name, is_default, .. } = SystemProperties::of(system);
+    if has_product_name && !is_default { format!(" of {}", system.name()) } else { String::new() }
 }
 
 /// Where the load came from.

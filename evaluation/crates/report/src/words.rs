@@ -43,7 +43,7 @@ pub fn subject(run: &RunDirectory) -> String {
         return format!("service at {}, scenario {}", addresses.join(", "), m.scenario);
     }
     let program = m.server_version.as_deref().or(m.containers.as_ref().map(|containers| &*containers.image));
-    let system = program.filter(|_| cluster.custom.is_some()).unwrap_or(cluster.system.name());
+    let system = program.filter(|_| !run.scenario.system().has_product_name).unwrap_or(cluster.system.name());
     let nodes = if m.nodes.len() == 1 { "node" } else { "nodes" };
     format!("system {system}, {} {nodes}, driver {}, scenario {}", m.nodes.len(), m.driver, m.scenario)
 }

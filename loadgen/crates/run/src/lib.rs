@@ -56,7 +56,7 @@ pub use loadgen_record::is_running;
 use loadgen_record::{
     Event, Manifest, file, problems::NodeProblem, write_events, write_node_samples, write_stage_samples,
 };
-use loadgen_scenario::{Images, Origin, Scenario, System};
+use loadgen_scenario::{Images, Origin, Scenario};
 use loadgen_workload::{
     Names,
     generator::{InProcess, Processes, Task},
@@ -91,7 +91,7 @@ fn start_delay() -> Duration {
 /// If the scenario cannot be carried out, or the run cannot be recorded. All nodes and generators that were started are
 /// then ended.
 pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result<PathBuf, RunError> {
-    if let Some((addresses, _)) = options.nodes.take_if(|_| options.scenario.cluster.custom.is_some()) {
+    if let Some((addresses, _)) = options.nodes.take_if(|_| options.scenario.system().has_own_client) {
         let changes = cli::http::to_running("--nodes", addresses);
         options.scenario = Scenario::parse_changed(&options.scenario.to_toml(), "the scenario", &changes)?;
     }
@@ -102,7 +102,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     if options.nodes.is_some() && options.scenario.load.from == Origin::Inside {
         return Err(RunError::NoInside);
     }
-    if options.nodes.is_some() && options.scenario.cluster.system != System::Veil {
+    if options.nodes.is_some() && !options.scenario.system().can_attach {
         return Err(RunError::NotVeil);
     }
     // The run always starts the peers of simulated users itself, and they have data, too.

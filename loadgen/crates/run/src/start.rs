@@ -44,9 +44,9 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         links = links.max(LinkNeeds::Shapes);
     }
     let (faulty_disks, faulty_services) = scenario.faulty_disks();
-    // A power cut silences links. A custom system may not work behind the link proxy, so it gets none for that.
+    // A power cut silences links, which takes the link proxy.
     let cuts_power = scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Power);
-    if faulty_disks && cuts_power && cluster.custom.is_none() {
+    if faulty_disks && cuts_power && scenario.system().works_behind_proxy {
         links = links.max(LinkNeeds::Cuts);
     }
     DriverOptions {

@@ -68,7 +68,7 @@ impl Experiment {
         // Labels are in every report, so a secret is called by its position.
         let label = |key: &String, value: &Value| {
             let words = in_words(value);
-            let is_secret = scenario.cluster.custom.is_some()
+            let is_secret = scenario.system().may_have_secrets
                 && (key.rsplit('.').next().is_some_and(is_secret_name)
                     && words.len() >= 4
                     && !value.is_bool()

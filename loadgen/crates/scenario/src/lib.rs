@@ -27,6 +27,7 @@ pub mod random;
 mod settle;
 mod shipped;
 mod system;
+mod system_properties;
 mod tables;
 mod target;
 #[cfg(test)]
@@ -51,6 +52,7 @@ pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
     Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
+pub use system_properties::SystemProperties;
 pub use target::{After, Fault, Member, Target, Trigger, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
@@ -89,7 +91,7 @@ impl Scenario {
     /// Whether checkers read its history. Those of Veil always do, even if they are not required.
     #[doc(hidden)]
     pub fn checks_history(&self) -> bool {
-        self.cluster.custom.is_none() || !self.pass.history.is_empty()
+        self.system().keeps_directory || !self.pass.history.is_empty()
     }
 
     /// The maximum number of operations of its load.

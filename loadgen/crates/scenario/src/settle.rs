@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
-    Driver, Images, LimitError, Member, Origin, Scenario, ScenarioError, System, Target,
+    Driver, Images, LimitError, Member, Origin, Scenario, ScenarioError, Target,
     fault::{Capability, FaultKind},
 };
 
@@ -41,7 +41,7 @@ impl Scenario {
         if self.load.from == Origin::Inside && self.load.has_peers() {
             return Err(ScenarioError::NoPeersInside);
         }
-        if !self.cluster.tls && has_network && self.cluster.custom.is_none() {
+        if !self.cluster.tls && has_network && !self.system().has_own_client {
             return Err(ScenarioError::NotOnLoopback { driver: driver.name() });
         }
         if let Some((key, _)) = self.cluster.programs.named().next()
@@ -119,7 +119,7 @@ impl Scenario {
     /// Checks that nothing needs more than the single process of a simulation.
     fn fits_in_one_process(&self) -> Result<(), ScenarioError> {
         let outside = |key, what| Err(ScenarioError::NotSimulated { key, what });
-        if self.cluster.system != System::Veil {
+        if !self.system().can_be_simulated {
             return outside("cluster.system", "another system than Veil");
         }
         if self.cluster.store.is_some() {

@@ -6,7 +6,7 @@ use loadgen_cluster::process_name;
 use veil_types::{NodeId, text::folded};
 
 use crate::{
-    Cluster, System,
+    Cluster, SystemProperties,
     custom::Source,
     fault::{FaultKind, NodeKind, SERVICE_PREFIX},
 };
@@ -240,7 +240,7 @@ impl Cluster {
     pub(crate) fn node_kind(&self) -> NodeKind {
         match self.source() {
             _ if self.is_running() => NodeKind::Running,
-            None if self.system == System::Veil => NodeKind::Veil,
+            None if SystemProperties::of(self.system).has_node_config => NodeKind::Veil,
             None => NodeKind::BuiltIn,
             Some(Source::Commands) => NodeKind::Commands,
             Some(Source::Image(_)) => NodeKind::Image,

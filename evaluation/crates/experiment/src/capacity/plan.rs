@@ -5,7 +5,8 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use loadgen_run::cli::StageOptions;
 use loadgen_scenario::{
-    Arrival, Driver, Implied, Limit, Load, Metric, OutcomeKind, Scenario, Stage, When, Window, custom::Model,
+    Arrival, Driver, Implied, Limit, Load, Metric, OutcomeKind, Scenario, Stage, When, Window,
+    custom::ModelSpec,
 };
 
 use super::search::Range;
@@ -110,7 +111,7 @@ fn meets_earlier_data(scenario: &Scenario) -> bool {
     let mut placeholders = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let names_run =
         placeholders.any(|code| code.split(|c: char| !c.is_alphanumeric()).any(|word| word == "run"));
-    custom.workload.model != Model::Load && !custom.client.has_setup && !names_run
+    ModelSpec::of(custom.workload.model).is_checked() && !custom.client.has_setup && !names_run
 }
 
 fn steady(rate: f64, length: Duration) -> Stage {

@@ -249,7 +249,9 @@ fn unseen(pairs: &[[Numbers; 2]], whole: &Whole<'_>, rows: &[Row], limits: &Limi
         unseen.push("there is no pair of complete runs to compare".to_owned());
     } else if rows.is_empty() {
         unseen.push("the runs have no metric in common".to_owned());
-    } else if limits.profile.is_custom && !rows.iter().any(|row| matches!(row.metric, Metric::Median(_))) {
+    } else if limits.profile.has_unknown_noise
+        && !rows.iter().any(|row| matches!(row.metric, Metric::Median(_)))
+    {
         unseen.push("no request type has enough samples to compare its latency".to_owned());
     }
     unseen.extend(blind(whole));

@@ -229,8 +229,8 @@ impl FromStr for Metric {
 pub(crate) struct Profile {
     /// The user's names for requests.
     pub(crate) names: OperationNames,
-    /// Whether the scenario describes the system.
-    pub(super) is_custom: bool,
+    /// Whether the default limits and sample sizes may not suit the system.
+    pub(super) has_unknown_noise: bool,
     /// The requests that are part of the load, unlike a login.
     pub(super) sent: BTreeSet<OperationId>,
     /// The metrics that a run cannot measure precisely.
@@ -241,7 +241,7 @@ impl Profile {
     pub(super) fn of(scenario: &Scenario) -> Self {
         Self {
             names: scenario.operation_names().only_own(),
-            is_custom: scenario.cluster.custom.is_some(),
+            has_unknown_noise: !scenario.system().has_known_noise,
             sent: scenario
                 .load
                 .mix
@@ -314,7 +314,7 @@ impl Limits {
     /// can detect.
     pub fn of(&self, metric: &Metric) -> f64 {
         let default = match metric {
-            Metric::Processor | Metric::Memory if self.profile.is_custom => CUSTOM_RESOURCE_LIMIT,
+            Metric::Processor | Metric::Memory if self.profile.has_unknown_noise => CUSTOM_RESOURCE_LIMIT,
             _ => metric.usual_limit(),
         };
         let usual = || default.max(self.smallest.get(metric).copied().unwrap_or_default());

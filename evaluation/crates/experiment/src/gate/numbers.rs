@@ -135,7 +135,7 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
         values.insert(Metric::Answered, 100.0 * answered / measured.offered as f64);
     }
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
-    let min_answers = if run.scenario.cluster.custom.is_some() { MIN_CUSTOM_ANSWERS } else { MIN_ANSWERS };
+    let min_answers = if run.scenario.system().has_known_noise { MIN_ANSWERS } else { MIN_CUSTOM_ANSWERS };
     for kind in assessment.by_operation.keys() {
         let latencies =
             Tally::count(run.rows_after_warmup().filter(|o| o.kind == *kind), run.precision()).latencies;

@@ -43,7 +43,7 @@ impl JudgedRun {
         let assessment = assess(&run);
         let numbers = Numbers::of(path, &run, &assessment);
         let mut profile = Profile::of(&run.scenario);
-        if profile.is_custom {
+        if profile.has_unknown_noise {
             let stages = run.scenario.load.stages.iter().filter(|stage| !stage.warmup);
             let value = |metric| numbers.values.get(&metric).copied().unwrap_or_default();
             let answers =

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use loadgen_scenario::{
-    After, Cluster, Fault, System, Target,
-    fault::{FaultKind, table::Availability},
+    After, Cluster, Fault, SystemProperties, Target,
+    fault::{Capability, FaultKind, table::Availability},
 };
 
 const HEADING: &str = "Choose the faults";
@@ -74,25 +74,21 @@ impl FaultArgs {
     }
 }
 
-/// Whether the node loses data that it has synced. The others must then have it.
-pub(super) fn destroys_data(kind: &FaultKind) -> bool {
-    matches!(kind.name(), "replace" | "bit_rot")
-}
-
 fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {
-    let has_procedure = kind.name() == "replace"
+    let has_procedure = kind.capability() == Capability::Membership
         && cluster.custom.as_ref().is_some_and(|custom| custom.node.has_replacement());
-    !destroys_data(kind) || (cluster.nodes >= 3 && (cluster.system == System::Veil || has_procedure))
+    !kind.destroys_data()
+        || (cluster.nodes >= 3 && (SystemProperties::of(cluster.system).restores_lost_data || has_procedure))
 }
 
 /// Whether a correct system must survive these faults in this order.
 pub(super) fn is_survivable(faults: &[Fault]) -> bool {
-    let is_power_cut = |fault: &Fault| fault.kind.name() == "power_cut";
+    let is_power_cut = |fault: &Fault| fault.kind.capability() == Capability::Power;
     faults.iter().enumerate().all(|(index, fault)| match (&fault.kind, &faults[index + 1..]) {
-        (kind, _) if destroys_data(&kind) => faults.len() == 1,
+        (kind, _) if kind.destroys_data() => faults.len() == 1,
         // A node that restarts after a failed sync reads data from the page cache that is not on its disk, and cannot
         // know. So the power fails before that restart, or never.
-        (kind, later @ [next, ..]) if kind.name() == "disk_error" && later.iter().any(is_power_cut) => {
+        (kind, later @ [next, ..]) if kind.fails_syncs() && later.iter().any(is_power_cut) => {
             fault.heal.is_none()
                 && is_power_cut(next)
                 && next.target == Target::Same

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use loadgen_scenario::{
     Arrival, Edit, Fault, Implied, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage, Target,
-    custom::{Model, Route, Source},
+    custom::{Ending, ModelSpec, Route, Source},
     fault::FaultKind,
 };
 use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use super::{
     attempt::Outcome,
     episode::{self, AIMED, Episode, Pattern},
-    faults::{destroys_data, is_survivable},
+    faults::is_survivable,
     isolation::Isolation,
     pace::{Pace, restarts},
 };
@@ -126,7 +126,8 @@ impl Planner {
     }
 
     fn schedule(&mut self, left: Duration) -> Vec<Fault> {
-        let (destructive, mut kinds): (Vec<_>, Vec<_>) = self.kinds.iter().cloned().partition(destroys_data);
+        let (destructive, mut kinds): (Vec<_>, Vec<_>) =
+            self.kinds.iter().cloned().partition(|kind| kind.destroys_data());
         if kinds.is_empty() || (self.count % ROUND == 7 && !destructive.is_empty()) {
             return self.fill(&destructive, Duration::ZERO);
         }
@@ -228,7 +229,10 @@ impl Planner {
             Some(custom) => {
                 // Each dequeue with an unknown outcome excuses a lost message, so some runs only drain at the end.
                 let enqueues = load.sends(OperationKind::Add);
-                if custom.workload.model == Model::Queue && enqueues && self.rng.random() {
+                if ModelSpec::of(custom.workload.model).ending == Ending::Drain
+                    && enqueues
+                    && self.rng.random()
+                {
                     load.mix.insert(OperationKind::Get.into(), 0);
                 }
                 if let Some(contention) = CONTENTION.get(self.rng.random_range(0..=CONTENTION.len())) {
@@ -244,7 +248,7 @@ impl Planner {
         let Some(custom) = &scenario.cluster.custom else { return Vec::new() };
         let mut keys = Vec::new();
         // Only linearizability holds wherever a client goes. With `leader`, followers may be stale by design.
-        let may_roam = matches!(custom.workload.model, Model::CasRegister | Model::KeyValue);
+        let may_roam = ModelSpec::of(custom.workload.model).has_linearizable_keys;
         match custom.client.route {
             Route::Fixed if may_roam && self.rng.random() => keys.push(("client.route", "any".to_owned())),
             Route::Any if self.rng.random() => keys.push(("client.route", "fixed".to_owned())),
@@ -268,7 +272,7 @@ impl Planner {
         let Some(custom) = &self.base.cluster.custom else { return Vec::new() };
         let mut keys = vec![("client.timeouts.final_read", time / 2)];
         // A broker may take long to deliver an unacknowledged message again.
-        if custom.workload.model != Model::Queue {
+        if ModelSpec::of(custom.workload.model).ending != Ending::Drain {
             keys.push(("client.timeouts.convergence", time));
         }
         if custom.node.source == Source::Commands && !custom.node.is_running() {

@@ -26,7 +26,6 @@ use evaluation_report::{
     write_figures,
 };
 use evaluation_run::RunDirectory;
-use loadgen_scenario::System;
 
 use difference::Differences;
 pub(crate) use difference::FOLDER;
@@ -71,9 +70,11 @@ impl Layer {
     /// How its nodes were started, and which system they ran unless it was Veil: `process, etcd`.
     fn driver(&self) -> String {
         let driver = &self.run.manifest.driver;
-        match self.run.scenario.cluster.system {
-            System::Veil => driver.clone(),
-            other => format!("{driver}, {}", other.name()),
+        let scenario = &self.run.scenario;
+        if scenario.system().is_default {
+            driver.clone()
+        } else {
+            format!("{driver}, {}", scenario.cluster.system.name())
         }
     }
 }

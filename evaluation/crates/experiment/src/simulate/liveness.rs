@@ -71,10 +71,7 @@ impl Outage {
             let heal = heals.find(|heal| (heal.fault, heal.node) == (injected.fault, injected.node));
             Some(Self {
                 node: injected.node,
-                is_local: matches!(
-                    kind.name(),
-                    "kill" | "stop" | "pause" | "power_cut" | "ignore" | "partition" | "disk_hang"
-                ),
+                is_local: kind.is_local_outage(),
                 injection: times(injected, recovery),
                 heal: heal
                     .map_or((f64::INFINITY, f64::INFINITY), |heal| times(heal, kind.recovery(recovery))),

@@ -8,7 +8,7 @@ mod faults;
 use std::collections::BTreeMap;
 
 use loadgen_record::{Containers, Machine, NodeLimits, NodeManifest, StageSample, formats};
-use loadgen_scenario::{System, custom::OperationNames};
+use loadgen_scenario::custom::OperationNames;
 use serde::Serialize;
 
 pub(crate) use self::faults::ExtendedFault;
@@ -314,7 +314,7 @@ impl Environment {
         let (m, system) = (run.manifest.clone(), run.scenario.cluster.system);
         Self {
             driver: m.driver,
-            system: (system != System::Veil).then(|| system.name()),
+            system: (!run.scenario.system().is_default).then(|| system.name()),
             server_version: m.server_version,
             containers: m.containers,
             limits: m.limits,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_scenario::{
     Limit, Metric, OperationId, OutcomeKind, Scenario,
-    custom::{Model, OperationNames},
+    custom::{ModelSpec, OperationNames},
 };
 
 use super::{Measured, Range, Stalls};
@@ -159,7 +159,7 @@ impl Population {
         if let Some(custom) = scenario.cluster.custom.as_ref().filter(|_| stalls.is_strict()) {
             // After the last stage, the second one limits the wait.
             rules.error_below = timeout.min(custom.client.timeouts.convergence) / 10 * 9;
-            rules.timeouts_fail = custom.workload.model == Model::Load;
+            rules.timeouts_fail = !ModelSpec::of(custom.workload.model).is_checked();
         }
         Self { names: scenario.operation_names(), ..Self::by_rules(operations, rules, stalls) }
     }

@@ -273,7 +273,10 @@ impl HttpArgs {
                 set(option, key, absolute(file)?.into());
             }
         }
-        match changes.iter().find(|change| custom.is_none() && change.key.starts_with("client.")) {
+        match changes
+            .iter()
+            .find(|change| !written.system().has_own_client && change.key.starts_with("client."))
+        {
             Some(change) => Err(invalid(
                 &change.option,
                 "is for HTTP requests",

@@ -180,9 +180,8 @@ impl RunArgs {
         let name = self.name();
         let Self { scenario: _, output: out, watch, nodes, trust, keep_data } = self;
         let nodes = nodes.map(AddressList::into_vec);
-        // The client of a custom system has settings of its own.
         let access = |nodes: &[String]| {
-            if scenario.cluster.custom.is_some() { Ok(NodeAccess::plain()) } else { trust.access(nodes) }
+            if scenario.system().has_own_client { Ok(NodeAccess::plain()) } else { trust.access(nodes) }
         };
         let nodes = nodes.map(|nodes| access(&nodes).map(|access| (nodes, access))).transpose()?;
         let program = std::env::current_exe().context("cannot find this executable")?;

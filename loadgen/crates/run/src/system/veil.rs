@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{DriverError, StartOptions};
 use loadgen_record::{Readback, StageSample};
-use loadgen_scenario::{Distance, Scenario, Stage, fault::Link};
+use loadgen_scenario::{Distance, Scenario, Stage};
 use loadgen_workload::generator::{CONNECTIONS, wait_for_leader_within};
 use tokio::time::Instant;
 use veil_client::{Client, ClientError};
@@ -27,8 +27,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// them like real nodes: a node that is behind would otherwise always get a snapshot, and never a long log.
 fn snapshot_spacing(scenario: &Scenario) -> u64 {
     let mut lasting = scenario.faults.iter().filter(|fault| fault.heal.is_none());
-    let stays_slow =
-        lasting.any(|fault| fault.kind.downcast::<Link>().is_some_and(|link| link.quality.rate.is_some()));
+    let stays_slow = lasting.any(|fault| fault.kind.limits_bandwidth());
     if stays_slow && scenario.seed % 2 == 1 {
         return u64::MAX;
     }

@@ -131,6 +131,11 @@ pub trait Definition: Debug + Send + Sync {
         self.capability().missing_with(driver, NodeKind::Veil)
     }
 
+    /// Why this driver does not support all of its settings; `None` if it does.
+    fn partly_unavailable(&self, _: Driver) -> Option<&'static str> {
+        None
+    }
+
     /// Which limit it needs that these nodes do not have, and what is expected instead; `None` if it can be injected.
     fn lacks(&self, limits: &NodeLimits) -> Option<(&'static str, &'static str)> {
         self.capability().missing_limit(limits)
@@ -155,6 +160,26 @@ pub trait Definition: Debug + Send + Sync {
     /// Whether it can be injected into the nodes of any system.
     fn suits_any_system(&self) -> bool {
         self.capability().restriction().is_none()
+    }
+
+    /// Whether the node loses data that it has synced. The others must then have it.
+    fn destroys_data(&self) -> bool {
+        false
+    }
+
+    /// Whether syncs fail, which leaves data in the page cache that is not on the disk.
+    fn fails_syncs(&self) -> bool {
+        false
+    }
+
+    /// Whether it limits the transfer rate of links.
+    fn limits_bandwidth(&self) -> bool {
+        false
+    }
+
+    /// Whether it takes the node out until it is healed and disturbs no other, so that the rest must go on serving.
+    fn is_local_outage(&self) -> bool {
+        false
     }
 
     /// Whether an affected leader always loses its leadership.

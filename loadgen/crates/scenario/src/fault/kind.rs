@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::{Definition, FaultKey, on_request, usual};
-use crate::{Cluster, Driver, keys::Key};
+use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
 /// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
 const LISTED_FIRST: [&str; 9] =
@@ -77,8 +77,7 @@ impl FaultKind {
     /// Why no driver can inject it into this cluster: what is wrong, and what is expected.
     pub(crate) fn obstacle(&self, cluster: &Cluster) -> Option<(&'static str, String)> {
         let least = match self.least_nodes() {
-            // Only a custom system can have two nodes.
-            2 if cluster.custom.is_none() && self.has_one_target() => 3,
+            2 if SystemProperties::of(cluster.system).needs_odd_size && self.has_one_target() => 3,
             least => least,
         };
         if cluster.nodes < least && !cluster.is_running() {

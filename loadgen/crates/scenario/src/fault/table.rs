@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use loadgen_cluster::Driver;
 use serde::Serialize;
 
-use super::{Capability, Clock, Definition as _, FaultKind, NodeKind, Speed};
+use super::{Capability, FaultKind, NodeKind};
 use crate::Cluster;
 
 /// One kind of fault.
@@ -93,8 +93,7 @@ fn missing(kind: &FaultKind, driver: Driver, nodes: NodeKind) -> Option<&'static
 fn row(kind: &FaultKind) -> Row {
     let missing = |driver| missing(kind, driver, NodeKind::Veil);
     let available = |driver: &Driver| missing(*driver).is_none();
-    let missing_setting = |driver| Clock { speed: Speed(2.0), ..*kind.downcast()? }.unavailable(driver);
-    let reason = |driver: Driver| Some((driver.name(), missing(driver).or_else(|| missing_setting(driver))?));
+    let reason = |driver: Driver| Some((driver.name(), missing(driver).or(kind.partly_unavailable(driver))?));
     Row {
         name: kind.name(),
         does: kind.about(),

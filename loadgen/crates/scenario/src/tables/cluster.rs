@@ -10,7 +10,7 @@ use super::{
     system,
 };
 use crate::{
-    Cluster, Database, Distance, Driver, Host, NodeLimits, NodePrograms, SlowDisk, System,
+    Cluster, Database, Distance, Driver, Host, NodeLimits, NodePrograms, SlowDisk, System, SystemProperties,
     custom::{Custom, Source},
     document::{Invalid, Item, Section, size},
     keys::{
@@ -121,8 +121,10 @@ pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cl
         (Some(item), Some(Source::Compose { services, .. })) => {
             item.integer_among(&[services.len() as u32], "the number of node.services")?
         }
-        (Some(item), Some(_)) => item.integer_u32(1..=system.most_nodes())?,
-        (Some(item), None) => item.integer_among(&[1, 3, 5], "1, 3 or 5")?,
+        (Some(item), _) if SystemProperties::of(system).needs_odd_size => {
+            item.integer_among(&[1, 3, 5], "1, 3 or 5")?
+        }
+        (Some(item), _) => item.integer_u32(1..=system.most_nodes())?,
         (None, _) => system.most_nodes().min(3),
     };
     let driver = keys.driver()?.unwrap_or(source.map_or(Driver::Process, |source| source.drivers()[0]));
@@ -135,7 +137,7 @@ pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cl
         driver,
         hosts: keys.hosts()?,
         limits: NodeLimits { cpus: keys.cpus()?, memory_bytes: keys.memory()?, disk_bytes: keys.disk()? },
-        tls: keys.tls()?.unwrap_or(system == System::Veil),
+        tls: keys.tls()?.unwrap_or(SystemProperties::of(system).has_tls),
         slow_disk: keys.slow_disk().map(|item| slow_disk(&item, nodes)).transpose()?,
         policy: keys.policy()?,
         simulated_work: keys.simulated_work()?,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::cluster::ClusterKeys;
 use crate::{
     Driver, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate,
-    System,
+    System, SystemProperties,
     custom::Source,
     document::{Invalid, Item, Section, one_of},
     keys::{Entries, Scope, format::*, table},
@@ -133,7 +133,7 @@ pub(crate) fn suits_cluster(
     driver: Driver,
     cluster: &ClusterKeys,
 ) -> Result<(), Invalid> {
-    if system == System::Veil {
+    if SystemProperties::of(system).has_node_config {
         return Ok(());
     }
     let name = system.name();
@@ -167,12 +167,12 @@ pub(crate) fn suits_cluster(
 
 /// Checks that the load has only operations that the system supports.
 pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Result<(), Invalid> {
-    if load.multicast && system != System::Veil {
+    if load.multicast && !SystemProperties::of(system).has_multicast {
         let wrong = format!("true cannot be combined with system = \"{}\"", system.name());
         return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
     }
     let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).filter_map(|(id, _)| id.built_in());
-    match asked.find(|kind| system != System::Custom && !system.offers(*kind)) {
+    match asked.find(|kind| SystemProperties::of(system).keeps_directory && !system.offers(*kind)) {
         Some(kind) => {
             let wrong = format!("{} cannot be combined with system = \"{}\"", kind.name(), system.name());
             let offered = System::OPERATIONS.map(|kind| kind.name()).join(", ");

@@ -3,7 +3,7 @@
 use veil_types::text::folded;
 
 use crate::{
-    Cluster, Database, Load, Member, Target,
+    Cluster, Database, Load, Member, SystemProperties, Target,
     custom::NEEDS_STATUS,
     document::{Invalid, Item, Section},
     fault::{Capability, FaultKind, NodeKind},
@@ -49,7 +49,7 @@ fn keywords(kind: &FaultKind, cluster: &Cluster, has_trigger: bool) -> Vec<Targe
         (Target::Leader, true),
         (Target::Follower, cluster.nodes > 1),
         // The nodes of other systems assign no tasks.
-        (Target::Coordinator, cluster.node_kind() == NodeKind::Veil),
+        (Target::Coordinator, SystemProperties::of(cluster.system).has_coordinator),
         (Target::Random, true),
         (Target::Minority, several && cluster.nodes > 2),
         (Target::Majority, several),

@@ -11,7 +11,7 @@ fn verdict(factors: [f64; 2], steady: &[Metric], asked: &[(Metric, f64)]) -> Ver
         let seal = if is_head { factors[run / 2 % 2] } else { 1.0 };
         steady.iter().map(|metric| (metric.clone(), 10.0)).chain([(SEAL, seal)]).collect()
     });
-    let profile = Profile { is_custom: true, coarse: [SEAL].into(), ..Profile::default() };
+    let profile = Profile { has_unknown_noise: true, coarse: [SEAL].into(), ..Profile::default() };
     let limits = Limits::new(asked.to_vec(), BTreeMap::new()).unwrap().with(profile);
     decide(&pairs, &limits, TWO_LOOKS, None, &mut ChaCha8Rng::seed_from_u64(1)).unwrap().verdict
 }

@@ -15,7 +15,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::{
     OperationKind,
-    custom::{Answer, Model, Timeouts},
+    custom::{Answer, Ending, Timeouts},
 };
 use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Op};
 use loadgen_workload::standard;
@@ -92,7 +92,7 @@ impl CustomSystem {
         if self.probe.f.is_empty() {
             return;
         }
-        if self.asked().len() < nodes || (nodes > 1 && self.custom.workload.model == Model::Load) {
+        if self.asked().len() < nodes || (nodes > 1 && !self.spec().is_checked()) {
             let ask = |node| Read::ask(&self.client, node, self.probe.clone(), OPTIONAL_READ);
             let reads = join_all((0..nodes).map(ask)).await;
             self.all_serve.get_or_init(|| reads.iter().all(Read::is_ok));
@@ -109,18 +109,19 @@ impl CustomSystem {
         // Connections from before the faults may lead to a node that has been deposed.
         let options = ClientOptions {
             timeout: FIRST_ATTEMPT,
-            is_for_load: model == Model::Queue || (model.reading().is_some() && !model.has_one_object()),
+            is_for_load: self.spec().ending == Ending::Drain
+                || (model.reading().is_some() && !model.has_one_object()),
             ..self.options.clone()
         };
         let client = CustomClient::new(&self.custom, self.client.nodes() as u32, &options)
             .map_err(DriverError::new)?;
-        if model == Model::Queue {
+        if self.spec().ending == Ending::Drain {
             self.record(OperationKind::Get.into(), start, self.drain(&client).await)
                 .map_err(DriverError::new)?;
         }
         let ops = match model.reading() {
             // Nothing says that its reads of missing keys must succeed.
-            None if model == Model::Load && self.all_serve.get() != Some(&true) => return Ok(()),
+            None if !self.spec().is_checked() && self.all_serve.get() != Some(&true) => return Ok(()),
             Some(_) if !model.has_one_object() => {
                 self.written_keys().into_iter().filter_map(|key| standard::read(model, key)).collect()
             }
@@ -226,8 +227,11 @@ impl CustomSystem {
                 survey.failures.entry(read.node).or_insert(read);
                 continue;
             }
-            let value =
-                if has_state { canonical(&read.answered.value, model == Model::Set) } else { Value::Null };
+            let value = if has_state {
+                canonical(&read.answered.value, self.spec().reads_all_elements)
+            } else {
+                Value::Null
+            };
             let answers = &mut survey.objects[place].answers;
             // The answers of a follower that need not serve may come and go.
             has_changed |=
@@ -286,8 +290,7 @@ impl CustomSystem {
         let mut problems = self.problems.lock();
         for (node, read) in &mut failures {
             // A set may have grown too large to be read in time.
-            let may_be_slow =
-                self.custom.workload.model == Model::Set && !has_answers && read.latency() >= timeout;
+            let may_be_slow = self.spec().reads_all_elements && !has_answers && read.latency() >= timeout;
             if read.latency() >= final_read {
                 read.answered.name_timeout("final_read", final_read);
             } else {

@@ -20,7 +20,7 @@ use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem};
 use loadgen_scenario::{
     Load,
-    custom::{Answer, Custom, Model, Route},
+    custom::{Answer, Custom, ModelSpec, Route},
 };
 use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
 use loadgen_workload::standard;
@@ -65,6 +65,10 @@ pub(crate) struct CustomSystem {
 }
 
 impl CustomSystem {
+    fn spec(&self) -> &'static ModelSpec {
+        ModelSpec::of(self.custom.workload.model)
+    }
+
     /// Sends `setup`, and waits until there is a leader, and each node that will be asked has the initial state.
     pub(crate) async fn set_up_with(&self, witness: Witness<'_>) -> Result<(), DriverError> {
         let workload = &self.custom.workload;
@@ -80,7 +84,7 @@ impl CustomSystem {
         for node in self.asked() {
             // The accounts may still be on their way to this node.
             let is_there =
-                |value: &Value| workload.model != Model::Bank || standard::is_initial(workload, value);
+                |value: &Value| self.spec().setup.is_none() || standard::is_initial(workload, value);
             let value = self.until(&[node], &read, witness, is_there).await?;
             if !standard::is_initial(workload, &value) {
                 let is_running = self.custom.node.is_running();
@@ -191,7 +195,7 @@ impl CustomSystem {
                 format!("the client exited:\n{}", last_lines(&log_of(&self.folder.join("nodes"), node)))
             }
             (Answer::Ok, "status") => "no node reports a leader".to_owned(),
-            (Answer::Ok, _) if self.custom.workload.model == Model::Bank => format!(
+            (Answer::Ok, _) if self.spec().setup.is_some() => format!(
                 "it has returned `{}`; expected the accounts of `setup`, such as {}",
                 shown(&answered.value.to_string()),
                 shown(&standard::setup(&self.custom.workload).value.to_string())

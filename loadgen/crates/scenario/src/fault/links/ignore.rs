@@ -29,6 +29,10 @@ impl Definition for Ignore {
         "silenced"
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(Cutting::new(links(nodes, node), self.cut))
     }

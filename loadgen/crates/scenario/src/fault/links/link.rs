@@ -47,6 +47,10 @@ impl Definition for Link {
         true
     }
 
+    fn limits_bandwidth(&self) -> bool {
+        self.quality.rate.is_some()
+    }
+
     fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let links = match self.links {
             Reach::All => ignore::links(nodes, node),

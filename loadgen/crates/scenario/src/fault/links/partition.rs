@@ -26,6 +26,10 @@ impl Definition for Partition {
         "cut off"
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(Cutting::new(links(nodes, node), self.cut))
     }

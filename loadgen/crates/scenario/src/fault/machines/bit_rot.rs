@@ -65,6 +65,10 @@ impl Definition for BitRot {
         usually.max(replace::RECOVERY)
     }
 
+    fn destroys_data(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let how = self.truncate.0.unwrap_or(Corruption::Flip(self.bits.unwrap_or(1)));
         Box::new(Rotting::new(node, self.files.as_deref().unwrap_or("*"), how))

@@ -62,6 +62,10 @@ impl Definition for Clock {
         self.capability().missing_with(driver, NodeKind::Veil).or(unsupported)
     }
 
+    fn partly_unavailable(&self, driver: Driver) -> Option<&'static str> {
+        Self { speed: Speed(2.0), ..*self }.unavailable(driver)
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let off_ms = self.ahead.as_millis() as i64 - self.behind.as_millis() as i64;
         Box::new(ClockSkew { node, wrong: WrongClock { off_ms, rate: self.speed.0, stopped: self.stopped } })

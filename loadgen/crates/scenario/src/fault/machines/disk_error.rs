@@ -31,6 +31,10 @@ impl Definition for DiskError {
         ProcessState::Unstable
     }
 
+    fn fails_syncs(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         disturbance(node, DiskFault::Error)
     }

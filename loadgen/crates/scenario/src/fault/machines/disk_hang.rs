@@ -36,6 +36,10 @@ impl Definition for DiskHang {
         Capability::Disk
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         disturbance(node, DiskFault::Hang(self.stall.0))
     }

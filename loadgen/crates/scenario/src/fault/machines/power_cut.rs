@@ -32,6 +32,10 @@ impl Definition for PowerCut {
         ProcessState::Killed
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(PowerLoss { node, observed: Observations::default() })
     }

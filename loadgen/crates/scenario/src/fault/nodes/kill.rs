@@ -25,6 +25,10 @@ impl Definition for Kill {
         ProcessState::Killed
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(DriverCalls {
             node,

@@ -27,6 +27,10 @@ impl Definition for Pause {
         ProcessState::Paused
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(Pausing(node))
     }

@@ -40,6 +40,10 @@ impl Definition for Replace {
         ProcessState::Killed
     }
 
+    fn destroys_data(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(Replacing(node))
     }

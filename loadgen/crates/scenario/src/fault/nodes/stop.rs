@@ -26,6 +26,10 @@ impl Definition for Stop {
         ProcessState::Stopped
     }
 
+    fn is_local_outage(&self) -> bool {
+        true
+    }
+
     fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         Box::new(DriverCalls {
             node,

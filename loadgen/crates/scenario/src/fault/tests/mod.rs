@@ -244,3 +244,10 @@ fn every_fault_is_documented_with_its_settings() {
         }
     }
 }
+
+#[test]
+fn a_shared_key_is_described_for_each_fault_that_declares_it() {
+    let stall = Vec::from_iter(FaultKind::all_keys().iter().filter(|key| key.name == "stall"));
+    assert_eq!(stall.len(), 1);
+    assert!(stall[0].about.starts_with("`disk_hang`: ") && stall[0].about.contains(". `slow_sync`: "));
+}

@@ -18,7 +18,7 @@ use std::{
 
 use hyper::header::SET_COOKIE;
 use loadgen_scenario::custom::{
-    Answer, Custom, Endpoint, Model, Request, RowOrder, Secrets, Template, is_secret_name,
+    Answer, Custom, Endpoint, ModelSpec, Request, RowOrder, Secrets, Template, is_secret_name,
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
@@ -139,7 +139,7 @@ impl Http {
             tables,
             generators: options.generator.1.into(),
             transport,
-            is_checked: custom.workload.model != Model::Load,
+            is_checked: ModelSpec::of(custom.workload.model).is_checked(),
             keeps_transcript: !options.is_for_load,
             secrets: custom.secrets(),
             defect,
