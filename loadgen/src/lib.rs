@@ -60,7 +60,7 @@ pub mod limit {
 /// Starts and stops the nodes of a run, and disturbs them and their links.
 pub mod cluster {
     pub use loadgen_cluster::{
-        ClockControl, Cluster, Containers, Description, DiskControl, Driver, DriverError, DriverFuture,
+        ClockControl, Cluster, Containers, Crash, Description, DiskControl, Driver, DriverError, DriverFuture,
         FIRST_DATABASE, FIRST_PEER, FirstRun, Host, LinkControl, LinkNeeds, MachineControl, NodeControl,
         NodeLimits, NodeState, NodeStates, Server, SlowDisk, StartOptions, WrongClock, process_name,
     };

@@ -53,7 +53,7 @@ macro_rules! delegate_cluster {
                     states() -> Option<Arc<dyn NodeStates>>;
                     usage(node: NodeId) -> BoxFuture<'_, Option<Usage>>;
                     out_of_memory() -> BoxFuture<'_, Vec<NodeId>>;
-                    panic() -> Option<String>;
+                    crash() -> Option<Crash>;
                     describe() -> Description;
                     end() -> BoxFuture<'_, ()>;
                 }

@@ -283,10 +283,14 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         Box::pin(ready(Vec::new()))
     }
 
-    /// The first panic of a task, if the nodes run in this process; or the first node of another system that has ended
-    /// by itself.
-    fn panic(&self) -> Option<String> {
+    /// The first member that has exited by itself; or the first panic of a task, if the nodes run in this process.
+    fn crash(&self) -> Option<crate::Crash> {
         None
+    }
+
+    /// The same in words.
+    fn panic(&self) -> Option<String> {
+        self.crash().map(|crash| crash.message)
     }
 
     /// A description of the cluster for the run directory.

@@ -2,7 +2,7 @@
 
 use std::{
     error::Error,
-    io,
+    fmt, io,
     net::IpAddr,
     path::{Path, PathBuf},
 };
@@ -16,7 +16,7 @@ use crate::{FIRST_PEER, process_name};
 /// An action of a driver. It completes when the effect has occurred.
 pub type DriverFuture<'a, T = ()> = BoxFuture<'a, Result<T, DriverError>>;
 
-/// The error of a driver. The reason is only meant to be read: no decision depends on it.
+/// The error of a driver. Its text is only meant to be read: no decision depends on it.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct DriverError(Box<dyn Error + Send + Sync>);
@@ -25,6 +25,61 @@ impl DriverError {
     /// An error with this reason.
     pub fn new(reason: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self(reason.into())
+    }
+}
+
+/// An exit of a member that nobody asked for.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct Crash {
+    /// The member, if the driver knows which one it was.
+    pub member: Option<NodeId>,
+    /// How it ended, or the end of its log.
+    pub evidence: String,
+    /// The same with the member's name.
+    pub message: String,
+}
+
+impl Crash {
+    /// A crash whose message is `prefix`, which names the member, followed by the evidence.
+    pub fn new(member: Option<NodeId>, prefix: &str, evidence: String) -> Self {
+        Self { member, message: format!("{prefix}{evidence}"), evidence }
+    }
+}
+
+/// What was seen of a member that failed, and advice for the user.
+#[derive(Debug)]
+pub struct Explanation {
+    /// What was seen, such as the end of its log.
+    pub seen: String,
+    /// Each is shown on a line of its own.
+    pub hints: Vec<String>,
+}
+
+impl Explanation {
+    /// Points to the member's whole log.
+    pub fn with_log(seen: String, log: &Path) -> Self {
+        Self { seen, hints: vec![format!("(its log: {})", log.display())] }
+    }
+
+    /// Puts a line in front.
+    #[must_use]
+    pub fn after(self, line: &str) -> Self {
+        Self { seen: format!("{line}\n{}", self.seen), ..self }
+    }
+}
+
+impl From<String> for Explanation {
+    fn from(seen: String) -> Self {
+        Self { seen, hints: Vec::new() }
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.seen)?;
+        self.hints.iter().try_for_each(|hint| write!(f, "\n{hint}"))
     }
 }
 
@@ -40,7 +95,12 @@ pub enum LocalError {
     #[error("cannot reserve a port on {address}: {source}")]
     Port { address: IpAddr, source: io::Error },
     #[error("{} does not start: {reason}", who(*.node))]
-    Start { node: NodeId, reason: String },
+    Start { node: NodeId, reason: Explanation },
+    #[error("the service {name} does not start: {reason}")]
+    ServiceStart { node: NodeId, name: String, reason: Explanation },
+    /// An action found that the member had crashed.
+    #[error("{}: {reason}", who(*.node))]
+    Exited { node: NodeId, reason: String },
     #[error("node n{node}: its storage cannot be removed while it is running")]
     StillRunning { node: NodeId },
     #[error("{}: {reason}", who(*.node))]
@@ -51,6 +111,23 @@ pub enum LocalError {
     Database { reason: String },
     #[error("there is no node n{node}")]
     UnknownNode { node: NodeId },
+}
+
+impl LocalError {
+    /// The cause of a driver's error, if it is one of these.
+    pub fn of(error: &DriverError) -> Option<&Self> {
+        error.0.downcast_ref()
+    }
+}
+
+/// The text of an error without advice, to be kept as evidence.
+pub fn without_hints(mut error: DriverError) -> String {
+    if let Some(LocalError::Start { reason, .. } | LocalError::ServiceStart { reason, .. }) =
+        error.0.downcast_mut()
+    {
+        reason.hints.clear();
+    }
+    error.to_string()
 }
 
 impl From<LocalError> for DriverError {

@@ -14,7 +14,12 @@ pub mod finding {
     pub const UNVERIFIED: &str = "unverified";
     /// The driver confirmed the fault, but counts nothing for it.
     pub const NOT_MEASURED: &str = "not_measured";
+    /// The node runs with damaged files, which may explain its later failure.
+    pub const ACCEPTED: &str = "accepted";
 }
+
+/// Counts the threads that still wait for a time of a shifted clock, which may explain a later outage.
+pub const ABSOLUTE_WAITS: &str = "absolute_waits";
 
 /// One effect of a fault on a node.
 #[derive(Debug, Clone, PartialEq)]

@@ -30,7 +30,7 @@ pub use driver::{
     ClockControl, Cluster, Containers, Description, DiskControl, LinkControl, MachineControl, NodeControl,
     NodeState, NodeStates, ProgramControl, Usage, WrongClock,
 };
-pub use error::{DriverError, DriverFuture};
+pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{
     Driver, FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Host, LinkNeeds, NodeLimits, NodePrograms,
     ProgramStage, SlowDisk, StartOptions, process_name,

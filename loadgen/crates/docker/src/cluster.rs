@@ -4,8 +4,8 @@ use std::{fmt, path::PathBuf, sync::Arc};
 
 use futures_util::future::{BoxFuture, join_all};
 use loadgen_cluster::{
-    ClockControl, Cluster, Containers, Description, DiskControl, DriverError, DriverFuture, FIRST_SERVICE,
-    NodeLimits, NodeStates, ProgramControl, Usage,
+    ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError, DriverFuture,
+    FIRST_SERVICE, NodeLimits, NodeStates, ProgramControl, Usage,
     access::NodeAccess,
     disk::FaultyDisks,
     error::LocalError,
@@ -182,7 +182,7 @@ impl Cluster for ContainerCluster {
         })
     }
 
-    fn panic(&self) -> Option<String> {
+    fn crash(&self) -> Option<Crash> {
         self.resources.crash.get().cloned()
     }
 

@@ -21,8 +21,8 @@ use bollard::{
 };
 use futures_util::StreamExt as _;
 use loadgen_cluster::{
-    DriverError, Usage,
-    error::{LocalError, at_path},
+    Crash, DriverError, Usage,
+    error::{Explanation, LocalError, at_path},
     evidence::Observation,
     spec::Incarnation,
 };
@@ -36,7 +36,7 @@ use veil_types::NodeId;
 
 use crate::{
     definition::{PERIOD, quota},
-    engine::{Engine, how_it_ended},
+    engine::{Engine, has_exited, how_it_ended},
     error::failed,
 };
 
@@ -137,6 +137,9 @@ impl Container {
         let failed = |reason| DriverError::from(LocalError::Signal { node: self.id, reason });
         let pid = match self.engine.state(&self.name).await? {
             Some(state) if state.running == Some(true) => state.pid,
+            Some(state) if has_exited(&state) => {
+                return Err(LocalError::Exited { node: self.id, reason: how_it_ended(&state) }.into());
+            }
             Some(state) => return Err(failed(how_it_ended(&state))),
             None => return Err(failed("its container is gone".to_owned())),
         };
@@ -230,11 +233,11 @@ impl Container {
     }
 
     /// How it has exited, if it should run.
-    pub(crate) async fn crash(&self) -> Option<String> {
+    pub(crate) async fn crash(&self) -> Option<Crash> {
         let should_run = self.should_run.try_lock().is_ok_and(|should_run| *should_run);
         let state = self.engine.state(&self.name).await.ok()??;
         (should_run && state.running != Some(true))
-            .then(|| format!("{}: {}", self.label(), how_it_ended(&state)))
+            .then(|| Crash::new(Some(self.id), &format!("{}: ", self.label()), how_it_ended(&state)))
     }
 
     /// If it has exited by itself, accepts that it is down, and returns how it ended.
@@ -245,19 +248,19 @@ impl Container {
             return None;
         }
         *should_run = false;
-        Some(format!("{}\n{}", how_it_ended(&state), self.log_tail().await))
+        Some(self.log_tail().await.after(&how_it_ended(&state)).seen)
     }
 
     /// The end of its log, for an error.
-    pub(crate) async fn log_tail(&self) -> String {
+    pub(crate) async fn log_tail(&self) -> Explanation {
         let log = self.engine.log(&self.name).await.unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<_> = log.lines().collect();
         if lines.is_empty() {
-            return "its log is empty".to_owned();
+            return "its log is empty".to_owned().into();
         }
         let tail = lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n");
-        format!("{tail}\n(its log: {})", self.folder.join("log.txt").display())
+        Explanation::with_log(tail, &self.folder.join("log.txt"))
     }
 
     /// Saves its log after those of the containers that it has replaced. Returns its size.

@@ -77,8 +77,8 @@ impl ContainerCluster {
             }
             sleep(HEALTH_INTERVAL).await;
         };
-        let log = service.log_tail().await;
-        Err(DriverError::new(format!("the service {} does not start: {why}\n{log}", service.label())))
+        let reason = service.log_tail().await.after(&why);
+        Err(LocalError::ServiceStart { node: service.id, name: service.label(), reason }.into())
     }
 
     /// Waits until a node has started.
@@ -99,7 +99,7 @@ impl ContainerCluster {
             Err(NotReady::Ended) => how_it_ended(&node.inspect().await?.state.unwrap_or_default()),
             Err(NotReady::Late(why)) => why,
         };
-        Err(LocalError::Start { node: node.id, reason: format!("{why}\n{}", node.log_tail().await) }.into())
+        Err(LocalError::Start { node: node.id, reason: node.log_tail().await.after(&why) }.into())
     }
 
     /// Probes a node along a way that no fault affects.

@@ -207,6 +207,11 @@ fn isolation(info: &SystemInfo) -> Option<&'static str> {
     is_desktop.then_some("runs in the virtual machine of Docker Desktop")
 }
 
+/// Whether a container that is down has run before.
+pub(crate) fn has_exited(state: &ContainerState) -> bool {
+    state.status != Some(ContainerStateStatusEnum::CREATED) && state.exit_code.is_some()
+}
+
 /// Why a container is down, in words.
 pub(crate) fn how_it_ended(state: &ContainerState) -> String {
     match (state.status, state.exit_code) {

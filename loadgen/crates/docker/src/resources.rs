@@ -11,7 +11,7 @@ use std::{
 };
 
 use futures_util::future::{join_all, try_join_all};
-use loadgen_cluster::{DriverError, error::at_path, spec::DriverOptions};
+use loadgen_cluster::{Crash, DriverError, error::at_path, spec::DriverOptions};
 use loadgen_drivers::disks::Disks;
 use parking_lot::Mutex;
 use veil_types::NodeId;
@@ -51,7 +51,7 @@ pub(crate) struct Resources {
     /// Load generators, by the names of their containers.
     pub(crate) generators: Mutex<BTreeMap<String, Generator>>,
     /// The first node that was found to have crashed.
-    pub(crate) crash: OnceLock<String>,
+    pub(crate) crash: OnceLock<Crash>,
     /// The images of executables that all engines have.
     images: tokio::sync::Mutex<HashMap<PathBuf, NodeImage>>,
     watchdogs: Vec<Watchdog>,

@@ -10,7 +10,7 @@ use std::{
 
 use loadgen_cluster::{
     DriverError, WrongClock,
-    evidence::{Observation, finding},
+    evidence::{ABSOLUTE_WAITS, Observation, finding},
 };
 use loadgen_sandbox::clock::{Error, Patcher, Skew};
 use parking_lot::Mutex;
@@ -134,7 +134,7 @@ impl Shared {
             // Before they are interrupted, which hides their system call.
             let tree = self.tree.lock().clone();
             let waits: usize = tree.iter().flat_map(|tree| tree.pids()).map(absolute_waits).sum();
-            self.effects.lock().extend((waits > 0).then(|| Observation::new("absolute_waits", waits as f64)));
+            self.effects.lock().extend((waits > 0).then(|| Observation::new(ABSOLUTE_WAITS, waits as f64)));
         }
         let skew = if clock.stopped { Skew::stopped } else { Skew::offset };
         fault.skew = (clock != WrongClock::RIGHT).then(|| skew(clock.off_ms));

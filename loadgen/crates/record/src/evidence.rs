@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-pub use loadgen_cluster::evidence::finding;
+pub use loadgen_cluster::evidence::{ABSOLUTE_WAITS, finding};
 use loadgen_cluster::process_name;
 use serde::{Deserialize, Serialize};
 
@@ -152,6 +152,11 @@ impl Evidence {
     /// Why the run cannot pass: a reason, with the remedy, for each fault that did not take effect.
     pub fn doubts(&self) -> Vec<String> {
         self.by_fault().filter_map(doubt).collect()
+    }
+
+    /// The rows of each such fault, with that reason.
+    pub fn doubtful(&self) -> impl Iterator<Item = (&[EvidenceRow], String)> {
+        self.by_fault().filter_map(|rows| Some((rows, doubt(rows)?)))
     }
 
     /// Why this fault may not have taken effect.

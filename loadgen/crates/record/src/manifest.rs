@@ -9,11 +9,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Bounds, HistoryCount, RecordError,
     bounds::{MAX_NAME, MAX_NODES, MAX_REASON, MAX_RECORDS, MAX_TIME_S},
-    formats, untrusted,
+    formats,
+    interruption::Interruption,
+    untrusted,
 };
 
 /// The maximum size of a manifest, bytes.
-const MAX_BYTES: u64 = 4 << 20;
+pub(crate) const MAX_BYTES: u64 = 4 << 20;
 /// The maximum number of processors.
 const MAX_CPUS: f64 = 1e6;
 
@@ -22,10 +24,14 @@ const RULES: u32 = 4;
 
 /// The file: the released fields, and those that came later.
 #[derive(Serialize)]
-struct Stored<'a> {
+struct StoredManifest {
     #[serde(flatten)]
-    manifest: &'a Manifest,
+    manifest: Manifest,
+    /// The edition of the rules by which the run is judged.
     rules: u32,
+    /// The reasons in `interrupted` as data: the first of each cause and member. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    interruptions: Vec<Interruption>,
 }
 
 /// The description of a run.
@@ -140,20 +146,6 @@ impl Manifest {
     /// The driver of an existing cluster.
     pub const EXISTING: &str = "existing";
 
-    /// What follows a node in [`Self::interrupted`] if it did not start.
-    #[doc(hidden)]
-    pub const DOES_NOT_START: &str = " does not start: ";
-
-    /// The nodes that did not start again after a fault, as [`Self::interrupted`] names them.
-    pub fn failed_restarts(&self) -> Vec<u64> {
-        let failures = self.interrupted.iter().flat_map(|why| why.split("node n").skip(1));
-        let mut nodes: Vec<u64> =
-            failures.filter_map(|rest| rest.split_once(Self::DOES_NOT_START)?.0.parse().ok()).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        nodes
-    }
-
     /// Whether the run in this folder was recorded by a release with earlier rules for its verdict.
     #[doc(hidden)]
     pub fn has_earlier_rules(run: &Path) -> bool {
@@ -168,7 +160,15 @@ impl Manifest {
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), RecordError> {
-        let stored = Stored { manifest: self, rules: RULES };
+        self.write_with(path, Vec::new())
+    }
+
+    pub(crate) fn write_with(
+        &self,
+        path: &Path,
+        interruptions: Vec<Interruption>,
+    ) -> Result<(), RecordError> {
+        let stored = StoredManifest { manifest: self.clone(), rules: RULES, interruptions };
         let text = serde_json::to_string_pretty(&stored).map_err(|e| RecordError::malformed(path, e))?;
         std::fs::write(path, text + "\n").map_err(|e| RecordError::io(path, e))
     }
@@ -262,6 +262,7 @@ impl Manifest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::interruption::Cause;
 
     /// A manifest from before containers, limits, links and logs were recorded.
     const OLD: &str = r#"{
@@ -333,8 +334,28 @@ mod tests {
     }
 
     #[test]
+    fn the_first_interruption_of_each_cause_and_member_is_read_back() {
+        let manifest: Manifest = serde_json::from_str(OLD).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let restart = Interruption {
+            member: Some(2),
+            fault: Some(7),
+            at_s: Some(1.5),
+            ..Interruption::new(Cause::NotStarted, "no")
+        };
+        let mut all = vec![Interruption::new(Cause::FaultFailed, "€".repeat(2000)); 1000];
+        all.push(restart.clone());
+        Interruption::write(folder.path(), &manifest, all).unwrap();
+        assert_eq!(Interruption::read(folder.path()).unwrap()[1..], *std::slice::from_ref(&restart));
+        Interruption::write(folder.path(), &manifest, vec![Interruption { at_s: Some(1e99), ..restart }])
+            .unwrap();
+        assert!(Interruption::read(folder.path()).unwrap_err().to_string().contains("interruptions.at_s"));
+    }
+
+    #[test]
     fn a_manifest_knows_which_nodes_did_not_start() {
-        let failed = |node| loadgen_cluster::error::LocalError::Start { node, reason: "no".to_owned() };
+        let failed =
+            |node| loadgen_cluster::error::LocalError::Start { node, reason: "no".to_owned().into() };
         let why = format!("fault 0: {}; fault 1: {}", failed(3), failed(loadgen_cluster::FIRST_PEER));
         let manifest: Manifest = serde_json::from_value(serde_json::json!({
             "format": 1, "name": "a-1", "scenario": "a", "seed": 1, "driver": "process", "version": "0.1.0",

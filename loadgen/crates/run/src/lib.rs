@@ -11,6 +11,7 @@ mod clocks;
 mod commit;
 
 mod error;
+mod failures;
 mod folder;
 mod gather;
 pub mod injection;
@@ -49,12 +50,15 @@ pub use folder::make as make_folder;
 use journal::Journal;
 pub use loadgen_cluster::retention::{HeldData, Retention};
 use loadgen_cluster::{
-    Cluster,
+    Cluster, FIRST_DATABASE,
     pool::{Launcher, Part},
 };
 pub use loadgen_record::is_running;
 use loadgen_record::{
-    Event, Manifest, file, problems::NodeProblem, write_events, write_node_samples, write_stage_samples,
+    Event, Manifest, file,
+    interruption::{Cause, Interruption},
+    problems::NodeProblem,
+    write_events, write_node_samples, write_stage_samples,
 };
 use loadgen_scenario::{Images, Origin, Scenario};
 use loadgen_workload::{
@@ -170,23 +174,31 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     }
     let observed = observer.finish();
     manifest::add_nodes(&mut manifest, system.nodes(), &ids);
-    ended.failures.extend(system.failure());
+    ended.failures.extend(system.failure().map(|why| Interruption::new(Cause::ClientFailed, why)));
     let mut problems = system.problems();
     drop(system);
     let mut crashes = Vec::new();
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
-    for processes in cluster.into_iter().chain(database) {
+    for (processes, offset) in [(cluster, 0), (database, FIRST_DATABASE - 1)] {
+        let Some(processes) = processes else { continue };
         processes.end().await;
-        crashes.extend(processes.panic());
+        if let Some(mut crash) = processes.crash() {
+            crash.member = crash.member.map(|member| member + offset);
+            crashes.push(crash);
+        }
     }
     // The signal that has stopped the run may also have reached its nodes.
     if !*stop.borrow() {
-        problems.splice(..0, NodeProblem::crashes(&crashes, &ended.failures));
+        problems.splice(..0, failures::crashes(&crashes, &ended.failures));
     }
     // They come first, as they are the likely cause of other failures.
+    let crashes = crashes
+        .iter()
+        .map(|crash| Interruption { member: crash.member, ..Interruption::new(Cause::Crash, crash) });
     ended.failures.splice(..0, crashes);
     // These quote logs.
-    for text in problems.iter_mut().map(|problem| &mut problem.detail).chain(&mut ended.failures) {
+    let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
+    for text in problems.iter_mut().map(|problem| &mut problem.detail).chain(details) {
         *text = redaction.secrets.redact(text);
     }
     NodeProblem::write(&folder, &problems)?;
@@ -198,24 +210,22 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
     write_events(&folder.join(file::EVENTS), &events)?;
     let gathered = gather::gather(&folder, &parts, ended.counted, started, scenario.operation_names())?;
-    ended.failures.extend(gathered.flaws);
+    ended.failures.extend(gathered.flaws.iter().map(|flaw| Interruption::new(Cause::HistoryDamaged, flaw)));
     let clock_error = ended.clock_error.unwrap_or_default();
     let audit = audit::Audit { scenario, events: &events, samples: &observed.samples, clock_error };
     audit.write(&folder, ended.evidence)?;
 
     let was_stopped = *stop.borrow();
     let broken = watching.broken().borrow().clone();
-    let cut_short = match broken {
-        Some(limit) => Some(format!("--abort-on-fail: the limit {limit:?} could no longer be met")),
-        None => was_stopped.then(|| "stopped by the user".to_owned()),
+    let early_end = match broken {
+        Some(limit) => Some(Interruption::new(
+            Cause::Aborted,
+            format!("--abort-on-fail: the limit {limit:?} could no longer be met"),
+        )),
+        None => was_stopped.then(|| Interruption::new(Cause::Stopped, "stopped by the user")),
     };
-    // An early end explains other failures, but not a node that does not start.
-    let (restarts, others): (Vec<String>, Vec<String>) =
-        ended.failures.into_iter().partition(|failure| failure.contains(Manifest::DOES_NOT_START));
-    let reasons = match cut_short {
-        Some(why) => [vec![why], restarts].concat(),
-        None => [others, restarts].concat(),
-    };
+    let interruptions = failures::interruptions(early_end, ended.failures);
+    let reasons = Vec::from_iter(interruptions.iter().map(|one| one.detail.clone()));
     let interrupted = (!reasons.is_empty()).then(|| manifest::in_short(&reasons));
     let manifest = Manifest {
         complete: interrupted.is_none(),
@@ -227,7 +237,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         ..manifest
     };
     // The manifest is written last, so that a folder with a manifest is complete.
-    manifest.write(&folder.join(file::MANIFEST))?;
+    Interruption::write(&folder, &manifest, interruptions)?;
     // It is missing if the journal has failed, and is not read beside a manifest.
     let _ = std::fs::remove_file(folder.join(file::UNFINISHED));
     Ok(folder)

@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use loadgen_record::{Counted, Event, evidence::EvidenceRow};
+use loadgen_record::{
+    Counted, Event,
+    evidence::EvidenceRow,
+    interruption::{Cause, Interruption},
+};
 use loadgen_scenario::Scenario;
 use tokio::{
     sync::{mpsc, watch},
@@ -10,7 +14,7 @@ use tokio::{
 };
 
 use crate::{
-    injection::{FaultLog, Injector, Progress, Targets, evidence::Recorder},
+    injection::{Injected, Injector, Progress, Targets, evidence::Recorder},
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
@@ -24,7 +28,7 @@ pub(crate) struct Ended {
     /// What the faults did.
     pub(crate) evidence: Vec<EvidenceRow>,
     /// Differences from the scenario.
-    pub(crate) failures: Vec<String>,
+    pub(crate) failures: Vec<Interruption>,
     /// How much each generator has recorded.
     pub(crate) counted: Vec<Option<Counted>>,
     /// The maximum error of their times, if they do not all share this machine's clock.
@@ -63,7 +67,7 @@ pub(crate) async fn load(
             }
             None => {
                 drop(told);
-                FaultLog::default()
+                Injected::default()
             }
         }
     };
@@ -100,11 +104,11 @@ pub(crate) async fn load(
         finished
     };
     let over = async { tokio::join!(loading, faults, recording) };
-    let (Finished { wrong, counted, clock_error }, FaultLog { events, failures }, ()) = tokio::select! {
+    let (Finished { wrong, counted, clock_error }, Injected { events, failures }, ()) = tokio::select! {
         ended = watching.until(over, sources) => ended,
         never = halt => never,
     };
-    let generators = wrong.into_iter().map(|failure| failure.to_string());
+    let generators = wrong.into_iter().map(|failure| Interruption::new(Cause::GeneratorFailed, failure));
     Ended {
         events,
         evidence: recorder.take(),

@@ -16,10 +16,10 @@ use std::{
 
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    ClockControl, Cluster, Description, DriverError, DriverFuture, NodeStates, ProgramControl, Usage,
+    ClockControl, Cluster, Crash, Description, DriverError, DriverFuture, NodeStates, ProgramControl, Usage,
     access::NodeAccess,
     disk::FaultyDisks,
-    error::{LocalError, at_path},
+    error::{Explanation, LocalError, at_path},
     evidence::Observation,
     launch::Launch,
     operator::Operator,
@@ -52,7 +52,7 @@ pub struct Processes {
     placements: Vec<Placement>,
     members: Vec<Member>,
     /// The first node that was found to have crashed.
-    crash: Mutex<Option<String>>,
+    crash: Mutex<Option<Crash>>,
 }
 
 struct Node {
@@ -82,8 +82,8 @@ impl Node {
         self.spec().files.iter().try_for_each(|(name, text)| self.folders.write(name, text))
     }
 
-    fn does_not_start(&self, reason: String) -> DriverError {
-        LocalError::Start { node: self.process.id, reason }.into()
+    fn does_not_start(&self, reason: impl Into<Explanation>) -> DriverError {
+        LocalError::Start { node: self.process.id, reason: reason.into() }.into()
     }
 }
 
@@ -223,10 +223,11 @@ impl Processes {
                     return Ok(());
                 }
                 Err(NotReady::Ended) => log_tail(&process.log),
-                Err(NotReady::Late(why)) => format!("{why}\n(its log: {})", process.log.display()),
+                Err(NotReady::Late(why)) => Explanation::with_log(why, &process.log),
             };
         if self.wiring.fabric.is_some() && self.layout.routing == Routing::Transparent {
-            reason += "\nWith network faults, a node has to listen at `{{ bind }}` alone, unless node.network = \"isolated\".";
+            let hint = "With network faults, a node has to listen at `{{ bind }}` alone, unless node.network = \"isolated\".";
+            reason.hints.push(hint.to_owned());
         }
         Err(node.does_not_start(reason))
     }
@@ -348,7 +349,7 @@ impl Cluster for Processes {
         })
     }
 
-    fn panic(&self) -> Option<String> {
+    fn crash(&self) -> Option<Crash> {
         self.crash.lock().clone().or_else(|| self.nodes.iter().find_map(|node| node.process.crash()))
     }
 
@@ -360,7 +361,7 @@ impl Cluster for Processes {
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             // Before any is killed, since some exit when they lose the others.
-            let crash = self.panic();
+            let crash = self.crash();
             *self.crash.lock() = crash;
             for node in &self.nodes {
                 node.process.end().await;

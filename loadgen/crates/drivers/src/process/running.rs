@@ -9,7 +9,7 @@ use std::{
 
 use loadgen_cluster::{
     DriverError,
-    error::{LocalError, at_path},
+    error::{Explanation, LocalError, at_path},
     launch::{dismiss, pid_of},
 };
 use rustix::process::{Pid, Signal, kill_process};
@@ -82,7 +82,7 @@ pub(super) async fn start(
     on_spawn: impl FnOnce(Pid),
 ) -> Result<Running, DriverError> {
     let errors = File::options().create(true).append(true).open(log).map_err(at_path(log))?;
-    let failed = |reason: String| DriverError::from(LocalError::Start { node, reason });
+    let failed = |reason: String| DriverError::from(LocalError::Start { node, reason: reason.into() });
     command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -104,19 +104,19 @@ pub(super) async fn start(
             running.inner = line.strip_prefix("starting ").and_then(|pid| Pid::from_raw(pid.parse().ok()?));
             Ok(running)
         }
-        Ok(_) => Err(failed(log_tail(log))),
+        Ok(_) => Err(LocalError::Start { node, reason: log_tail(log) }.into()),
         Err(_) => Err(failed(format!("it does not listen after {limit:?}"))),
     }
 }
 
 /// The last lines of a node's log.
-pub(super) fn log_tail(log: &Path) -> String {
+pub(super) fn log_tail(log: &Path) -> Explanation {
     let bytes = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<_> = text.lines().rev().take(5).collect();
     let message = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
     let message = if message.is_empty() { "it exited without a message" } else { &message };
-    format!("{message}\n(its log: {})", log.display())
+    Explanation::with_log(message.to_owned(), log)
 }
 
 /// Sends a signal to a node that is running.
@@ -125,7 +125,8 @@ pub(super) fn signal(node: NodeId, running: Option<&Running>, signal: Signal) ->
     let group = running.and_then(Running::group).ok_or_else(|| failed("it is not running".to_owned()))?;
     // Some of several processes may have ended meanwhile.
     let sent = group.pids().into_iter().map(|pid| kill_process(pid, signal)).reduce(Result::or);
-    sent.ok_or_else(|| failed("it exited unexpectedly".to_owned()))?.map_err(|e| failed(e.to_string()))?;
+    sent.ok_or_else(|| LocalError::Exited { node, reason: "it exited unexpectedly".to_owned() })?
+        .map_err(|e| failed(e.to_string()))?;
     Ok(group)
 }
 

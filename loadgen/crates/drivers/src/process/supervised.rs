@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use loadgen_cluster::{DriverError, error::LocalError, process_name};
+use loadgen_cluster::{Crash, DriverError, error::LocalError, process_name};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{process::Command, sync::Mutex};
 use veil_types::NodeId;
@@ -59,7 +59,10 @@ impl Supervised {
         // Before the process is reaped: afterwards, another process may get its id.
         running.release().await;
         match running.try_wait().map_err(|e| self.failed(e))? {
-            Some(status) => Err(self.failed(format_args!("it exited unexpectedly: {status}"))),
+            Some(status) => {
+                Err(LocalError::Exited { node: self.id, reason: format!("it exited unexpectedly: {status}") }
+                    .into())
+            }
             None => running.kill().await.map_err(|e| self.failed(e)),
         }
     }
@@ -111,7 +114,7 @@ impl Supervised {
     /// Marks it as down if it has exited unasked, and returns the end of its log.
     pub(super) async fn reap(&self) -> Option<String> {
         self.child.lock().await.take_if(|running| matches!(running.try_wait(), Ok(Some(_))))?;
-        Some(running::log_tail(&self.log))
+        Some(running::log_tail(&self.log).seen)
     }
 
     /// Resumes the paused process.
@@ -147,9 +150,10 @@ impl Supervised {
     }
 
     /// How it has exited, if nobody asked for that.
-    pub(super) fn crash(&self) -> Option<String> {
+    pub(super) fn crash(&self) -> Option<Crash> {
         self.child.try_lock().ok()?.as_mut()?.try_wait().ok()??;
-        Some(format!("{} exited unexpectedly: {}", process_name(self.id), running::log_tail(&self.log)))
+        let prefix = format!("{} exited unexpectedly: ", process_name(self.id));
+        Some(Crash::new(Some(self.id), &prefix, running::log_tail(&self.log).to_string()))
     }
 }
 

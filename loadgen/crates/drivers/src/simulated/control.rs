@@ -16,7 +16,7 @@ use veil_types::NodeId;
 
 use super::{
     SimulatedCluster,
-    machine::{Machine, Process},
+    machine::{Machine, MachineError, Process},
 };
 use crate::routes::says_hello;
 
@@ -46,13 +46,16 @@ impl SimulatedCluster {
     async fn with<T: Send + 'static>(
         &self,
         node: NodeId,
-        work: impl FnOnce(&mut Machine) -> Result<T, String> + Send + 'static,
+        work: impl FnOnce(&mut Machine) -> Result<T, MachineError> + Send + 'static,
     ) -> Result<T, DriverError> {
         let done = self.simulation.between_turns(move |machines| {
             let machine = machines.iter_mut().find(|machine| machine.id == node);
             machine.ok_or_else(|| DriverError::from(LocalError::UnknownNode { node })).map(work)
         });
-        done.await??.map_err(|reason| failed(node, reason))
+        done.await??.map_err(|error| match error {
+            MachineError::Exited(reason) => LocalError::Exited { node, reason: reason.to_owned() }.into(),
+            MachineError::Other(reason) => failed(node, reason),
+        })
     }
 
     /// Changes a running node between two turns.
@@ -72,7 +75,7 @@ impl SimulatedCluster {
     fn affect<E: IntoIterator<Item = Observation> + Send + 'static>(
         &self,
         node: NodeId,
-        work: impl FnOnce(&mut Machine) -> Result<E, String> + Send + 'static,
+        work: impl FnOnce(&mut Machine) -> Result<E, MachineError> + Send + 'static,
     ) -> DriverFuture<'_> {
         Box::pin(async move { self.with(node, work).await.map(|effects| self.note(node, effects)) })
     }
@@ -82,7 +85,7 @@ impl SimulatedCluster {
         let power_cuts = self.power_cuts.clone();
         let starting = self.with(node, move |machine| {
             power_cuts.end(node);
-            machine.start().map_err(|error| error.to_string())
+            machine.start().map_err(|error| MachineError::Other(error.to_string()))
         });
         let Some(listening) = starting.await? else { return Ok(Ok(())) };
         let reason = match timeout(START_TIMEOUT, listening).await {
@@ -90,7 +93,7 @@ impl SimulatedCluster {
             Ok(Err(_)) => "it has ended".to_owned(),
             Err(_) => format!("it does not listen after {START_TIMEOUT:?}"),
         };
-        Err(LocalError::Start { node, reason }.into())
+        Err(LocalError::Start { node, reason: reason.into() }.into())
     }
 }
 
@@ -121,7 +124,7 @@ impl NodeControl for SimulatedCluster {
     fn restart(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(async move {
             let started = self.boot(node).await?;
-            started.map_err(|reason| LocalError::Start { node, reason }.into())
+            started.map_err(|reason| LocalError::Start { node, reason: reason.into() }.into())
         })
     }
 
@@ -139,7 +142,7 @@ impl NodeControl for SimulatedCluster {
     fn wipe(&self, node: NodeId) -> DriverFuture<'_> {
         Box::pin(self.with(node, |machine| {
             if machine.process.as_ref().is_some_and(|process| !process.has_ended()) {
-                return Err("its storage cannot be removed while it is running".to_owned());
+                return Err("its storage cannot be removed while it is running".into());
             }
             machine.process = None;
             machine.files = machine.files.wiped();

@@ -61,6 +61,20 @@ enum State {
 /// Receives a message when the node listens, or the reason why it does not start.
 pub(super) type Listening = oneshot::Receiver<Result<(), String>>;
 
+/// Why a machine could not be changed.
+#[derive(Debug)]
+pub(super) enum MachineError {
+    /// Its node had crashed.
+    Exited(&'static str),
+    Other(String),
+}
+
+impl From<&str> for MachineError {
+    fn from(reason: &str) -> Self {
+        Self::Other(reason.to_owned())
+    }
+}
+
 impl Machine {
     /// Starts the node, unless it is running.
     pub(super) fn start(&mut self) -> io::Result<Option<Listening>> {
@@ -120,20 +134,20 @@ impl Machine {
     }
 
     /// Cuts the power of the machine. Fails if the node is already down, or has exited although its disk gave it no reason.
-    pub(super) fn lose_power(&mut self) -> Result<(), &'static str> {
+    pub(super) fn lose_power(&mut self) -> Result<(), MachineError> {
         let process = self.process.take().ok_or("it is not running")?;
         let has_crashed = process.has_ended() && !self.files.has_failed();
         // Nothing that the process does while it is dropped reaches the disk.
         self.files = self.files.lose_power(process.now());
-        if has_crashed { Err("it exited unexpectedly") } else { Ok(()) }
+        if has_crashed { Err(MachineError::Exited("it exited unexpectedly")) } else { Ok(()) }
     }
 
     /// Fails if the node is ending by itself, or has ended, and its disk gave it no reason. A fault that starts it again
     /// would hide that.
-    pub(super) fn check_end(&self) -> Result<(), &'static str> {
+    pub(super) fn check_end(&self) -> Result<(), MachineError> {
         let by_itself = self.process.as_ref().is_some_and(Process::ends_by_itself);
         if by_itself && !self.files.has_failed() {
-            Err("it exited unexpectedly, with a healthy disk")
+            Err(MachineError::Exited("it exited unexpectedly, with a healthy disk"))
         } else {
             Ok(())
         }

@@ -22,7 +22,8 @@ use veil_types::{Member, NodeId};
 
 pub use self::simulation::{first_panic, in_simulation};
 use loadgen_cluster::{
-    ClockControl, Cluster, Description, DiskControl, DriverError, MachineControl, NodeControl, StartOptions,
+    ClockControl, Cluster, Crash, Description, DiskControl, DriverError, MachineControl, NodeControl,
+    StartOptions,
     access::NodeAccess,
     evidence::Observation,
     link::{Links, OUTSIDE, Quality},
@@ -168,8 +169,8 @@ impl Cluster for SimulatedCluster {
         Arc::new(self.network.clone())
     }
 
-    fn panic(&self) -> Option<String> {
-        first_panic()
+    fn crash(&self) -> Option<Crash> {
+        first_panic().map(|panic| Crash::new(None, "", panic))
     }
 
     fn describe(&self) -> Description {

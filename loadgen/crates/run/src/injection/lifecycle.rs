@@ -17,7 +17,7 @@ use tokio::{
 use veil_types::NodeId;
 
 use super::{
-    FaultLog, Injector,
+    Injected, Injector,
     choice::Choice,
     claims::Claim,
     evidence::{Meter, Site},
@@ -38,7 +38,7 @@ pub(super) struct Injection<'a> {
     pub(super) asked: Instant,
     /// How long after that it is healed; `None` at the end of the load.
     pub(super) length: Option<Duration>,
-    pub(super) log: Mutex<FaultLog>,
+    pub(super) log: Mutex<Injected>,
 }
 
 /// The fault on one of its nodes.
@@ -49,7 +49,7 @@ struct NodeFault {
 }
 
 impl Injection<'_> {
-    pub(super) async fn run(self, claims: Vec<Claim>) -> FaultLog {
+    pub(super) async fn run(self, claims: Vec<Claim>) -> Injected {
         if self.kind.process_state() == ProcessState::Untouched {
             self.run_together(claims, None).await;
         } else {
@@ -200,6 +200,10 @@ impl Injection<'_> {
             }
             _ => String::new(),
         };
-        self.log.lock().failures.push(format!("fault {}{place}: {error}", self.number));
+        let (cause, member) = crate::failures::classify(&error);
+        let mut failure =
+            self.injector.failure(self.number, cause, format!("fault {}{place}: {error}", self.number));
+        failure.member = member.map(|member| member + self.choice.offset);
+        self.log.lock().failures.push(failure);
     }
 }

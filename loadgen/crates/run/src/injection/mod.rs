@@ -13,7 +13,10 @@ mod trigger;
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use loadgen_cluster::{Cluster, FIRST_DATABASE};
-use loadgen_record::Event;
+use loadgen_record::{
+    Event,
+    interruption::{Cause, Interruption},
+};
 use loadgen_scenario::{Fault, Target, When, fault::Topology};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -88,7 +91,16 @@ pub async fn inject_all(
     load: watch::Receiver<Progress>,
     told: mpsc::UnboundedSender<Event>,
 ) -> FaultLog {
-    Injector::new(targets.clone(), leadership, start, load, told, Recorder::default()).run(faults, seed).await
+    let injector = Injector::new(targets.clone(), leadership, start, load, told, Recorder::default());
+    let Injected { events, failures } = injector.run(faults, seed).await;
+    FaultLog { events, failures: failures.into_iter().map(|failure| failure.detail).collect() }
+}
+
+/// A [`FaultLog`] with typed failures.
+#[derive(Debug, Default)]
+pub(crate) struct Injected {
+    pub(crate) events: Vec<Event>,
+    pub(crate) failures: Vec<Interruption>,
 }
 
 /// What the faults of a run share.
@@ -136,7 +148,7 @@ impl Injector {
     }
 
     /// See [`inject_all`].
-    pub(crate) async fn run(self, faults: &[Fault], seed: u64) -> FaultLog {
+    pub(crate) async fn run(self, faults: &[Fault], seed: u64) -> Injected {
         let mut following = JoinSet::new();
         if faults.iter().any(|fault| fault.target == Target::Coordinator) {
             following.spawn(coordinator::follow(self.targets.nodes.clone(), self.coordinator.clone()));
@@ -146,21 +158,21 @@ impl Injector {
         for (number, fault) in faults.iter().enumerate() {
             running.spawn(injector.clone().run_one(number, fault.clone(), seed));
         }
-        let mut log = FaultLog::default();
+        let mut log = Injected::default();
         while let Some(done) = running.join_next().await {
             match done {
                 Ok(part) => {
                     log.events.extend(part.events);
                     log.failures.extend(part.failures);
                 }
-                Err(panic) => log.failures.push(panic.to_string()),
+                Err(panic) => log.failures.push(Interruption::new(Cause::FaultFailed, panic)),
             }
         }
         log.events.sort_by(|a, b| a.invoked_s.total_cmp(&b.invoked_s));
         log
     }
 
-    async fn run_one(self: Arc<Self>, number: usize, fault: Fault, seed: u64) -> FaultLog {
+    async fn run_one(self: Arc<Self>, number: usize, fault: Fault, seed: u64) -> Injected {
         let target = fault.target.clone();
         let (cluster, spared, offset) = match (&target, &self.targets.peers, &self.targets.database) {
             (Target::Peer, Some(peers), _) => (peers.clone(), 0, 0),
@@ -172,9 +184,10 @@ impl Injector {
             Choice { target, topology: Topology::of(&*cluster), spared, offset, previous: Vec::new(), rng };
         let (asked, claims) = match self.claim_when_due(number, &fault, &mut choice).await {
             Ok(Some(claimed)) => claimed,
-            Ok(None) => return FaultLog::default(),
+            Ok(None) => return Injected::default(),
             Err(reason) => {
-                return FaultLog { events: Vec::new(), failures: vec![format!("fault {number}: {reason}")] };
+                let failure = self.failure(number, Cause::NoTarget, format!("fault {number}: {reason}"));
+                return Injected { events: Vec::new(), failures: vec![failure] };
             }
         };
         self.triggers.claimed(number, claims.iter().map(|claim| claim.node).collect());
@@ -183,6 +196,17 @@ impl Injector {
         Injection { injector: &self, number, kind, cluster, choice, asked, length, log: Default::default() }
             .run(claims)
             .await
+    }
+
+    /// What a fault has just run into.
+    fn failure(&self, fault: usize, cause: Cause, detail: String) -> Interruption {
+        Interruption {
+            cause,
+            member: None,
+            fault: Some(fault),
+            at_s: Some(self.start.elapsed().as_secs_f64()),
+            detail,
+        }
     }
 
     async fn claim_when_due(&self, number: usize, fault: &Fault, choice: &mut Choice) -> Claimed {

@@ -117,6 +117,8 @@ pub struct Answered {
     pub transcript: Vec<String>,
     /// Whether the client program ended instead of answering.
     pub has_crashed: bool,
+    /// Whether a client program was given the operation, and printed no answer. Only known with a transcript.
+    pub is_silent: bool,
     /// Identifies the client process that was given the operation, among those of all generators.
     pub client: Option<u64>,
     /// The status of its HTTP response.
@@ -125,7 +127,16 @@ pub struct Answered {
 
 impl Answered {
     fn new(answer: Answer, value: Value, error: Option<String>) -> Self {
-        Self { answer, value, error, transcript: Vec::new(), has_crashed: false, client: None, status: None }
+        Self {
+            answer,
+            value,
+            error,
+            transcript: Vec::new(),
+            has_crashed: false,
+            is_silent: false,
+            client: None,
+            status: None,
+        }
     }
 
     fn error(answer: Answer, error: impl ToString) -> Self {

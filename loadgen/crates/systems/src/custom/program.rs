@@ -217,6 +217,7 @@ impl Pool {
         if !self.options.is_for_load {
             let mut line = Vec::new();
             write_line(&mut line, id, op);
+            answered.is_silent = answered.transcript.is_empty();
             answered.transcript.insert(0, format!("→ {}", String::from_utf8_lossy(line.trim_ascii_end())));
         }
         answered

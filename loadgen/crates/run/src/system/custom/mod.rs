@@ -202,8 +202,7 @@ impl CustomSystem {
             ),
             (Answer::Ok, _) => format!("it has returned `{}`", shown(&answered.value.to_string())),
             _ => {
-                let is_silent = answered.transcript.len() == 1 && answered.transcript[0].starts_with("→ {");
-                let hint = if is_silent { "; does the client flush each line?" } else { "" };
+                let hint = if answered.is_silent { "; does the client flush each line?" } else { "" };
                 format!("{}{hint}", answered.error.as_deref().unwrap_or("it has failed"))
             }
         };

@@ -41,7 +41,7 @@ pub(super) fn quote_log(what: &str, log: &str) -> Observation {
         }
         short => String::from_iter(short),
     };
-    let lines = Vec::from_iter(log.lines().take_while(|line| !line.starts_with("(its log")).map(shorten));
+    let lines = Vec::from_iter(log.lines().map(shorten));
     Observation::text(what, lines[lines.len().saturating_sub(2)..].join("; "))
 }
 

@@ -8,7 +8,8 @@ use std::sync::OnceLock;
 use loadgen_cluster::{
     Cluster,
     disk::{Corruption, FaultyDisks},
-    evidence::Observation,
+    error::without_hints,
+    evidence::{Observation, finding},
 };
 use veil_types::NodeId;
 
@@ -43,7 +44,7 @@ impl Rotting {
         if self.refusal.get().is_none()
             && let Err(error) = cluster.restart(self.node).await
         {
-            self.refusal.get_or_init(|| error.to_string());
+            self.refusal.get_or_init(|| without_hints(error));
             cluster.kill(self.node).await?;
         }
         Ok(())
@@ -57,7 +58,7 @@ impl Rotting {
         };
         disks.excuse(self.node, false);
         let Some(why) = refusal else {
-            self.observed.add([Observation::text("accepted", "the node runs with these files")]);
+            self.observed.add([Observation::text(finding::ACCEPTED, "the node runs with these files")]);
             return Ok(());
         };
         self.observed.add([quote_log("refused", &why)]);

@@ -18,7 +18,7 @@ use std::{
 
 use hyper::header::SET_COOKIE;
 use loadgen_scenario::custom::{
-    Answer, Custom, Endpoint, ModelSpec, Request, RowOrder, Secrets, Template, is_secret_name,
+    Answer, Custom, Endpoint, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError, is_secret_name,
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
@@ -113,11 +113,11 @@ impl Http {
                 constant: BTreeMap::new(),
             };
             for (name, plan) in &plans {
-                let invalid = |error: &dyn std::fmt::Display| ClientError::Setting(in_template(name, error));
+                let invalid = |error: Error| ClientError::Setting(in_template(name, &error));
                 let port = &plan.request.port;
                 let address = endpoint.authority(Some(port));
                 let address =
-                    address.ok_or_else(|| invalid(&format!("node.ports has no number for {port}")))?;
+                    address.ok_or_else(|| invalid(format!("node.ports has no number for {port}").into()))?;
                 let origin = transport.origin(
                     address,
                     endpoint.tls.unwrap_or(settings.tls),
@@ -126,7 +126,7 @@ impl Http {
                 node.origins.insert(port.clone(), origin);
                 if is_constant(plan) {
                     let message = plan.render(&node.prefix, &[&node.context], &mut 0);
-                    node.constant.insert(name, message.map_err(|error| invalid(&error))?);
+                    node.constant.insert(name, message.map_err(invalid)?);
                 }
             }
             Ok(node)
@@ -352,11 +352,8 @@ impl Http {
 }
 
 /// Names the template, unless the error does.
-fn in_template(name: &str, error: &dyn std::fmt::Display) -> String {
-    match error.to_string() {
-        text if text.starts_with("client.") => text,
-        text => format!("client.http.{name}: {text}"),
-    }
+fn in_template(name: &str, error: &Error) -> String {
+    if error.is::<TemplateError>() { error.to_string() } else { format!("client.http.{name}: {error}") }
 }
 
 fn read(key: &'static str, folder: &Path, file: &Path) -> Result<Vec<u8>, ClientError> {

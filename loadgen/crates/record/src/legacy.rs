@@ -1,0 +1,43 @@
+//! Releases up to 0.1.3 recorded some facts only in messages. This is the one place that parses them, so the words here
+//! are those releases' words, and must not follow today's.
+
+use crate::{
+    Manifest,
+    interruption::{Cause, Interruption},
+    problems::NodeProblem,
+    process_name,
+};
+
+/// The interruptions of a run that has only [`Manifest::interrupted`].
+pub fn interruptions(manifest: &Manifest) -> Vec<Interruption> {
+    let Some(why) = &manifest.interrupted else { return Vec::new() };
+    let cause = match why {
+        _ if why.starts_with("--abort-on-fail") => Cause::Aborted,
+        _ if why.starts_with("stopped by the user") => Cause::Stopped,
+        _ => Cause::Unknown,
+    };
+    let restarts = (manifest.failed_restarts().into_iter())
+        .map(|node| Interruption { member: Some(node), ..Interruption::new(Cause::NotStarted, why) });
+    std::iter::once(Interruption::new(cause, why)).chain(restarts).collect()
+}
+
+/// Leaves only the evidence in the detail of a crash, which began with the node's name.
+pub fn upgrade(problem: &mut NodeProblem) {
+    if let Some(name) = problem.node.map(process_name)
+        && let Some(evidence) = problem.detail.strip_prefix(&format!("{name} exited unexpectedly: "))
+    {
+        problem.detail = evidence.to_owned();
+    }
+}
+
+impl Manifest {
+    /// The nodes that did not start again after a fault, as [`Self::interrupted`] names them.
+    pub fn failed_restarts(&self) -> Vec<u64> {
+        let failures = self.interrupted.iter().flat_map(|why| why.split("node n").skip(1));
+        let mut nodes: Vec<u64> =
+            failures.filter_map(|rest| rest.split_once(" does not start: ")?.0.parse().ok()).collect();
+        nodes.sort_unstable();
+        nodes.dedup();
+        nodes
+    }
+}
