@@ -50,5 +50,5 @@ pub mod simulate {
     pub use evaluation_experiment::simulate::run_seed as play;
 
     #[deprecated = "use `SeedResult`"]
-    pub type Played = evaluation_experiment::simulate::SeedResult;
+    pub type Played = crate::simulate::SeedResult;
 }

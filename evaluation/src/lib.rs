@@ -220,7 +220,9 @@ pub mod run {
 
 /// Simulates a scenario once for each seed, and looks for broken invariants.
 pub mod simulate {
-    pub use evaluation_experiment::simulate::{Finding, SeedArgs, SeedResult, SimulateArgs, main, run_seed};
+    pub use evaluation_experiment::simulate::{SeedArgs, SimulateArgs, main, run_seed};
+
+    pub use crate::compat::simulate::{Finding, SeedResult};
 
     #[doc(hidden)]
     pub use crate::deprecated::simulate::{Played, play};

@@ -60,9 +60,10 @@ pub mod limit {
 /// Starts and stops the nodes of a run, and disturbs them and their links.
 pub mod cluster {
     pub use loadgen_cluster::{
-        ClockControl, Cluster, Containers, Crash, Description, DiskControl, Driver, DriverError, DriverFuture,
-        FIRST_DATABASE, FIRST_PEER, FirstRun, Host, LinkControl, LinkNeeds, MachineControl, NodeControl,
-        NodeLimits, NodeState, NodeStates, Server, SlowDisk, StartOptions, WrongClock, process_name,
+        ClockControl, Cluster, Containers, Crash, Description, DiskControl, Driver, DriverError,
+        DriverFuture, FIRST_DATABASE, FIRST_PEER, FirstRun, Host, LinkControl, LinkNeeds, MachineControl,
+        NodeControl, NodeLimits, NodeState, NodeStates, Server, SlowDisk, StartOptions, WrongClock,
+        process_name,
     };
     pub use loadgen_docker::DockerCluster;
     pub use loadgen_drivers::{

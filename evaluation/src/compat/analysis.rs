@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use evaluation_analysis::{
     failover::{Again, Baseline, Elect, Gap, KindFigures, Noise, Recover, Stretch, words},
+    findings,
     heat_map::HeatMapColumn,
     series::Bucket,
     verdict::Judgement,
@@ -57,7 +58,28 @@ pub struct Assessment {
 
 convert!(Assessment = evaluation_analysis::assessment::Assessment {
     judgement, kinds, checks, limits, series, caveat; total, by_operation, failovers, stalls, waits, errors
-});
+} + { findings: Vec::new(), excludes_stalls: false });
+
+impl Assessment {
+    /// The inner assessment, without findings.
+    pub(super) fn without_run(&self, names: OperationNames) -> <Self as Released>::Inner {
+        let mut inner = self.to_inner_with(names);
+        inner.excludes_stalls =
+            self.limits.iter().any(|limit| limit.text.to_lowercase().contains("unstalled"));
+        inner
+    }
+
+    /// The inner run and assessment. This type has no room for findings, so they are found again.
+    pub(super) fn with_run(
+        &self,
+        run: &RunDirectory,
+    ) -> (evaluation_run::RunDirectory, <Self as Released>::Inner) {
+        let mut inner = self.without_run(run.names());
+        let run = run.to_inner();
+        inner.findings = findings::find(&run, &inner.failovers, &inner.checks, &inner.limits);
+        (run, inner)
+    }
+}
 
 /// How operations ended, and how long the answered ones took.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -117,12 +139,12 @@ pub fn judge(
     checks: &[CheckReport],
     limits: &[LimitReport],
 ) -> Judgement {
-    evaluation_analysis::verdict::judge(
+    evaluation_analysis::verdict::judge(&findings::find(
         &run.to_inner(),
         &each_to_inner(failovers, run.names()),
         checks,
         limits,
-    )
+    ))
 }
 
 /// Evaluates the scenario's limits, followed by those that it implies.

@@ -133,11 +133,8 @@ convert!(Numbers = evaluation_experiment::gate::Numbers {
 impl Numbers {
     /// The numbers of an assessed run.
     pub fn of(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Self {
-        released(evaluation_experiment::gate::Numbers::of(
-            path,
-            &run.to_inner(),
-            &assessment.to_inner_with(run.names()),
-        ))
+        let (run, assessment) = assessment.with_run(run);
+        released(evaluation_experiment::gate::Numbers::of(path, &run, &assessment))
     }
 
     /// Whether time was simulated, so that the results do not depend on this machine.

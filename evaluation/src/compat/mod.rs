@@ -6,3 +6,4 @@ pub(crate) mod consistency;
 pub(crate) mod gate;
 pub(crate) mod report;
 pub(crate) mod run;
+pub(crate) mod simulate;

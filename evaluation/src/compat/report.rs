@@ -48,12 +48,14 @@ pub fn make(path: &Path) -> Result<Made, ReportError> {
 /// # Errors
 /// If a file cannot be written, a figure cannot be painted, or the folder has a summary of a newer format.
 pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result<(), ReportError> {
-    evaluation_report::write(path, &run.to_inner(), &assessment.to_inner_with(run.names()))
+    let (run, assessment) = assessment.with_run(run);
+    evaluation_report::write(path, &run, &assessment)
 }
 
 /// The text of `summary.json`: the [`Summary`] with the deprecated fields.
 pub fn summary_json(run: &RunDirectory, assessment: &Assessment) -> String {
-    evaluation_report::summary_json(&run.to_inner(), &assessment.to_inner_with(run.names()))
+    let (run, assessment) = assessment.with_run(run);
+    evaluation_report::summary_json(&run, &assessment)
 }
 
 /// A report that was made.
@@ -69,12 +71,13 @@ pub struct Made {
 
 /// The verdict, its reasons, the main figures, and the path of the full report.
 pub fn render(assessment: &Assessment, html: &Path) -> String {
-    evaluation_report::terminal::render(&assessment.to_inner(), html)
+    evaluation_report::terminal::render(&assessment.without_run(Default::default()), html)
 }
 
 /// Every check and limit of a run, and its verdict. The names are the same for every run of a scenario.
 pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
-    evaluation_report::ci::of_run(&run.to_inner(), &assessment.to_inner_with(run.names()))
+    let (run, assessment) = assessment.with_run(run);
+    evaluation_report::ci::of_run(&run, &assessment)
 }
 
 /// Draws and paints every figure of a run.
@@ -82,7 +85,8 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
 /// # Errors
 /// When one cannot be painted.
 pub fn all(run: &RunDirectory, assessment: &Assessment) -> Result<Vec<Figure>, PaintError> {
-    evaluation_report::figure::all(&run.to_inner(), &assessment.to_inner_with(run.names()))
+    let (run, assessment) = assessment.with_run(run);
+    evaluation_report::figure::all(&run, &assessment)
 }
 
 /// Draws and paints the figures that compare several runs: their timelines, their percentiles and, if there are many
@@ -92,9 +96,7 @@ pub fn all(run: &RunDirectory, assessment: &Assessment) -> Result<Vec<Figure>, P
 /// # Errors
 /// If one cannot be painted.
 pub fn overlay(title: &str, traces: &[Trace<'_>]) -> Result<Vec<Figure>, PaintError> {
-    let runs = Vec::from_iter(
-        traces.iter().map(|trace| (trace.run.to_inner(), trace.assessment.to_inner_with(trace.run.names()))),
-    );
+    let runs = Vec::from_iter(traces.iter().map(|trace| trace.assessment.with_run(trace.run)));
     let inner = traces.iter().zip(&runs).map(|(trace, (run, assessment))| evaluation_report::figure::Trace {
         letter: trace.letter,
         label: trace.label.clone(),
@@ -182,8 +184,8 @@ pub struct Summary<F = Fault, K = Kind> {
 impl Summary {
     /// Summarizes an assessed run.
     pub fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
-        let inner =
-            evaluation_report::summary::Summary::of(&run.to_inner(), &assessment.to_inner_with(run.names()));
+        let (run, assessment) = assessment.with_run(run);
+        let inner = evaluation_report::summary::Summary::of(&run, &assessment);
         Self {
             format: inner.format,
             run: inner.run,

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evaluation_check::{CheckReport, CheckResult, Located, anomalies};
+use evaluation_check::{Located, anomalies};
 use evaluation_run::RunDirectory;
-use loadgen_record::quantity::{counted, thousands};
-use loadgen_scenario::HistoryCheck;
+use loadgen_record::quantity::counted;
 
 use crate::failover::Failover;
 
@@ -29,6 +28,11 @@ impl Episode<'_> {
         (self.anomalies[0].at_s, self.anomalies[self.anomalies.len() - 1].at_s)
     }
 
+    /// The names of the nodes that were asked.
+    pub fn nodes(&self) -> BTreeSet<&str> {
+        self.anomalies.iter().filter_map(|one| one.operation.node.as_deref()).collect()
+    }
+
     /// `during the kill of n1 at 2.0 s`; empty if no fault was near.
     pub fn context(&self) -> String {
         self.fault.map_or_else(String::new, |(when, fault)| {
@@ -44,9 +48,7 @@ impl Episode<'_> {
 
     /// `12 writes that n1 acknowledged from 2.1 to 3.0 s, during the partition of n1 at 2.0 s`.
     pub fn describe(&self) -> String {
-        let nodes: BTreeSet<_> =
-            self.anomalies.iter().filter_map(|one| one.operation.node.as_deref()).collect();
-        let nodes = Vec::from_iter(nodes).join(", ");
+        let nodes = Vec::from_iter(self.nodes()).join(", ");
         let count = self.anomalies.len() as u64;
         let what = if self.anomalies[0].is_loss() {
             format!("{} that {nodes} acknowledged", counted(count, "write"))
@@ -89,25 +91,4 @@ pub fn episodes<'a>(run: &'a RunDirectory, faults: &'a [Failover]) -> Vec<Episod
     let mut episodes: Vec<_> = episodes.collect();
     episodes.sort_by_key(|one| std::cmp::Reverse((one.anomalies[0].is_loss(), one.anomalies.len())));
     episodes
-}
-
-/// Why a check has failed, in one sentence.
-pub fn headline(run: &RunDirectory, faults: &[Failover], check: &CheckReport) -> String {
-    let CheckResult::Fail { violations, .. } = check.result else { return check.status().to_owned() };
-    let total = format!("(check {}: {})", check.check.name(), counted(violations, "violation"));
-    let episodes = if check.check == HistoryCheck::Consistency { episodes(run, faults) } else { Vec::new() };
-    let Some(largest) = episodes.first() else { return format!("{} {total}", check.symptom()) };
-    let alike = episodes.iter().filter(|episode| episode.name() == largest.name());
-    // A wrong value is read again and again, so its onset points to the cause.
-    let earliest = alike.clone().min_by(|a, b| a.span_s().0.total_cmp(&b.span_s().0));
-    let first = earliest.filter(|_| !largest.anomalies[0].is_loss()).unwrap_or(largest);
-    let onset = if first.fault.is_none() && !faults.is_empty() { ", before any fault" } else { "" };
-    let count: usize = alike.map(|episode| episode.anomalies.len()).sum();
-    let more = match (count - first.anomalies.len()) as u64 {
-        0 => String::new(),
-        more => format!(", and {} more at other times", thousands(more)),
-    };
-    let symptom = first.anomalies[0].symptom();
-    let name = if symptom.contains(&first.name()) { String::new() } else { format!(" ({})", first.name()) };
-    format!("{symptom}{name}: {}{onset}{more} {total}", first.describe())
 }

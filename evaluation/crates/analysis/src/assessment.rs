@@ -12,9 +12,9 @@ use loadgen_scenario::{OperationId, OutcomeKind};
 
 use crate::{
     failover::{self, Failover, KindFigures},
+    findings::{self, Finding},
     limit::{self, LimitReport},
     released,
-    rules::{self, Edition, Finding},
     series::{self, Bucket},
     verdict::{self, Judgement},
     waits::{self, Wait},
@@ -25,6 +25,8 @@ use crate::{
 pub struct Assessment {
     /// The verdict and its reasons.
     pub judgement: Judgement,
+    /// Why the run does not pass, the most serious first. The verdict follows from them alone.
+    pub findings: Vec<Finding>,
     /// All operations of the load together, warm-up included.
     pub total: Tally,
     /// The same for each kind of operation.
@@ -39,6 +41,8 @@ pub struct Assessment {
     pub limits: Vec<LimitReport>,
     /// The times in which the machine itself stalled.
     pub stalls: Stalls,
+    /// Whether a limit leaves them out.
+    pub excludes_stalls: bool,
     /// The long waits with their causes, the longest first.
     pub waits: Vec<Wait>,
     /// Why operations were not answered, the most frequent error first.
@@ -50,10 +54,14 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    /// Why the run fails, the most serious first. The reasons of the verdict begin with their texts.
-    #[doc(hidden)]
-    pub fn findings(&self, run: &RunDirectory) -> Vec<Finding> {
-        rules::apply(Edition::of(run), run, &self.failovers, &self.checks, &self.limits).0
+    /// The findings that fail the run.
+    pub fn failures(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| finding.is_failure())
+    }
+
+    /// The first finding of a kind.
+    pub fn finding(&self, kind: findings::Kind) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.kind == kind)
     }
 }
 
@@ -147,11 +155,8 @@ impl Count {
 pub fn assess(run: &RunDirectory) -> Assessment {
     let failovers = failover::analyse(run);
     let checks = evaluation_check::run_all(run);
-    let (limits, judgement) = released::judge(run, &failovers, &checks).unwrap_or_else(|| {
-        let limits = limit::evaluate(run, &failovers);
-        let judgement = verdict::judge(run, &failovers, &checks, &limits);
-        (limits, judgement)
-    });
+    let limits = released::limits(run, &failovers).unwrap_or_else(|| limit::evaluate(run, &failovers));
+    let findings = findings::find(run, &failovers, &checks, &limits);
     let mut counts: BTreeMap<OperationId, Count> = BTreeMap::new();
     for operation in run.rows() {
         counts.entry(operation.kind).or_insert_with(|| Count::new(run.precision())).add(&operation);
@@ -160,7 +165,8 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         counts.into_iter().map(|(kind, count)| (kind, count.finish())).collect();
     let stalls = run.stalls();
     Assessment {
-        judgement,
+        judgement: verdict::judge(&findings),
+        findings,
         total: Tally::sum(by_operation.values()),
         by_operation,
         checks,
@@ -169,6 +175,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         series: series::by_value(run.rows().iter(), run.end_s()),
         waits: waits::find(run, &failovers, &stalls),
         stalls,
+        excludes_stalls: run.scenario.pass.limits.iter().any(|limit| limit.excludes_stalls),
         errors: run.history.errors.clone(),
         caveat: run.scenario.load.arrival.caveat(),
         failovers,

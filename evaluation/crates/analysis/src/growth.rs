@@ -29,6 +29,13 @@ pub struct Growth {
     per_minute: f64,
 }
 
+impl Growth {
+    /// When it was first and last measured, s.
+    pub fn span_s(&self) -> (f64, f64) {
+        (self.first.0, self.last.0)
+    }
+}
+
 impl fmt::Display for Growth {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [from, to, rate] =
@@ -50,8 +57,8 @@ pub fn steady(run: &RunDirectory) -> Vec<Growth> {
     NodeResource::ALL.into_iter().filter_map(fastest).collect()
 }
 
-/// Steady growth of file descriptors that neither data files nor waiting clients nor a lasting fault explain, in words.
-pub fn leaks(run: &RunDirectory) -> Vec<String> {
+/// Steady growth of file descriptors that neither data files nor waiting clients nor a lasting fault explain.
+pub fn leaks(run: &RunDirectory) -> Vec<Growth> {
     let resources = run.resources();
     let of_node = |node| {
         let series = resources.column(node, |sample| sample.open_files?.checked_sub(sample.regular_files?));
@@ -62,8 +69,7 @@ pub fn leaks(run: &RunDirectory) -> Vec<String> {
         let count =
             |kind| run.events.iter().filter(|event| event.event == kind && event.completed_s < end_s).count();
         let is_healed = count(EventKind::Heal) >= count(EventKind::Fault);
-        (is_healed && last - growth.first.1 >= MIN_LEAK + in_use)
-            .then(|| format!("file descriptors leak: {growth}"))
+        (is_healed && last - growth.first.1 >= MIN_LEAK + in_use).then_some(growth)
     };
     resources.node_ids().into_iter().filter_map(of_node).collect()
 }

@@ -4,7 +4,9 @@
 #[doc(hidden)]
 pub mod anomalies;
 pub mod assessment;
+pub mod downtime;
 pub mod failover;
+pub mod findings;
 #[doc(hidden)]
 pub mod growth;
 pub mod heat_map;
@@ -13,8 +15,6 @@ pub mod limit;
 pub mod quantile_line;
 #[doc(hidden)]
 pub mod released;
-#[doc(hidden)]
-pub mod rules;
 pub mod series;
 pub mod verdict;
 pub mod waits;

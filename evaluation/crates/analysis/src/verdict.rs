@@ -2,16 +2,7 @@
 
 use std::process::ExitCode;
 
-use evaluation_check::{CheckReport, CheckResult};
-use evaluation_run::RunDirectory;
-use loadgen_record::Readback;
-use loadgen_scenario::{Implied, When};
-
-use crate::{
-    failover::Failover,
-    limit::LimitReport,
-    rules::{self, Edition, Kind},
-};
+use crate::findings::{Finding, Kind, Rule};
 
 /// The exit code for bad usage, a bad scenario, or a run directory that cannot be read.
 pub const EXIT_UNUSABLE: u8 = 2;
@@ -62,101 +53,32 @@ pub struct Judgement {
     pub reasons: Vec<String>,
 }
 
-/// Judges a run.
-///
-/// It fails when a limit does not hold, written or implied, when a check found a violation, asked for or not, when a
-/// node crashed, leaked or was not back after the last heal, or when there was an outage without a fault.
-/// It is inconclusive when nothing failed, but the record is not complete, a check that the
-/// scenario asks for could not see everything, a limit could not be decided, nothing was offered, a fault of the scenario
-/// was never injected or did not take effect, or the load generator was not in time.
-pub fn judge(
-    run: &RunDirectory,
-    failovers: &[Failover],
-    checks: &[CheckReport],
-    limits: &[LimitReport],
-) -> Judgement {
-    judge_by(Edition::of(run), run, failovers, checks, limits)
+/// The verdict: a run with a failure fails, one with any other finding is inconclusive, and one without passes.
+pub fn judge(findings: &[Finding]) -> Judgement {
+    let verdict = match findings {
+        [] => Verdict::Pass,
+        _ if findings.iter().any(Finding::is_failure) => Verdict::Fail,
+        _ => Verdict::Inconclusive,
+    };
+    let distinct =
+        findings.iter().enumerate().filter(|(place, finding)| !is_covered(finding, &findings[..*place]));
+    Judgement { verdict, reasons: distinct.map(|(_, finding)| finding.reason()).collect() }
 }
 
-/// The same by these rules.
-pub(crate) fn judge_by(
-    edition: Edition,
-    run: &RunDirectory,
-    failovers: &[Failover],
-    checks: &[CheckReport],
-    limits: &[LimitReport],
-) -> Judgement {
-    let (findings, mut doubts) = rules::apply(edition, run, failovers, checks, limits);
-    let needs_operator = run.readback.as_ref().is_some_and(Readback::needs_operator);
-    // Several checks often lack the same.
-    let mut unmade: Vec<(&str, Vec<&str>)> = Vec::new();
-    for check in checks {
-        match &check.result {
-            CheckResult::Inconclusive { reason } if check.required => {
-                let (reason, name) =
-                    (if needs_operator { Readback::OPERATORS_ONLY } else { reason }, check.check.name());
-                match unmade.iter_mut().find(|(other, _)| *other == reason) {
-                    Some((_, names)) => names.push(name),
-                    None => unmade.push((reason, vec![name])),
-                }
-            }
-            _ => {}
-        }
-    }
-    doubts.extend(unmade.into_iter().map(|(reason, names)| match names[..] {
-        [name] => format!("check {name} could not be completed: {reason}"),
-        _ => format!("{} checks could not be completed ({}): {reason}", names.len(), names.join(", ")),
-    }));
-    for limit in limits.iter().filter(|l| !l.holds) {
-        let LimitReport { text, shown, .. } = limit;
-        match (limit.implied, limit.undecided) {
-            // The reasons why checks could not be made, and limits not be decided.
-            (Some(Implied::WholeHistory), _) => {
-                doubts.insert(0, format!("the history is incomplete: {shown}"));
-            }
-            (Some(Implied::InTime), _) => {
-                doubts.insert(0, format!("the load generator fell behind: {shown}"));
-            }
-            (_, true) => doubts.push(format!("limit {text:?} could not be decided: {shown}")),
-            (_, false) => {}
-        }
-    }
-    doubts.splice(..0, run.evidence.doubts());
-    // It may have been ended early, or a fault may not have happened as planned. Most other doubts follow from that.
-    match &run.manifest.interrupted {
-        _ if findings.iter().any(|finding| finding.kind == Kind::Crash) => {}
-        Some(why) => doubts.insert(0, format!("the run is not complete: {why}")),
-        None if !run.manifest.complete => doubts.insert(0, "the run is not complete".to_owned()),
-        None => {}
-    }
-    if run.rows().is_empty() {
-        doubts.push("the run has no requests".to_owned());
-    }
-    for (index, fault) in run.scenario.faults.iter().enumerate() {
-        if !failovers.iter().any(|f| f.index == index) {
-            let cause = match fault.when {
-                When::Healthy => "; it is set to wait for a healthy cluster",
-                When::Due => "",
-            };
-            doubts.push(format!(
-                "fault {index} of the scenario ({} of {} at {} s) was never injected{cause}",
-                fault.kind.name(),
-                fault.target,
-                fault.at.as_secs_f64(),
-            ));
-        }
-    }
-    let verdict = match (findings.is_empty(), doubts.is_empty()) {
-        (false, _) => Verdict::Fail,
-        (true, false) => Verdict::Inconclusive,
-        (true, true) => Verdict::Pass,
-    };
-    Judgement { verdict, reasons: findings.into_iter().map(|finding| finding.text).chain(doubts).collect() }
+/// A check is one reason, however many anomalies it has found, and so are all checks that lack the same.
+fn is_covered(finding: &Finding, earlier: &[Finding]) -> bool {
+    matches!(finding.rule, Rule::Check(_))
+        && earlier.iter().any(|other| match finding.kind {
+            Kind::Undecided => other.kind == Kind::Undecided && other.evidence == finding.evidence,
+            _ => other.rule == finding.rule,
+        })
 }
 
 #[cfg(test)]
 mod tests {
-    use evaluation_run::synthetic::SyntheticRun;
+    use evaluation_run::{RunDirectory, synthetic::SyntheticRun};
+    use loadgen_record::Readback;
+    use loadgen_scenario::Implied;
 
     use super::*;
     use crate::assessment::assess;

@@ -1,6 +1,6 @@
 //! The anomalies of the check `consistency`, each reduced to the operation that a reader should look at.
 
-use evaluation_consistency::{Anomaly, Operation, Type};
+use evaluation_consistency::{Anomaly, Diagnosis, Operation, Type};
 use evaluation_run::RunDirectory;
 
 use crate::consistency;
@@ -10,6 +10,8 @@ use crate::consistency;
 pub struct Located<'a> {
     /// The anomaly, with all its operations.
     pub anomaly: &'a Anomaly,
+    /// What the checker knows about it.
+    pub diagnosis: &'a Diagnosis,
     /// The write that was lost, or else the last of the anomaly's operations during the load.
     pub operation: &'a Operation,
     /// When that ended, s.
@@ -19,38 +21,22 @@ pub struct Located<'a> {
 impl Located<'_> {
     /// What it means, in a few words.
     pub fn symptom(&self) -> &'static str {
-        consistency::symptom(&self.anomaly.to_string()).unwrap_or(consistency::CHECKER.symptom)
+        consistency::symptom(self.anomaly.name)
     }
 
     /// Whether an acknowledged write is gone.
     pub fn is_loss(&self) -> bool {
-        lost_write(self.anomaly).is_some()
+        self.diagnosis.lost_write.is_some()
     }
 
-    /// The name of the anomaly, or the more exact one with which a register's explanation begins: `stale read`.
+    /// The name of the anomaly, or the more exact one of a register's: `stale read`.
     pub fn kind(&self) -> String {
-        let Anomaly { name, explanation, .. } = self.anomaly;
-        let is_name =
-            |text: &&str| text.len() <= 30 && text.chars().all(|c| c.is_ascii_alphabetic() || c == ' ');
-        let exact = explanation.split(": ").next().filter(is_name).filter(|_| *name == "not linearizable");
-        exact.map_or_else(|| (*name).to_owned(), str::to_lowercase)
+        self.diagnosis.variant.map_or_else(|| self.anomaly.name.to_owned(), str::to_lowercase)
     }
 }
 
 fn answered(anomaly: &Anomaly) -> impl Iterator<Item = &Operation> {
     anomaly.operations.iter().filter(|operation| operation.outcome == Type::Ok)
-}
-
-fn lost_write(anomaly: &Anomaly) -> Option<&Operation> {
-    let mut writes = answered(anomaly).filter(|operation| !operation.text.contains('→'));
-    if anomaly.name == "lost" {
-        return writes.next();
-    }
-    // `Anomaly` is released and has no field for it, so the write is found by its value.
-    let (subject, _) = anomaly.explanation.strip_prefix("Lost write")?.split_once(" was acknowledged")?;
-    writes.find(|write| {
-        write.text.trim_end_matches(']').rsplit([' ', ',']).next() == subject.rsplit(' ').next()
-    })
 }
 
 fn end_s(operation: &Operation) -> f64 {
@@ -61,11 +47,14 @@ fn end_s(operation: &Operation) -> f64 {
 pub fn anomalies(run: &RunDirectory) -> Vec<Located<'_>> {
     let load_s = run.end_s();
     let all = run.history.exchanges.standard.anomalies.get().into_iter().flatten();
-    let located = all.filter_map(|anomaly| {
+    let located = all.filter_map(|(anomaly, diagnosis)| {
         let in_load = answered(anomaly).filter(|operation| end_s(operation) <= load_s);
         let last = in_load.max_by_key(|operation| operation.end);
-        let operation = lost_write(anomaly).or(last).or(anomaly.operations.first())?;
-        Some(Located { anomaly, operation, at_s: end_s(operation) })
+        let lost = diagnosis.lost_write.as_ref();
+        let lost = lost
+            .and_then(|write| answered(anomaly).find(|operation| operation.start_index == write.start_index));
+        let operation = lost.or(last).or(anomaly.operations.first())?;
+        Some(Located { anomaly, diagnosis, operation, at_s: end_s(operation) })
     });
     let mut located: Vec<_> = located.collect();
     located.sort_by(|a, b| a.at_s.total_cmp(&b.at_s));

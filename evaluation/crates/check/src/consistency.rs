@@ -1,6 +1,6 @@
 //! The answers of a custom system obey the model of its workload.
 
-use evaluation_consistency::{Analysis, Anomaly, Options, Validity};
+use evaluation_consistency::{Analysis, Anomaly, Diagnosis, Options, Validity};
 use evaluation_run::{RunDirectory, standard::StandardHistory};
 use loadgen_scenario::custom::{Ending, Model, ModelSpec, Workload};
 
@@ -13,20 +13,20 @@ pub(crate) const CHECKER: Checker = Checker {
     examine,
 };
 
-/// What a counter-example means, by the name of the anomaly with which it starts.
-pub(crate) fn symptom(example: &str) -> Option<&'static str> {
-    match example.split_once(':')?.0 {
-        "lost" => Some("acknowledged writes were lost"),
-        "stale" => Some("reads missed earlier writes"),
-        "back again" => Some("writes vanished and came back"),
-        "duplicate" => Some("a value was returned twice"),
-        "unexpected" => Some("a value was returned that was never written"),
-        "two holders" => Some("two clients held the lock at once"),
-        "not held" => Some("a client released a lock that it did not hold"),
-        "too low" | "too high" => Some("the counter returned wrong values"),
-        "not linearizable" => Some("the history is not linearizable"),
-        name if name.starts_with('G') || name == "lost-update" => Some("transaction isolation was violated"),
-        _ => None,
+/// What an anomaly of this name means.
+pub(crate) fn symptom(anomaly: &str) -> &'static str {
+    match anomaly {
+        "lost" => "acknowledged writes were lost",
+        "stale" => "reads missed earlier writes",
+        "back again" => "writes vanished and came back",
+        "duplicate" => "a value was returned twice",
+        "unexpected" => "a value was returned that was never written",
+        "two holders" => "two clients held the lock at once",
+        "not held" => "a client released a lock that it did not hold",
+        "too low" | "too high" => "the counter returned wrong values",
+        "not linearizable" => "the history is not linearizable",
+        name if name.starts_with('G') || name == "lost-update" => "transaction isolation was violated",
+        _ => CHECKER.symptom,
     }
 }
 
@@ -39,14 +39,16 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
     if let Some(reason) = evidence.cut_off().or_else(|| recorded.flaw.clone()) {
         return Examined::nothing_seen(reason);
     }
-    let Analysis { validity, checked, summary, anomalies, counts } = match analyse(recorded, workload) {
-        Ok(analysis) => analysis,
-        Err(reason) => {
-            return Examined::nothing_seen(format!(
-                "an answer of the client does not fit the workload: {reason}"
-            ));
-        }
-    };
+    let (Analysis { validity, checked, summary, anomalies, counts }, diagnoses) =
+        match analyse(recorded, workload) {
+            Ok(analysis) => analysis,
+            Err(reason) => {
+                return Examined::nothing_seen(format!(
+                    "an answer of the client does not fit the workload: {reason}"
+                ));
+            }
+        };
+    let anomalies = Vec::from_iter(anomalies.into_iter().zip(diagnoses));
     let result = match (validity, blind_spot(recorded, workload.model)) {
         (Validity::Invalid, _) => CheckResult::Fail {
             violations: counts.values().sum(),
@@ -61,11 +63,17 @@ fn examine(evidence: &Evidence<'_>) -> Examined {
 }
 
 /// The three shortest of each name.
-fn examples(anomalies: &[Anomaly]) -> impl Iterator<Item = &Anomaly> {
-    anomalies.chunk_by(|a, b| a.name == b.name).flat_map(|same| same.iter().take(3))
+fn examples(anomalies: &[(Anomaly, Diagnosis)]) -> impl Iterator<Item = &Anomaly> {
+    anomalies
+        .chunk_by(|a, b| a.0.name == b.0.name)
+        .flat_map(|same| same.iter().take(3))
+        .map(|(anomaly, _)| anomaly)
 }
 
-fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, Box<dyn std::error::Error>> {
+fn analyse(
+    recorded: &StandardHistory,
+    workload: &Workload,
+) -> Result<(Analysis, Vec<Diagnosis>), Box<dyn std::error::Error>> {
     let model = match workload.model.name() {
         "set" if !recorded.has_earlier_rules => "set-full",
         name => name,
@@ -78,7 +86,7 @@ fn analyse(recorded: &StandardHistory, workload: &Workload) -> Result<Analysis, 
     options.linearizable = workload.linearizable;
     options.no_final_read = !recorded.has_final_answer;
     options.all_anomalies = true;
-    Ok(evaluation_consistency::check(&recorded.history, model.parse()?, &options)?)
+    Ok(evaluation_consistency::diagnose(&recorded.history, model.parse()?, &options)?)
 }
 
 /// What a valid history does not show, if anything.
@@ -98,10 +106,18 @@ fn blind_spot(recorded: &StandardHistory, model: Model) -> Option<String> {
 /// The counter-examples of the check `consistency` as `<svg>` elements, in the order of its examples. This checks the
 /// history, unless that has been done.
 pub fn drawings(run: &RunDirectory) -> Vec<String> {
-    if let Some(anomalies) = run.history.exchanges.standard.anomalies.get() {
-        return examples(anomalies).map(Anomaly::svg).collect();
-    }
-    let workload = run.scenario.cluster.custom.as_ref().map(|custom| &custom.workload);
-    let analysis = workload.and_then(|workload| analyse(&run.history.exchanges.standard, workload).ok());
-    analysis.iter().flat_map(|analysis| examples(&analysis.anomalies)).map(Anomaly::svg).collect()
+    examples(diagnosed(run)).map(Anomaly::svg).collect()
+}
+
+/// The anomalies of the check `consistency`, sorted by name. This checks the history, unless that has been done.
+pub fn diagnosed(run: &RunDirectory) -> &[(Anomaly, Diagnosis)] {
+    let recorded = &run.history.exchanges.standard;
+    recorded.anomalies.get_or_init(|| {
+        let found =
+            run.scenario.cluster.custom.as_ref().and_then(|custom| analyse(recorded, &custom.workload).ok());
+        found
+            .into_iter()
+            .flat_map(|(analysis, diagnoses)| analysis.anomalies.into_iter().zip(diagnoses))
+            .collect()
+    })
 }

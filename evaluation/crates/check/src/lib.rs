@@ -33,7 +33,7 @@ use loadgen_scenario::{HistoryCheck, OperationKind, custom::Workload};
 
 #[doc(hidden)]
 pub use self::anomalies::{Located, anomalies};
-pub use self::consistency::drawings;
+pub use self::consistency::{diagnosed, drawings};
 use self::histories::Histories;
 
 /// How many counter-examples are described. Further ones are only counted.
@@ -108,13 +108,7 @@ impl CheckReport {
     /// What a failure of this check means, in a few words.
     #[doc(hidden)]
     pub fn symptom(&self) -> &'static str {
-        let specific = match &self.result {
-            CheckResult::Fail { examples, .. } if self.check == HistoryCheck::Consistency => {
-                examples.iter().find_map(|example| consistency::symptom(example))
-            }
-            _ => None,
-        };
-        specific.unwrap_or(checker(self.check).symptom)
+        checker(self.check).symptom
     }
 
     /// The result for people: `pass`, `fail`, `inconclusive` or `not exercised`.

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::{History, Isolation, Model, Type, history::Op};
+use crate::{Diagnosis, History, Isolation, Model, Type, history::Op};
 
 /// Maximum number of counter-examples with one name. The others are counted.
 const MAX_EXAMPLES: u64 = 3;
@@ -177,7 +177,7 @@ pub(crate) struct Findings {
     /// Something that the model allows, but that a user wants to know.
     pub remark: Option<String>,
     lists_all: bool,
-    anomalies: Vec<Anomaly>,
+    anomalies: Vec<(Anomaly, Diagnosis)>,
     counts: BTreeMap<&'static str, u64>,
 }
 
@@ -188,7 +188,16 @@ impl Findings {
 
     /// Counts an anomaly. The first ones are described, by an explanation and operations.
     pub fn add(&mut self, name: &'static str, describe: impl FnOnce() -> (String, Vec<Operation>)) {
-        self.add_cycle(name, || {
+        self.add_diagnosed(name, Diagnosis::default(), describe);
+    }
+
+    pub fn add_diagnosed(
+        &mut self,
+        name: &'static str,
+        diagnosis: Diagnosis,
+        describe: impl FnOnce() -> (String, Vec<Operation>),
+    ) {
+        self.record(name, diagnosis, || {
             let (explanation, mut operations) = describe();
             operations.sort_by_key(|operation| operation.start_index);
             operations.dedup();
@@ -201,6 +210,15 @@ impl Findings {
         name: &'static str,
         describe: impl FnOnce() -> (String, Vec<Operation>, Vec<Edge>),
     ) {
+        self.record(name, Diagnosis::default(), describe);
+    }
+
+    fn record(
+        &mut self,
+        name: &'static str,
+        diagnosis: Diagnosis,
+        describe: impl FnOnce() -> (String, Vec<Operation>, Vec<Edge>),
+    ) {
         let count = self.counts.entry(name).or_default();
         *count += 1;
         let most = match (self.lists_all, name) {
@@ -210,7 +228,7 @@ impl Findings {
         };
         if *count <= most {
             let (explanation, operations, edges) = describe();
-            self.anomalies.push(Anomaly { name, explanation, operations, edges });
+            self.anomalies.push((Anomaly { name, explanation, operations, edges }, diagnosis));
         }
     }
 
@@ -223,7 +241,12 @@ impl Findings {
         }
     }
 
-    pub fn conclude(self, history: &History, model: Model, isolation: Isolation) -> Analysis {
+    pub fn conclude(
+        self,
+        history: &History,
+        model: Model,
+        isolation: Isolation,
+    ) -> (Analysis, Vec<Diagnosis>) {
         let Self { checked, undecided, remark, mut anomalies, counts, .. } = self;
         let promise = match model {
             Model::CasRegister | Model::KeyValue => "linearizable",
@@ -252,7 +275,8 @@ impl Findings {
         };
         let remark = remark.map(|remark| format!("; {remark}")).unwrap_or_default();
         let summary = format!("{result}{remark}; {checked} of {} operations checked", history.len());
-        anomalies.sort_by_key(|anomaly| (anomaly.name, anomaly.operations.len()));
-        Analysis { validity, checked, summary, anomalies, counts }
+        anomalies.sort_by_key(|(anomaly, _)| (anomaly.name, anomaly.operations.len()));
+        let (anomalies, diagnoses) = anomalies.into_iter().unzip();
+        (Analysis { validity, checked, summary, anomalies, counts }, diagnoses)
     }
 }

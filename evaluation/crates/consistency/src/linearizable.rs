@@ -67,7 +67,9 @@ pub(crate) fn check<M: Load>(
                 findings.checked += operations.len() as u64;
                 if let Err(violation) = decision {
                     is_violated = true;
-                    findings.add("not linearizable", || violation.counter_example(object));
+                    findings.add_diagnosed("not linearizable", violation.diagnosis(object), || {
+                        violation.counter_example(object)
+                    });
                 }
                 continue;
             }

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use crate::{
-    CheckError, Options, Type,
+    CheckError, Diagnosis, Options, Type,
     analysis::Findings,
     history::Op,
     object::Object,
@@ -100,7 +100,7 @@ fn judge_missing(object: &Object, mut missing: Vec<&Op>, options: &Options, find
         findings.undecided = Some(undrained);
     }
     for op in missing.iter().skip(excused) {
-        findings.add("lost", || {
+        findings.add_diagnosed("lost", Diagnosis::loss(object, Some(op)), || {
             let message = show(&object.argument(op)) + &object.of_key();
             let why = format!(
                 "Message {message} was acknowledged and never delivered, and the queue is empty.{doubt}"

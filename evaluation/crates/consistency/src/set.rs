@@ -4,7 +4,7 @@
 use std::{collections::HashMap, mem::replace};
 
 use crate::{
-    CheckError, Options, Type,
+    CheckError, Diagnosis, Options, Type,
     analysis::Findings,
     history::Op,
     object::Object,
@@ -217,10 +217,11 @@ impl<'h> Set<'_, 'h> {
             } else {
                 ("stale", format!("a later read{of_key} lacks it"))
             };
-            findings.add(name, || {
+            let acknowledged =
+                element.acknowledged.filter(|add| add.end < read.begin && name != "back again");
+            let lost = element.lost.and(acknowledged.or(element.add));
+            findings.add_diagnosed(name, Diagnosis::loss(self.object, lost), || {
                 let value = self.atoms.show(atom);
-                let acknowledged =
-                    element.acknowledged.filter(|add| add.end < read.begin && name != "back again");
                 let (known, why) = match acknowledged {
                     Some(add) => ([Some(add), None], format!("Adding {value} was acknowledged, but {what}.")),
                     None => ([element.add, element.first_read], format!("{value} was read, but {what}.")),

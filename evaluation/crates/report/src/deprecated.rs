@@ -15,7 +15,9 @@ use loadgen_scenario::{
 };
 use serde::Serialize;
 
-use crate::summary::{ExtendedFault, ExtendedSummary, Fault, Kind, OverFaults, Summary, rounded};
+use crate::summary::{
+    AddedFields, ExtendedFault, ExtendedSummary, Fault, Kind, OverFaults, Summary, rounded,
+};
 
 /// The operations of the first release.
 const OPERATIONS: [OperationKind; 5] = [Register, Seal, Discover, View, Grant];
@@ -89,5 +91,5 @@ pub(crate) fn summary_with(run: &RunDirectory, assessment: &Assessment, gaps: &[
         }
     });
     let summary = Summary::with(run, assessment, faults.collect(), kinds.collect());
-    crate::summary::to_json(&ExtendedSummary { summary, statuses: &run.statuses })
+    crate::summary::to_json(&ExtendedSummary { summary, added: AddedFields::of(run, assessment) })
 }

@@ -1,6 +1,11 @@
 //! What a failed run has found and how to repeat it; the same in every format.
 
-use evaluation_analysis::{anomalies::Episode, assessment::Assessment, rules::Finding, verdict::Verdict};
+use evaluation_analysis::{
+    anomalies::Episode,
+    assessment::Assessment,
+    findings::{Finding, Kind},
+    verdict::Verdict,
+};
 use evaluation_run::RunDirectory;
 use loadgen_record::{Manifest, file};
 
@@ -17,9 +22,11 @@ pub(crate) fn moments(episode: &Episode<'_>) -> [f64; 2] {
     episode.span_s().into()
 }
 
-/// The other findings that have a time, such as crashes and outages, with their first and last moment.
-pub(crate) fn incidents(run: &RunDirectory, assessment: &Assessment) -> Vec<(Finding, [f64; 2])> {
-    let findings = assessment.findings(run).into_iter();
+/// The failures of members or of the service that have a time, with their first and last moment.
+pub(crate) fn incidents(assessment: &Assessment) -> Vec<(&Finding, [f64; 2])> {
+    let findings = assessment
+        .failures()
+        .filter(|one| matches!(one.kind, Kind::Crash | Kind::Outage | Kind::NotRecovered));
     findings.filter_map(|one| one.span_s.map(|span| (one, span.into()))).take(MAX_EPISODES).collect()
 }
 

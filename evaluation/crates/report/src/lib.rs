@@ -194,7 +194,7 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     }
     let mut moments: Vec<f64> =
         episodes.iter().take(finding::MAX_EPISODES).flat_map(finding::moments).collect();
-    moments.extend(finding::incidents(run, assessment).into_iter().flat_map(|(_, moments)| moments));
+    moments.extend(finding::incidents(assessment).into_iter().flat_map(|(_, moments)| moments));
     let logs = if moments.is_empty() {
         Vec::new()
     } else {

@@ -60,8 +60,7 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
     let stalls = &assessment.stalls;
     let length = time(stalls.excluded_s() * 1e3);
     let share = percent(stalls.share());
-    let is_excluded = assessment.limits.iter().any(|limit| limit.text.to_lowercase().contains("unstalled"));
-    let excluded = if is_excluded { "; \"@ unstalled\" limits exclude that" } else { "" };
+    let excluded = if assessment.excludes_stalls { "; \"@ unstalled\" limits exclude that" } else { "" };
     (stalls.excluded_s() > 0.0)
         .then(|| format!("the machine stalled for {length} in total ({share} of the run){excluded}"))
 }
@@ -152,8 +151,8 @@ pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
     let rows = several.flat_map(|kind| {
         let figures = [
             ("election", &kind.elect),
-            ("downtime, lower bound", &kind.unavailable),
-            ("downtime, upper bound", &kind.unavailable_at_most),
+            (DOWNTIME[0], &kind.unavailable),
+            (DOWNTIME[1], &kind.unavailable_at_most),
             ("baseline noise", &kind.noise),
             ("healing downtime, lower bound", &kind.healing),
             ("recovery", &kind.recover),
@@ -165,6 +164,9 @@ pub fn kinds(kinds: &[KindFigures]) -> Vec<[String; 7]> {
     });
     rows.collect()
 }
+
+/// The metrics in [`kinds`] that matter most.
+pub(crate) const DOWNTIME: [&str; 2] = ["downtime, lower bound", "downtime, upper bound"];
 
 /// The names of the columns of [`kinds`].
 pub const KINDS: [&str; 7] = ["fault", "metric", "n", "median", "p90", "p99", "worst"];

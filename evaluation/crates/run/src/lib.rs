@@ -46,6 +46,8 @@ use loadgen_record::{
     Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
     evidence::Evidence,
     file,
+    interruption::Interruption,
+    legacy,
     limit::{Recordings, Stalls},
     problems::NodeProblem,
     resources::{self, ResourceSample, Resources},
@@ -158,6 +160,8 @@ pub struct RunDirectory {
     pub has_earlier_rules: bool,
     /// The nodes that crashed, or were not back after the last heal.
     pub problems: Vec<NodeProblem>,
+    /// What `run.json` has of [`Self::interruptions`].
+    pub recorded_interruptions: Vec<Interruption>,
     /// The HTTP responses by operation and status.
     pub statuses: Vec<StatusCount>,
 }
@@ -253,6 +257,12 @@ impl RunDirectory {
         if_present(&path.join(file::FINAL_READS), |path| history.exchanges.standard.read_final(path, names))?;
         let has_earlier_rules = Manifest::has_earlier_rules(path);
         history.exchanges.standard.has_earlier_rules = has_earlier_rules;
+        let recorded_interruptions = Interruption::read(path)?;
+        let mut problems = NodeProblem::read(path)?;
+        // Today, a crash is also an interruption.
+        if recorded_interruptions.is_empty() {
+            problems.iter_mut().for_each(legacy::upgrade);
+        }
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -266,7 +276,8 @@ impl RunDirectory {
             kept: kept(path),
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
-            problems: NodeProblem::read(path)?,
+            problems,
+            recorded_interruptions,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
     }
@@ -299,6 +310,7 @@ impl RunDirectory {
             resources: Vec::new(),
             has_earlier_rules: false,
             problems: Vec::new(),
+            recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
         }
     }
@@ -334,6 +346,14 @@ impl RunDirectory {
         match self.manifest.interrupted {
             None => planned_s,
             Some(_) => self.rows().last().map_or(0.0, |last| last.due_s()).min(planned_s),
+        }
+    }
+
+    /// Why the run ended early, or did not happen as planned, the likely cause first.
+    pub fn interruptions(&self) -> Vec<Interruption> {
+        match self.manifest.interrupted {
+            Some(_) if !self.recorded_interruptions.is_empty() => self.recorded_interruptions.clone(),
+            _ => legacy::interruptions(&self.manifest),
         }
     }
 

@@ -6,7 +6,7 @@ use std::{
     sync::OnceLock,
 };
 
-use evaluation_consistency::{Anomaly, Event, History, Type};
+use evaluation_consistency::{Anomaly, Diagnosis, Event, History, Type};
 use loadgen_record::{
     Call, HistoryReader, HistoryRecord, NamedCall, Outcome, RecordError, Reply, clients::Clients,
 };
@@ -131,7 +131,7 @@ pub struct StandardHistory {
     pub flaw: Option<String>,
     /// What the check has found, so that a report need not repeat it.
     #[doc(hidden)]
-    pub anomalies: OnceLock<Vec<Anomaly>>,
+    pub anomalies: OnceLock<Vec<(Anomaly, Diagnosis)>>,
     pub(crate) processes: u64,
 }
 

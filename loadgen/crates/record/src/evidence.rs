@@ -159,11 +159,6 @@ impl Evidence {
         self.by_fault().filter_map(|rows| Some((rows, doubt(rows)?)))
     }
 
-    /// Why this fault may not have taken effect.
-    pub fn doubt_of(&self, fault: usize) -> Option<String> {
-        doubt(self.of(fault))
-    }
-
     /// Each fault with its effects, in words: `kill of n2` and `1 process killed`.
     pub fn descriptions(&self) -> impl Iterator<Item = (usize, String, String)> {
         self.by_fault().map(|rows| (rows[0].fault, title(rows), describe(rows)))

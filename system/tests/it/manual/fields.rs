@@ -41,8 +41,8 @@ pub fn run_fields(root: &Path) -> String {
                     `[]` marks a list, and `NAME` a kind of operation.\n"
         .to_owned();
     for (file, name) in [
-        ("summary.json", "Summary<ExtendedFault, Kind>"),
-        ("run.json", "Manifest"),
+        ("summary.json", "ExtendedSummary<Summary<ExtendedFault, Kind>>"),
+        ("run.json", "StoredManifest"),
         ("events.csv", "Event"),
         ("evidence.csv", "EvidenceRow"),
         ("problems.csv", "NodeProblem"),

@@ -22,8 +22,6 @@ mod quiet;
 mod range_maximum;
 mod recovery;
 mod service;
-mod stretch;
-mod sweep;
 mod tenures;
 mod unavailable;
 pub mod words;
@@ -33,6 +31,7 @@ use std::collections::BTreeMap;
 use loadgen_record::{FIRST_SERVICE, process_name};
 use loadgen_scenario::{FailoverFigure, OperationId};
 
+pub use crate::downtime::Stretch;
 pub use analysis::analyse;
 pub(crate) use analysis::analyse_until_good;
 pub(crate) use answers::Answers;
@@ -41,7 +40,6 @@ pub use kind::{KindFigures, kinds};
 pub use noise::Noise;
 pub(crate) use range_maximum::Peaks;
 pub use service::Baseline;
-pub use stretch::Stretch;
 pub use unavailable::Unavailable;
 
 /// Service counts as not recovered only if users sent requests for at least this time, s.

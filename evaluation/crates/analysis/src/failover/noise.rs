@@ -1,6 +1,6 @@
 //! Noise: the longest outages in intervals without a fault. Pure.
 
-use super::stretch::{Stretch, Stretches};
+use crate::downtime::{Stretch, Stretches};
 
 /// Maximum number of intervals that are examined.
 const MAX_INTERVALS: usize = 600;
@@ -99,7 +99,7 @@ mod tests {
     use evaluation_run::synthetic::Noise as Draw;
 
     use super::*;
-    use crate::failover::stretch::Demand;
+    use crate::downtime::Demand;
 
     /// One due every 2 ms for 12 s, answered after 1 ms, but those due in `slow` after 21 ms.
     fn regular(slow: &[(f64, f64)]) -> Stretches {

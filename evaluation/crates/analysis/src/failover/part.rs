@@ -6,7 +6,8 @@ use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::table::Rows;
 use loadgen_scenario::OperationId;
 
-use super::{Failover, occurrence::Occurrence, quiet, service};
+use super::{Failover, occurrence::Occurrence, quiet};
+use crate::downtime;
 
 /// Within this time before the first quiet period, every kind of operation should have been answered, s.
 const BEFORE_S: f64 = 10.0;
@@ -34,7 +35,7 @@ impl<'a> Part<'a> {
         let over_s = faults.iter().map(|fault| fault.healed_s.unwrap_or(fault.injected_s));
         let known_s = (first_s - BEFORE_S, over_s.fold(0.0, f64::max) + SETTLING_S);
         let load = run.rows();
-        let demand = service::demand(run);
+        let demand = downtime::demand(run);
         let waits_s =
             load.iter().map(|operation| demand(&operation)).map(|demand| demand.end_s - demand.due_s);
         let from = load.due_before(known_s.0 - waits_s.fold(0.0, f64::max));
@@ -50,7 +51,7 @@ impl<'a> Part<'a> {
         let until_s =
             failovers.iter().map(|fault| fault.settled_s.map_or(fault.until_s, |at_s| at_s + GOOD_S));
         let until_s = until_s.fold(self.first_s, f64::max);
-        let demand = service::demand(self.run);
+        let demand = downtime::demand(self.run);
         let is_answered = |kind: OperationId, from_s: f64, to_s: f64| {
             self.operations.iter().filter(|operation| operation.kind == kind).any(|operation| {
                 let demand = demand(&operation);

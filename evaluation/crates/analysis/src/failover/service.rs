@@ -11,14 +11,10 @@ use loadgen_record::{
     statistics::milliseconds,
     table::{Rows, Sorter, Table},
 };
-use loadgen_scenario::{OperationId, OutcomeKind};
+use loadgen_scenario::OperationId;
 
-use super::{
-    Again, Answers, Gap,
-    recovery::Waits,
-    stretch::{Demand, Stretch, Stretches},
-    sweep::Sweep,
-};
+use super::{Again, Answers, Gap, recovery::Waits};
+use crate::downtime::{Stretch, Stretches, Sweep, demand};
 
 /// The first good second is searched for in steps of this length, s.
 const STEP_S: f64 = 0.1;
@@ -413,24 +409,6 @@ impl<'a> Service<'a> {
     pub(super) fn mean_gap_ms(&self, (from_s, to_s): (f64, f64)) -> Option<f64> {
         let answered = count_between(self.successes.rows(), from_s, to_s);
         (answered > 0).then(|| (to_s - from_s) * 1e3 / answered as f64)
-    }
-}
-
-/// How long the user of each operation waited. If no end was recorded, this is the timeout. Operations that were never
-/// sent did
-/// not wait, and were not answered.
-pub(super) fn demand(run: &RunDirectory) -> impl Fn(&Operation) -> Demand {
-    let timeout_s = run.scenario.load.timeout.as_nanos() as f64 / 1e9;
-    // After an early end, only few operations were still waiting, so later answers do not count.
-    let seen_s = if run.manifest.interrupted.is_some() { run.end_s() } else { f64::INFINITY };
-    move |operation| {
-        let due_s = operation.due_s();
-        let end_s = match (operation.outcome, operation.done_s()) {
-            (OutcomeKind::Shed, _) => due_s,
-            (_, Some(done_s)) => done_s.max(due_s),
-            (_, None) => due_s + timeout_s,
-        };
-        Demand { due_s, end_s, answered: operation.outcome == OutcomeKind::Ok && end_s <= seen_s }
     }
 }
 

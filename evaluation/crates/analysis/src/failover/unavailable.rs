@@ -2,11 +2,8 @@
 
 use loadgen_scenario::OperationId;
 
-use super::{
-    noise::Noise,
-    service::Service,
-    stretch::{Stretch, Stretches},
-};
+use super::{noise::Noise, service::Service};
+use crate::downtime::{Stretch, Stretches};
 
 /// The time in which the longest outage is searched for, s.
 #[derive(Debug, Clone, Copy, PartialEq)]

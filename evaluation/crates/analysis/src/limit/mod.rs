@@ -8,6 +8,7 @@ mod windows;
 use std::cell::OnceCell;
 
 use evaluation_run::{Operation, RunDirectory};
+use loadgen_record::interruption::Cause;
 pub use loadgen_record::limit::LimitReport;
 use loadgen_record::limit::{Exclusions, LATEST_MS, Population, Stalls, unstalled_elections};
 use loadgen_scenario::OutcomeKind;
@@ -92,7 +93,7 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
 fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let mut reports = measure_all(run, failovers);
     // A count that is too low might have been reached later, unless the run was aborted because it could not.
-    if run.manifest.interrupted.as_ref().is_some_and(|why| !why.starts_with("--abort-on-fail")) {
+    if run.interruptions().first().is_some_and(|first| first.cause != Cause::Aborted) {
         for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {
             let is_count =
                 matches!(limit.metric, Metric::Count(_) | Metric::Elections | Metric::Distinguishable);

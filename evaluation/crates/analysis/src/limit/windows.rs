@@ -40,7 +40,7 @@ impl Windows {
             }
     }
 
-    pub(super) fn select<'a>(
+    pub(crate) fn select<'a>(
         &'a self,
         run: &'a RunDirectory,
         window: Window,

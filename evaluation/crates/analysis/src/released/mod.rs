@@ -10,23 +10,17 @@ use evaluation_run::{Release, RunDirectory};
 pub use self::gaps::{Gaps, gaps};
 use crate::{
     failover::Failover,
+    findings::{Edition, find_by},
     limit::{self, LimitReport},
-    rules::Edition,
-    verdict::{self, Judgement},
+    verdict,
 };
 
-/// The limits and the verdict by the rules of the release that made the run; `None` if it had today's.
-pub(crate) fn judge(
-    run: &RunDirectory,
-    failovers: &[Failover],
-    checks: &[CheckReport],
-) -> Option<(Vec<LimitReport>, Judgement)> {
-    let limits = match run.release()? {
+/// The limits by the rules of the release that made the run; `None` if it had today's.
+pub(crate) fn limits(run: &RunDirectory, failovers: &[Failover]) -> Option<Vec<LimitReport>> {
+    Some(match run.release()? {
         Release::First => first::limits(run, failovers),
         Release::Second => second::limits(run),
-    };
-    let judgement = verdict::judge(run, failovers, checks, &limits);
-    Some((limits, judgement))
+    })
 }
 
 /// What readers have to know about the verdict of a run that is judged by earlier rules.
@@ -35,7 +29,8 @@ pub fn note(run: &RunDirectory, failovers: &[Failover], checks: &[CheckReport]) 
         Release::First => first::RULES,
         Release::Second => second::RULES,
     };
-    let today = verdict::judge_by(Edition::Current, run, failovers, checks, &limit::evaluate(run, failovers));
+    let today =
+        verdict::judge(&find_by(Edition::Current, run, failovers, checks, &limit::evaluate(run, failovers)));
     let today = today.reasons.first().map_or_else(String::new, |reason| {
         format!(". By today's rules, the verdict would be {}: {reason}", today.verdict.name())
     });

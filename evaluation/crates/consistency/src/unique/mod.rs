@@ -9,13 +9,17 @@ mod order;
 mod versions;
 
 pub(crate) use self::versions::{register, text};
-use crate::{history::Op, object::Object};
+use crate::{Diagnosis, history::Op, object::Object};
+
+const LOST_WRITE: &str = "Lost write";
 
 /// Operations that no order explains.
 pub(crate) struct Violation<'h> {
     kind: &'static str,
     why: String,
     ops: Vec<&'h Op>,
+    /// The write that a later operation missed.
+    missed: Option<&'h Op>,
 }
 
 /// Whether an object is linearizable.
@@ -23,7 +27,12 @@ pub(crate) type Decision<'h> = Result<(), Violation<'h>>;
 
 impl<'h> Violation<'h> {
     fn new(kind: &'static str, why: String, ops: impl IntoIterator<Item = Option<&'h Op>>) -> Self {
-        Self { kind, why, ops: ops.into_iter().flatten().collect() }
+        Self { kind, why, ops: ops.into_iter().flatten().collect(), missed: None }
+    }
+
+    pub fn diagnosis(&self, object: &Object) -> Diagnosis {
+        let lost = self.missed.filter(|_| self.kind == LOST_WRITE);
+        Diagnosis { variant: Some(self.kind), ..Diagnosis::loss(object, lost) }
     }
 
     pub fn counter_example(&self, object: &Object) -> (String, Vec<crate::Operation>) {

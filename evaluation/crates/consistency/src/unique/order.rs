@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Decision, Violation};
+use super::{Decision, LOST_WRITE, Violation};
 use crate::{
     history::{NONE, Op},
     value::show,
@@ -145,19 +145,20 @@ impl<'h> Versions<'h> {
     fn missed(&self, done: Step<'h>, late: Step<'h>) -> Violation<'h> {
         let is_read_later = |version: &Version| version.reads.iter().any(|read| read.begin > late.op.begin);
         let kind = if self.is_write(late) {
-            "Lost write"
+            LOST_WRITE
         } else if self.successors(done.version).any(|at| is_read_later(&self.0[at])) {
             "Stale read"
         } else if self.0.iter().any(is_read_later) {
             // It was overwritten before another read could tell.
             "Stale read or lost write"
         } else {
-            "Lost write"
+            LOST_WRITE
         };
         let how = if self.is_write(done) { "acknowledged" } else { "read" };
         let why =
             format!("{} was {how}, but a later operation found an older value", self.show(done.version));
-        Violation::new(kind, why, [self.evidence(done), self.evidence(late)].concat())
+        let missed = self.is_write(done).then_some(done.op);
+        Violation { missed, ..Violation::new(kind, why, [self.evidence(done), self.evidence(late)].concat()) }
     }
 
     /// `new`, whose first completion is `done`, took effect in the midst of `old`.

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 use super::{
-    Decision, Violation,
+    Decision, LOST_WRITE, Violation,
     order::{INITIAL, Version, Versions},
 };
 use crate::{
@@ -50,7 +50,7 @@ impl<'h> Versions<'h> {
             let rival = self.0[other].write.map_or(0, |write| write.begin);
             let open =
                 head.and_then(|head| self.0[head].write).filter(|write| !write.is_ok() || write.end > rival);
-            let kind = if open.is_some() { "Applied twice or lost write" } else { "Lost write" };
+            let kind = if open.is_some() { "Applied twice or lost write" } else { LOST_WRITE };
             return Err(Violation::new(kind, why, ops(other).into_iter().chain([open])));
         }
         if let Some(other) = self.0[next].previous.filter(|other| *other != previous) {

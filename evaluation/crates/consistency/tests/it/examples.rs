@@ -2,7 +2,7 @@
 
 use evaluation_consistency::{
     Analysis, CheckError, Event, History, HistoryError, Isolation, Model, Options, Type, Validity, check,
-    read,
+    diagnose, read,
 };
 use serde_json::json;
 
@@ -10,6 +10,10 @@ use crate::{names, options_with};
 
 /// Judges operations that follow one another. Each is `f argument`, with `=> result` or a `fail` or `info` before it.
 fn serial(model: Model, options: &Options, operations: &[&str]) -> Result<Analysis, CheckError> {
+    check(&serial_history(operations), model, options)
+}
+
+fn serial_history(operations: &[&str]) -> History {
     let mut text = String::new();
     for (process, operation) in operations.iter().enumerate() {
         let (kind, rest) = match operation.split_once(' ') {
@@ -24,11 +28,25 @@ fn serial(model: Model, options: &Options, operations: &[&str]) -> Result<Analys
             );
         }
     }
-    check(&read(text.as_bytes()).expect("it is EDN"), model, options)
+    read(text.as_bytes()).expect("it is EDN")
 }
 
 pub fn judged(model: Model, operations: &[&str]) -> Analysis {
     serial(model, &Options::default(), operations).expect("it fits the model")
+}
+
+#[test]
+fn a_diagnosis_names_the_write_that_was_lost() {
+    let cases: [(Model, &[&str], _, _); 4] = [
+        (Model::CasRegister, &["write 1", "write 2", "read 1"], Some("Lost write"), Some(2)),
+        (Model::CasRegister, &["write 1", "write 2", "read 1", "read 2"], Some("Stale read"), None),
+        (Model::Set, &["add 1", "add 2", "read nil => [1]"], None, Some(2)),
+        (Model::Queue, &["enqueue 1", "drain nil => []"], None, Some(0)),
+    ];
+    for (model, operations, variant, lost) in cases {
+        let found = diagnose(&serial_history(operations), model, &Options::default()).unwrap().1.remove(0);
+        assert_eq!((found.variant, found.lost_write.map(|write| write.start_index)), (variant, lost));
+    }
 }
 
 #[test]

@@ -4,14 +4,13 @@ use std::path::PathBuf;
 
 use evaluation_analysis::{
     assessment::{Assessment, assess},
-    limit::LimitReport,
-    rules::Kind,
+    findings::{Kind, Rule, Variant},
     series::{BUCKET_S, Bucket},
     verdict::Verdict,
 };
 use evaluation_run::RunDirectory;
 use loadgen_record::{EventKind, quantity::time, statistics::Distribution};
-use loadgen_scenario::{Implied, Metric};
+use loadgen_scenario::Metric;
 use serde::Serialize;
 
 use super::{
@@ -26,6 +25,9 @@ const BACKLOG_SLOPE: f64 = 0.01;
 const BACKLOG_RISE: f64 = 1.2;
 const BACKLOG_SHARE: f64 = 0.05;
 const BACKLOG_REQUESTS: f64 = 5.0;
+
+/// The failures that too high a rate explains.
+const OVERLOAD: [Kind; 4] = [Kind::Limit, Kind::Unavailable, Kind::Outage, Kind::Leak];
 
 /// A run at one rate.
 #[derive(Debug, Clone, Serialize)]
@@ -58,34 +60,34 @@ fn outcome(
     figures: &Figures,
     unloaded_ms: Option<f64>,
 ) -> (Outcome, Option<String>) {
-    let findings = assessment.findings(run);
-    let is_overload =
-        |kind: &Kind| matches!(kind, Kind::Limit | Kind::Unavailable | Kind::Outage | Kind::Leak);
-    if let Some(violation) = findings.iter().find(|finding| !is_overload(&finding.kind)) {
+    if let Some(violation) = assessment.failures().find(|finding| !OVERLOAD.contains(&finding.kind)) {
         return (Outcome::Violation, Some(violation.text.clone()));
     }
-    if let Some(why) = run.manifest.interrupted.clone().or_else(|| inactive_fault(run)) {
+    let interrupted =
+        assessment.finding(Kind::Incomplete).and_then(|finding| finding.evidence.first().cloned());
+    if let Some(why) = interrupted.or_else(|| inactive_fault(run, assessment)) {
         return (Outcome::Invalid, Some(why));
     }
     let backlog = backlog(measured_buckets(run, assessment));
     if assessment.judgement.verdict == Verdict::Pass && backlog.is_none() {
         return (Outcome::Met, None);
     }
-    let is_open = |limit: &&LimitReport| !limit.holds && limit.implied != Some(Implied::WholeHistory);
-    let open: Vec<_> = assessment.limits.iter().filter(is_open).collect();
-    let undecided = open.first();
-    let is_unsampled = |limit: &&LimitReport| limit.samples == 0 && limit.shown.contains("was due");
-    if let Some(limit) = undecided.filter(|_| backlog.is_none() && open.iter().all(is_unsampled)) {
-        return (
-            Outcome::Invalid,
-            Some(format!("limit {:?} has {}; raise --duration", limit.text, limit.shown)),
-        );
+    let open = Vec::from_iter(assessment.findings.iter().filter_map(|finding| match &finding.rule {
+        Rule::Limit { text, .. } if finding.kind != Kind::HistoryMissing => Some((text, finding)),
+        _ => None,
+    }));
+    // A limit of the scenario says more than the lag that left it undecided.
+    let undecided = open.iter().min_by_key(|(_, finding)| finding.kind == Kind::GeneratorLate);
+    let undecided = undecided.map(|(limit, finding)| (limit, finding.evidence.concat()));
+    let is_too_short = open.iter().all(|(_, finding)| finding.variant == Some(Variant::NothingDue));
+    if let Some((limit, shown)) = undecided.as_ref().filter(|_| backlog.is_none() && is_too_short) {
+        return (Outcome::Invalid, Some(format!("limit {limit:?} has {shown}; raise --duration")));
     }
     let misses_errors = run.scenario.pass.limits.iter().any(|limit| {
         matches!(limit.metric, Metric::OkRatio | Metric::Count(_))
-            && open.iter().any(|report| report.text == limit.text && !report.undecided)
+            && open.iter().any(|(text, finding)| **text == limit.text && finding.is_failure())
     });
-    let missed = findings.into_iter().next().map(|finding| finding.text).or(backlog);
+    let missed = assessment.failures().next().map(|finding| finding.text.clone()).or(backlog);
     if missed.is_none() && undecided.is_none() {
         return (Outcome::Invalid, assessment.judgement.reasons.first().cloned());
     }
@@ -107,15 +109,15 @@ fn outcome(
     match missed {
         Some(why) => (Outcome::NotMet, Some(why + &error)),
         None => {
-            let why = undecided
-                .map(|limit| format!("limit {:?} could not be decided: {}", limit.text, limit.shown));
+            let why =
+                undecided.map(|(limit, shown)| format!("limit {limit:?} could not be decided: {shown}"));
             (Outcome::Undecided, why)
         }
     }
 }
 
 /// Why a fault may not have been active during the whole measured part.
-fn inactive_fault(run: &RunDirectory) -> Option<String> {
+fn inactive_fault(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
     let (from_s, to_s) = measured_span_s(run);
     let inactive = run.scenario.faults.iter().enumerate().find_map(|(index, fault)| {
         let events =
@@ -130,7 +132,7 @@ fn inactive_fault(run: &RunDirectory) -> Option<String> {
         };
         Some(format!("the {} of {} {why}", fault.kind.name(), fault.target))
     });
-    inactive.or_else(|| run.evidence.doubts().into_iter().next())
+    inactive.or_else(|| assessment.finding(Kind::IneffectiveFault).map(|finding| finding.text.clone()))
 }
 
 /// Describes a backlog that grows throughout these buckets. The p99 shows one of a rare kind of request.

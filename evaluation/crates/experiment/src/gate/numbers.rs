@@ -7,10 +7,8 @@ use std::{
 
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
-    limit::LimitReport,
-    rules::Kind,
+    findings::{Kind, Rule},
 };
-use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
 use loadgen_scenario::{Driver, Implied, OutcomeKind};
 
@@ -60,24 +58,6 @@ pub struct Numbers {
 impl Numbers {
     /// The numbers of an assessed run.
     pub fn of(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Self {
-        let violations = assessment.checks.iter().filter_map(|check| match &check.result {
-            CheckResult::Fail { violations, .. } => Some(format!("{}: {violations}", check.check.name())),
-            _ => None,
-        });
-        // Those that are neither a check nor a limit.
-        let findings = assessment.findings(run).into_iter().filter(|finding| match finding.kind {
-            Kind::Crash | Kind::Outage | Kind::Leak => true,
-            _ => finding.node.is_some() && !run.has_earlier_rules,
-        });
-        let violations = violations.chain(findings.map(|finding| finding.text));
-        let is_unmade =
-            |check: &&CheckReport| check.required && matches!(check.result, CheckResult::Inconclusive { .. });
-        let unmade = assessment.checks.iter().filter(is_unmade);
-        let unmade = unmade.map(|check| format!("check {} could not be completed", check.check.name()));
-        let late = is_late(assessment).then(|| "the load generator was late".to_owned());
-        let is_unseen = |limit: &&LimitReport| limit.implied == Some(Implied::Recovered) && limit.undecided;
-        let unseen = assessment.limits.iter().filter(is_unseen).filter(|_| late.is_none());
-        let unseen = unseen.map(|limit| format!("limit {:?} could not be decided", limit.text));
         let terms: BTreeSet<u64> = run.events.iter().filter_map(|event| event.term).collect();
         let leaders = run.events.iter().filter(|event| event.event == loadgen_record::EventKind::Leader);
         let without_term = leaders.filter(|event| event.term.is_none()).count();
@@ -95,8 +75,8 @@ impl Numbers {
             outages: outages.collect(),
             // The first leader was there before the load.
             elections: (terms.len() + without_term).saturating_sub(1) as u64,
-            violations: violations.collect(),
-            blind: unmade.chain(unseen).chain(late.clone()).collect(),
+            violations: violations(run, assessment),
+            blind: blind(assessment),
             limits: limits(assessment),
             interrupted: run.manifest.interrupted.clone(),
             caveat: assessment.caveat,
@@ -109,9 +89,33 @@ impl Numbers {
     }
 }
 
-/// Whether the load generator was late. Then it has measured itself.
-fn is_late(assessment: &Assessment) -> bool {
-    assessment.limits.iter().any(|limit| limit.implied == Some(Implied::InTime) && !limit.holds)
+/// The failures that no comparison excuses. Limits are compared with those of the base.
+fn violations(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
+    let mut violations = Vec::from_iter(assessment.failures().filter_map(|finding| match finding.rule {
+        Rule::Check(check) => Some(format!("{}: {}", check.name(), finding.violations)),
+        Rule::Limit { .. } => None,
+        Rule::Restarts if run.has_earlier_rules => None,
+        Rule::Serves if finding.members.is_empty() => None,
+        _ => Some(finding.text.clone()),
+    }));
+    violations.dedup();
+    violations
+}
+
+/// What the run could not show. A load generator that was late has measured itself.
+fn blind(assessment: &Assessment) -> BTreeSet<String> {
+    let is_late = assessment.finding(Kind::GeneratorLate).is_some();
+    let reasons = assessment.findings.iter().filter_map(|finding| match (finding.kind, &finding.rule) {
+        (Kind::GeneratorLate, _) => Some("the load generator was late".to_owned()),
+        (Kind::Undecided, Rule::Check(check)) => {
+            Some(format!("check {} could not be completed", check.name()))
+        }
+        (Kind::Undecided, Rule::Limit { text, implied: Some(Implied::Recovered) }) if !is_late => {
+            Some(format!("limit {text:?} could not be decided"))
+        }
+        _ => None,
+    });
+    reasons.collect()
 }
 
 /// Which limits were broken.

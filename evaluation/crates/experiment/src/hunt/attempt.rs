@@ -4,12 +4,11 @@ use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use evaluation_analysis::{
-    anomalies,
     assessment::{Assessment, assess},
-    rules::Kind,
+    downtime::{self, Stretch},
+    findings::{Kind, Rule},
 };
-use evaluation_check::CheckResult;
-use evaluation_run::RunDirectory;
+use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{Event, EventKind};
 use loadgen_run::{Retention, RunOptions, cli::Reseed};
 use loadgen_scenario::{Implied, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState};
@@ -37,9 +36,11 @@ pub struct AttemptArgs {
 /// Something that a correct system never does.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Finding {
-    pub(super) kind: String,
+    pub(super) signature: String,
+    /// Whether it only shows in a long run.
+    pub(super) takes_time: bool,
     pub(super) text: String,
-    /// The last fault that was injected before it, if its time is known.
+    /// The nearest fault, if its time is known.
     pub(super) fault: Option<usize>,
 }
 
@@ -89,27 +90,25 @@ fn judge(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Outcome> 
 
 fn examine(mut run: RunDirectory) -> Outcome {
     let end_s = run.scenario.load.length().as_secs_f64();
-    let outage_s = end_s - writes(&run).fold(0.0, f64::max);
+    let downtime = downtime::of(&run, writes(&run));
+    let outage_s = downtime.rows().last().filter(|last| last.open_ended).map_or(0.0, gap_s);
     let healed_s = events(&run, EventKind::Heal).map(|heal| heal.completed_s).fold(0.0, f64::max);
     // Dense faults and a busy machine cause shorter outages in a correct system.
     let is_long = match run.scenario.faults[..] {
-        [] => longest_gap_s(&run) >= MIN_PATIENCE.as_secs_f64() / 2.0,
+        [] => downtime.rows().iter().any(|one| gap_s(one) >= MIN_PATIENCE.as_secs_f64() / 2.0),
         _ => outage_s.min(end_s - healed_s) >= MIN_PATIENCE.as_secs_f64(),
     };
     if !is_long {
         run.scenario.pass.implied.retain(|implied| *implied != Implied::Recovered);
     }
     let assessment = assess(&run);
-    let findings = assessment.findings(&run).into_iter().filter(|found| found.kind != Kind::Unavailable);
-    let anomalies = anomalies::episodes(&run, &assessment.failovers);
-    let anomaly_s = anomalies.iter().map(|episode| episode.span_s().1).reduce(f64::min);
-    let fault_before =
-        |at_s: f64| events(&run, EventKind::Fault).filter(|event| event.invoked_s <= at_s).last()?.fault;
-    let findings = findings.map(|found| Finding {
-        kind: found.kind.name().to_owned(),
-        text: found.text,
-        fault: found.span_s.map(|(from_s, _)| from_s).or(anomaly_s).and_then(fault_before),
-    });
+    let findings =
+        assessment.failures().filter(|found| found.kind != Kind::Unavailable).map(|found| Finding {
+            signature: found.signature(),
+            takes_time: found.kind == Kind::Leak,
+            text: found.text.clone(),
+            fault: found.fault,
+        });
     let fast = run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
     let mut outcome = Outcome {
         findings: findings.collect(),
@@ -119,13 +118,16 @@ fn examine(mut run: RunDirectory) -> Outcome {
         pace: pace(&run),
         ..Outcome::default()
     };
-    let evidence = &run.evidence;
     let injected: BTreeSet<_> = events(&run, EventKind::Fault).filter_map(|event| event.fault).collect();
     for (index, fault) in run.scenario.faults.iter().enumerate().filter(|(index, _)| injected.contains(index))
     {
         let kind = &fault.kind;
-        match evidence.doubt_of(index) {
-            Some(why) => outcome.doubtful.push((kind.name().to_owned(), why)),
+        match assessment
+            .findings
+            .iter()
+            .find(|one| one.kind == Kind::IneffectiveFault && one.fault == Some(index))
+        {
+            Some(doubt) => outcome.doubtful.push((kind.name().to_owned(), doubt.text.clone())),
             None => outcome.effective.push(kind.name().to_owned()),
         }
     }
@@ -137,40 +139,41 @@ fn examine(mut run: RunDirectory) -> Outcome {
 
 /// Unlike in a single run, one fault that came too late or touched nothing is no reason.
 fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
-    let unchecked = assessment.checks.iter().find_map(|check| match &check.result {
-        CheckResult::Inconclusive { reason } if check.required => {
-            Some(format!("check {}: {reason}", check.check.name()))
+    let doubt = assessment.findings.iter().find_map(|finding| {
+        let evidence = finding.evidence.first()?;
+        match (finding.kind, &finding.rule) {
+            (Kind::Undecided, Rule::Check(check)) => Some(format!("check {}: {evidence}", check.name())),
+            (Kind::Incomplete, _) => Some(evidence.clone()),
+            (_, Rule::NoCrash | Rule::Serves) if finding.excuse.is_some() => Some(evidence.clone()),
+            _ => None,
         }
-        _ => None,
     });
-    // A side effect of a fault has kept it from being a finding.
-    let excused = run.problems.iter().map(|problem| problem.detail.clone()).next();
-    let idle = writes(run).next().is_none().then(|| "no write succeeded".to_owned());
-    run.manifest.interrupted.clone().or_else(|| run.history_flaw.clone()).or(unchecked).or(excused).or(idle)
+    // The scenario may have turned off the limit on missing history.
+    doubt
+        .or_else(|| run.history_flaw.clone())
+        .or_else(|| acknowledged_s(run).next().is_none().then(|| "no write succeeded".to_owned()))
 }
 
 fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {
     run.events.iter().filter(move |event| event.event == kind)
 }
 
-/// When writes succeeded; or reads, if the load only reads.
-fn writes(run: &RunDirectory) -> impl Iterator<Item = f64> {
+/// The writes; or the reads, if the load only reads.
+fn writes(run: &RunDirectory) -> impl Iterator<Item = Operation> {
     use OperationKind::{Discover, DiscoverStale, Get, Read};
     let is_read = |kind: OperationId| matches!(kind.built_in(), Some(Read | Get | Discover | DiscoverStale));
     let only_reads = run.rows().iter().all(|operation| is_read(operation.kind));
-    run.rows()
-        .iter()
-        .filter(move |operation| {
-            operation.outcome == OutcomeKind::Ok && (only_reads || !is_read(operation.kind))
-        })
-        .filter_map(|operation| operation.done_s())
+    run.rows().iter().filter(move |operation| only_reads || !is_read(operation.kind))
 }
 
-/// The longest part of the load in which no write succeeded.
-fn longest_gap_s(run: &RunDirectory) -> f64 {
-    let mut times: Vec<_> = writes(run).chain([0.0, run.scenario.load.length().as_secs_f64()]).collect();
-    times.sort_by(f64::total_cmp);
-    times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
+/// When they succeeded.
+fn acknowledged_s(run: &RunDirectory) -> impl Iterator<Item = f64> {
+    writes(run).filter(|write| write.outcome == OutcomeKind::Ok).filter_map(|write| write.done_s())
+}
+
+/// The upper bound of a downtime, as far as it was seen.
+fn gap_s(downtime: Stretch) -> f64 {
+    downtime.next_answer_s - downtime.last_answer_s
 }
 
 fn pace(run: &RunDirectory) -> Pace {
@@ -184,7 +187,7 @@ fn pace(run: &RunDirectory) -> Pace {
         let is_crash = kind.process_state() == ProcessState::Killed;
         pace.restarts.extend(is_crash.then_some(healed.completed_s - healed.invoked_s));
         let (from_s, ends): (_, Vec<_>) = match fault.target {
-            Target::All if is_crash => (healed.completed_s, writes(run).collect()),
+            Target::All if is_crash => (healed.completed_s, acknowledged_s(run).collect()),
             Target::Leader if kind.ends_tenure() => (
                 injected.completed_s,
                 events(run, EventKind::Leader).map(|event| event.completed_s).collect(),

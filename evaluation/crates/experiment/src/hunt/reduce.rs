@@ -59,7 +59,7 @@ impl Reducer<'_> {
         let pace = &self.planner.pace;
         let mut scenario = self.scenario.clone();
         // A leak takes its time to show.
-        if self.run.outcome.findings.first().is_none_or(|finding| finding.kind != "leak") {
+        if self.run.outcome.findings.first().is_none_or(|finding| !finding.takes_time) {
             let waits = scenario.pass.implied.contains(&Implied::Recovered);
             let margin = if waits { pace.patience() } else { pace.election() };
             scenario.load.stages[0].length = pace.end(&faults) + pace.tail(&faults) + margin;
@@ -97,8 +97,8 @@ impl Reducer<'_> {
             };
             let Some((scenario, result)) = runs.next(begin).await else { break };
             let Ok(Some(judged)) = result else { continue };
-            let wanted = self.run.outcome.findings.first().map(|finding| &finding.kind);
-            let fails = judged.outcome.findings.iter().any(|finding| Some(&finding.kind) == wanted);
+            let wanted = self.run.outcome.findings.first().map(|finding| &finding.signature);
+            let fails = judged.outcome.findings.iter().any(|finding| Some(&finding.signature) == wanted);
             counted.runs += 1;
             counted.failed += u64::from(fails);
             if fails && scenario.faults.len() < self.scenario.faults.len() {

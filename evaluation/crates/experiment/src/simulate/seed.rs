@@ -10,9 +10,10 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use evaluation_check::CheckResult;
+use evaluation_analysis::findings::checks;
 use evaluation_run::{RunDirectory, escape};
 use loadgen_console as console;
+use loadgen_record::interruption::Interruption;
 use loadgen_run::{
     RunOptions,
     cli::{Reseed, simulate},
@@ -70,7 +71,7 @@ impl SeedResult {
         let outcome = |result: &Self| (result.history.clone(), result.findings.is_empty());
         if outcome(self) != outcome(again) {
             let message = "the same seed gave another history or verdict when it was run again";
-            self.findings.push(Finding::of_run(message.to_owned()));
+            self.findings.push(Finding::of_run("not_repeatable".to_owned(), message.to_owned()));
         }
     }
 
@@ -80,19 +81,20 @@ impl SeedResult {
     }
 
     /// Whether a check that found something in `other` has found something here, too. If only the run failed there, it has
-    /// to fail here with the same words.
+    /// to fail here in the same way.
     pub(super) fn is_broken_like(&self, other: &Self) -> bool {
         let mut checks = other.findings.iter().filter(|finding| !finding.is_of_run()).peekable();
         if checks.peek().is_some() {
-            return checks.any(|check| self.findings.iter().any(|finding| finding.by == check.by));
+            return checks
+                .any(|check| self.findings.iter().any(|finding| finding.signature == check.signature));
         }
         let first = other.findings.first();
-        first.is_some_and(|first| self.findings.iter().any(|finding| finding.begins_like(first)))
+        first.is_some_and(|first| self.findings.iter().any(|finding| finding.signature == first.signature))
     }
 
     /// A line for each finding.
     pub(super) fn in_words(&self) -> String {
-        let line = |Finding { by, violations, example }: &Finding| {
+        let line = |Finding { by, violations, example, .. }: &Finding| {
             format!("seed {}: {by} ({violations}): {}\n", self.seed, escape::line(example))
         };
         self.findings.iter().map(line).collect()
@@ -100,24 +102,38 @@ impl SeedResult {
 
     /// A seed that has not ended within this real time.
     pub(super) fn hung(seed: u64, limit: Duration) -> Self {
-        Self::nothing(seed, format!("{HANGS}: it has not ended after {}", humantime::format_duration(limit)))
+        let text =
+            format!("the simulation hangs: it has not ended after {}", humantime::format_duration(limit));
+        Self::only(seed, Finding::of_run(HANG.to_owned(), text))
     }
 
     /// Whether it would never end if it were run again.
     pub(super) fn hangs(&self) -> bool {
-        self.findings.iter().any(|finding| finding.is_of_run() && finding.example.starts_with(HANGS))
+        self.findings.iter().any(|finding| finding.signature == HANG)
     }
 
     /// A seed that could not be run for this reason.
     pub(super) fn nothing(seed: u64, reason: String) -> Self {
-        let findings = vec![Finding::of_run(reason)];
+        Self::only(seed, Finding::of_run(signature("error", &reason), reason))
+    }
+
+    fn only(seed: u64, finding: Finding) -> Self {
+        let findings = vec![finding];
         Self { seed, history: String::new(), operations: 0, faults: 0, findings, undecided: Vec::new() }
     }
 }
 
 /// Used instead of the name of a check.
 const OF_RUN: &str = "run";
-const HANGS: &str = "the simulation hangs";
+/// The signature of a simulation that does not end.
+const HANG: &str = "hang";
+
+/// The signature of a failed run. The message tells panics and errors apart. Its numbers do not count: those of faults and
+/// nodes change when a fault is removed.
+fn signature(cause: &str, message: &str) -> String {
+    let words = Vec::from_iter(message.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()));
+    format!("{cause}/{}", words.join(" "))
+}
 
 /// Something that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,26 +144,32 @@ pub struct Finding {
     pub violations: u64,
     /// The first violation, in words.
     pub example: String,
+    /// Equal for two occurrences of the same failure.
+    #[serde(default)]
+    pub signature: String,
 }
 
 impl Finding {
     /// Says that a run was not carried out as planned. In a simulation, only the cluster can be the reason.
-    fn of_run(example: String) -> Self {
-        Self { by: OF_RUN.to_owned(), violations: 1, example }
+    fn of_run(signature: String, example: String) -> Self {
+        Self { by: OF_RUN.to_owned(), violations: 1, example, signature }
+    }
+
+    /// The first interruption is the likely cause of the others.
+    fn of_interruptions(interruptions: &[Interruption], example: String) -> Option<Self> {
+        interruptions
+            .first()
+            .map(|first| Self::of_run(signature(&first.cause.name(), &first.detail), example))
+    }
+
+    /// A violation of a check that only simulations have.
+    fn of_check(name: &str, violations: u64, example: String) -> Self {
+        Self { by: name.to_owned(), violations, example, signature: name.to_owned() }
     }
 
     /// Whether no check found this.
     pub fn is_of_run(&self) -> bool {
         self.by == OF_RUN
-    }
-
-    /// Whether both examples begin with the same words. Numbers do not count: those of faults and nodes change when a fault
-    /// is removed. Nor does what follows a semicolon, which is another failure.
-    fn begins_like(&self, other: &Self) -> bool {
-        let words = |finding: &Self| -> String {
-            finding.example.chars().take_while(|c| *c != ';').filter(|c| c.is_alphabetic()).collect()
-        };
-        self.by == other.by && words(self) == words(other)
     }
 }
 
@@ -194,24 +216,19 @@ fn judge(scenario: Scenario, args: &SeedArgs, reseed: Option<Reseed>) -> SeedRes
 }
 
 fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
-    let (mut findings, mut undecided) = (Vec::new(), Vec::new());
-    for report in evaluation_check::run_all(run) {
-        let by = report.check.name().to_owned();
-        match report.result {
-            CheckResult::Fail { violations, examples } => {
-                findings.push(Finding {
-                    by,
-                    violations,
-                    example: examples.into_iter().next().unwrap_or_default(),
-                });
-            }
-            CheckResult::Inconclusive { .. } if report.required => undecided.push(by),
-            CheckResult::Pass | CheckResult::Inconclusive { .. } => {}
-        }
-    }
+    let reports = evaluation_check::run_all(run);
+    let mut findings =
+        Vec::from_iter(checks::violations(run, &[], &reports).into_iter().map(|found| Finding {
+            by: found.rule.name().to_owned(),
+            signature: found.signature(),
+            violations: found.violations,
+            example: found.evidence.into_iter().next().unwrap_or_default(),
+        }));
+    let mut undecided =
+        Vec::from_iter(checks::undecided(run, &reports).iter().map(|found| found.rule.name().to_owned()));
     match args.liveness.then(|| liveness::check(&run.scenario, &run.events, &run.history.operations)) {
         Some(Liveness::Violated(violations, example)) => {
-            findings.push(Finding { by: liveness::NAME.to_owned(), violations, example });
+            findings.push(Finding::of_check(liveness::NAME, violations, example));
         }
         Some(Liveness::Undecided) => undecided.push(liveness::NAME.to_owned()),
         Some(Liveness::Holds) | None => {}
@@ -219,13 +236,16 @@ fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
     if args.catch_up {
         let laggards = backlog::laggards(&run.scenario, &run.nodes);
         let violations = laggards.len() as u64;
-        let by = backlog::NAME.to_owned();
-        findings.extend(laggards.into_iter().next().map(|example| Finding { by, violations, example }));
+        findings.extend(
+            laggards.into_iter().next().map(|example| Finding::of_check(backlog::NAME, violations, example)),
+        );
     }
     let silent = run.readback.iter().flat_map(|readback| &readback.silent);
-    let silent =
-        silent.map(|(node, why)| Finding::of_run(format!("n{node} does not answer at the end: {why}")));
-    findings.extend(run.manifest.interrupted.clone().map(Finding::of_run).into_iter().chain(silent));
+    let silent = silent.map(|(node, why)| {
+        Finding::of_run(signature("not_serving", why), format!("n{node} does not answer at the end: {why}"))
+    });
+    let interrupted = run.manifest.interrupted.clone().unwrap_or_default();
+    findings.extend(Finding::of_interruptions(&run.interruptions(), interrupted).into_iter().chain(silent));
     SeedResult {
         seed: run.scenario.seed,
         history: run
@@ -243,6 +263,8 @@ fn examine(run: &RunDirectory, args: &SeedArgs) -> SeedResult {
 
 #[cfg(test)]
 mod tests {
+    use loadgen_record::interruption::Cause;
+
     use super::*;
 
     fn result(history: &str) -> SeedResult {
@@ -256,7 +278,7 @@ mod tests {
     #[test]
     fn fewer_faults_have_to_break_the_same_check() {
         let broken = |by: &[&str]| {
-            let finding = |by: &&str| Finding { by: (*by).to_owned(), violations: 1, example: String::new() };
+            let finding = |by: &&str| Finding::of_check(by, 1, String::new());
             SeedResult { findings: by.iter().map(finding).collect(), ..result("aa") }
         };
         let original = broken(&["quota", OF_RUN]);
@@ -267,7 +289,11 @@ mod tests {
 
     #[test]
     fn fewer_faults_have_to_make_the_run_fail_in_the_same_way() {
-        let failed = |reason: &str| SeedResult::nothing(7, reason.to_owned());
+        let failed = |reasons: &str| {
+            let all =
+                Vec::from_iter(reasons.split("; ").map(|why| Interruption::new(Cause::FaultFailed, why)));
+            SeedResult::only(7, Finding::of_interruptions(&all, reasons.to_owned()).unwrap())
+        };
         let original = failed("fault 3: n2 does not start; fault 4: there was no leader");
         assert!(failed("fault 0: n1 does not start").is_broken_like(&original));
         assert!(!failed("fault 0: there was no leader").is_broken_like(&original));

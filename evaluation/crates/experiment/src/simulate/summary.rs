@@ -165,7 +165,12 @@ mod tests {
     }
 
     fn broken(seed: u64, by: &str) -> SeedResult {
-        let finding = Finding { by: by.to_owned(), violations: 1, example: "so it is".to_owned() };
+        let finding = Finding {
+            by: by.to_owned(),
+            violations: 1,
+            example: "so it is".to_owned(),
+            signature: by.to_owned(),
+        };
         SeedResult { findings: vec![finding], ..good(seed) }
     }
 

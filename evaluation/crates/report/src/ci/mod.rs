@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use evaluation_analysis::{assessment::Assessment, limit::LimitReport, verdict::Verdict};
+use evaluation_analysis::{assessment::Assessment, findings::Rule, limit::LimitReport, verdict::Verdict};
 use evaluation_check::CheckResult;
 use evaluation_run::RunDirectory;
 use loadgen_console as console;
@@ -141,11 +141,14 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
         };
         Case { name: format!("check {}", check.check.name()), outcome }
     });
-    let limits = assessment.limits.iter().map(|LimitReport { text, holds, undecided, shown, .. }| {
-        let outcome = match (holds, undecided) {
-            (true, _) => Outcome::Passed,
-            (false, true) => Outcome::Undecided(shown.clone()),
-            (false, false) => Outcome::Failed(format!("measured: {shown}")),
+    let limits = assessment.limits.iter().map(|LimitReport { text, implied, holds, shown, .. }| {
+        let rule = Rule::Limit { text: text.clone(), implied: *implied };
+        let outcome = match assessment.findings.iter().find(|finding| finding.rule == rule) {
+            _ if *holds => Outcome::Passed,
+            Some(finding) if finding.excuse.is_some() => Outcome::Undecided(finding.reason()),
+            Some(finding) if !finding.is_failure() => Outcome::Undecided(shown.clone()),
+            // Several implied limits may share a finding.
+            _ => Outcome::Failed(format!("measured: {shown}")),
         };
         Case { name: format!("limit {text}"), outcome }
     });

@@ -216,11 +216,10 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
         }
     }
     let mut all: Vec<_> = std::iter::once(all).chain(kinds.into_values()).map(Counts::finish).collect();
-    for write in evaluation_check::anomalies(run).iter().filter(|one| one.is_loss()) {
+    for write in evaluation_check::anomalies(run) {
+        let Some(lost) = &write.diagnosis.lost_write else { continue };
         let column = ((write.at_s / column_s) as usize).min(columns - 1);
-        for kind in
-            all.iter_mut().filter(|kind| kind.name == "all" || write.operation.text.starts_with(kind.name))
-        {
+        for kind in all.iter_mut().filter(|kind| kind.name == "all" || kind.name == lost.f) {
             if let Some(ok) = kind.ok.get_mut(column).filter(|ok| **ok > 0) {
                 *ok -= 1;
                 kind.lost.resize(columns, 0);
@@ -238,8 +237,11 @@ fn anomalies(run: &RunDirectory, assessment: &Assessment, end_s: f64) -> Vec<Las
         // Final reads come after the end of the axis.
         Lasting { from: from.min(end_s * 0.99), to: Some(to.min(end_s)), label, told: episode.describe() }
     });
-    let incidents = crate::finding::incidents(run, assessment).into_iter().map(|(incident, [from, to])| {
-        Lasting { from, to: Some(to), label: incident.kind.name().to_owned(), told: incident.text }
+    let incidents = crate::finding::incidents(assessment).into_iter().map(|(incident, [from, to])| Lasting {
+        from: from.min(end_s * 0.99),
+        to: Some(to.min(end_s)),
+        label: incident.kind.label(),
+        told: incident.text.clone(),
     });
     episodes.chain(incidents).collect()
 }

@@ -77,7 +77,7 @@ fn kinds(kinds: &[KindFigures]) -> Markup {
                 } } }
                 tbody { @for cells in &rows { tr {
                     @for (place, cell) in cells.iter().enumerate() {
-                        td.n[place > 1] { @if cells[1].starts_with("downtime") { b { (cell) } } @else { (cell) } }
+                        td.n[place > 1] { @if words::DOWNTIME.contains(&&*cells[1]) { b { (cell) } } @else { (cell) } }
                     }
                 } } }
             } }

@@ -1,7 +1,6 @@
 //! The top of a failed run's report: what went wrong, where and when, and how to repeat it.
 
-use evaluation_analysis::{anomalies::episodes, assessment::Assessment};
-use evaluation_check::CheckResult;
+use evaluation_analysis::{anomalies::episodes, assessment::Assessment, findings::Rule};
 use evaluation_run::{LogLine, RunDirectory, is_around};
 use maud::{Markup, html};
 
@@ -12,10 +11,7 @@ use crate::{file, finding, page::heading};
 pub(super) fn finding(run: &RunDirectory, assessment: &Assessment, lines: &[LogLine]) -> Markup {
     let episodes = episodes(run, &assessment.failovers);
     let example = episodes.first().map(|first| first.anomalies[0].anomaly.to_string()).or_else(|| {
-        assessment.checks.iter().find_map(|check| match &check.result {
-            CheckResult::Fail { examples, .. } => examples.first().cloned(),
-            _ => None,
-        })
+        assessment.failures().find(|one| matches!(one.rule, Rule::Check(_)))?.evidence.first().cloned()
     });
     let facts = finding::reproduction(run, assessment);
     let quote = |moments: [f64; 2]| {
@@ -35,8 +31,8 @@ pub(super) fn finding(run: &RunDirectory, assessment: &Assessment, lines: &[LogL
                 a href="#checks" { "Checks" } " has more counter-examples."
             }
         }
-        @for (incident, moments) in finding::incidents(run, assessment) {
-            p { b { (incident.kind.name()) } (format!(" at {:.1} s", moments[0])) }
+        @for (incident, moments) in finding::incidents(assessment) {
+            p { b { (incident.kind.label()) } (format!(" at {:.1} s", moments[0])) }
             (quote(moments))
         }
         @if !facts.is_empty() { dl { @for (name, value) in &facts { dt { (name) } dd { code { (value) } } } } }

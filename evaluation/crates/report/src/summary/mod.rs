@@ -4,6 +4,7 @@
 
 mod causes;
 mod faults;
+mod finding;
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use loadgen_scenario::custom::OperationNames;
 use serde::Serialize;
 
 pub(crate) use self::faults::ExtendedFault;
+use self::finding::Finding;
 pub use self::{
     causes::{ErrorCount, MachineStalls, Wait},
     faults::{Fault, Kind, Noise, Outage, OverFaults},
@@ -294,12 +296,30 @@ impl<F: Serialize, K: Serialize> Summary<F, K> {
 
 /// The summary with the fields that its released type has no room for.
 #[derive(Serialize)]
-pub(crate) struct ExtendedSummary<'a, F, K> {
+pub(crate) struct ExtendedSummary<S> {
     #[serde(flatten)]
-    pub(crate) summary: Summary<F, K>,
+    pub(crate) summary: S,
+    #[serde(flatten)]
+    pub(crate) added: AddedFields,
+}
+
+/// Those fields.
+#[derive(Serialize)]
+pub(crate) struct AddedFields {
+    /// Why it is not a pass, as data, the most serious first. The verdict follows from them alone.
+    findings: Vec<Finding>,
     /// The HTTP responses by operation and status; only with HTTP templates.
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    pub(crate) statuses: &'a [loadgen_record::statuses::StatusCount],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    statuses: Vec<loadgen_record::statuses::StatusCount>,
+}
+
+impl AddedFields {
+    pub(crate) fn of(run: &RunDirectory, assessment: &Assessment) -> Self {
+        Self {
+            findings: assessment.findings.iter().map(Finding::of).collect(),
+            statuses: run.statuses.clone(),
+        }
+    }
 }
 
 /// JSON for people to read too.

@@ -1,7 +1,9 @@
 use evaluation_run::{Operation, synthetic::SyntheticRun};
 use loadgen_record::{
+    FIRST_DATABASE,
     evidence::{Evidence, EvidenceRow},
-    problems::NodeProblem,
+    interruption::{Cause, Interruption},
+    problems::{NodeProblem, Symptom},
 };
 use loadgen_scenario::OutcomeKind;
 
@@ -25,7 +27,7 @@ fn fail(operation: &mut Operation) {
 }
 
 fn kinds(run: &RunDirectory) -> Vec<Kind> {
-    assess(run).findings(run).into_iter().map(|finding| finding.kind).collect()
+    assess(run).failures().map(|finding| finding.kind).collect()
 }
 
 #[test]
@@ -87,4 +89,58 @@ fn a_crash_fails_unless_that_node_has_damaged_files() {
         }]);
         assert_eq!(assess(&run).judgement.verdict, verdict);
     }
+}
+
+fn signatures(run: &RunDirectory) -> Vec<String> {
+    assess(run).findings.iter().map(Finding::signature).collect()
+}
+
+#[test]
+fn a_signature_depends_on_the_role_of_a_member_but_not_on_its_number_or_the_time() {
+    for (member, signature) in
+        [(1, "crash/no_crash"), (3, "crash/no_crash"), (FIRST_DATABASE, "crash/no_crash@database")]
+    {
+        let mut run = SyntheticRun::leader_kill().run();
+        run.problems.push(NodeProblem::new(Some(member), Symptom::Crashed, &format!("pid {member}")));
+        assert_eq!(signatures(&run), [signature]);
+    }
+    for from_s in [6.0, 7.0] {
+        assert_eq!(signatures(&changed(from_s, fail))[0], "outage/no_outage");
+    }
+}
+
+#[test]
+fn the_cause_of_an_interruption_decides_and_its_words_do_not() {
+    let mut run = SyntheticRun::leader_kill().run();
+    let words = "fault 0: node n1 does not start: says a command";
+    run.manifest.interrupted = Some(words.to_owned());
+    let failure = Interruption::new(Cause::FaultFailed, words);
+    run.recorded_interruptions =
+        vec![Interruption { member: Some(2), fault: Some(0), at_s: Some(25.0), ..failure }];
+    assert_eq!(assess(&run).judgement.verdict, Verdict::Inconclusive);
+    assert_eq!(signatures(&run)[0], "incomplete/as_planned/fault_failed");
+    run.recorded_interruptions[0].cause = Cause::NotStarted;
+    let found = &assess(&run).findings[0];
+    assert_eq!((found.verdict(), &*found.text), (Verdict::Fail, "n2 did not start again"));
+    assert_eq!((found.fault, found.span_s), (Some(0), Some((25.0, 25.0))));
+}
+
+#[test]
+fn a_crash_that_an_earlier_release_recorded_keeps_its_reason() {
+    let (run, records) = SyntheticRun::leader_kill().run_and_records();
+    let folder = tempfile::tempdir().unwrap();
+    evaluation_run::synthetic::write(folder.path(), &run, &records);
+    let rows = "node,symptom,detail\n2,crashed,n2 exited unexpectedly: bad checksum\n";
+    std::fs::write(folder.path().join("problems.csv"), rows).unwrap();
+    let run = RunDirectory::open(folder.path()).unwrap();
+    assert_eq!(assess(&run).judgement.reasons, ["n2 crashed: bad checksum"]);
+}
+
+#[test]
+fn checks_that_lack_the_same_are_a_finding_each_and_one_reason() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.readback = None;
+    let assessment = assess(&run);
+    assert!(assessment.findings.len() > assessment.judgement.reasons.len());
+    assert!(signatures(&run).contains(&"undecided/converged".to_owned()));
 }

@@ -1,14 +1,8 @@
-//! Times in which users waited and none was answered. Pure.
-//!
-//! Between two answers is a *gap*. Only the part of it counts as an outage in which users waited: from the first operation
-//! in it that was due and had to wait. An answered operation waited from when it was due to its answer. An operation that
-//! was refused, given up or never sent was not served either. So the time between two of those, without an answer, counts
-//! as well: a cluster that refuses everybody at once serves nobody. But if a later request was answered, only that one
-//! operation is lost, and service is not down.
+//! The times without service, and searches among them.
 
 use loadgen_record::table::{Row, Table};
 
-use super::{DECIDING_S, range_maximum::Peaks};
+use crate::failover::{DECIDING_S, Peaks};
 
 /// If the last users were refused at most this long before the end, there were requests until the end, s.
 const ASKED_S: f64 = 1.0;
@@ -108,7 +102,7 @@ pub struct Stretches {
 }
 
 impl Stretches {
-    pub(super) fn new(all: Table<Stretch>) -> Self {
+    pub(crate) fn new(all: Table<Stretch>) -> Self {
         Self { longest: Peaks::of(all.rows(), |stretch| stretch.to_s - stretch.from_s), all }
     }
 

@@ -46,7 +46,7 @@ struct Moment {
 
 /// The state of the pass. *Refused* stands for all operations that were not answered.
 #[derive(Debug)]
-pub(super) struct Sweep {
+pub(crate) struct Sweep {
     /// The end of the load, s.
     end_s: f64,
     stretches: Table<Stretch>,
@@ -69,7 +69,7 @@ pub(super) struct Sweep {
 
 impl Sweep {
     /// For a load that lasts from 0 until `end_s`.
-    pub(super) fn new(end_s: f64, storage: &Storage) -> Self {
+    pub(crate) fn new(end_s: f64, storage: &Storage) -> Self {
         Self {
             end_s,
             stretches: Table::new(storage),
@@ -85,7 +85,7 @@ impl Sweep {
     }
 
     /// Takes the next operation.
-    pub(super) fn add(&mut self, demand: Demand) {
+    pub(crate) fn add(&mut self, demand: Demand) {
         if let Some(moment) = self.moment.take_if(|moment| moment.due_s < demand.due_s) {
             self.begin_waits(moment);
         }
@@ -100,7 +100,7 @@ impl Sweep {
     }
 
     /// All stretches, in order.
-    pub(super) fn finish(mut self) -> Table<Stretch> {
+    pub(crate) fn finish(mut self) -> Table<Stretch> {
         if let Some(moment) = self.moment.take() {
             self.begin_waits(moment);
         }
@@ -171,7 +171,7 @@ impl Sweep {
 #[cfg(test)]
 impl super::stretch::Stretches {
     /// The stretches of a load that lasts from 0 until `end_s`.
-    pub(super) fn of(demands: &[Demand], end_s: f64) -> Self {
+    pub(crate) fn of(demands: &[Demand], end_s: f64) -> Self {
         let mut demands = demands.to_vec();
         demands.sort_by(|a, b| a.due_s.total_cmp(&b.due_s));
         let mut sweep = Sweep::new(end_s, &Default::default());

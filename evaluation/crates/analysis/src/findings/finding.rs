@@ -1,0 +1,238 @@
+//! A reason why a run does not pass, as data.
+
+use std::collections::BTreeSet;
+
+use evaluation_run::RunDirectory;
+use loadgen_record::{FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, interruption::Cause};
+use loadgen_scenario::{HistoryCheck, Implied};
+
+use crate::verdict::Verdict;
+
+/// What was found. The failures come first, by their seriousness. The others make a run inconclusive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// A check found a violation.
+    WrongAnswer,
+    /// A member exited by itself.
+    Crash,
+    /// The nodes disagree after the last heal.
+    Diverged,
+    /// Almost nothing was answered, although there was no fault.
+    Outage,
+    /// A member or the service did not come back.
+    NotRecovered,
+    /// A member's use of a resource grows without bound.
+    Leak,
+    /// A limit of the scenario is not met.
+    Limit,
+    /// Too little was answered, which faults may explain.
+    Unavailable,
+    /// The run ended early, or did not happen as planned.
+    Incomplete,
+    /// A fault may not have taken effect.
+    IneffectiveFault,
+    /// The load generator fell behind.
+    GeneratorLate,
+    /// A part of the history is missing.
+    HistoryMissing,
+    /// A required check or a limit could not be decided.
+    Undecided,
+    /// Nothing was offered.
+    NoRequests,
+    /// A fault of the scenario was never injected.
+    NotInjected,
+}
+
+impl Kind {
+    /// Its name in files.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::WrongAnswer => "wrong_answer",
+            Self::Crash => "crash",
+            Self::Diverged => "diverged",
+            Self::Outage => "outage",
+            Self::NotRecovered => "not_recovered",
+            Self::Leak => "leak",
+            Self::Limit => "limit",
+            Self::Unavailable => "unavailable",
+            Self::Incomplete => "incomplete",
+            Self::IneffectiveFault => "ineffective_fault",
+            Self::GeneratorLate => "generator_late",
+            Self::HistoryMissing => "history_missing",
+            Self::Undecided => "undecided",
+            Self::NoRequests => "no_requests",
+            Self::NotInjected => "not_injected",
+        }
+    }
+
+    /// Its name for people.
+    pub fn label(self) -> String {
+        match self {
+            Self::Outage => "outage without a fault".to_owned(),
+            _ => self.name().replace('_', " "),
+        }
+    }
+}
+
+/// What a pass requires.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Rule {
+    /// A check of the history passes.
+    Check(HistoryCheck),
+    /// A limit is met.
+    Limit {
+        /// The limit, as reports show it.
+        text: String,
+        /// The condition, unless the limit is written in the scenario.
+        implied: Option<Implied>,
+    },
+    /// No member exits by itself.
+    NoCrash,
+    /// Every member starts again after a fault.
+    Restarts,
+    /// Every node serves after the last heal.
+    Serves,
+    /// The final reads of all nodes agree.
+    ReplicasAgree,
+    /// There is no outage without a fault.
+    NoOutage,
+    /// No file descriptors leak.
+    NoLeak,
+    /// The run carries out its scenario.
+    AsPlanned,
+}
+
+impl Rule {
+    /// Its name in files. Checks and limits have the one that scenarios use.
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Check(check) => check.name(),
+            Self::Limit { implied: Some(implied), .. } => implied.name(),
+            Self::Limit { text, .. } => text,
+            Self::NoCrash => "no_crash",
+            Self::Restarts => "restarts",
+            Self::Serves => "serves",
+            Self::ReplicasAgree => "replicas_agree",
+            Self::NoOutage => "no_outage",
+            Self::NoLeak => "no_leak",
+            Self::AsPlanned => "as_planned",
+        }
+    }
+}
+
+/// What tells different findings of one rule apart.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Variant {
+    /// The name of an anomaly, such as `lost`.
+    Anomaly(&'static str),
+    /// Why the run is not complete.
+    Interruption(Cause),
+    /// The type of a fault that proves nothing.
+    FaultType(String),
+    /// No request that a limit covers was due.
+    NothingDue,
+}
+
+impl Variant {
+    /// Its name in files.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Anomaly(name) => (*name).to_owned(),
+            Self::Interruption(cause) => cause.name(),
+            Self::FaultType(name) => name.clone(),
+            Self::NothingDue => "nothing_due".to_owned(),
+        }
+    }
+}
+
+/// A node, a peer process, a database server or a Compose service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Member {
+    /// Its number in the recordings.
+    pub id: u64,
+    /// `n1`, or the name of a service.
+    pub name: String,
+}
+
+impl Member {
+    pub(super) fn of(run: &RunDirectory, id: u64) -> Self {
+        Self { id, name: run.evidence.name(id) }
+    }
+
+    /// What it shares with the members that run the same program; `None` for a node.
+    fn role(&self) -> Option<&str> {
+        match self.id {
+            FIRST_SERVICE.. => Some(&self.name),
+            FIRST_DATABASE.. => Some("database"),
+            FIRST_PEER.. => Some("peer"),
+            _ => None,
+        }
+    }
+}
+
+/// A reason why a run does not pass.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Finding {
+    /// What was found.
+    pub kind: Kind,
+    /// The check or rule that is broken, or could not be decided.
+    pub rule: Rule,
+    /// In which way, if there are several.
+    pub variant: Option<Variant>,
+    /// The members that it concerns, as far as they are known.
+    pub members: Vec<Member>,
+    /// When it began and ended, s, if that is known.
+    pub span_s: Option<(f64, f64)>,
+    /// The index in the scenario of the fault that it concerns, or that was nearest. Nearness is no proof of cause.
+    pub fault: Option<usize>,
+    /// How many violations its check has counted in all; 0 for other rules.
+    pub violations: u64,
+    /// Counter-examples, measurements, errors or lines of a log.
+    pub evidence: Vec<String>,
+    /// Why a failure is not charged to the system.
+    pub excuse: Option<String>,
+    /// The finding in a sentence. It is only for people: no decision depends on it.
+    pub text: String,
+}
+
+impl Finding {
+    pub(super) fn new(kind: Kind, rule: Rule, text: String) -> Self {
+        Self {
+            kind,
+            rule,
+            variant: None,
+            members: Vec::new(),
+            span_s: None,
+            fault: None,
+            violations: 0,
+            evidence: Vec::new(),
+            excuse: None,
+            text,
+        }
+    }
+
+    /// Whether it fails the run. Otherwise, it makes it inconclusive.
+    pub fn is_failure(&self) -> bool {
+        self.kind < Kind::Incomplete && self.excuse.is_none()
+    }
+
+    /// The verdict of a run that has only this finding.
+    pub fn verdict(&self) -> Verdict {
+        if self.is_failure() { Verdict::Fail } else { Verdict::Inconclusive }
+    }
+
+    /// The text with the excuse.
+    pub fn reason(&self) -> String {
+        self.excuse.as_ref().map_or_else(|| self.text.clone(), |why| format!("{}, but {why}", self.text))
+    }
+
+    /// Equal for two occurrences of the same failure, whatever their times, faults, values and nodes:
+    /// `wrong_answer/consistency/lost`, `crash/no_crash@db`.
+    pub fn signature(&self) -> String {
+        let mut signature = format!("{}/{}", self.kind.name(), self.rule.name());
+        signature.extend(self.variant.iter().map(|variant| format!("/{}", variant.name())));
+        let roles: BTreeSet<_> = self.members.iter().filter_map(Member::role).collect();
+        signature.extend(roles.into_iter().flat_map(|role| ["@", role]));
+        signature
+    }
+}

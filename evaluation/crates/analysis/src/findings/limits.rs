@@ -1,0 +1,68 @@
+//! The findings of limits, written and implied.
+
+use evaluation_run::RunDirectory;
+use loadgen_scenario::{Implied, Metric};
+
+use super::{Finding, Kind, Rule, Variant};
+use crate::{
+    failover::Failover,
+    limit::{LimitReport, Windows},
+};
+
+pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &LimitReport) -> Option<Finding> {
+    let LimitReport { text, implied, shown, .. } = report;
+    let broken = format!("limit {text:?} is not met");
+    let (kind, what) = match implied {
+        _ if report.holds => return None,
+        Some(Implied::WholeHistory) => (Kind::HistoryMissing, "the history is incomplete".to_owned()),
+        Some(Implied::InTime) => (Kind::GeneratorLate, "the load generator fell behind".to_owned()),
+        _ if report.undecided => (Kind::Undecided, format!("limit {text:?} could not be decided")),
+        Some(Implied::EveryStage | Implied::HalfAnswered) => (Kind::Unavailable, broken),
+        Some(Implied::Recovered) => (Kind::NotRecovered, broken),
+        None => (Kind::Limit, broken),
+    };
+    let rule = Rule::Limit { text: text.clone(), implied: *implied };
+    let mut finding =
+        Finding { evidence: vec![shown.clone()], ..Finding::new(kind, rule, format!("{what}: {shown}")) };
+    if let Some(limit) =
+        run.scenario.pass.limits.iter().find(|limit| implied.is_none() && limit.text == *text)
+    {
+        match limit.metric {
+            Metric::Fault { index, .. } => finding.fault = index,
+            Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } if report.samples == 0 => {
+                let windows = Windows::of(run, failovers);
+                let mut due = windows.select(run, limit.window);
+                let was_due = due.any(|operation| limit.operation.is_none_or(|kind| kind == operation.kind));
+                finding.variant = (!was_due).then_some(Variant::NothingDue);
+            }
+            _ => {}
+        }
+    }
+    Some(finding)
+}
+
+/// In a load test without faults, the error says more than the implied limits that it breaks.
+pub(super) fn name_the_error(run: &RunDirectory, findings: &mut Vec<Finding>) {
+    let has_names = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.named.is_some());
+    let Some(error) = run.history.errors.first().filter(|_| has_names && run.scenario.faults.is_empty())
+    else {
+        return;
+    };
+    let Some(rule) =
+        findings.iter().find(|finding| lacks_answers(finding)).map(|finding| finding.rule.clone())
+    else {
+        return;
+    };
+    findings.retain(|finding| !lacks_answers(finding));
+    let name = run.scenario.operation_name(error.operation);
+    let text = format!("too many requests failed, {} of {name} with: {}", error.count, error.example);
+    findings.push(Finding {
+        span_s: Some((error.first_s, error.last_s)),
+        evidence: vec![error.example.clone()],
+        ..Finding::new(Kind::Unavailable, rule, text)
+    });
+}
+
+fn lacks_answers(finding: &Finding) -> bool {
+    finding.members.is_empty() && matches!(finding.kind, Kind::Unavailable | Kind::NotRecovered)
+}

@@ -1,0 +1,67 @@
+//! The findings about single members: they crash, do not come back, or leak.
+
+use evaluation_run::RunDirectory;
+use loadgen_record::{
+    FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Manifest, interruption::Cause, problems::Symptom,
+};
+
+use super::{Finding, Kind, Member, Rule};
+use crate::growth;
+
+/// The nodes and database servers that did not start again. Other members only leave the run incomplete.
+pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
+    let mut failures = run.interruptions();
+    failures.sort_by_key(|failure| failure.member);
+    let findings = failures.into_iter().filter(|one| one.cause == Cause::NotStarted).filter_map(|failure| {
+        let id = failure.member.filter(|id| matches!(*id, ..FIRST_PEER | FIRST_DATABASE..FIRST_SERVICE))?;
+        let member = Member::of(run, id);
+        let text = format!("{} did not start again", member.name);
+        Some(Finding {
+            members: vec![member],
+            span_s: failure.at_s.map(|at_s| (at_s, at_s)),
+            fault: failure.fault,
+            evidence: vec![failure.detail],
+            ..Finding::new(Kind::NotRecovered, Rule::Restarts, text)
+        })
+    });
+    findings.collect()
+}
+
+/// The other members that crashed, or did not serve the same as the rest after the last heal.
+pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
+    let recorded = run.problems.iter().map(|problem| (problem.node, problem.symptom, &problem.detail));
+    // Somebody else may have stopped a node of an existing cluster.
+    let is_own = run.manifest.driver != Manifest::EXISTING;
+    let readback = run.readback.iter().filter(|readback| is_own && !readback.needs_operator());
+    let silent = readback.flat_map(|readback| &readback.silent);
+    let silent = silent.map(|(node, why)| (Some(*node), Symptom::NotServing, why));
+    let not_started = not_started(run);
+    let findings = recorded.chain(silent).filter_map(|(id, symptom, detail)| {
+        let members = Vec::from_iter(id.map(|id| Member::of(run, id)));
+        let name = members.first().map_or("a process", |member| &member.name);
+        let (kind, rule, text) = match symptom {
+            _ if not_started.iter().any(|finding| finding.members == members) => return None,
+            Symptom::Crashed => (Kind::Crash, Rule::NoCrash, format!("{name} crashed: {detail}")),
+            // A fault may not have been healed.
+            _ if !run.manifest.complete => return None,
+            Symptom::NotServing if id.is_none() => (Kind::NotRecovered, Rule::Serves, detail.clone()),
+            Symptom::NotServing => {
+                (Kind::NotRecovered, Rule::Serves, format!("{name} no longer serves: {detail}"))
+            }
+            Symptom::Diverged => {
+                (Kind::Diverged, Rule::ReplicasAgree, format!("the replicas diverged: {detail}"))
+            }
+        };
+        Some(Finding { members, evidence: vec![detail.clone()], ..Finding::new(kind, rule, text) })
+    });
+    findings.collect()
+}
+
+pub(super) fn leaks(run: &RunDirectory) -> impl Iterator<Item = Finding> {
+    growth::leaks(run).into_iter().map(|growth| Finding {
+        members: vec![Member::of(run, growth.node)],
+        span_s: Some(growth.span_s()),
+        evidence: vec![growth.to_string()],
+        ..Finding::new(Kind::Leak, Rule::NoLeak, format!("file descriptors leak: {growth}"))
+    })
+}

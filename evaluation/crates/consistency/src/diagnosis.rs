@@ -1,0 +1,31 @@
+//! What the explanation of an anomaly says, as data.
+
+use crate::{history::Op, object::Object};
+
+/// What a checker knows about an [`Anomaly`](crate::Anomaly) besides its name.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Diagnosis {
+    /// A more exact name, such as `Stale read`.
+    pub variant: Option<&'static str>,
+    /// The acknowledged write that is gone.
+    pub lost_write: Option<LostWrite>,
+}
+
+/// One of the operations of an anomaly.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostWrite {
+    /// Its [`start_index`](crate::Operation::start_index).
+    pub start_index: u64,
+    /// Its function.
+    pub f: String,
+}
+
+impl Diagnosis {
+    /// This write is gone. Only an acknowledged one counts as lost.
+    pub(crate) fn loss(object: &Object, write: Option<&Op>) -> Self {
+        let write = write.filter(|write| write.is_ok());
+        let lost_write =
+            write.map(|write| LostWrite { start_index: write.begin.into(), f: object.f(write).to_owned() });
+        Self { variant: None, lost_write }
+    }
+}
