@@ -1,6 +1,7 @@
 //! Compares the manual with the code: its generated pages, and the commands in its guides.
 
 use std::{
+    collections::HashMap,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -35,23 +36,121 @@ pub fn generated(name: &str, title: &str, source: &str, body: &str) {
 #[track_caller]
 pub fn commands(program: &str) {
     let name = Path::new(program).file_name().unwrap().to_str().unwrap();
-    let body = sections(program, name).expect("the program prints its help");
-    generated(name, &format!("`{name}`"), "the program's `--help`", &body);
+    let helps = read_helps(program, name).expect("the program prints its help");
+    generated(name, &format!("`{name}`"), "the program's `--help`", &reference(&helps));
 }
 
-/// The section of `command`, and those of the commands that its help lists. `None` if it is no command.
-fn sections(program: &str, command: &str) -> Option<String> {
+/// The `--help` of one command.
+struct Help {
+    /// With the program's name, such as `veil album grant`.
+    command: String,
+    about: String,
+    /// The text from `Usage:` on.
+    groups: Vec<Group>,
+}
+
+/// An unindented line such as `Options:`, and the entries below it. Each keeps the line breaks that follow it.
+struct Group {
+    heading: String,
+    entries: Vec<String>,
+}
+
+impl Help {
+    fn parse(command: &str, text: &str) -> Option<Self> {
+        /// The columns by which clap indents a description below its option.
+        const DESCRIPTION_INDENT: usize = 10;
+
+        let (about, rest) = text.split_at(text.find("Usage: ")?);
+        let mut groups: Vec<Group> = Vec::new();
+        for line in rest.lines().map(str::trim_end) {
+            let indent = line.len() - line.trim_start().len();
+            let whole = format!("{line}\n");
+            if line.is_empty() || indent >= DESCRIPTION_INDENT {
+                let group = groups.last_mut()?;
+                group.entries.last_mut().unwrap_or(&mut group.heading).push_str(&whole);
+            } else if indent == 0 {
+                groups.push(Group { heading: whole, entries: Vec::new() });
+            } else {
+                groups.last_mut()?.entries.push(whole);
+            }
+        }
+        Some(Self { command: command.to_owned(), about: about.to_owned(), groups })
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &String> {
+        self.groups.iter().flat_map(|group| &group.entries)
+    }
+}
+
+/// The help of `command`, and those of the commands that it lists. `None` if it is no command.
+fn read_helps(program: &str, command: &str) -> Option<Vec<Help>> {
     // Without variables, because the help shows their values.
     let output = Command::new(program).env_clear().args(command.split(' ').skip(1)).arg("--help").output();
-    let help = String::from_utf8(output.unwrap().stdout).unwrap();
-    let (about, rest) = help.split_once("Usage: ")?;
-    let lines: Vec<&str> = rest.lines().map(str::trim_end).collect();
-    let mut text = format!("## {command}\n\n{about}```text\nUsage: {}\n```\n\n", lines.join("\n"));
-    let listed = lines.iter().filter_map(|line| line.strip_prefix("  ")?.split_once("  "));
+    let help = Help::parse(command, &String::from_utf8(output.unwrap().stdout).unwrap())?;
+    let mut helps = Vec::new();
+    let listed = help.entries().filter_map(|entry| entry.strip_prefix("  ")?.split_once("  "));
     for (word, _) in listed.filter(|(word, _)| is_command(word)) {
-        text += &sections(program, &format!("{command} {word}"))?;
+        helps.extend(read_helps(program, &format!("{command} {word}"))?);
     }
-    Some(text)
+    helps.insert(0, help);
+    Some(helps)
+}
+
+/// A section for each command. The first command with an option describes it, and later ones link there.
+fn reference(helps: &[Help]) -> String {
+    let mut described_by: HashMap<String, &str> = HashMap::new();
+    let mut global = Vec::new();
+    let mut sections = String::new();
+    for help in helps {
+        let mut usage = String::new();
+        let mut links = Vec::new();
+        for group in &help.groups {
+            let mut kept = String::new();
+            for entry in &group.entries {
+                let Some(name) = option_name(entry) else {
+                    kept.push_str(entry);
+                    continue;
+                };
+                let first = *described_by.entry(wording(entry)).or_insert(help.command.as_str());
+                let link = format!("[`{name}`](#{})", first.replace(' ', "-"));
+                if first == help.command {
+                    kept.push_str(entry);
+                    if is_global(entry, helps) {
+                        global.push(link);
+                    }
+                } else if !global.contains(&link) {
+                    links.push(link);
+                }
+            }
+            if group.entries.is_empty() {
+                usage.push_str(&group.heading);
+            } else if !kept.is_empty() {
+                usage += &format!("{}{}\n\n", group.heading, kept.trim_end());
+            }
+        }
+        sections += &format!("## {}\n\n{}```text\n{}\n```\n\n", help.command, help.about, usage.trim_end());
+        if !links.is_empty() {
+            sections += &format!("Shared options: {}.\n\n", links.join(", "));
+        }
+    }
+    format!("Every command takes {}.\n\n{sections}", global.join(", "))
+}
+
+/// The long name of an option, or else its short one. `None` for other entries.
+fn option_name(entry: &str) -> Option<&str> {
+    let name = entry.split_whitespace().find(|word| !(word.starts_with('-') && word.ends_with(',')))?;
+    name.starts_with('-').then_some(name.trim_end_matches('.'))
+}
+
+/// An entry without what differs between clap's short and long layouts. Options are the same only if this is,
+/// because one name can mean different things in two commands.
+fn wording(entry: &str) -> String {
+    entry.replace("(see a summary with '-h')", "").split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn is_global(option: &str, helps: &[Help]) -> bool {
+    let option = wording(option);
+    helps.iter().all(|help| help.entries().any(|entry| wording(entry) == option))
 }
 
 fn is_command(word: &str) -> bool {
@@ -103,4 +202,24 @@ pub fn guides(program: &str) {
         }
     }
     assert!(count > 10, "only {count} commands were found");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Help, reference};
+
+    #[test]
+    fn an_option_is_described_again_only_if_it_differs() {
+        let helps = [
+            ("p", "Usage: p\n\nOptions:\n  -h, --help\n          Print help (see a summary with '-h')\n"),
+            ("p a", "Usage: p a\n\nOptions:\n      --json  As JSON\n  -h, --help  Print help\n"),
+            ("p b", "Usage: p b\n\nOptions:\n      --json\n          As JSON\n\n  -h, --help  Print help\n"),
+            ("p c", "Usage: p c\n\nOptions:\n      --json  Read JSON\n  -h, --help  Print help\n\nMore.\n"),
+        ];
+        let page = reference(&helps.map(|(command, text)| Help::parse(command, text).unwrap()));
+        assert!(page.starts_with("Every command takes [`--help`](#p).\n"), "{page}");
+        assert!(page.contains("Usage: p a\n\nOptions:\n      --json  As JSON\n```\n\n## p b"), "{page}");
+        assert!(page.contains("Usage: p b\n```\n\nShared options: [`--json`](#p-a).\n"), "{page}");
+        assert!(page.ends_with("      --json  Read JSON\n\nMore.\n```\n\n"), "{page}");
+    }
 }
