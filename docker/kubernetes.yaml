@@ -1,4 +1,4 @@
-# Load generators on Kubernetes for a cluster of Veil that exists: a Job with a pod for each. docs/testing/hosts.md says
+# Load generators on Kubernetes for a cluster of Veil that exists: a Job with a pod for each. docs/testing/drivers.md says
 # how to use it.
 apiVersion: batch/v1
 kind: Job

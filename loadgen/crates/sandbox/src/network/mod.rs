@@ -1,5 +1,5 @@
 //! A private IPv4 network with a namespace for each host, whose links can be cut, slowed and made lossy. It needs
-//! neither root nor other programs. See `docs/internals/isolated-network.md`.
+//! neither root nor other programs. See `docs/testing/drivers.md`.
 
 mod forwarder;
 mod handle;

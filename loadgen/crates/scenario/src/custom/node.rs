@@ -48,7 +48,7 @@ table! {
         external: External = named(compose::EXTERNAL).or("shared").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
         compose_timeout: Duration = positive_duration().or(compose::TIMEOUT).only_for(Scope::Compose);
-        /// whether commands use this machine's network, or each node has [its own](../testing/isolated-nodes.md)
+        /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
         network: bool = named([("shared", false), ("isolated", true)]).or("shared");
         /// names, or names with numbers
         ports = either(list(text()), map(number())).by_default("[\"client\"]");

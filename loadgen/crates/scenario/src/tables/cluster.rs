@@ -38,11 +38,11 @@ table! {
         /// up to 16 further nodes [without a vote](../internals/workers.md#nodes-for-sealing-only). Faults reach them
         /// only as `coordinator`. Excludes `halves`, `bridge`, `replace` and `bit_rot`
         workers: u32 = count(0..=16).or_omitted(0).only_for(VeilNodes).written_after("slow_disk") => cluster.workers;
-        /// processes, [containers](../testing/docker-driver.md), [on several hosts](../testing/hosts.md), or
+        /// processes, [containers](../testing/drivers.md#docker), [on several hosts](../testing/drivers.md#many-hosts), or
         /// [simulated](../testing/simulated-driver.md)
         driver: Option<Driver> = choice(&Driver::ALL, Driver::name).optional().by_default("\"process\"")
             => cluster.driver.name();
-        /// the [machines](../testing/hosts.md#hosts) of the `hosts` driver
+        /// the [machines](../testing/drivers.md#many-hosts) of the `hosts` driver
         hosts: Vec<Host> = list(subtable("host")).read(hosts).or_value(Vec::new())
             => (!cluster.hosts.is_empty()).then(|| Vec::from_iter(cluster.hosts.iter().map(HostKeys::write)));
         /// `false`: plain TCP; not in containers

@@ -21,7 +21,7 @@ table! {
         clients: u32 = count(1..=1_000_000).or(256) => load.clients;
         /// up to 16 [load generators](scenarios.md#several-load-generators), each with at least two users
         generators: u32 = count(1..=Load::MAX_GENERATORS).or(1) => load.generators;
-        /// inside, generators run [in containers](../testing/docker-driver.md#load-from-outside-or-inside)
+        /// inside, generators run [in containers](../testing/drivers.md#load-from-outside-or-inside)
         from: Origin = choice(&Origin::ALL, Origin::name).or("outside") => load.from.name();
         /// exponential gaps, equal gaps, or a [closed loop](scenarios.md#closed-loop)
         arrival: Arrival = choice(&Arrival::ALL, Arrival::name).or("poisson") => load.arrival.name();
