@@ -16,7 +16,7 @@ table! {
             => Vec::from_iter(pass.history.iter().map(|check| check.name()));
         /// up to 1000 [limits](scenarios.md#limits)
         limits = list(text()).written_after("implied") => one_per_line(pass.limits.iter().map(|limit| &*limit.text));
-        /// the [implied limits](scenarios.md#implied-limits) that apply
+        /// the [implied limits](verdict.md#implied-limits) that apply
         implied: Vec<Implied> =
             list(choice(&Implied::ALL, Implied::name)).read(implied).or_value(Implied::ALL.into()).by_default("all")
             => Vec::from_iter(pass.implied.iter().map(|implied| implied.name()));
