@@ -211,7 +211,7 @@ convert!(Wait = evaluation_analysis::waits::Wait {
 /// Puts operations into buckets, from 0 s until `end_s` and the last completion. They must come in order of their due
 /// times.
 pub fn buckets<'a>(operations: impl Iterator<Item = &'a Operation> + Clone, end_s: f64) -> Vec<Bucket> {
-    evaluation_analysis::series::by_value(operations.map(Released::to_inner), end_s)
+    evaluation_analysis::series::buckets(operations.map(Released::to_inner), end_s)
 }
 
 /// The figures of every fault of the run, in order of time.

@@ -86,12 +86,6 @@ pub struct Tally {
 
 impl Tally {
     /// Counts operations.
-    pub fn of<'a>(operations: impl Iterator<Item = &'a Operation>) -> Self {
-        Self::count(operations.copied(), Precision::Exact)
-    }
-
-    /// The same for operations of a run that may be long.
-    #[doc(hidden)]
     pub fn count(operations: impl Iterator<Item = Operation>, precision: Precision) -> Self {
         let mut count = Count::new(precision);
         operations.for_each(|operation| count.add(&operation));
@@ -172,7 +166,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         checks,
         limits,
         kinds: failover::kinds(&failovers),
-        series: series::by_value(run.rows().iter(), run.end_s()),
+        series: series::buckets(run.rows().iter(), run.end_s()),
         waits: waits::find(run, &failovers, &stalls),
         stalls,
         excludes_stalls: run.scenario.pass.limits.iter().any(|limit| limit.excludes_stalls),

@@ -40,12 +40,7 @@ impl Bucket {
 
 /// Puts operations into buckets, from 0 s until `end_s` and the last completion. They must come in order of their due
 /// times.
-pub fn buckets<'a>(operations: impl Iterator<Item = &'a Operation> + Clone, end_s: f64) -> Vec<Bucket> {
-    by_value(operations.copied(), end_s)
-}
-
-/// The same for operations that need not be in memory.
-pub fn by_value(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
+pub fn buckets(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
     let last_s = operations.clone().filter_map(|operation| operation.done_s()).fold(end_s, f64::max);
     let count = (last_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let mut buckets: Vec<Bucket> =
@@ -97,7 +92,7 @@ mod tests {
             operation(199, None, OutcomeKind::Unknown),
             operation(200, None, OutcomeKind::Shed),
         ];
-        let buckets = buckets(operations.iter(), 0.4);
+        let buckets = buckets(operations.into_iter(), 0.4);
         assert_eq!(buckets.len(), 4);
         let counts: Vec<_> = buckets.iter().map(|b| (b.offered, b.ok, b.failed, b.unknown, b.shed)).collect();
         assert_eq!(counts, [(1, 0, 0, 0, 0), (2, 0, 1, 1, 0), (1, 1, 0, 0, 1), (0, 0, 0, 0, 0)]);

@@ -65,6 +65,31 @@ fn a_url_gets_exactly_the_requests_that_curl_would_send() {
 }
 
 #[test]
+fn two_hundred_requests_each_have_their_own_figures() {
+    let server = Server::start(None);
+    let requests: String = (0..200).map(|n| format!("client.http.r{n}.request = 'GET /r{n}'\n")).collect();
+    let project = project(&requests);
+    let options = [
+        "--url",
+        &server.url,
+        "--rate=600",
+        "--duration=4s",
+        "--set=load.timeout=60s",
+        "--set=pass.implied=[]",
+        "--limit=r199.ok > 0",
+    ];
+    let run = project.run(&options);
+    run.exits(0);
+    let seen = server.take();
+    let count = |name: &str| seen.iter().filter(|request| request.uri().path()[1..] == *name).count();
+    for name in (0..200).map(|n| format!("r{n}")) {
+        assert_eq!(run.summary["operations"][&name]["ok"], count(&name), "{name}");
+        assert!(run.summary["latency_ms"][&name]["p50"].is_number(), "{name}");
+    }
+    assert_eq!(run.summary["limits"][0]["value"], count("r199") as f64);
+}
+
+#[test]
 fn errors_and_timeouts_count_as_failed_and_only_timeouts_as_slow() {
     let server = Server::start(None);
     let project = Project::empty();

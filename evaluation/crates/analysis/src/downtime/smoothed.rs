@@ -1,6 +1,6 @@
 //! A load in which each half second counts as one request, so that a trickle of answers does not end an outage.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evaluation_run::Operation;
 use loadgen_record::table::Storage;
@@ -23,9 +23,10 @@ pub(crate) struct Slot {
     waiting: i64,
 }
 
-/// What happened in each slot of the load, for each kind of operation and for all (`None`).
+/// What happened in each slot of the load, for each of the `main` operations and for all (`None`).
 pub(crate) fn slots(
     operations: impl Iterator<Item = Operation>,
+    main: &BTreeSet<OperationId>,
     end_s: f64,
 ) -> BTreeMap<Option<OperationId>, Vec<Slot>> {
     let count = (end_s / SLOT_S) as usize;
@@ -36,7 +37,9 @@ pub(crate) fn slots(
             continue;
         };
         // The last one takes what happened after the load.
-        let slots = kinds.entry(Some(operation.kind)).or_insert_with(|| vec![Slot::default(); count + 1]);
+        let slots = kinds
+            .entry(main.get(&operation.kind).copied())
+            .or_insert_with(|| vec![Slot::default(); count + 1]);
         match operation.outcome {
             OutcomeKind::Ok => slots[done].answered += 1,
             _ => slots[done].failed += 1,

@@ -147,13 +147,6 @@ impl Failover {
         self.stretches().find(is_told).unwrap_or(&self.unavailable)
     }
 
-    /// The longest outage that is distinguishable from noise, at the fault or at the healing. If there is none, the one
-    /// at the fault.
-    pub fn worst_stretch(&self) -> &Unavailable {
-        let told = self.stretches().filter(|u| u.is_distinguishable() == Some(true));
-        told.max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms())).unwrap_or(&self.unavailable)
-    }
-
     /// Whether an outage of this fault is the one at the healing.
     pub fn is_at_healing(&self, stretch: &Unavailable) -> bool {
         self.healing.as_ref().is_some_and(|healing| std::ptr::eq(healing, stretch))

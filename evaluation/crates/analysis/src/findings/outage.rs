@@ -69,7 +69,7 @@ impl Outage {
 /// The longest outage of all operations, or else of one kind.
 pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Finding> {
     let stalls = LazyCell::new(|| run.stalls().with_doubts());
-    let slots = smoothed::slots(run.rows_after_warmup(), run.end_s());
+    let slots = smoothed::slots(run.rows_after_warmup(), &run.scenario.load.main_operations(), run.end_s());
     let of_kind = |kind: Option<OperationId>| {
         let is_of_kind = move |operation: &Operation| kind.is_none_or(|kind| operation.kind == kind);
         let mut spans = smoothed::downtime(slots.get(&kind)?);

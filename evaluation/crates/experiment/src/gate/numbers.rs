@@ -10,6 +10,7 @@ use evaluation_analysis::{
     findings::{Kind, Rule},
 };
 use evaluation_run::RunDirectory;
+use loadgen_record::statistics::LatencyRecorder;
 use loadgen_scenario::{Driver, Implied, OutcomeKind};
 
 use super::{Metric, alike};
@@ -140,9 +141,15 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
     }
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
     let min_answers = if run.scenario.system().has_known_noise { MIN_ANSWERS } else { MIN_CUSTOM_ANSWERS };
-    for kind in assessment.by_operation.keys() {
-        let latencies =
-            Tally::count(run.rows_after_warmup().filter(|o| o.kind == *kind), run.precision()).latencies;
+    let mut each: BTreeMap<_, _> =
+        assessment.by_operation.keys().map(|kind| (kind, LatencyRecorder::new(run.precision()))).collect();
+    for operation in run.rows_after_warmup() {
+        if let Some(latencies) = each.get_mut(&operation.kind) {
+            latencies.add(operation.latency_ns());
+        }
+    }
+    for (kind, latencies) in each {
+        let latencies = latencies.finish();
         if latencies.count() >= min_answers {
             values.extend(latencies.quantile_ms(0.5).map(|ms| (Metric::Median(*kind), ms)));
         }

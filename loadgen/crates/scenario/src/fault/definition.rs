@@ -100,6 +100,7 @@ pub trait Definition: Debug + Send + Sync {
     }
 
     /// Declares its settings, in the order in which they are written.
+    #[doc(hidden)]
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         Vec::new()
     }
@@ -132,6 +133,7 @@ pub trait Definition: Debug + Send + Sync {
     }
 
     /// Why this driver does not support all of its settings; `None` if it does.
+    #[doc(hidden)]
     fn partly_unavailable(&self, _: Driver) -> Option<&'static str> {
         None
     }
@@ -163,21 +165,25 @@ pub trait Definition: Debug + Send + Sync {
     }
 
     /// Whether the node loses data that it has synced. The others must then have it.
+    #[doc(hidden)]
     fn destroys_data(&self) -> bool {
         false
     }
 
     /// Whether syncs fail, which leaves data in the page cache that is not on the disk.
+    #[doc(hidden)]
     fn fails_syncs(&self) -> bool {
         false
     }
 
     /// Whether it limits the transfer rate of links.
+    #[doc(hidden)]
     fn limits_bandwidth(&self) -> bool {
         false
     }
 
     /// Whether it takes the node out until it is healed and disturbs no other, so that the rest must go on serving.
+    #[doc(hidden)]
     fn is_local_outage(&self) -> bool {
         false
     }
