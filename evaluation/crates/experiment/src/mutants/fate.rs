@@ -1,12 +1,10 @@
 //! One run, with a bug or without. It runs in a child process, so that its clients and nodes have the bug, but this
 //! process does not.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use evaluation_analysis::findings::Kind;
 use evaluation_run::escape;
 use serde::Deserialize;
 use veil_types::mutant::{Mutant, VARIABLE};
@@ -16,9 +14,6 @@ use crate::{
     child::{Interrupts, this_program},
     simulate::SeedResult,
 };
-
-/// How the last message of a failing node begins.
-const LAST_WORDS: [&str; 2] = ["panicked at", "this node cannot continue"];
 
 /// The scenario's file in the source tree of this program, so that it can be changed without a new build.
 pub(super) fn file(scene: Scene) -> PathBuf {
@@ -54,23 +49,8 @@ pub(super) fn of(
         return Ok(interrupts.run(command)?.result::<Seeds>().context("there is no result")?.fate());
     }
     Ok(match interrupts.run(command)?.result::<Summary>() {
-        Ok(summary) => {
-            let ended = last_words(&out.join(&summary.run).join("nodes"));
-            summary.fate(ended)
-        }
+        Ok(summary) => summary.fate(),
         Err(error) => Fate::Inconclusive { reason: escape::line(&format!("there is no report: {error}")) },
-    })
-}
-
-/// The last message of a node that has ended by itself, if there is one.
-fn last_words(nodes: &Path) -> Option<String> {
-    let logs = fs::read_dir(nodes).ok()?.flatten().map(|node| node.path().join("log.txt"));
-    let mut printed = logs.filter_map(|log| Some(String::from_utf8_lossy(&fs::read(log).ok()?).into_owned()));
-    printed.find_map(|log| {
-        let mut lines = log.lines().skip_while(|line| !LAST_WORDS.iter().any(|last| line.contains(last)));
-        // The message of a panic is on the next line.
-        let (first, next) = (lines.next()?, lines.next().unwrap_or_default());
-        Some(format!("{first} {next}").trim_end().to_owned())
     })
 }
 
@@ -118,11 +98,17 @@ impl Seeds {
 /// The parts of `summary.json` that are needed here.
 #[derive(Debug, Deserialize)]
 struct Summary {
-    run: String,
     verdict: String,
     reasons: Vec<String>,
     checks: Vec<Check>,
     limits: Vec<Limit>,
+    findings: Vec<RunFinding>,
+}
+
+#[derive(Debug, Deserialize)]
+struct RunFinding {
+    kind: String,
+    text: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -142,8 +128,8 @@ struct Limit {
 }
 
 impl Summary {
-    /// The result for the bug. `ended` is the last message of a node that has ended by itself.
-    fn fate(self, ended: Option<String>) -> Fate {
+    /// The result for the bug.
+    fn fate(self) -> Fate {
         let checks = self.checks.into_iter().filter(|check| check.result == "fail").map(|check| Finding {
             witness: Witness::Check,
             by: check.name,
@@ -157,13 +143,14 @@ impl Summary {
             violations: 0,
             example: limit.shown,
         });
-        let ended = ended.map(|words| Finding {
+        let crash = self.findings.into_iter().find(|finding| finding.kind == Kind::Crash.name());
+        let crash = crash.map(|crash| Finding {
             witness: Witness::Node,
             by: "node crashed".to_owned(),
             violations: 0,
-            example: words,
+            example: escape::line(&crash.text),
         });
-        let findings: Vec<Finding> = checks.chain(limits).chain(ended).collect();
+        let findings: Vec<Finding> = checks.chain(limits).chain(crash).collect();
         match self.verdict.as_str() {
             _ if findings.iter().any(|finding| finding.witness == Witness::Check) => Fate::Found { findings },
             _ if !findings.is_empty() => Fate::Noticed { findings },
@@ -181,11 +168,17 @@ mod tests {
         let text = format!(
             r#"{{
                 "run": "load-1", "verdict": "{verdict}", "reasons": ["so it is"], "more": 1,
+                "findings": [{{ "kind": "undecided", "text": "no node has panicked" }}],
                 "checks": [{{ "name": "quota", "result": "{check}", "violations": 2, "details": ["one", "two"] }}],
                 "limits": [{{ "text": "recovered", "holds": {holds}, "undecided": {undecided}, "shown": "0 of 1" }}]
             }}"#
         );
         serde_json::from_str(&text).unwrap()
+    }
+
+    fn crashed(mut summary: Summary) -> Summary {
+        summary.findings.push(RunFinding { kind: "crash".to_owned(), text: "panicked".to_owned() });
+        summary
     }
 
     #[test]
@@ -218,11 +211,10 @@ mod tests {
 
     #[test]
     fn a_limit_that_fails_alone_finds_no_bug() {
-        let fate =
-            |ended: Option<&str>, holds| summary("fail", "pass", holds, false).fate(ended.map(str::to_owned));
-        for (fate, witness) in
-            [(fate(None, false), Witness::Limit), (fate(Some("panicked"), true), Witness::Node)]
-        {
+        for (fate, witness) in [
+            (summary("fail", "pass", false, false).fate(), Witness::Limit),
+            (crashed(summary("fail", "pass", true, false)).fate(), Witness::Node),
+        ] {
             let Fate::Noticed { findings } = fate else { panic!("{fate:?}") };
             assert_eq!(findings.iter().map(|finding| finding.witness).collect::<Vec<_>>(), [witness]);
         }
@@ -230,16 +222,15 @@ mod tests {
 
     #[test]
     fn a_bug_is_found_by_what_failed_and_by_nothing_that_was_not_seen() {
-        let Fate::Found { findings } = summary("fail", "fail", false, false).fate(Some("panicked".into()))
-        else {
+        let Fate::Found { findings } = crashed(summary("fail", "fail", false, false)).fate() else {
             panic!("not found")
         };
         let found: Vec<_> =
             findings.iter().map(|f| (f.by.as_str(), f.violations, f.example.as_str())).collect();
         let expected = [("quota", 2, "one"), ("recovered", 0, "0 of 1"), ("node crashed", 0, "panicked")];
         assert_eq!(found, expected);
-        assert_eq!(summary("pass", "pass", true, false).fate(None), Fate::Survived);
-        let unseen = summary("inconclusive", "inconclusive", false, true).fate(None);
+        assert_eq!(summary("pass", "pass", true, false).fate(), Fate::Survived);
+        let unseen = summary("inconclusive", "inconclusive", false, true).fate();
         assert_eq!(unseen, Fate::Inconclusive { reason: "so it is".to_owned() });
     }
 }
