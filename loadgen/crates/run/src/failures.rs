@@ -32,6 +32,13 @@ pub(crate) fn crashes(reports: &[Crash], failures: &[Interruption]) -> Vec<NodeP
     crashes
 }
 
+/// A driver's report, with the first fault that found the member dead.
+pub(crate) fn of_crash(crash: &Crash, failures: &[Interruption]) -> Interruption {
+    let found = failures.iter().find(|one| one.cause == Cause::Crash && one.member == crash.member);
+    let (fault, at_s) = found.map_or((None, None), |found| (found.fault, found.at_s));
+    Interruption { member: crash.member, fault, at_s, ..Interruption::new(Cause::Crash, crash) }
+}
+
 /// Why the run is not complete. An early end explains other failures, but not a member that does not start.
 pub(crate) fn interruptions(
     early_end: Option<Interruption>,

@@ -184,17 +184,20 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         processes.end().await;
         if let Some(mut crash) = processes.crash() {
             crash.member = crash.member.map(|member| member + offset);
+            crash.evidence = redaction.secrets.redact(&crash.evidence);
             crashes.push(crash);
         }
+    }
+    // Before they are cut short, which could leave a part of a secret.
+    for failure in &mut ended.failures {
+        failure.detail = redaction.secrets.redact(&failure.detail);
     }
     // The signal that has stopped the run may also have reached its nodes.
     if !*stop.borrow() {
         problems.splice(..0, failures::crashes(&crashes, &ended.failures));
     }
     // They come first, as they are the likely cause of other failures.
-    let crashes = crashes
-        .iter()
-        .map(|crash| Interruption { member: crash.member, ..Interruption::new(Cause::Crash, crash) });
+    let crashes = Vec::from_iter(crashes.iter().map(|crash| failures::of_crash(crash, &ended.failures)));
     ended.failures.splice(..0, crashes);
     // These quote logs.
     let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);

@@ -36,6 +36,7 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
     let silent = readback.flat_map(|readback| &readback.silent);
     let silent = silent.map(|(node, why)| (Some(*node), Symptom::NotServing, why));
     let not_started = not_started(run);
+    let interruptions = run.interruptions();
     let findings = recorded.chain(silent).filter_map(|(id, symptom, detail)| {
         let members = Vec::from_iter(id.map(|id| Member::of(run, id)));
         let name = members.first().map_or("a process", |member| &member.name);
@@ -52,7 +53,14 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
                 (Kind::Diverged, Rule::ReplicasAgree, format!("the replicas diverged: {detail}"))
             }
         };
-        Some(Finding { members, evidence: vec![detail.clone()], ..Finding::new(kind, rule, text) })
+        let noticed = interruptions.iter().find(|one| one.cause == Cause::Crash && one.member == id);
+        Some(Finding {
+            members,
+            span_s: noticed.and_then(|one| one.at_s.zip(one.at_s)),
+            fault: noticed.and_then(|one| one.fault),
+            evidence: vec![detail.clone()],
+            ..Finding::new(kind, rule, text)
+        })
     });
     findings.collect()
 }
