@@ -101,8 +101,8 @@ pub(crate) fn this_program() -> Command {
 pub(crate) async fn run(mut command: Command, cancel: impl Future) -> Result<Option<Exited>, ChildError> {
     let (stdout, stderr) = (buffer()?, buffer()?);
     command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
-    // In a group of its own, it does not get Ctrl-C.
-    let mut child = command.process_group(0).kill_on_drop(true).spawn()?;
+
+    let mut child = command.kill_on_drop(true).spawn()?;
     let Some(status) = wait(&mut child, cancel).await? else { return Ok(None) };
     Ok(Some(Exited { status, stdout: contents(stdout)?, stderr: contents(stderr)? }))
 }

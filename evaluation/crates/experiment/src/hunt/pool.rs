@@ -94,6 +94,8 @@ impl Pool {
         command
             .args(self.is_prepared.get().then_some("--prepared"))
             .args(self.keep_data.then_some("--keep-data"));
+        // In a group of its own, it does not get Ctrl-C.
+        command.process_group(0);
         let mut cancelled = self.cancelled.subscribe();
         let Some(exited) = child::run(command, cancelled.wait_for(|cancelled| *cancelled)).await? else {
             return Ok(None);

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use evaluation_analysis::findings::Kind;
+use evaluation_analysis::findings::Rule;
 use evaluation_run::escape;
 use serde::Deserialize;
 use veil_types::mutant::{Mutant, VARIABLE};
@@ -107,7 +107,7 @@ struct Summary {
 
 #[derive(Debug, Deserialize)]
 struct RunFinding {
-    kind: String,
+    rule: String,
     text: String,
 }
 
@@ -143,7 +143,10 @@ impl Summary {
             violations: 0,
             example: limit.shown,
         });
-        let crash = self.findings.into_iter().find(|finding| finding.kind == Kind::Crash.name());
+        let crash = self
+            .findings
+            .into_iter()
+            .find(|finding| [Rule::NoCrash, Rule::Restarts].iter().any(|rule| rule.name() == finding.rule));
         let crash = crash.map(|crash| Finding {
             witness: Witness::Node,
             by: "node crashed".to_owned(),
@@ -177,7 +180,7 @@ mod tests {
     }
 
     fn crashed(mut summary: Summary) -> Summary {
-        summary.findings.push(RunFinding { kind: "crash".to_owned(), text: "panicked".to_owned() });
+        summary.findings.push(RunFinding { rule: "no_crash".to_owned(), text: "panicked".to_owned() });
         summary
     }
 

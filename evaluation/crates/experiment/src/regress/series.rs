@@ -90,7 +90,8 @@ fn record(mut command: Command, out: &Path, interrupts: &Interrupts) -> anyhow::
     let finished = || run_folders(out).unwrap_or_default();
     let before: BTreeSet<PathBuf> = finished().into_iter().collect();
     fs::create_dir_all(out).with_context(|| out.display().to_string())?;
-    command.arg("--out").arg(out);
+    // In a group of its own, it does not get Ctrl-C.
+    command.arg("--out").arg(out).process_group(0);
     let ended = interrupts.run(command);
     if ended.is_err() {
         let begun = fs::read_dir(out)?.flatten().map(|entry| entry.path());

@@ -77,6 +77,8 @@ impl Simulator {
         command.arg("seed").arg(&file).arg(seed.to_string()).arg(&out).env_remove(TREE);
         command.args(self.liveness.then_some("--liveness")).args(self.backlog.then_some("--catch-up"));
         command.arg("--parent").arg(process::id().to_string());
+        // In a group of its own, it does not get Ctrl-C.
+        command.process_group(0);
         let limit = hung_after(scenario);
         let exited = child::run(command, sleep(limit)).await?;
         fs::remove_file(&file).with_context(|| file.display().to_string())?;
