@@ -63,6 +63,10 @@ impl Recorded {
     fn compare(&mut self, file: &Path, now: &Value) {
         let place = format!("{} ", file.strip_prefix(&self.folder).unwrap().display());
         self.differences.extend(differences(&place, &read(file), now));
+        // A key that a scenario gains changes its run.
+        if file.extension().is_some_and(|it| it == "toml") {
+            self.differences.extend(differences(&format!("{place}(reversed) "), now, &read(file)));
+        }
         self.compared += 1;
     }
 
