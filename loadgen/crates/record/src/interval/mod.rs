@@ -69,8 +69,8 @@ impl Interval {
     }
 
     fn group(&mut self, kind: OperationId, outcome: OutcomeKind, measured: bool) -> &mut Times {
-        let found = self.ended.binary_search_by_key(&(kind, outcome, measured), |ended| {
-            (ended.kind, ended.outcome, ended.measured)
+        let found = self.ended.binary_search_by_key(&(kind, outcome, !measured), |ended| {
+            (ended.kind, ended.outcome, !ended.measured)
         });
         let place = found.unwrap_or_else(|place| {
             self.ended.insert(place, Ended { kind, outcome, measured, times: Times::default() });

@@ -80,7 +80,7 @@ impl ModelSpec {
 
     pub(super) fn mix(&self) -> Vec<(OperationKind, u32)> {
         let mut mix = Vec::from_iter(self.functions.iter().map(|function| (function.kind, function.weight)));
-        mix.sort_unstable();
+        mix.sort_by_key(|&(kind, _)| (Some(kind) != self.probe, kind));
         mix
     }
 }
