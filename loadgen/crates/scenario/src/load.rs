@@ -88,11 +88,14 @@ impl Load {
     pub fn main_operations(&self) -> BTreeSet<OperationId> {
         const FEW: usize = 20;
         const MIN_SHARE: f64 = 0.02;
+        const MIN_PER_SECOND: f64 = 20.0;
+        let rate = self.stages.iter().map(Stage::operations).sum::<f64>() / self.length().as_secs_f64();
+        let min_share = MIN_SHARE.min(MIN_PER_SECOND / rate);
         let total: f64 = self.mix.values().copied().map(f64::from).sum();
         let own = self
             .mix
             .iter()
-            .filter(|(_, weight)| self.mix.len() <= FEW || f64::from(**weight) >= MIN_SHARE * total);
+            .filter(|(_, weight)| self.mix.len() <= FEW || f64::from(**weight) >= min_share * total);
         own.map(|(id, _)| *id).chain(OperationKind::KNOWN.map(Into::into)).collect()
     }
 

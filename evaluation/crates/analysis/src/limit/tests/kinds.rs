@@ -36,6 +36,27 @@ fn the_figures_of_a_fault_are_those_of_the_worst_kind_even_if_it_bites_late() {
 }
 
 #[test]
+fn a_rare_request_that_was_last_sent_during_a_fault_does_not_deny_recovery() {
+    use loadgen_scenario::OperationId;
+    for (names, passes) in [(200, true), (2, false)] {
+        let mut run = plan_with_fault(&[]).run();
+        lose_grants(&mut run, 10.0..11.0);
+        run.scenario.load.mix = (0..names).map(|index| (OperationId::own(index), 1)).collect();
+        for (index, operation) in run.history.operations.iter_mut().enumerate() {
+            operation.kind = OperationId::own(1 + index % (names - 1));
+        }
+        let lost = run.history.operations.iter_mut().find(|o| o.outcome == OutcomeKind::Unknown);
+        lost.unwrap().kind = OperationId::own(0);
+        let reports = evaluate(&run, &failover::analyse(&run));
+        assert_eq!(
+            reports.iter().filter(|report| report.implied.is_some()).all(|report| report.holds),
+            passes,
+            "{reports:#?}"
+        );
+    }
+}
+
+#[test]
 fn work_that_is_lost_soon_after_the_healing_belongs_to_the_fault() {
     let mut run = plan_with_fault(&[]).run();
     lose_grants(&mut run, 16.0..17.0);

@@ -122,7 +122,10 @@ fn a_limit_without_samples_fails() {
     // Operations there are, but none of this kind.
     let reports = judge(
         SyntheticRun::leader_kill().run(),
-        vec![limit(latency, Comparison::Less, 1e9, Window::Measured)],
+        vec![Limit {
+            operation: Some(OperationKind::Seal.into()),
+            ..limit(latency, Comparison::Less, 1e9, Window::Measured)
+        }],
     );
     assert_eq!(reports[0].shown, "no samples: no seal was due in this window");
 }
