@@ -62,7 +62,7 @@ impl Recorded {
     /// Compares a recorded file with what is made today.
     fn compare(&mut self, file: &Path, now: &Value) {
         let place = format!("{} ", file.strip_prefix(&self.folder).unwrap().display());
-        self.differences.extend(differences(&place, &read(file), now));
+        self.differences.extend(differences(&place, &corrected(file), now));
         // A key that a scenario gains changes its run.
         if file.extension().is_some_and(|it| it == "toml") {
             self.differences.extend(differences(&format!("{place}(reversed) "), now, &read(file)));
@@ -102,6 +102,20 @@ fn read(file: &Path) -> Value {
             table.headers().unwrap().iter().enumerate().map(|(at, name)| (name, column(at))).collect()
         }
     }
+}
+
+/// A recorded file without the release's error: `failover.csv` had named requests in the columns of other operations.
+fn corrected(file: &Path) -> Value {
+    let mut recorded = read(file);
+    if name(file) == "failover.csv" {
+        let sent = &read(&file.with_file_name("summary.json"))["operations"];
+        for other in
+            ["register", "seal", "discover", "view", "grant"].iter().filter(|name| sent[name].is_null())
+        {
+            recorded[format!("unavailable_{other}_ms")]["cells"].as_array_mut().unwrap().fill(json!(""));
+        }
+    }
+    recorded
 }
 
 /// A scenario without its folder, which depends on where it was read.
