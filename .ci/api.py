@@ -15,6 +15,7 @@ A dependency whose types or traits the API exposes is a fact too, with the part 
 import json
 import os
 import re
+import re
 import subprocess
 import sys
 import tempfile
@@ -109,6 +110,11 @@ class Api:
         while self.queue:
             item = self.queue.popleft()
             self.facts |= set(Printer(self, item.crate).facts(self.names[item], item))
+        # rustdoc lists a conversion under its source too, but only while both types are in one crate.
+        for fact in released:
+            conversion = re.fullmatch(r"(\S+) impl From<\1> for (\S+)", fact)
+            if conversion and f"{conversion[2]} impl From<{conversion[1]}>" in self.facts:
+                self.facts.add(fact)
 
     def resolve(self, crate: Crate, one: int | None) -> Item | None:
         """The definition of an item, behind aliases that only rename. `None` if it is not of the workspace."""
