@@ -120,7 +120,7 @@ impl Scenario {
 }
 
 /// The text of a scenario that has not been parsed yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ScenarioText(loadgen_scenario::ScenarioText);
 
 impl ScenarioText {

@@ -85,7 +85,7 @@ fn by_name(run: &RunDirectory, assessment: &Assessment) -> Option<Sketch> {
     } else {
         "each request"
     };
-    drawing.head(&format!("Latency by percentile, for {which}"), (LEFT, 28.0), 15.0);
+    drawing.head(format!("Latency by percentile, for {which}"), (LEFT, 28.0), 15.0);
     let mut top = 0.0;
     for panel in parts.chunks(IN_A_PANEL) {
         let legend: Vec<_> = panel.iter().map(|part| (Mark::Line, part.ink, part.name.as_str())).collect();

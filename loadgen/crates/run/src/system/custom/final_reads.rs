@@ -116,8 +116,7 @@ impl CustomSystem {
         let client = CustomClient::new(&self.custom, self.client.nodes() as u32, &options)
             .map_err(DriverError::new)?;
         if self.spec().ending == Ending::Drain {
-            self.record(OperationKind::Get.into(), start, self.drain(&client).await)
-                .map_err(DriverError::new)?;
+            self.record(OperationKind::Get, start, self.drain(&client).await).map_err(DriverError::new)?;
         }
         let ops = match model.reading() {
             // Nothing says that its reads of missing keys must succeed.

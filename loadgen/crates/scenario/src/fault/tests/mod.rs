@@ -213,7 +213,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     for period_ms in [100, 400, 1_000, 5_000] {
         let kind = Flapping { period: Period(Duration::from_millis(period_ms)), cut: SILENT };
         let fake = FakeCluster::new(3);
-        let effect = effect_of(kind.clone(), &fake, 2);
+        let effect = effect_of(kind, &fake, 2);
         effect.inject(&fake).await.unwrap();
         let mut verified = Ok(());
         let until = async { verified = effect.verify(&fake, &healthy).await };
@@ -224,7 +224,7 @@ async fn flapping_is_seen_at_any_pace_and_what_stands_still_is_found() {
     for (lie, expected) in [(true, "still came through"), (false, "connections still fail")] {
         let mut fake = FakeCluster::new(3);
         fake.lie = Some(lie);
-        let error = effect_of(kind.clone(), &fake, 2).verify(&fake, &healthy).await.unwrap_err().to_string();
+        let error = effect_of(kind, &fake, 2).verify(&fake, &healthy).await.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
