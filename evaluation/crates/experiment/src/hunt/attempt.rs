@@ -91,7 +91,9 @@ fn judge(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Outcome> 
 fn examine(mut run: RunDirectory) -> Outcome {
     let end_s = run.scenario.load.length().as_secs_f64();
     let downtime = downtime::of(&run, writes(&run));
-    let outage_s = downtime.rows().last().filter(|last| last.open_ended).map_or(0.0, gap_s);
+    // A run that ended early has shown no service for the rest of its load.
+    let unseen_s = end_s - run.end_s();
+    let outage_s = downtime.rows().last().filter(|last| last.open_ended).map_or(0.0, gap_s) + unseen_s;
     let healed_s = events(&run, EventKind::Heal).map(|heal| heal.completed_s).fold(0.0, f64::max);
     // Dense faults and a busy machine cause shorter outages in a correct system.
     let is_long = match run.scenario.faults[..] {
