@@ -323,7 +323,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         Command::Try(args) => trial::main(&args),
         Command::Export(args) => export::main(&args).map(|()| ExitCode::SUCCESS),
         Command::Schema => {
-            console::print(&format!("{:#}\n", loadgen_scenario::keys::schema()))?;
+            console::print(&format!("{:#}\n", loadgen_scenario::schema::schema()))?;
             Ok(ExitCode::SUCCESS)
         }
         Command::Check(args) => check::main(&args),

@@ -27,7 +27,7 @@ fn the_page_of_checks_is_up_to_date() {
 #[test]
 fn the_page_of_scenario_keys_is_up_to_date() {
     let mut body = "[Scenarios](scenarios.md) explains what they do.\n".to_owned();
-    for table in loadgen_scenario::keys::tables() {
+    for table in loadgen_scenario::schema::tables() {
         body += &format!("\n## {}\n\n| key | default | description |\n| --- | --- | --- |\n", table.title);
         for key in &table.keys {
             let is_value =

@@ -13,6 +13,7 @@ pub mod heat_map;
 pub mod inference;
 pub mod limit;
 pub mod quantile_line;
+mod range_maximum;
 #[doc(hidden)]
 pub mod released;
 pub mod series;

@@ -74,6 +74,13 @@ fn is_covered(finding: &Finding, earlier: &[Finding]) -> bool {
         })
 }
 
+impl Finding {
+    /// The verdict of a run that has only this finding.
+    pub fn verdict(&self) -> Verdict {
+        if self.is_failure() { Verdict::Fail } else { Verdict::Inconclusive }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use evaluation_run::{RunDirectory, synthetic::SyntheticRun};

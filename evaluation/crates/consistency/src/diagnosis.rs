@@ -1,7 +1,5 @@
 //! What the explanation of an anomaly says, as data.
 
-use crate::{history::Op, object::Object};
-
 /// What a checker knows about an [`Anomaly`](crate::Anomaly) besides its name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Diagnosis {
@@ -18,14 +16,4 @@ pub struct LostWrite {
     pub start_index: u64,
     /// Its function.
     pub f: String,
-}
-
-impl Diagnosis {
-    /// This write is gone. Only an acknowledged one counts as lost.
-    pub(crate) fn loss(object: &Object, write: Option<&Op>) -> Self {
-        let write = write.filter(|write| write.is_ok());
-        let lost_write =
-            write.map(|write| LostWrite { start_index: write.begin.into(), f: object.f(write).to_owned() });
-        Self { variant: None, lost_write }
-    }
 }

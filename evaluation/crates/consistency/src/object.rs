@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::HashMap};
 use serde_json::Value;
 
 use crate::{
-    History, Model, Operation,
+    Diagnosis, History, LostWrite, Model, Operation,
     history::{NONE, Op},
     value::{Interner, brief, show},
 };
@@ -143,4 +143,14 @@ fn tuple_key(history: &History, op: &Op) -> Option<Value> {
     let Value::Array(pair) = history.argument(op) else { return None };
     let [key, value] = <[Value; 2]>::try_from(pair).ok()?;
     (op.key == NONE && (history.f(op) != "cas" || value.is_array())).then_some(key)
+}
+
+impl Diagnosis {
+    /// This write is gone. Only an acknowledged one counts as lost.
+    pub(crate) fn loss(object: &Object, write: Option<&Op>) -> Self {
+        let write = write.filter(|write| write.is_ok());
+        let lost_write =
+            write.map(|write| LostWrite { start_index: write.begin.into(), f: object.f(write).to_owned() });
+        Self { variant: None, lost_write }
+    }
 }

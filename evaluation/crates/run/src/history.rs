@@ -1,9 +1,13 @@
 //! Joins the two records that a history has of each operation, and tells whether the history is complete, and which
 //! release wrote it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use loadgen_record::{Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply};
+use loadgen_record::{
+    Call, Counted, HistoryRecord, Manifest, Operation, Outcome, Reply,
+    limit::Stalls,
+    table::{Storage, Table},
+};
 use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
 
 use crate::{
@@ -12,7 +16,6 @@ use crate::{
     exchange::{self, Exchanges},
     hash::HashMap,
     listings::{self, Asked, Listings},
-    long::Spilled,
     sort::sort,
     standard::{Events, StandardHistory},
 };
@@ -268,6 +271,21 @@ impl RunDirectory {
     pub fn release(&self) -> Option<Release> {
         // Neither of them measured the machine.
         Release::of(&self.manifest).filter(|_| self.machine.is_empty())
+    }
+}
+
+/// The operations of a long run, in place of [`History::operations`].
+#[derive(Debug, PartialEq)]
+pub struct Spilled {
+    pub(crate) storage: Storage,
+    pub(crate) operations: Table<Operation>,
+    /// Finding them takes a pass over all operations.
+    pub(crate) stalls: OnceLock<Stalls>,
+}
+
+impl Spilled {
+    pub(crate) fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
+        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
     }
 }
 

@@ -1,32 +1,14 @@
 //! The operations of a run for the analysis, which reads them in order of their due times: from memory or, for a long
 //! run, from a temporary file.
 
-use std::sync::{Arc, OnceLock};
-
 use loadgen_record::{
     HistoryRecord, Operation,
-    limit::Stalls,
     statistics::Precision,
     table::{Rows, Sorter, Storage, Table},
 };
 use loadgen_scenario::{OperationId, OutcomeKind};
 
-use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap};
-
-/// The operations of a long run, in place of [`History::operations`].
-#[derive(Debug, PartialEq)]
-pub struct Spilled {
-    storage: Storage,
-    operations: Table<Operation>,
-    /// Finding them takes a pass over all operations.
-    pub(crate) stalls: OnceLock<Stalls>,
-}
-
-impl Spilled {
-    fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
-        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
-    }
-}
+use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap, history::Spilled};
 
 /// Joins the records of a long run. It keeps neither requests nor answers, and forgets the numbers of operations that have
 /// ended.

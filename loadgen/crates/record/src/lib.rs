@@ -25,6 +25,7 @@ mod manifest;
 mod merge;
 mod nodes;
 mod operation;
+mod operations;
 mod outcome;
 #[doc(hidden)]
 pub mod problems;
@@ -56,7 +57,8 @@ pub use merge::merge;
 #[doc(hidden)]
 pub use merge::merge_named;
 pub use nodes::{NodeSample, read_node_samples, write_node_samples};
-pub use operation::{Operation, Operations};
+pub use operation::Operation;
+pub use operations::Operations;
 pub use outcome::{Listing, Outcome, Reply};
 pub use readback::{GrantState, GroupState, ImageState, InboxState, NodeReadback, Readback, Social};
 pub use stages::{STAGES, StageSample, read_stage_samples, write_stage_samples};

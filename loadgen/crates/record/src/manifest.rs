@@ -9,8 +9,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Bounds, HistoryCount, RecordError,
     bounds::{MAX_NAME, MAX_NODES, MAX_REASON, MAX_RECORDS, MAX_TIME_S},
-    formats,
+    events::MAX_FAULTS,
+    file, formats,
     interruption::Interruption,
+    problems::MAX_DETAIL,
     untrusted,
 };
 
@@ -150,7 +152,7 @@ impl Manifest {
     #[doc(hidden)]
     pub fn has_earlier_rules(run: &Path) -> bool {
         let read = |name| untrusted::read_text(&run.join(name), MAX_BYTES).ok();
-        let text = read(crate::file::MANIFEST).or_else(|| read(crate::file::UNFINISHED));
+        let text = read(file::MANIFEST).or_else(|| read(file::UNFINISHED));
         let stored = text.and_then(|text| serde_json::from_str::<serde_json::Value>(&text).ok());
         stored.is_some_and(|stored| stored["rules"].as_u64() < Some(RULES.into()))
     }
@@ -256,6 +258,53 @@ impl Manifest {
             .chain(containers)
             .chain(nodes)
             .map(|(field, name)| (field, name.as_str()))
+    }
+}
+
+/// The maximum number of interruptions in a manifest.
+const MAX_STORED: usize = 500;
+
+impl Interruption {
+    /// Reads those of a run directory. Runs of earlier releases and killed runs have none: see [`crate::legacy`].
+    ///
+    /// # Errors
+    /// If the manifest exists, but cannot be read or is malformed.
+    pub fn read(run: &Path) -> Result<Vec<Self>, RecordError> {
+        #[derive(Deserialize)]
+        struct Stored {
+            #[serde(default)]
+            interruptions: Vec<Interruption>,
+        }
+        let path = run.join(file::MANIFEST);
+        if !path.exists() {
+            return Ok(Vec::new());
+        }
+        let text = untrusted::read_text(&path, MAX_BYTES)?;
+        let Stored { interruptions } =
+            serde_json::from_str(&text).map_err(|e| RecordError::malformed(&path, e))?;
+        let bounds = Bounds::of(&path);
+        bounds.count("interruptions", interruptions.len(), MAX_STORED)?;
+        for one in &interruptions {
+            bounds.most("interruptions.fault", one.fault.unwrap_or(0) as u64, MAX_FAULTS - 1)?;
+            bounds.number("interruptions.at_s", one.at_s.unwrap_or(0.0), 0.0..=MAX_TIME_S)?;
+            bounds.text("interruptions.detail", &one.detail, 4 * MAX_DETAIL)?;
+        }
+        Ok(interruptions)
+    }
+
+    /// Writes the manifest of a run directory with the first of each cause and member: thousands of faults may have failed
+    /// for the same reason.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(run: &Path, manifest: &Manifest, mut interruptions: Vec<Self>) -> Result<(), RecordError> {
+        let mut seen = std::collections::BTreeSet::new();
+        interruptions.retain(|one| seen.insert((one.cause, one.member)));
+        interruptions.truncate(MAX_STORED);
+        for one in &mut interruptions {
+            one.detail = one.detail.chars().take(MAX_DETAIL).collect();
+        }
+        manifest.write_with(&run.join(file::MANIFEST), interruptions)
     }
 }
 

@@ -16,14 +16,16 @@ pub mod fault;
 mod file;
 #[doc(hidden)]
 pub mod keys;
-pub mod legacy;
+
 mod limit;
 mod limit_resource;
 mod limit_text;
 mod load;
+mod member;
 mod operation;
 #[doc(hidden)]
 pub mod random;
+pub mod schema;
 mod settle;
 mod shipped;
 mod system;
@@ -38,6 +40,7 @@ use std::time::Duration;
 pub use change::{Edit, ScenarioChange};
 pub use chaos::Chaos;
 pub use check::HistoryCheck;
+pub use custom::legacy;
 pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
@@ -48,12 +51,13 @@ pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};
 pub use limit_text::LimitError;
 pub use load::{Arrival, Images, Load, Origin, SplitError, Stage};
 pub use loadgen_cluster::{Driver, Host, NodeLimits, NodePrograms, SlowDisk};
+pub use member::Member;
 pub use operation::{OperationId, OperationKind, OutcomeKind};
 pub use system::{
     Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
 pub use system_properties::SystemProperties;
-pub use target::{After, Fault, Member, Target, Trigger, When};
+pub use target::{After, Fault, Target, Trigger, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;
 

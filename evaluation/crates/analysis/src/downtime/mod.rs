@@ -48,3 +48,6 @@ pub(crate) fn demand(run: &RunDirectory) -> impl Fn(&Operation) -> Demand {
         Demand { due_s, end_s, answered: operation.outcome == OutcomeKind::Ok && end_s <= seen_s }
     }
 }
+
+/// Service counts as not recovered only if users sent requests for at least this time, s.
+pub(crate) const DECIDING_S: f64 = 3.0;

@@ -2,7 +2,8 @@
 
 use loadgen_record::table::{Row, Table};
 
-use crate::failover::{DECIDING_S, Peaks};
+use super::DECIDING_S;
+use crate::range_maximum::Peaks;
 
 /// If the last users were refused at most this long before the end, there were requests until the end, s.
 const ASKED_S: f64 = 1.0;

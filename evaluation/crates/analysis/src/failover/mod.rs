@@ -19,7 +19,7 @@ mod noise;
 mod occurrence;
 mod part;
 mod quiet;
-mod range_maximum;
+
 mod recovery;
 mod service;
 mod tenures;
@@ -31,6 +31,7 @@ use std::collections::BTreeMap;
 use loadgen_record::{FIRST_SERVICE, process_name};
 use loadgen_scenario::{FailoverFigure, OperationId};
 
+pub(crate) use crate::downtime::DECIDING_S;
 pub use crate::downtime::Stretch;
 pub use analysis::analyse;
 pub(crate) use analysis::analyse_until_good;
@@ -38,12 +39,8 @@ pub(crate) use answers::Answers;
 use disturbance::Disturbances;
 pub use kind::{KindFigures, kinds};
 pub use noise::Noise;
-pub(crate) use range_maximum::Peaks;
 pub use service::Baseline;
 pub use unavailable::Unavailable;
-
-/// Service counts as not recovered only if users sent requests for at least this time, s.
-pub(crate) const DECIDING_S: f64 = 3.0;
 
 /// A fault, and its effect on users.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,8 +6,6 @@ use evaluation_run::RunDirectory;
 use loadgen_record::{FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, interruption::Cause};
 use loadgen_scenario::{HistoryCheck, Implied};
 
-use crate::verdict::Verdict;
-
 /// What was found. The failures come first, by their seriousness. The others make a run inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -214,11 +212,6 @@ impl Finding {
     /// Whether it fails the run. Otherwise, it makes it inconclusive.
     pub fn is_failure(&self) -> bool {
         self.kind < Kind::Incomplete && self.excuse.is_none()
-    }
-
-    /// The verdict of a run that has only this finding.
-    pub fn verdict(&self) -> Verdict {
-        if self.is_failure() { Verdict::Fail } else { Verdict::Inconclusive }
     }
 
     /// The text with the excuse.

@@ -4,7 +4,10 @@ use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{statistics::milliseconds, table::Rows};
 use loadgen_scenario::{Load, Window};
 
-use crate::failover::{Failover, Peaks, disturbed};
+use crate::{
+    failover::{Failover, disturbed},
+    range_maximum::Peaks,
+};
 
 /// The operations that each window contains.
 ///

@@ -9,7 +9,7 @@ use loadgen_cluster::{
 use serde_json::Value as Json;
 use veil_types::{NodeId, text::keyword};
 
-use super::{Address, Custom, Template, named::intern, node::commands};
+use super::{Address, Custom, Template, named::intern, template::commands};
 use crate::{
     document::{Invalid, Item, Section},
     fault::FaultKind,

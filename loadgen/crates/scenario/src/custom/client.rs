@@ -5,8 +5,9 @@ use std::{collections::BTreeMap, path::PathBuf};
 use super::{
     Function, HttpSettings, HttpVersion, Model, ModelSpec, NamedRequests, Request, Template, Timeouts,
     named::check_name,
-    node::{command, env},
+    node::env,
     request::{DataFiles, data, headers, version},
+    template::command,
     timeouts::TimeoutKeys,
 };
 use crate::{
@@ -237,4 +238,26 @@ fn requests(
         return Err(table.invalid("has no request for the load", "one with a weight above 0"));
     }
     Ok((requests, !is_standard))
+}
+
+impl HttpSettings {
+    fn read(client: &ClientKeys) -> Result<Self, Invalid> {
+        if client.get("key").is_some() {
+            client.need("cert", "the certificate that belongs to client.key")?;
+        }
+        let needs_tls = ["ca", "cert", "insecure", "server_name"].iter().any(|key| client.get(key).is_some());
+        Ok(Self {
+            headers: client.headers()?,
+            version: client.http_version()?,
+            redirects: client.redirects()?,
+            compressed: client.compressed()?,
+            tls: client.tls()?.unwrap_or(needs_tls),
+            ca: client.ca()?,
+            cert: client.cert()?,
+            key: client.key()?,
+            insecure: client.insecure()?,
+            server_name: client.server_name()?,
+            data: client.data()?,
+        })
+    }
 }

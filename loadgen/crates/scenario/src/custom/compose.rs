@@ -1,53 +1,15 @@
-//! The keys of `[node]` for a Compose project.
+//! The Compose project of a scenario.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use loadgen_cluster::compose::{ComposeOptions, External};
 
-use super::{Custom, TemplateError, node::NodeKeys};
-use crate::{
-    document::{Invalid, Item},
-    keys::Scope,
-};
+use super::{Custom, TemplateError};
 
-const FILES: &str = "the path of a Compose file, or a list of them";
-const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
 pub(super) const EXTERNAL: [(&str, External); 3] =
     [("shared", External::Shared), ("copy", External::Copy), ("empty", External::Empty)];
 /// Builds and pulls can be slow.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30 * 60);
-
-/// Reads the project, if there is one. Its paths are still relative, and it has no variables yet.
-pub(super) fn read(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
-    let Some(item) = keys.compose() else {
-        return match NodeKeys::table().given(Scope::Compose, keys) {
-            Some(item) => Err(item.invalid("given without node.compose", "no such key")),
-            None => Ok(None),
-        };
-    };
-    let files = if item.is_array() { strings(&item, FILES)? } else { vec![item.string(FILES)?.to_owned()] };
-    if files.is_empty() {
-        return Err(item.invalid("is empty", FILES));
-    }
-    let list = keys.need("services", SERVICES)?;
-    let services = strings(&list, SERVICES)?;
-    if !(1..=9).contains(&services.len()) {
-        return Err(list.invalid("is empty or too long", SERVICES));
-    }
-    Ok(Some(ComposeOptions {
-        files: files.into_iter().map(PathBuf::from).collect(),
-        is_exact: item.is_array(),
-        services,
-        env: BTreeMap::new(),
-        local_ports: Vec::new(),
-        external: keys.external()?,
-        timeout: keys.compose_timeout()?,
-    }))
-}
-
-fn strings(list: &Item, expected: &str) -> Result<Vec<String>, Invalid> {
-    list.array(expected)?.iter().map(|item| item.string(expected).map(str::to_owned)).collect()
-}
 
 impl Custom {
     /// The numbers in the description of a client that names this machine. Host and port may be separate arguments.

@@ -7,6 +7,7 @@ mod encoding;
 #[cfg(test)]
 mod http_tests;
 mod jinja;
+pub mod legacy;
 mod models;
 mod named;
 pub(crate) mod node;
@@ -36,17 +37,15 @@ pub use self::{
 };
 pub use self::{
     client::{Client, Driving, Route},
-    models::{Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep},
+    models::{Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep, Workload},
     node::{Node, Source},
     request::{Answer, Request, Response},
     running::Address,
     template::{Template, TemplateError, render_command},
-    workload::Workload,
 };
 use crate::{
     Cluster, HistoryCheck, Images, Load, Origin,
     document::{Invalid, Section},
-    legacy,
 };
 
 /// What it takes to know the leader.

@@ -19,6 +19,7 @@ use super::{
     compose,
     request::port,
     running::NAMES,
+    template::{command, commands},
 };
 use crate::{
     document::{Invalid, Item, Section},
@@ -119,18 +120,6 @@ table! {
 
 fn single_node(name: &'static str) -> Key {
     subtable("single").key(name, if name == NAMES[0] { "settings of this node alone" } else { "likewise" })
-}
-
-pub(super) fn command() -> Format<Vec<Template>> {
-    list(text()).read(Template::command)
-}
-
-/// One command, or a list of them.
-pub(super) fn commands() -> Format<Vec<Vec<Template>>> {
-    either(command(), list(command())).read(|item| match item.array("") {
-        Ok(all) if all.first().is_some_and(Item::is_array) => all.iter().map(Template::command).collect(),
-        _ => Template::command(item).map(|command| vec![command]),
-    })
 }
 
 pub(super) fn env() -> Format<Vec<(String, Template)>> {
@@ -289,7 +278,7 @@ impl Node {
         let section = NodeKeys::of(item)?;
         // With an address nothing is started, so the keys that say how are only checked.
         let address = section.address();
-        let compose = compose::read(&section)?;
+        let compose = project(&section)?;
         let source = match Source::read(&section, compose.as_ref()) {
             Err(_) if address.is_some() => Source::Commands,
             source => source?,
@@ -438,4 +427,38 @@ fn ports(
 
 fn has_twins(names: &[String]) -> bool {
     names.iter().enumerate().any(|(at, name)| names[..at].contains(name))
+}
+
+/// Reads the Compose project, if there is one. Its paths are still relative, and it has no variables yet.
+fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
+    const FILES: &str = "the path of a Compose file, or a list of them";
+    const SERVICES: &str = "the 1 to 9 services that are nodes, such as [\"db1\", \"db2\"]";
+    let Some(item) = keys.compose() else {
+        return match NodeKeys::table().given(Scope::Compose, keys) {
+            Some(item) => Err(item.invalid("given without node.compose", "no such key")),
+            None => Ok(None),
+        };
+    };
+    let files = if item.is_array() { strings(&item, FILES)? } else { vec![item.string(FILES)?.to_owned()] };
+    if files.is_empty() {
+        return Err(item.invalid("is empty", FILES));
+    }
+    let list = keys.need("services", SERVICES)?;
+    let services = strings(&list, SERVICES)?;
+    if !(1..=9).contains(&services.len()) {
+        return Err(list.invalid("is empty or too long", SERVICES));
+    }
+    Ok(Some(ComposeOptions {
+        files: files.into_iter().map(PathBuf::from).collect(),
+        is_exact: item.is_array(),
+        services,
+        env: BTreeMap::new(),
+        local_ports: Vec::new(),
+        external: keys.external()?,
+        timeout: keys.compose_timeout()?,
+    }))
+}
+
+fn strings(list: &Item, expected: &str) -> Result<Vec<String>, Invalid> {
+    list.array(expected)?.iter().map(|item| item.string(expected).map(str::to_owned)).collect()
 }

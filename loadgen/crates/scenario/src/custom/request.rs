@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Template, client::ClientKeys, encoding::Place, template::CONDITION};
+use super::{Template, encoding::Place, template::CONDITION};
 use crate::{
     document::{Invalid, Item, Section, one_of},
     keys::{REQUIRED, format::*, table},
@@ -150,28 +150,6 @@ pub enum RowOrder {
     Sequential,
     /// The one with the number of its client.
     Client,
-}
-
-impl HttpSettings {
-    pub(super) fn read(client: &ClientKeys) -> Result<Self, Invalid> {
-        if client.get("key").is_some() {
-            client.need("cert", "the certificate that belongs to client.key")?;
-        }
-        let needs_tls = ["ca", "cert", "insecure", "server_name"].iter().any(|key| client.get(key).is_some());
-        Ok(Self {
-            headers: client.headers()?,
-            version: client.http_version()?,
-            redirects: client.redirects()?,
-            compressed: client.compressed()?,
-            tls: client.tls()?.unwrap_or(needs_tls),
-            ca: client.ca()?,
-            cert: client.cert()?,
-            key: client.key()?,
-            insecure: client.insecure()?,
-            server_name: client.server_name()?,
-            data: client.data()?,
-        })
-    }
 }
 
 pub(super) fn version(item: &Item) -> Result<HttpVersion, Invalid> {

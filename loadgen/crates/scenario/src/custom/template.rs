@@ -9,7 +9,10 @@ use super::{
     encoding::{Encoder, Place},
     jinja::{self, RANDOM, VARYING},
 };
-use crate::document::{Invalid, Item};
+use crate::{
+    document::{Invalid, Item},
+    keys::format::{Format, either, list, text},
+};
 
 /// A template that could be parsed.
 #[derive(Clone)]
@@ -241,4 +244,16 @@ impl fmt::Debug for Template {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.source.fmt(f)
     }
+}
+
+pub(super) fn command() -> Format<Vec<Template>> {
+    list(text()).read(Template::command)
+}
+
+/// One command, or a list of them.
+pub(super) fn commands() -> Format<Vec<Vec<Template>>> {
+    either(command(), list(command())).read(|item| match item.array("") {
+        Ok(all) if all.first().is_some_and(Item::is_array) => all.iter().map(Template::command).collect(),
+        _ => Template::command(item).map(|command| vec![command]),
+    })
 }

@@ -2,7 +2,7 @@
 
 use toml::Table;
 
-use super::{Model, ModelSpec};
+use super::{Model, ModelSpec, Workload};
 use crate::{
     document::Invalid,
     keys::{format::*, table},
@@ -28,30 +28,6 @@ table! {
         /// `queue`: whether a message may be delivered more than once
         duplicates: bool = flag().or(true) => workload.duplicates;
     }
-}
-
-/// A workload with its settings. Each model uses some of them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Workload {
-    /// The operations and their rules.
-    pub model: Model,
-    /// How many keys are in use at a time.
-    pub keys: u32,
-    /// After how many operations a key is replaced by a new one, on average. That bounds the work of the checker.
-    pub operations_per_key: u32,
-    /// The name of the isolation level that the system promises.
-    pub isolation: &'static str,
-    /// The number of accounts.
-    pub accounts: u32,
-    /// The sum of their balances.
-    pub total: u32,
-    /// Whether a queue may deliver a message more than once.
-    #[doc(hidden)]
-    pub duplicates: bool,
-    /// Whether a stale read of a set is a failure.
-    #[doc(hidden)]
-    pub linearizable: bool,
 }
 
 impl Workload {

@@ -16,6 +16,7 @@ pub mod table;
 mod tests;
 mod topology;
 
+pub(crate) use self::capability::NodeKind;
 pub use self::{
     capability::Capability,
     definition::{Definition, ProcessState},
@@ -28,7 +29,6 @@ pub use self::{
     setting::{Cut, Dice, FaultKey, Setting, Settings},
     topology::Topology,
 };
-pub(crate) use self::{capability::NodeKind, topology::SERVICE_PREFIX};
 
 /// Exports faults, and defines functions that list them with their default settings.
 macro_rules! faults {

@@ -3,8 +3,7 @@
 use loadgen_cluster::{Cluster, process_name};
 use veil_types::NodeId;
 
-/// Marks the name of a service that would mean something else, such as `leader`.
-pub(crate) const SERVICE_PREFIX: &str = "service:";
+use crate::member::SERVICE_PREFIX;
 
 /// Everything in a cluster that has links.
 #[doc(hidden)]

@@ -2,20 +2,16 @@
 //! parser, the writer, the JSON Schema and the reference page all use that row.
 
 pub(crate) mod format;
-mod schema;
+
 mod table;
 mod write;
 
 use serde_json::Value;
 
-pub use self::{schema::schema, table::Table};
+pub use self::table::Table;
 pub(crate) use self::{
     table::{name_of, table},
     write::{Entries, Raw, ToToml, one_per_line},
-};
-use crate::{
-    custom::{actions, client, node, request, timeouts, workload},
-    tables::{self, chaos, cluster, fault, hosts, load, pass, system},
 };
 
 /// The default of a key that must be given.
@@ -52,35 +48,4 @@ pub(crate) enum Scope {
     Compose,
     ClientProgram,
     Http,
-}
-
-/// All tables, from the top down.
-pub fn tables() -> Vec<&'static Table> {
-    vec![
-        tables::RootKeys::table(),
-        cluster::ClusterKeys::table(),
-        hosts::HostKeys::table(),
-        cluster::SlowDiskKeys::table(),
-        cluster::CoordinatorKeys::table(),
-        system::EtcdKeys::table(),
-        system::MariaDbKeys::table(),
-        system::GaleraKeys::table(),
-        load::LoadKeys::table(),
-        load::StageKeys::table(),
-        fault::FaultKeys::table(),
-        chaos::ChaosKeys::table(),
-        pass::PassKeys::table(),
-        node::NodeKeys::table(),
-        node::SingleKeys::table(),
-        actions::ReplaceKeys::table(),
-        node::UpgradeKeys::table(),
-        actions::OwnFaultKeys::table(),
-        node::ReadyKeys::table(),
-        client::ClientKeys::table(),
-        timeouts::TimeoutKeys::table(),
-        request::DataKeys::table(),
-        request::RequestKeys::table(),
-        request::ResponseKeys::table(),
-        workload::WorkloadKeys::table(),
-    ]
 }

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     Cluster, Database, Distance, Driver, Host, NodeLimits, NodePrograms, SlowDisk, System, SystemProperties,
     custom::{Custom, Source},
-    document::{Invalid, Item, Section, size},
+    document::{Invalid, Item, Section, one_of, size},
     keys::{
         REQUIRED, Raw,
         Scope::{ResourceLimits, VeilNodes},
@@ -109,7 +109,12 @@ table! {
 }
 
 pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cluster, Invalid> {
-    let system = system::system(keys, custom.is_some())?;
+    let system = match keys.get("system") {
+        _ if custom.is_none() => keys.system()?,
+        None => System::Custom,
+        Some(item) => return Err(item.invalid("cannot be combined with [node]", "one or the other")),
+    };
+    let system = system::with_settings(system, keys)?;
     let source = custom.as_ref().map(|custom| &custom.node.source);
     let running = custom.as_ref().map_or(0, |custom| custom.node.running());
     let nodes = match (keys.nodes(), source) {
@@ -128,7 +133,7 @@ pub(super) fn read(keys: &ClusterKeys, custom: Option<Box<Custom>>) -> Result<Cl
         (None, _) => system.most_nodes().min(3),
     };
     let driver = keys.driver()?.unwrap_or(source.map_or(Driver::Process, |source| source.drivers()[0]));
-    system::suits_cluster(system, source, nodes, driver, keys)?;
+    suits_cluster(system, source, nodes, driver, keys)?;
     let workers = keys.workers()?;
     Ok(Cluster {
         system,
@@ -218,5 +223,44 @@ fn cpus(item: &Item) -> Result<f64, Invalid> {
     match item.number(EXPECTED)? {
         cpus if cpus > 0.0 && cpus <= 1024.0 => Ok(cpus),
         cpus => Err(item.invalid(format_args!("{cpus} is not possible"), EXPECTED)),
+    }
+}
+
+/// Checks that a cluster of another system uses no features that only Veil has.
+fn suits_cluster(
+    system: System,
+    source: Option<&Source>,
+    nodes: u32,
+    driver: Driver,
+    cluster: &ClusterKeys,
+) -> Result<(), Invalid> {
+    if SystemProperties::of(system).has_node_config {
+        return Ok(());
+    }
+    let name = system.name();
+    if nodes > system.most_nodes() {
+        let wrong = format!("{nodes} cannot be combined with system = \"{name}\"");
+        return Err(cluster.invalid("nodes", wrong, system.most_nodes()));
+    }
+    if let Some(source) = source.filter(|source| !source.drivers().contains(&driver)) {
+        let names: Vec<_> = source.drivers().iter().map(|driver| driver.name()).collect();
+        let wrong = format!("\"{}\" cannot be combined with node.{}", driver.name(), source.key());
+        return Err(cluster.invalid("driver", wrong, one_of(&names)));
+    }
+    if source.is_none() && driver != Driver::Process {
+        let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
+        return Err(cluster.invalid("driver", wrong, "\"process\""));
+    }
+    let table = ClusterKeys::table();
+    let limit = table.given(ResourceLimits, cluster).filter(|_| !matches!(source, Some(Source::Image(_))));
+    if let Some(item) = table.given(VeilNodes, cluster).or(limit) {
+        return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
+    }
+    match cluster.get("tls") {
+        Some(item) if item.boolean()? => {
+            let wrong = format!("true cannot be combined with system = \"{name}\"");
+            Err(item.invalid(wrong, "false: its nodes speak plain TCP, on loopback"))
+        }
+        _ => Ok(()),
     }
 }

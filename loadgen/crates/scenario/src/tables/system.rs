@@ -3,13 +3,11 @@
 
 use std::time::Duration;
 
-use super::cluster::ClusterKeys;
 use crate::{
-    Driver, EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate,
-    System, SystemProperties,
-    custom::Source,
-    document::{Invalid, Item, Section, one_of},
-    keys::{Entries, Scope, format::*, table},
+    EtcdRead, EtcdSettings, GaleraSettings, Load, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
+    SystemProperties,
+    document::{Invalid, Item, Section},
+    keys::{Entries, format::*, table},
 };
 
 /// The maximum election timeout that etcd accepts.
@@ -56,13 +54,8 @@ table! {
     }
 }
 
-/// Reads `system` and the settings of that system.
-pub(crate) fn system(cluster: &ClusterKeys, is_custom: bool) -> Result<System, Invalid> {
-    let system = match cluster.get("system") {
-        _ if !is_custom => cluster.system()?,
-        None => System::Custom,
-        Some(item) => return Err(item.invalid("cannot be combined with [node]", "one or the other")),
-    };
+/// Reads the settings of this system from `[cluster]`.
+pub(crate) fn with_settings(system: System, cluster: &Section) -> Result<System, Invalid> {
     let mut others = System::ALL.into_iter().map(System::name).filter(|name| *name != system.name());
     if let Some(item) = others.find_map(|name| cluster.get(name)) {
         let wrong = format!("given with system = \"{}\"", system.name());
@@ -122,46 +115,6 @@ fn milliseconds(item: &Item) -> Result<Duration, Invalid> {
     match time.subsec_nanos() % 1_000_000 {
         0 => Ok(time),
         _ => Err(item.invalid("has fractions of a millisecond", "whole milliseconds")),
-    }
-}
-
-/// Checks that a cluster of another system uses no features that only Veil has.
-pub(crate) fn suits_cluster(
-    system: System,
-    source: Option<&Source>,
-    nodes: u32,
-    driver: Driver,
-    cluster: &ClusterKeys,
-) -> Result<(), Invalid> {
-    if SystemProperties::of(system).has_node_config {
-        return Ok(());
-    }
-    let name = system.name();
-    if nodes > system.most_nodes() {
-        let wrong = format!("{nodes} cannot be combined with system = \"{name}\"");
-        return Err(cluster.invalid("nodes", wrong, system.most_nodes()));
-    }
-    if let Some(source) = source.filter(|source| !source.drivers().contains(&driver)) {
-        let names: Vec<_> = source.drivers().iter().map(|driver| driver.name()).collect();
-        let wrong = format!("\"{}\" cannot be combined with node.{}", driver.name(), source.key());
-        return Err(cluster.invalid("driver", wrong, one_of(&names)));
-    }
-    if source.is_none() && driver != Driver::Process {
-        let wrong = format!("\"{}\" cannot be combined with system = \"{name}\"", driver.name());
-        return Err(cluster.invalid("driver", wrong, "\"process\""));
-    }
-    let table = ClusterKeys::table();
-    let limit =
-        table.given(Scope::ResourceLimits, cluster).filter(|_| !matches!(source, Some(Source::Image(_))));
-    if let Some(item) = table.given(Scope::VeilNodes, cluster).or(limit) {
-        return Err(item.invalid(format!("cannot be combined with system = \"{name}\""), "no such key"));
-    }
-    match cluster.get("tls") {
-        Some(item) if item.boolean()? => {
-            let wrong = format!("true cannot be combined with system = \"{name}\"");
-            Err(item.invalid(wrong, "false: its nodes speak plain TCP, on loopback"))
-        }
-        _ => Ok(()),
     }
 }
 

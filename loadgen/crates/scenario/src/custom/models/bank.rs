@@ -4,10 +4,7 @@ use rand::RngExt as _;
 use serde_json::{Value, json};
 
 use super::spec::*;
-use crate::{
-    OperationKind::{Read, Transfer},
-    custom::Workload,
-};
+use crate::OperationKind::{Read, Transfer};
 
 pub(super) const SPEC: ModelSpec = ModelSpec {
     name: "bank",

@@ -18,7 +18,7 @@ use std::sync::LazyLock;
 
 pub use self::{
     mutex::NO_TOKEN,
-    spec::{Draw, Ending, Function, ModelSpec, Objects, TrialStep},
+    spec::{Draw, Ending, Function, ModelSpec, Objects, TrialStep, Workload},
 };
 use crate::OperationKind;
 

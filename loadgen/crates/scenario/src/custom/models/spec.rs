@@ -3,11 +3,8 @@
 use rand::{Rng, RngExt as _};
 use serde_json::Value;
 
-use super::{Model, SPECS, transactions::MAX_STEPS};
-use crate::{
-    OperationKind,
-    custom::{Answer, Workload},
-};
+use super::{Model, SPECS};
+use crate::{OperationKind, custom::Answer};
 
 /// All that the generator, a run and `try` know about a workload. Its checker has the same name.
 #[derive(Debug, Clone, Copy)]
@@ -206,6 +203,33 @@ pub(super) fn returns(f: &'static str, result: impl Into<Value>) -> TrialStep {
 pub(super) fn is_empty(list: &Value) -> bool {
     list.is_null() || list.as_array().is_some_and(Vec::is_empty)
 }
+
+/// A workload with its settings. Each model uses some of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Workload {
+    /// The operations and their rules.
+    pub model: Model,
+    /// How many keys are in use at a time.
+    pub keys: u32,
+    /// After how many operations a key is replaced by a new one, on average. That bounds the work of the checker.
+    pub operations_per_key: u32,
+    /// The name of the isolation level that the system promises.
+    pub isolation: &'static str,
+    /// The number of accounts.
+    pub accounts: u32,
+    /// The sum of their balances.
+    pub total: u32,
+    /// Whether a queue may deliver a message more than once.
+    #[doc(hidden)]
+    pub duplicates: bool,
+    /// Whether a stale read of a set is a failure.
+    #[doc(hidden)]
+    pub linearizable: bool,
+}
+
+/// The maximum number of reads and writes in a transaction.
+pub(super) const MAX_STEPS: u64 = 4;
 
 #[cfg(test)]
 mod tests {

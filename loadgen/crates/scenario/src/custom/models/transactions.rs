@@ -14,9 +14,6 @@ pub(super) const SPEC: ModelSpec = ModelSpec {
     ..ModelSpec::DEFAULT
 };
 
-/// The maximum number of reads and writes in a transaction.
-pub(super) const MAX_STEPS: u64 = 4;
-
 /// Draws reads, and writes that have this name.
 pub(super) fn steps(draw: &mut Draw, write: &str) -> Value {
     (0..draw.rng.random_range(1..=MAX_STEPS))

@@ -1,8 +1,12 @@
-//! The JSON Schema of scenarios.
+//! All keys of scenarios, for the reference and the JSON Schema.
 
 use serde_json::{Map, Value, json};
 
-use super::{Key, REQUIRED, Table, tables};
+use crate::{
+    custom::{actions, client, node, request, timeouts, workload},
+    keys::{Key, REQUIRED, Table},
+    tables::{self, chaos, cluster, fault, hosts, load, pass, system},
+};
 
 /// A JSON Schema of scenarios, for editors. The parser checks more: ranges, units, and how keys combine.
 pub fn schema() -> Value {
@@ -37,6 +41,37 @@ fn describe(Key { name, schema, default, about, .. }: &Key) -> (String, Value) {
     let mut schema = if schema.get("$ref").is_some() { json!({ "allOf": [schema] }) } else { schema.clone() };
     schema["description"] = about.into();
     ((*name).to_owned(), schema)
+}
+
+/// All tables, from the top down.
+pub fn tables() -> Vec<&'static Table> {
+    vec![
+        tables::RootKeys::table(),
+        cluster::ClusterKeys::table(),
+        hosts::HostKeys::table(),
+        cluster::SlowDiskKeys::table(),
+        cluster::CoordinatorKeys::table(),
+        system::EtcdKeys::table(),
+        system::MariaDbKeys::table(),
+        system::GaleraKeys::table(),
+        load::LoadKeys::table(),
+        load::StageKeys::table(),
+        fault::FaultKeys::table(),
+        chaos::ChaosKeys::table(),
+        pass::PassKeys::table(),
+        node::NodeKeys::table(),
+        node::SingleKeys::table(),
+        actions::ReplaceKeys::table(),
+        node::UpgradeKeys::table(),
+        actions::OwnFaultKeys::table(),
+        node::ReadyKeys::table(),
+        client::ClientKeys::table(),
+        timeouts::TimeoutKeys::table(),
+        request::DataKeys::table(),
+        request::RequestKeys::table(),
+        request::ResponseKeys::table(),
+        workload::WorkloadKeys::table(),
+    ]
 }
 
 #[cfg(test)]
