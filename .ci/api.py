@@ -15,7 +15,6 @@ A dependency whose types or traits the API exposes is a fact too, with the part 
 import json
 import os
 import re
-import re
 import subprocess
 import sys
 import tempfile
