@@ -19,13 +19,15 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 12] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 13] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
     "redis-sentinel": "scenario.toml" "single.toml" "power-cut.toml" "client.py";
     "postgres": "scenario.toml" "power-cut.toml" "client.py";
     "etcd": "scenario.toml" "admin.sh";
     "etcd-compose": "scenario.toml" "compose.yaml" "build-image.sh";
+    "shop": "scenario.toml" "compose.yaml" "Dockerfile" ".dockerignore" "requirements.txt" "schema.sql" "app.py" "worker.py"
+        "backends.py" "bugs.py" "local-images.sh";
     "last-write-wins": "scenario.toml" "store.py";
     "buggy-store": "scenario.toml" "bugs.py" "store.py" "raft.py" "machine.py" "storage.py" "network.py";
     "mongodb": "scenario.toml" "client.py";

@@ -1,0 +1,8 @@
+ARG PYTHON_IMAGE=python:3.11-slim
+FROM ${PYTHON_IMAGE}
+WORKDIR /shop
+COPY requirements.txt .
+RUN python -m pip install --no-cache-dir --disable-pip-version-check --requirement requirements.txt
+COPY --chown=65534 *.py ./
+USER nobody
+CMD ["python", "app.py"]
