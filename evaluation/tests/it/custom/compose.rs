@@ -1,8 +1,8 @@
-//! A Compose run touches only what it has created.
+//! A Compose run touches only what it has created, and `init` writes its scenario.
 
 use std::{fs, process::Command};
 
-use super::{containers::can_cut_containers, examples::example, has};
+use super::{Project, containers::can_cut_containers, examples::example, has};
 
 /// Fixed names, a build, a job, and a member that keeps its data in the user's folder.
 const OVERRIDE: &str = r#"
@@ -43,4 +43,38 @@ fn a_project_is_private_unless_it_shares_its_bind_mounts() {
 
     let (code, output) = run_with("node.env.FLAG=--wrong");
     assert!(code == 2 && output.contains("the service job exited with code"), "{output}");
+}
+
+#[test]
+fn init_reads_a_project_as_compose_does_and_replaces_nothing() {
+    if !has(&["docker-compose"]) || !can_cut_containers() {
+        return;
+    }
+    let project = Project::empty();
+    let compose = r#"
+x-base: &base { image: veil-test-absent }
+services:
+  a: { <<: *base, ports: ["8080:5432"] }
+  admin: { <<: *base, ports: ["80:80"], profiles: [debug] }
+  my.shop_1: { <<: *base, deploy: { replicas: 2 } }
+"#;
+    fs::create_dir(project.path().join("sub")).unwrap();
+    for (name, text) in [
+        ("compose.yaml", compose),
+        ("compose.override.yaml", "services: { my.shop_1: { expose: ['${INSIDE}'] } }"),
+        (".env", "INSIDE=7001"),
+    ] {
+        fs::write(project.path().join("sub").join(name), text).unwrap();
+    }
+    let init = ["init", "compose", "sub/compose.yaml", "--scenario=own.toml"];
+    let (code, printed) = project.output(&init);
+    assert!(code == 0 && printed.contains("GET / at my.shop_1:7001"), "{printed}");
+    let text = fs::read_to_string(project.path().join("own.toml")).unwrap();
+    for expected in [r#""sub/compose.yaml""#, r#"["my.shop_1", "my.shop_1"]"#, r#"external = "copy""#] {
+        assert!(text.contains(expected), "{text}");
+    }
+    for (line, expected) in [(&init[..], "own.toml exists"), (&init[..2], "has no compose.yaml")] {
+        let (code, printed) = project.output(line);
+        assert!(code == 2 && printed.contains(expected), "{printed}");
+    }
 }

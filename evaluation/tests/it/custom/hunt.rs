@@ -17,6 +17,13 @@ fn hunt(project: &Project, options: &[&str]) -> (i32, Value) {
 }
 
 #[test]
+fn try_needs_no_stages_either() {
+    let Some(project) = project() else { return };
+    let (code, printed) = project.output(&["try"]);
+    assert!(code == 0 && printed.contains("ok: every operation"), "{printed}");
+}
+
+#[test]
 fn an_outage_is_no_finding_and_leaves_no_run() {
     let Some(project) = project() else { return };
     let (code, summary) = hunt(&project, &["--time-limit=1s"]);

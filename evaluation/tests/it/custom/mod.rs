@@ -20,6 +20,7 @@ mod recovery;
 mod resources;
 mod server;
 mod services;
+mod shop;
 mod time_limits;
 
 use std::{

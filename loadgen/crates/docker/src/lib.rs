@@ -30,6 +30,7 @@ mod watchdog;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::DriverError;
 
+pub use self::compose::{DEFAULT_FILES, ServiceOutline, survey};
 pub use self::veil::DockerCluster;
 #[doc(hidden)]
 pub use self::{cluster::ContainerCluster, network::tables::can_filter, start::Origin, watchdog::watch};

@@ -6,9 +6,7 @@ use std::{
     process::Stdio,
 };
 
-use loadgen_cluster::{
-    DriverError, compose::ComposeOptions, error::at_path, launch::Launch, spec::DriverOptions,
-};
+use loadgen_cluster::{DriverError, compose::ComposeOptions, error::at_path, launch::Launch};
 use serde_json::Value;
 
 use super::config;
@@ -16,7 +14,8 @@ use crate::engine::Engine;
 
 const PROGRAMS: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
 /// The files that Compose finds by itself.
-const DEFAULT_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+pub const DEFAULT_FILES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /// Compose, for one project.
 pub(super) struct Cli<'a> {
@@ -40,21 +39,22 @@ impl<'a> Cli<'a> {
     pub(super) async fn find(
         engine: &'a Engine,
         options: &'a ComposeOptions,
-        driver: &'a DriverOptions,
+        supervisor: &'a Path,
+        logs: &Path,
         project: &'a str,
         scratch: &'a Path,
     ) -> Result<Self, DriverError> {
         let absolute =
             |file: &PathBuf| file.metadata().and_then(|_| std::path::absolute(file)).map_err(at_path(file));
         let files = options.files.iter().map(absolute).collect::<Result<Vec<_>, _>>()?;
-        fs::create_dir_all(&driver.folder).map_err(at_path(&driver.folder))?;
+        fs::create_dir_all(logs).map_err(at_path(logs))?;
         let mut cli = Self {
             program: &[],
             is_legacy: false,
             options,
             engine,
             project,
-            supervisor: &driver.program,
+            supervisor,
             folder: files[0].with_file_name(""),
             files,
             scratch,
@@ -65,7 +65,7 @@ impl<'a> Cli<'a> {
             if let Ok(version) = cli.output(&[], &["version", "--short"]).await {
                 return Ok(Self {
                     is_legacy: version.starts_with("1."),
-                    log: driver.folder.join("compose.txt"),
+                    log: logs.join("compose.txt"),
                     ..cli
                 });
             }

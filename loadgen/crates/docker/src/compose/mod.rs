@@ -8,6 +8,7 @@ mod data;
 mod plan;
 mod recreate;
 mod store;
+mod survey;
 
 use std::{
     fs,
@@ -31,6 +32,10 @@ use self::{
     cli::Cli,
     plan::{Inputs, Plan},
     store::Store,
+};
+pub use self::{
+    cli::DEFAULT_FILES,
+    survey::{ServiceOutline, survey},
 };
 use crate::{engine::Engine, error::failed, guard::Guard, owner, storage::Storage};
 
@@ -69,7 +74,7 @@ impl Project {
         let labels = owner::labels(run);
         let mut guard = Guard::start(engine, run).map_err(DriverError::new)?;
         let scratch = guard.scratch().to_owned();
-        let cli = Cli::find(engine, options, driver, &name, &scratch).await?;
+        let cli = Cli::find(engine, options, &driver.program, &driver.folder, &name, &scratch).await?;
         let (mut config, profiles) = cli.resolve().await?;
         describe_external_networks(engine, options, &mut config).await;
         let mut retries = 0..RETRIES;

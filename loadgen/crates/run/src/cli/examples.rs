@@ -1,4 +1,5 @@
-//! `init`: writes one of the examples in `loadgen/examples`, which this program contains, or a workflow for CI.
+//! `init`: writes one of the examples in `loadgen/examples`, which this program contains, a scenario for a Compose
+//! project, or a workflow for CI.
 
 use std::{fs, path::PathBuf};
 
@@ -7,7 +8,10 @@ use clap::builder::PossibleValuesParser;
 use loadgen_console as console;
 use loadgen_drivers::isolated;
 
-use super::workflow::{self, WorkflowArgs};
+use super::{
+    compose,
+    workflow::{self, WorkflowArgs},
+};
 
 /// The start of `[node]` where isolation works. Examples that do not set `network` run anywhere.
 const ISOLATED: &str = "\n[node]\nnetwork = \"isolated\"    # Or \"shared\", to reach other servers.\n";
@@ -39,13 +43,18 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 13] = examples! {
 /// The command line of `init`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct InitArgs {
-    /// The example to start from, or github-workflow for a workflow that gates pull requests.
-    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([workflow::NAME])), ignore_case = true)]
+    /// The example to start from; compose for a scenario for your own Compose project; or github-workflow for a
+    /// workflow that gates pull requests.
+    #[arg(value_parser = PossibleValuesParser::new(EXAMPLES.map(|(name, _)| name).into_iter().chain([compose::NAME, workflow::NAME])), ignore_case = true)]
     name: String,
     /// The folder to write to. The default is a new one with the name of the example; for a workflow, the
-    /// repository.
+    /// repository. For compose, the Compose file or its folder.
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
+    /// The scenario that compose writes, or that github-workflow runs. The default is scenario.toml; for compose, beside
+    /// the Compose file.
+    #[arg(long, value_name = "FILE")]
+    scenario: Option<PathBuf>,
     #[command(flatten)]
     workflow: WorkflowArgs,
 }
@@ -54,11 +63,15 @@ pub struct InitArgs {
 ///
 /// # Errors
 /// If one of its files exists, or cannot be written.
-pub fn init(InitArgs { name, folder, workflow }: &InitArgs) -> anyhow::Result<()> {
+pub fn init(InitArgs { name, folder, scenario, workflow }: &InitArgs) -> anyhow::Result<()> {
     if name.eq_ignore_ascii_case(workflow::NAME) {
-        return workflow.write(folder.as_deref());
+        return workflow.write(folder.as_deref(), scenario.as_deref());
     }
-    ensure!(workflow.is_empty(), "--scenario, --tarball and --sha256 are only for {}", workflow::NAME);
+    ensure!(workflow.is_empty(), "--tarball and --sha256 are only for {}", workflow::NAME);
+    if name.eq_ignore_ascii_case(compose::NAME) {
+        return compose::write(folder.as_deref(), scenario.as_deref());
+    }
+    ensure!(scenario.is_none(), "--scenario is only for {} and {}", compose::NAME, workflow::NAME);
     let found = EXAMPLES.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
     let (name, files) = found.context("there is no such example")?;
     let folder = folder.clone().unwrap_or_else(|| name.into());

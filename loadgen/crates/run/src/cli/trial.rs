@@ -41,7 +41,7 @@ pub struct TryArgs {
 pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let file = if args.file.is_dir() { args.file.join("scenario.toml") } else { args.file.clone() };
     let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
-    let scenario = ScenarioText::open(&file)?.scenario(&changes)?.settle()?;
+    let scenario = ScenarioText::open(&file)?.with_default_stages().scenario(&changes)?.settle()?;
     let custom = scenario.cluster.custom.clone();
     let custom = custom.with_context(|| {
         format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())

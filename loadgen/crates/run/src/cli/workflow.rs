@@ -1,12 +1,11 @@
 //! `init github-workflow`: writes a workflow that runs `evaluation regress` for each pull request.
 
-use std::{
-    env, fs,
-    path::{Path, PathBuf},
-};
+use std::{env, fs, path::Path};
 
 use anyhow::{Context as _, ensure};
+use loadgen_cluster::Driver;
 use loadgen_console as console;
+use loadgen_scenario::{ScenarioError, ScenarioText, fault::Capability};
 
 /// What `init` calls it.
 pub(super) const NAME: &str = "github-workflow";
@@ -15,12 +14,9 @@ const FILE: &str = ".github/workflows/performance.yml";
 const TEMPLATE: &str = include_str!("workflow.yml");
 const HEADING: &str = "For github-workflow";
 
-/// What a workflow runs, and where it gets Veil.
+/// Where a workflow gets Veil.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct WorkflowArgs {
-    /// The scenario to run. The default is scenario.toml.
-    #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    scenario: Option<PathBuf>,
     /// Where the job finds Veil's release tarball: a URL, or a path from the top of the repository. Without it, the workflow
     /// reads the repository variables VEIL_TARBALL and VEIL_SHA256.
     #[arg(long, value_name = "URL|FILE", requires = "sha256", help_heading = HEADING)]
@@ -39,19 +35,60 @@ fn checksum(typed: &str) -> Result<String, &'static str> {
     }
 }
 
+/// What a scenario needs that Ubuntu's runners do not give by default. They do allow `ptrace` on child processes.
+#[derive(Debug, Clone, Copy, Default)]
+struct Needs {
+    namespaces: bool,
+    fuse: bool,
+    root: bool,
+}
+
+impl Needs {
+    fn of(text: ScenarioText) -> Result<Self, ScenarioError> {
+        let mut needs = Self::default();
+        for combination in text.with_default_stages().experiment(&[])?.combinations {
+            let scenario = combination.scenario;
+            let cluster = &scenario.cluster;
+            needs.namespaces |= cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated());
+            let drawn = scenario.chaos.iter().flat_map(|chaos| chaos.faults.iter().flatten());
+            for kind in scenario.faults.iter().map(|fault| &fault.kind).chain(drawn) {
+                let capability = kind.capability();
+                let mounts = capability.needs_mount(cluster);
+                if cluster.driver == Driver::Docker {
+                    needs.root |= mounts || matches!(capability, Capability::Clock | Capability::Membership);
+                } else {
+                    needs.fuse |= mounts;
+                }
+            }
+        }
+        Ok(needs)
+    }
+
+    /// The template, in which a line that starts with `@NEED ` is kept only with that need.
+    fn template(self) -> String {
+        let lines = TEMPLATE.split_inclusive('\n').filter_map(|line| match line.split_once(' ') {
+            Some(("@namespaces", rest)) => self.namespaces.then_some(rest),
+            Some(("@fuse", rest)) => self.fuse.then_some(rest),
+            Some(("@root", rest)) => self.root.then_some(rest),
+            _ => Some(line),
+        });
+        lines.collect()
+    }
+}
+
 impl WorkflowArgs {
     pub(super) fn is_empty(&self) -> bool {
-        self.scenario.is_none() && self.tarball.is_none()
+        self.tarball.is_none()
     }
 
     /// Writes the workflow into a repository, by default the current one, unless that would replace a file.
-    pub(super) fn write(&self, repository: Option<&Path>) -> anyhow::Result<()> {
+    pub(super) fn write(&self, repository: Option<&Path>, scenario: Option<&Path>) -> anyhow::Result<()> {
         let current = env::current_dir()?;
         let around = current.ancestors().find(|folder| folder.join(".git").exists());
         let root = repository.or(around).context("this is not a git repository: name the folder of one")?;
         let root = root.canonicalize().with_context(|| root.display().to_string())?;
         let default = repository.unwrap_or(Path::new("")).join("scenario.toml");
-        let named = self.scenario.as_ref().unwrap_or(&default);
+        let named = scenario.unwrap_or(&default);
         let scenario = named.canonicalize().ok().filter(|path| path.is_file());
         let scenario = scenario.with_context(|| {
             format!("{}: there is no such scenario; name one with --scenario", named.display())
@@ -59,7 +96,12 @@ impl WorkflowArgs {
         let scenario = scenario.strip_prefix(&root).ok().and_then(Path::to_str);
         let scenario =
             scenario.with_context(|| format!("{} is not in {}", named.display(), root.display()))?;
-        let text = self.render(scenario)?;
+        // It may use secrets that only the job has.
+        let needs = ScenarioText::open(named).and_then(Needs::of).unwrap_or_else(|error| {
+            console::aside(format_args!("warning: cannot tell whether the job needs root: {error}"));
+            Needs { namespaces: true, fuse: true, root: false }
+        });
+        let text = self.render(scenario, needs)?;
         let path = root.join(FILE);
         ensure!(path.symlink_metadata().is_err(), "{} exists: nothing was written", path.display());
         fs::create_dir_all(path.with_file_name(""))
@@ -76,8 +118,8 @@ impl WorkflowArgs {
         Ok(())
     }
 
-    fn render(&self, scenario: &str) -> anyhow::Result<String> {
-        let mut text = TEMPLATE.to_owned();
+    fn render(&self, scenario: &str, needs: Needs) -> anyhow::Result<String> {
+        let mut text = needs.template();
         for (name, value) in [
             ("SCENARIO", Some(scenario)),
             ("SHA256", self.sha256.as_deref()),
@@ -92,5 +134,31 @@ impl WorkflowArgs {
             text = text.replacen(&format!("@{name}@"), &value, 1);
         }
         Ok(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workflow_allows_only_what_its_scenario_needs() {
+        let compose = "node = { compose = 'c.yaml', services = ['a'], ports = { client = 80 } }";
+        let process = "node.command = ['a', '{{ data }}']";
+        let cut = "fault = [{ at = '1s', do = 'power_cut', target = 'n1', heal = '1s' }]";
+        for (node, more, expected) in [
+            (process, "", None),
+            (process, "node.network = 'isolated'", Some("userns=0")),
+            (process, "matrix.node.network = ['shared', 'isolated']", Some("userns=0")),
+            (process, cut, Some("fuse3")),
+            (compose, "", None),
+            (compose, cut, Some("sudo --preserve-env")),
+        ] {
+            let text = format!("version = 1\nclient.http.home.request = 'GET /'\n{node}\n{more}");
+            let workflow = Needs::of(ScenarioText::generated("s", text)).unwrap().template();
+            for step in ["userns=0", "fuse3", "sudo --preserve-env", "\n@"] {
+                assert_eq!(workflow.contains(step), expected == Some(step), "{more}: {workflow}");
+            }
+        }
     }
 }

@@ -35,9 +35,16 @@ jobs:
           mkdir "$RUNNER_TEMP/veil"
           tar --extract --file "$tarball" --directory "$RUNNER_TEMP/veil" --strip-components 1
           echo "$RUNNER_TEMP/veil" >> "$GITHUB_PATH"
+@namespaces       - name: Allow user namespaces, for isolated nodes
+@namespaces         run: sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
+@fuse       - name: Install FUSE, for disk faults
+@fuse         run: command -v fusermount3 || { sudo apt-get update && sudo apt-get install --yes fuse3; }
       - name: Compare with the base
         run: |
           code=0
+@root           # Faults on the disks and clocks of containers need root.
+@root           trap 'sudo chown --recursive "$(id -u)" "$RUNNER_TEMP"' EXIT
+@root           sudo --preserve-env env "PATH=$PATH" \
           evaluation regress --base 'HEAD^1' --head HEAD --output "$RUNNER_TEMP/reports" -- "$VEIL_SCENARIO" || code=$?
           # 3 is inconclusive: an annotation says so, and the pull request is not blocked.
           [ "$code" -eq 3 ] || exit "$code"

@@ -1,0 +1,70 @@
+//! The example `shop`, on stand-ins for its images.
+
+use std::{fs, process::Command, sync::OnceLock};
+
+use serde_json::Value;
+
+use super::{Project, containers::can_cut_containers, examples::example, has, has_fuse};
+
+fn shop() -> Option<Project> {
+    static IMAGES: OnceLock<Vec<u8>> = OnceLock::new();
+    let programs = ["/usr/bin/pip3", "/usr/lib/postgresql", "redis-server", "docker-compose"];
+    if !has(&programs) || !can_cut_containers() || !has_fuse() {
+        return None;
+    }
+    let project = example("shop");
+    let variables = IMAGES.get_or_init(|| {
+        let built = Command::new("sh").arg(project.path().join("local-images.sh")).output().unwrap();
+        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+        built.stdout
+    });
+    fs::write(project.path().join(".env"), variables).unwrap();
+    fs::write(project.path().join("compose.override.yaml"), "networks: { default: { internal: true } }")
+        .unwrap();
+    Some(project)
+}
+
+/// Hunts, and returns the summary if the shop can run here.
+#[track_caller]
+fn hunt(options: &[&str], code: i32) -> Option<Value> {
+    let _shared = crate::ENGINE.blocking_read();
+    let project = shop()?;
+    let mut command = project.command(&["hunt", "scenario.toml", "--json", "--shrink-limit=0s"]);
+    let output = command.args(options).output().unwrap();
+    assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
+    Some(serde_json::from_slice(&output.stdout).unwrap())
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_hunt_finds_nothing_in_the_correct_shop() {
+    let Some(summary) = hunt(&["--time-limit=2m"], 0) else { return };
+    assert!(summary["hunt"]["faults"].as_object().unwrap().len() > 1, "{summary:#}");
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_hunt_finds_the_orders_that_asynchronous_commits_lose() {
+    let options = ["--time-limit=10m", "--set=vars.synchronous_commit=off"];
+    let Some(summary) = hunt(&options, 1) else { return };
+    assert!(summary["checks"].to_string().contains("lost ("), "{:#}", summary["reasons"]);
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_hunt_finds_the_pool_without_a_timeout() {
+    let options = ["--time-limit=10m", "--set=vars.bug=pool-without-timeout"];
+    let Some(summary) = hunt(&options, 1) else { return };
+    assert!(summary["faults"].to_string().contains("drop_connections"), "{:#}", summary["faults"]);
+    assert!(summary["reasons"].to_string().contains("no longer serves"), "{:#}", summary["reasons"]);
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn the_scenario_that_init_writes_for_the_shop_runs() {
+    let _shared = crate::ENGINE.blocking_read();
+    let Some(project) = shop() else { return };
+    let (code, printed) = project.output(&["init", "compose", "--scenario=own.toml"]);
+    assert!(code == 0 && printed.contains("GET /health at app:8080"), "{printed}");
+    project.run_file("own.toml", &["--duration=3s", "--limit=failed == 0"]).exits(0);
+}
