@@ -107,6 +107,7 @@ class Handler(BaseHTTPRequestHandler):
                 status, answer = 409, "sold out"
         body = json.dumps(answer).encode()
         self.send_response_only(status)
+        self.send_header("Date", self.date_time_string())
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()

@@ -8,7 +8,11 @@ CREATE TABLE orders (id bigint PRIMARY KEY, item int NOT NULL REFERENCES items);
 CREATE TABLE outbox (order_id bigint PRIMARY KEY REFERENCES orders);
 
 -- Invoices are numbered from 1, without gaps.
-CREATE TABLE invoices (number bigint PRIMARY KEY, order_id bigint NOT NULL UNIQUE REFERENCES orders);
+CREATE TABLE invoices (
+    number bigint PRIMARY KEY,
+    order_id bigint NOT NULL UNIQUE REFERENCES orders,
+    issued timestamptz NOT NULL
+);
 
 -- Stands for the books of a payment provider, so it shares no transaction with the other tables.
 CREATE TABLE payments (idempotency_key text PRIMARY KEY, order_id bigint NOT NULL, amount int NOT NULL);

@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 import uuid
+from datetime import UTC, datetime
 
 import psycopg
 from backends import open_pool, redis
@@ -54,7 +55,8 @@ def process(orders: list[int]) -> None:
         if BUG == "counter-in-redis":
             last = redis.incrby("invoices", len(charged)) - len(charged)
             time.sleep(0.2)  # Renders the invoices.
-        db.cursor().executemany("INSERT INTO invoices VALUES (%s, %s)", enumerate(charged, last + 1))
+        invoices = [(number, order, datetime.now(UTC)) for number, order in enumerate(charged, last + 1)]
+        db.cursor().executemany("INSERT INTO invoices VALUES (%s, %s, %s)", invoices)
         acknowledge(db, list(charged))
 
 
