@@ -133,6 +133,7 @@ impl FaultKind {
         Self::exactly(kind)
             .or(groups.or(ring).map(|cut| Partition { cut }.into()))
             .or(kind.downcast::<inner::SlowSync>().map(|slow| DiskHang { stall: slow.stall }.into()))
+            .or(kind.downcast::<inner::DropConnections>().map(|_| Partition::default().into()))
             .or(Self::named(kind.name()))
             .unwrap_or(Restart.into())
     }

@@ -28,14 +28,14 @@ enable-grpc-gateway: true
 """
 "#;
 
-/// Whether an engine answers, and its links can be cut from here.
+/// Whether an engine answers, and this user is root, as disk faults need.
 pub(super) fn can_cut_containers() -> bool {
     let works = |words: &[&str]| {
         Command::new(words[0]).args(&words[1..]).output().is_ok_and(|done| done.status.success())
     };
-    let can = works(&["docker", "version"]) && works(&["unshare", "--net", "iptables", "--list"]);
+    let can = works(&["docker", "version"]) && works(&["unshare", "--net", "true"]);
     if !can {
-        test_support::skip("it takes Docker, iptables and root");
+        test_support::skip("it takes Docker and root");
     }
     can
 }
@@ -74,7 +74,6 @@ fn containers_of_an_image_take_faults_of_nodes_disks_and_links() {
         "--set",
         "pass.implied=[]",
     ];
-    // Only the link proxy breaks connections, so all links then lead through it.
     let faults = [
         "link:n1@1s+1s,delay=20ms,resets=0.01",
         "partition:n2@3s+1s",

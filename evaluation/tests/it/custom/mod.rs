@@ -19,6 +19,7 @@ mod overlaps;
 mod recovery;
 mod resources;
 mod server;
+mod service_links;
 mod services;
 mod shop;
 mod time_limits;

@@ -36,6 +36,7 @@ macro_rules! delegate_cluster {
                 $crate::delegate_cluster! { @ $field
                     shape(link: DirectedLink) -> Shape;
                     comes_through(from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>>;
+                    drop_connections(link: DirectedLink, is_reset: bool) -> DriverFuture<'_>;
                     traffic(link: DirectedLink) -> BoxFuture<'_, Option<Traffic>>;
                     bypass(link: DirectedLink) -> BoxFuture<'_, Option<String>>;
                 }

@@ -63,6 +63,13 @@ pub trait LinkControl {
     /// `None` if it fails.
     fn comes_through(&self, from: NodeId, to: NodeId) -> DriverFuture<'_, Option<Duration>>;
 
+    /// Ends the connections between the ends of a link for good, whichever has opened them: with a reset, or so that
+    /// nothing arrives. New ones work.
+    #[doc(hidden)]
+    fn drop_connections(&self, _: DirectedLink, _is_reset: bool) -> DriverFuture<'_> {
+        Box::pin(ready(Err(DriverError::new("this driver cannot drop connections"))))
+    }
+
     /// What has happened to the system's own traffic on a link so far; `None` if the driver cannot count it.
     #[doc(hidden)]
     fn traffic(&self, _: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {

@@ -203,6 +203,9 @@ impl Cluster for ContainerCluster {
 
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
+            if let Some(kernel) = &self.kernel {
+                kernel.close().await;
+            }
             self.resources.remove().await;
             self.blueprint.clean_up().await;
         })

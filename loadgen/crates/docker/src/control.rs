@@ -1,6 +1,6 @@
 //! Disturbs containers, the links between them, and their disks.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use bollard::models::{ContainerStateStatusEnum, HealthStatusEnum};
 use futures_util::future::BoxFuture;
@@ -15,7 +15,6 @@ use loadgen_cluster::{
 use loadgen_drivers::ready::{self, NotReady};
 use rustix::process::Pid;
 use tokio::time::{Instant, sleep};
-use veil_env::network::{Network, Tcp};
 use veil_types::NodeId;
 
 use crate::{
@@ -24,7 +23,7 @@ use crate::{
     disk,
     engine::how_it_ended,
     error::failed,
-    network::{namespace::Namespace, probe},
+    network::probe,
 };
 
 /// The pause between probes of a node that is starting.
@@ -109,16 +108,20 @@ impl ContainerCluster {
         limit: Duration,
     ) -> Result<Result<(), NotReady>, DriverError> {
         let address = probe::address(&self.placements[self.index(node.id)?]);
-        let pid = node.pid().await?.filter(|_| self.kernel.is_some());
-        let network: Arc<dyn Network> = match pid.and_then(|pid| Namespace::open(pid).ok()) {
-            Some(namespace) => Arc::new(namespace),
-            None => Arc::new(Tcp::default()),
-        };
         let began = Instant::now();
         loop {
             // Each probe may take longer than the last, so that a slow or distant node passes one.
             let shape = Shape { distance: began.elapsed().min(limit / 10) / 6, ..Shape::default() };
-            if probe::connect(&*self.blueprint, network.clone(), address, shape).await.is_some() {
+            let is_disturbed =
+                self.shape((OUTSIDE, node.id)).has_fault() || self.shape((node.id, OUTSIDE)).has_fault();
+            let took = match &self.kernel {
+                Some(kernel) if is_disturbed => kernel.connect(node.id, address, &shape).await?,
+                _ => {
+                    let distance = shape.distance + self.shape((OUTSIDE, node.id)).distance;
+                    probe::connect(&*self.blueprint, address, Shape { distance, ..shape }).await
+                }
+            };
+            if took.is_some() {
                 return Ok(Ok(()));
             }
             if !node.engine.is_up(&node.name).await? {
@@ -265,7 +268,14 @@ impl LinkControl for ContainerCluster {
             }
             // No link is disturbed, so it is enough to ask from here.
             let address = probe::address(&self.placements[self.index(to)?]);
-            Ok(probe::connect(&*self.blueprint, Arc::new(Tcp::default()), address, Shape::default()).await)
+            Ok(probe::connect(&*self.blueprint, address, Shape::default()).await)
+        })
+    }
+
+    fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        Box::pin(async move {
+            let fabric = self.fabric.as_ref().ok_or(LocalError::NotProxied { from: link.0, to: link.1 })?;
+            fabric.drop_connections(link, is_reset).await
         })
     }
 

@@ -26,6 +26,8 @@ pub(crate) enum EngineError {
     NoRoute { host: IpAddr, source: io::Error },
     #[error("the watchdog at {engine} does not start: {reason}")]
     NoWatchdog { engine: String, reason: String },
+    #[error("cannot inject network faults into {container}: {reason}")]
+    Agent { container: String, reason: String },
     #[error("the engine behind this socket is not the one that has started this container")]
     OtherEngine,
     #[error("cannot {what}: {source}")]

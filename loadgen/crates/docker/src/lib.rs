@@ -33,7 +33,7 @@ use loadgen_cluster::DriverError;
 pub use self::compose::{DEFAULT_FILES, ServiceOutline, survey};
 pub use self::veil::DockerCluster;
 #[doc(hidden)]
-pub use self::{cluster::ContainerCluster, network::tables::can_filter, start::Origin, watchdog::watch};
+pub use self::{cluster::ContainerCluster, network::agent::can_filter, start::Origin, watchdog::watch};
 
 /// What an entry point returns. With a plain `async fn`, the caller's crate would compile the engine's API again.
 type Boxed<'a, T> = BoxFuture<'a, Result<T, DriverError>>;

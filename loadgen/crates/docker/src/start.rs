@@ -24,6 +24,7 @@ use crate::{
     factory::Factory,
     guard::Guard,
     network::{
+        agent::Launcher,
         hosts::{address_towards, choose_ports},
         kernel::{Endpoint, Kernel},
         routing::Method,
@@ -68,6 +69,9 @@ impl ContainerCluster {
                 found.ok().and_then(|image| image.size).unwrap_or(0).unsigned_abs();
             cluster.description.image = image;
             cluster.start_nodes().await?;
+            if let Some(kernel) = &cluster.kernel {
+                kernel.open().await?;
+            }
             Ok(cluster)
         })
     }
@@ -100,8 +104,15 @@ impl ContainerCluster {
             placement.data = DATA.to_owned();
         }
         let kernel = match method {
-            Method::Kernel { has_netem } => {
-                Some(Arc::new(Kernel::new(endpoints, &placements, &subnets, outside, has_netem)))
+            Method::Kernel => {
+                let launcher = Launcher::new(
+                    &resources.engines[0],
+                    &resources.options.program,
+                    &resources.run,
+                    resources.options.seed,
+                )
+                .await?;
+                Some(Kernel::new(launcher, endpoints, &placements, &subnets, outside)?)
             }
             _ => None,
         };
@@ -200,8 +211,8 @@ struct Topology {
     endpoints: Vec<Endpoint>,
     /// The subnets of the networks, or the addresses of the hosts.
     subnets: Vec<String>,
-    /// The addresses and blocks from which clients connect.
-    outside: Vec<String>,
+    /// The addresses from which clients connect.
+    outside: Vec<IpAddr>,
 }
 
 /// Places the nodes in a new network, or on the hosts in turn.
@@ -222,7 +233,7 @@ async fn from_layout(
             Subnet::create_network(&resources.engines[0], &resources.network(), resources.labels()).await?;
         resources.subnet = Some(subnet);
         topology.subnets.push(subnet.to_string());
-        topology.outside = subnet.outside().to_vec();
+        topology.outside = subnet.outside();
     }
     for (index, (id, ports)) in layout.nodes.iter().enumerate() {
         let host = index % resources.engines.len();
@@ -260,7 +271,7 @@ async fn from_compose(
     }
     let mut topology = Topology {
         subnets: project.subnets.clone(),
-        outside: project.gateways.iter().map(IpAddr::to_string).collect(),
+        outside: project.gateways.clone(),
         ..Topology::default()
     };
     let mut all = Vec::new();

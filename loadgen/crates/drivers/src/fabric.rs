@@ -5,7 +5,7 @@ use std::{future::ready, time::Duration};
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
     DriverFuture,
-    link::{DirectedLink, Links, Traffic},
+    link::{DirectedLink, Ending, Links, Traffic},
     spec::Blueprint,
 };
 use rustix::process::Pid;
@@ -21,6 +21,12 @@ pub trait Fabric: Send + Sync {
 
     /// Puts a change of the links into effect.
     fn apply(&self) -> DriverFuture<'_> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// See [`LinkControl::drop_connections`](loadgen_cluster::LinkControl::drop_connections).
+    fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        self.links().drop_connections(link, ending(is_reset));
         Box::pin(ready(Ok(())))
     }
 
@@ -46,4 +52,9 @@ pub trait Fabric: Send + Sync {
     fn bypass(&self, _: DirectedLink) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
     }
+}
+
+/// How the link proxy drops connections.
+pub(crate) fn ending(is_reset: bool) -> Ending {
+    if is_reset { Ending::Reset } else { Ending::Silent(loadgen_sandbox::network::mute) }
 }

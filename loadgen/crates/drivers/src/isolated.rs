@@ -115,13 +115,14 @@ impl Fabric for Isolated {
         Box::pin(self.call(move |network| network.probe(link, timeout)))
     }
 
+    fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        let link = self.link(link);
+        Box::pin(self.call(move |network| network.drop_connections(link, cut(is_reset))))
+    }
+
     fn traffic(&self, link: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
         let link = self.link(link);
-        Box::pin(async move {
-            let Counters { dropped_packets, reset_connections, delayed_bytes } =
-                self.call(move |network| network.counters(link)).await.ok()?;
-            Some(Traffic { dropped_packets, reset_connections, delayed_bytes, ..Traffic::default() })
-        })
+        Box::pin(async move { self.call(move |network| network.counters(link)).await.ok().map(traffic) })
     }
 }
 
@@ -147,9 +148,21 @@ fn choose_ports(placements: &mut [Placement]) {
     }
 }
 
-fn conditions(shape: &Shape) -> Conditions {
+/// A cut in the sandbox's terms.
+pub fn cut(is_reset: bool) -> Cut {
+    if is_reset { Cut::Reset } else { Cut::Silent }
+}
+
+/// The sandbox's counters as evidence.
+pub fn traffic(counters: Counters) -> Traffic {
+    let Counters { dropped_packets, reset_connections, dropped_connections, delayed_bytes } = counters;
+    Traffic { dropped_packets, reset_connections, dropped_connections, delayed_bytes, ..Traffic::default() }
+}
+
+/// A shape in the sandbox's terms.
+pub fn conditions(shape: &Shape) -> Conditions {
     let Quality { delay, jitter, loss, resets, rate } = shape.quality();
-    let cut = shape.is_cut().then(|| if shape.is_reset() { Cut::Reset } else { Cut::Silent });
+    let cut = shape.is_cut().then(|| cut(shape.is_reset()));
     let is_counted = shape.is_cut() || shape.qualities.iter().any(|quality| *quality != Quality::HARMLESS);
     Conditions { cut, delay, jitter, loss, resets, rate, is_counted }
 }

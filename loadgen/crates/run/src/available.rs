@@ -59,8 +59,7 @@ async fn network_obstacle(cluster: &Cluster, program: &Path) -> Option<String> {
     let node = &cluster.custom.as_ref()?.node;
     match node.source {
         Source::Compose { .. } => {
-            let error = loadgen_docker::can_filter().await.err()?;
-            Some(format!("cutting Compose services takes root and iptables ({error})"))
+            loadgen_docker::can_filter(program).await.err().map(|error| error.to_string())
         }
         Source::Commands if node.is_isolated() => {
             isolated::check(program).await.err().map(|_| "this machine cannot isolate nodes".to_owned())

@@ -71,6 +71,21 @@ pub(crate) fn disable_offload(socket: impl AsFd, device: &str) -> io::Result<()>
     check(unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::SIOCETHTOOL as _, &raw mut request) })
 }
 
+/// Makes a TCP socket ignore its peer, without even an acknowledgement, by demanding a time to live of 255.
+///
+/// # Errors
+/// If it is no IP socket.
+pub fn mute(socket: BorrowedFd<'_>) -> io::Result<()> {
+    let (level, option) = match rustix::net::sockopt::socket_domain(socket)? {
+        AddressFamily::INET6 => (libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT),
+        _ => (libc::IPPROTO_IP, libc::IP_MINTTL),
+    };
+    let ttl: libc::c_int = 255;
+    let length = size_of_val(&ttl) as libc::socklen_t;
+    // SAFETY: the kernel reads `length` bytes of `ttl`.
+    check(unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const ttl).cast(), length) })
+}
+
 /// Receives the IPv4 packets of a device through `PACKET_RX_RING`, see packet(7). A socket buffer would overflow in a
 /// burst, since `net.core.rmem_max` often limits it to 200 packets.
 pub(crate) struct PacketRing {

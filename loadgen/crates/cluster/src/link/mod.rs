@@ -37,7 +37,7 @@ pub use proxy::Proxy;
 pub use proxy::lead_to;
 pub use shape::{Quality, Shape};
 #[doc(hidden)]
-pub use traffic::{OpenConnection, Traffic};
+pub use traffic::{Ending, OpenConnection, Traffic};
 
 /// The minimum time after which TCP retransmits a lost packet (Linux).
 pub const RETRANSMISSION: Duration = Duration::from_millis(200);
@@ -112,7 +112,7 @@ impl Links {
 
     /// Changes these links. There is none from a node to itself.
     pub fn change(&self, links: &[DirectedLink], change: &dyn Fn(&mut Shape)) {
-        let opened_along = |link| self.links.get(&link).map_or(0, |(_, line)| line.counters.lock().open);
+        let opened_along = |link| self.links.get(&link).map_or(0, |(_, line)| line.counters.lock().open());
         for &(from, to) in links {
             let Some((shape, line)) = self.links.get(&(from, to)) else { continue };
             // A connection needs both directions, but counts once.
@@ -122,6 +122,14 @@ impl Links {
             shape.send_modify(change);
             let after = shape.borrow().clone();
             line.counters.lock().count_cut(&before, &after, connections);
+        }
+    }
+
+    /// See [`LinkControl::drop_connections`](crate::LinkControl::drop_connections).
+    #[doc(hidden)]
+    pub fn drop_connections(&self, (from, to): DirectedLink, ending: Ending) {
+        for (_, line) in [(from, to), (to, from)].iter().filter_map(|link| self.links.get(link)) {
+            line.counters.lock().drop_connections(ending);
         }
     }
 

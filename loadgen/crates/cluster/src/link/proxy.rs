@@ -3,6 +3,7 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
+    os::fd::AsFd as _,
     sync::atomic::{AtomicBool, Ordering},
 };
 
@@ -18,7 +19,7 @@ use tokio::{
     time::sleep,
 };
 
-use super::{ACCEPT_PAUSE, Lane, OpenConnection, pump::pump, reset};
+use super::{ACCEPT_PAUSE, Ending, Lane, OpenConnection, pump::pump, reset};
 
 /// A running proxy. Dropping it closes its port and its connections.
 #[derive(Debug)]
@@ -75,7 +76,7 @@ pub async fn lead_to(
     mut rng: ChaCha8Rng,
     on_connect: impl FnOnce(SocketAddr),
 ) {
-    let _counted = OpenConnection::along(&there, &back);
+    let mut connection = OpenConnection::along(&there, &back);
     let opened = tokio::select! {
         opened = open(target, there.clone(), back.clone()) => opened,
         () = reset(&mut there, &mut back) => Err(io::ErrorKind::ConnectionRefused.into()),
@@ -93,11 +94,22 @@ pub async fn lead_to(
     let (callee_reads, callee_writes) = callee.split();
     let is_half_closed = AtomicBool::new(false);
     let rng_there = ChaCha8Rng::from_rng(&mut rng);
+    let mut ending = Ending::Reset;
     let is_broken = tokio::select! {
+        dropped = connection.dropped() => {
+            ending = dropped;
+            true
+        }
         ended = forward(caller_reads, callee_writes, there.clone(), rng_there, &is_half_closed) => ended.is_err(),
         ended = forward(callee_reads, caller_writes, back.clone(), rng, &is_half_closed) => ended.is_err(),
         () = reset(&mut there, &mut back) => true,
     };
+    if let Ending::Silent(mute) = ending {
+        if let Err(error) = mute(caller.as_fd()).and(mute(callee.as_fd())) {
+            veil_env::warn!(%error, "a dropped connection still answers TCP keepalives");
+        }
+        connection.discard(&mut caller, &mut callee).await;
+    }
     if is_broken {
         let _ = (caller.set_zero_linger(), callee.set_zero_linger());
     }
@@ -177,6 +189,23 @@ mod tests {
         let proxy = Proxy::start(LOOPBACK, listener.local_addr().unwrap(), there, back, 1).await.unwrap();
         let near = TcpStream::connect(proxy.address()).await.unwrap();
         ([near, listener.accept().await.unwrap().0], proxy)
+    }
+
+    #[tokio::test]
+    async fn a_dropped_connection_stays_silent_until_it_is_reset_and_new_ones_work() {
+        let links = Links::between(&[1, 2]);
+        let proxy = proxy(&links).await;
+        let mut old = TcpStream::connect(proxy.address()).await.unwrap();
+        ask(&mut old).await;
+        links.drop_connections((2, 1), Ending::Silent(|_| Ok(())));
+        let mut new = TcpStream::connect(proxy.address()).await.unwrap();
+        assert_eq!(ask(&mut new).await, 7);
+        assert!(is_silent(&mut old).await);
+        links.drop_connections((1, 2), Ending::Reset);
+        for mut stream in [old, new] {
+            assert_eq!(stream.read_u8().await.unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+        }
+        assert_eq!(links.traffic((1, 2)).unwrap().dropped_connections, 2);
     }
 
     #[tokio::test]

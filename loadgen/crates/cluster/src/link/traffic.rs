@@ -1,8 +1,12 @@
-//! Counts what faults do to connections. Nothing here waits or wakes a task, which would change simulated runs.
+//! Counts what faults do to connections. Counting wakes no task, which would change simulated runs.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, io, os::fd::BorrowedFd, sync::Arc};
 
 use parking_lot::Mutex;
+use tokio::{
+    io::{AsyncRead, copy, sink},
+    sync::mpsc,
+};
 
 use super::{Lane, Shape};
 
@@ -19,8 +23,20 @@ pub struct Traffic {
     pub blocked_connections: u64,
     /// Connections that were reset or refused.
     pub reset_connections: u64,
+    /// Connections that were ended for good, while new ones worked.
+    pub dropped_connections: u64,
     /// Bytes that passed while a fault slowed the link or made it lossy.
     pub delayed_bytes: u64,
+}
+
+/// How a fault ends a connection.
+#[derive(Debug, Clone, Copy)]
+pub enum Ending {
+    /// Both ends get a reset.
+    Reset,
+    /// Nothing arrives any more. The function keeps the kernel from answering for a socket of the proxy, because a
+    /// correct system may rely on TCP keepalives.
+    Silent(fn(BorrowedFd<'_>) -> io::Result<()>),
 }
 
 /// The counters of a directed link.
@@ -28,10 +44,32 @@ pub struct Traffic {
 pub(super) struct Counters {
     pub(super) traffic: Traffic,
     /// The current connections whose caller is at its start.
-    pub(super) open: u64,
+    open: BTreeMap<u64, Entry>,
+    last_key: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// Drops the connection. A `watch` would draw from a simulation's random numbers.
+    drops: mpsc::UnboundedSender<Ending>,
+    is_dropped: bool,
 }
 
 impl Counters {
+    /// The number of connections that work.
+    pub(super) fn open(&self) -> u64 {
+        self.open.values().filter(|entry| !entry.is_dropped).count() as u64
+    }
+
+    pub(super) fn drop_connections(&mut self, ending: Ending) {
+        self.traffic.dropped_connections += self.open();
+        for entry in self.open.values_mut() {
+            entry.is_dropped = true;
+            // The receiver outlives its entry.
+            let _ = entry.drops.send(ending);
+        }
+    }
+
     /// Counts these connections if `after` has a cut that `before` has not.
     pub(super) fn count_cut(&mut self, before: &Shape, after: &Shape, connections: u64) {
         if after.resets > before.resets {
@@ -42,25 +80,48 @@ impl Counters {
     }
 }
 
-/// While this exists, cuts count a connection in their [`Traffic`].
+/// While this exists, cuts count a connection in their [`Traffic`], and a fault can drop it.
 #[derive(Debug)]
-pub struct OpenConnection(Arc<Mutex<Counters>>);
+pub struct OpenConnection {
+    counters: Arc<Mutex<Counters>>,
+    key: u64,
+    drops: mpsc::UnboundedReceiver<Ending>,
+}
 
 impl OpenConnection {
     /// Notes an attempt to connect along these lanes.
     pub fn along(there: &Lane, back: &Lane) -> Self {
-        there.line.counters.lock().open += 1;
         if let Some(lane) = [there, back].into_iter().find(|lane| lane.shape.borrow().is_cut()) {
             let shape = lane.shape.borrow();
             lane.line.counters.lock().count_cut(&Shape::default(), &shape, 1);
         }
-        Self(there.line.counters.clone())
+        let (sender, drops) = mpsc::unbounded_channel();
+        let mut counters = there.line.counters.lock();
+        counters.last_key += 1;
+        let key = counters.last_key;
+        counters.open.insert(key, Entry { drops: sender, is_dropped: false });
+        Self { counters: there.line.counters.clone(), key, drops }
+    }
+
+    /// Waits until a fault drops it.
+    pub async fn dropped(&mut self) -> Ending {
+        self.drops.recv().await.unwrap_or(Ending::Reset)
+    }
+
+    /// Discards what the ends send after a silent drop, until both have closed or a fault resets them.
+    pub async fn discard(&mut self, mut one: impl AsyncRead + Unpin, mut other: impl AsyncRead + Unpin) {
+        let [mut first, mut second] = [sink(), sink()];
+        tokio::select! {
+            biased;
+            () = async { while let Ending::Silent(_) = self.dropped().await {} } => {}
+            _ = async { tokio::join!(copy(&mut one, &mut first), copy(&mut other, &mut second)) } => {}
+        }
     }
 }
 
 impl Drop for OpenConnection {
     fn drop(&mut self) {
-        self.0.lock().open -= 1;
+        self.counters.lock().open.remove(&self.key);
     }
 }
 

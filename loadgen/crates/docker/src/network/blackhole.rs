@@ -1,8 +1,6 @@
-//! Keeps packets from a container that has no packet filter yet.
+//! Keeps this machine's packets from a container that has no agent yet. That takes root and `ip`.
 
 use std::{io, net::IpAddr, process::Command};
-
-use super::namespace::{Namespace, feed};
 
 /// A locally administered hardware address that no container has.
 const NOBODY: &str = "02:00:00:00:00:00";
@@ -32,14 +30,10 @@ impl Drop for Blackhole {
     }
 }
 
-/// Drops the packets that wait for the hardware address of a container that is down. They have passed the sender's filter,
-/// and would arrive as soon as it starts.
-pub(super) async fn drop_queued(sender: &Namespace) -> io::Result<()> {
-    sender.inside(|| ip("neighbour flush nud incomplete")).await.map(drop)
-}
-
 fn ip(arguments: &str) -> io::Result<String> {
-    let mut command = Command::new("ip");
-    command.args(arguments.split(' '));
-    feed(command, "")
+    let output = Command::new("ip").args(arguments.split(' ')).output()?;
+    if !output.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

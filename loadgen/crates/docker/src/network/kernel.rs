@@ -1,10 +1,11 @@
-//! The kernel as the fabric between containers: packet filters cut links, and the network emulator slows them.
+//! The kernel as the fabric between containers. It passes the packets of disturbed links to an agent in each container's
+//! network, which drops or delays them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    path::Path,
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -12,22 +13,28 @@ use futures_util::future::{BoxFuture, join_all, try_join_all};
 use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError, DriverFuture, FIRST_SERVICE,
-    error::LocalError,
-    link::{DirectedLink, Links, OUTSIDE, Quality, Traffic},
+    link::{DirectedLink, Links, OUTSIDE, Shape, Traffic},
     spec::{Blueprint, Placement},
 };
-use loadgen_drivers::fabric::Fabric;
-use tokio::{sync::Mutex, time::Instant};
+use loadgen_drivers::{fabric::Fabric, isolated, routes::PROBE_TIMEOUT};
+use loadgen_sandbox::network::{Conditions, Counters, Host, Link, agent::Request, is_privileged};
+use tokio::{
+    sync::{Mutex, RwLock},
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 use veil_types::NodeId;
 
 use super::{
-    blackhole::{Blackhole, drop_queued},
-    filter::{Counts, Filter, add_counts},
-    namespace::Namespace,
-    netem, probe,
-    tables::Tables,
+    agent::{Agent, Launcher, Target},
+    blackhole::Blackhole,
+    probe,
 };
-use crate::container::Container;
+use crate::{container::Container, error::failed};
+
+/// How long the engine may take to notice that a container has exited.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A container with its addresses in all of its networks. They outlast a restart.
 pub(crate) struct Endpoint {
@@ -35,172 +42,232 @@ pub(crate) struct Endpoint {
     pub(crate) addresses: Vec<IpAddr>,
 }
 
+impl Endpoint {
+    /// Its first process, if it runs. While the `known` one exists, the engine is not asked.
+    async fn pid(&self, known: Option<i64>) -> Result<Option<i64>, DriverError> {
+        if known.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).exists()) {
+            return Ok(known);
+        }
+        self.container.pid().await
+    }
+}
+
+/// A new agent.
+struct Launched {
+    id: NodeId,
+    pid: i64,
+    agent: Agent,
+    link_local: Vec<IpAddr>,
+}
+
 /// The links between containers of this machine.
 pub(crate) struct Kernel {
+    this: Weak<Self>,
+    launcher: Launcher,
     links: Links,
-    /// One container for each network namespace. A sidecar shares the cuts of the container whose network it uses.
+    /// One container for each network namespace. A sidecar shares the faults of the container whose network it uses.
     endpoints: BTreeMap<NodeId, Endpoint>,
+    /// What agents call each container, and [`OUTSIDE`].
+    hosts: BTreeMap<NodeId, Host>,
     /// Where nodes are known to listen.
     listeners: BTreeMap<NodeId, SocketAddr>,
     subnets: Vec<IpNet>,
-    /// The addresses and blocks from which clients connect.
-    outside: Vec<String>,
-    has_netem: bool,
-    /// Locked from reading the links until the kernel has their state.
-    state: Mutex<State>,
-    /// Held while a container starts during a cut, because at least one end of a link must have a filter.
+    /// Locked from reading the links until the agents have their state.
+    state: RwLock<State>,
+    /// Held while a container starts during a fault, because at least one end of a link must have an agent.
     starting: Mutex<()>,
 }
 
 #[derive(Default)]
 struct State {
-    /// The containers that run.
-    attached: BTreeMap<NodeId, Attached>,
-    /// The last known link-local addresses, which the engine does not list.
-    link_local: BTreeMap<NodeId, Vec<IpAddr>>,
-    /// What containers had counted when they exited.
-    retired: Counts,
-    /// The last reading of all counters, and when it was complete.
-    reading: Option<(Instant, Counts)>,
-}
-
-struct Attached {
-    tables: Tables,
-    /// What its emulator does. Setting that again would lose the packets that it holds.
-    emulated: netem::Ends,
+    /// Whether the cluster has started, and not yet ended.
+    is_open: bool,
+    /// The agents of the containers that run, with the first process of each container.
+    agents: BTreeMap<NodeId, (i64, Agent)>,
+    /// These include the link-local addresses that agents have reported, which the engine does not list.
+    addresses: BTreeMap<IpAddr, Host>,
+    /// What agents had counted when their containers exited.
+    retired: BTreeMap<Link, Counters>,
 }
 
 impl Kernel {
+    /// `outside` has the addresses from which clients connect.
     pub(crate) fn new(
-        endpoints: Vec<Endpoint>,
+        launcher: Launcher,
+        mut endpoints: Vec<Endpoint>,
         placements: &[Placement],
         subnets: &[String],
-        outside: Vec<String>,
-        has_netem: bool,
-    ) -> Self {
+        outside: Vec<IpAddr>,
+    ) -> Result<Arc<Self>, DriverError> {
         let ids: Vec<_> = endpoints.iter().map(|endpoint| endpoint.container.id).chain([OUTSIDE]).collect();
+        let hosts = BTreeMap::from_iter(ids.iter().copied().zip((1..u8::MAX).map(Host)));
+        let Some(clients) = hosts.get(&OUTSIDE) else {
+            return Err(DriverError::new(format!(
+                "network faults work for at most {} containers",
+                hosts.len() - 1
+            )));
+        };
         let mut seen = BTreeSet::new();
-        let owners = endpoints
-            .into_iter()
-            .filter(|endpoint| endpoint.addresses.first().is_some_and(|first| seen.insert(*first)));
-        Self {
+        endpoints.retain(|endpoint| endpoint.addresses.first().is_some_and(|first| seen.insert(*first)));
+        let mut addresses = BTreeMap::from_iter(outside.into_iter().map(|address| (address, *clients)));
+        for endpoint in &endpoints {
+            addresses
+                .extend(endpoint.addresses.iter().map(|address| (*address, hosts[&endpoint.container.id])));
+        }
+        Ok(Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            launcher,
             links: Links::between(&ids),
-            endpoints: owners.map(|endpoint| (endpoint.container.id, endpoint)).collect(),
+            endpoints: endpoints.into_iter().map(|endpoint| (endpoint.container.id, endpoint)).collect(),
+            hosts,
             listeners: placements.iter().map(|placement| (placement.id, probe::address(placement))).collect(),
             subnets: subnets.iter().filter_map(|subnet| subnet.parse().ok()).collect(),
-            outside,
-            has_netem,
-            state: Mutex::default(),
+            state: RwLock::new(State { addresses, ..State::default() }),
             starting: Mutex::default(),
-        }
+        }))
     }
 
-    /// Starts a container. Its new namespace has no filter at first, so the other ends hold its cuts until then.
+    /// Starts all agents at once, so that no fault has to wait for one.
+    pub(crate) async fn open(&self) -> Result<(), DriverError> {
+        self.state.write().await.is_open = true;
+        self.apply().await
+    }
+
+    /// Ends the agents.
+    pub(crate) async fn close(&self) {
+        *self.state.write().await = State::default();
+    }
+
+    /// Starts a container. Its new namespace has no agent at first, so the other ends disturb its links until then.
     pub(crate) async fn start(&self, container: &Container) -> Result<(), DriverError> {
-        let id = container.id;
+        let Container { id, engine, name, .. } = container;
         let mut turn = None;
-        if self.links.all().any(|((from, to), shape)| shape.is_cut() && (from == id || to == id)) {
+        if self.links_of(*id).any(|link| self.links.shape(link).has_fault()) {
             turn = Some(self.starting.lock().await);
-            self.apply().await?;
-            for (sender, Attached { tables, .. }) in &self.state.lock().await.attached {
-                if self.links.shape((*sender, id)).is_cut()
-                    && let Err(error) = drop_queued(&tables.namespace).await
-                {
-                    veil_env::warn!(%error, container = container.name, "queued packets may cross its cut");
-                }
-            }
         }
-        let mut blackholes = Vec::new();
-        if self.links.shape((OUTSIDE, id)).is_cut()
-            && let Some(endpoint) = self.endpoints.get(&id)
-        {
-            for &address in &endpoint.addresses {
-                match tokio::task::spawn_blocking(move || Blackhole::open(address))
-                    .await
-                    .map_err(DriverError::new)?
-                {
-                    Ok(blackhole) => blackholes.push(blackhole),
-                    Err(error) => {
-                        veil_env::warn!(%error, container = container.name, "clients can reach it while it starts");
-                    }
-                }
-            }
-        }
+        self.apply().await?;
+        let blackholes = self.hide_from_clients(*id).await;
         container.start().await?;
-        if self.links.all().any(|(_, shape)| shape.is_cut() || shape.quality() != Quality::HARMLESS) {
-            self.apply().await?;
+        // The next best thing. It fails if the container has exited already.
+        let is_paused = blackholes.is_none() && engine.docker.pause_container(name).await.is_ok();
+        let applied = self.apply().await;
+        if is_paused {
+            engine.docker.unpause_container(name).await.map_err(failed(format!("resume {name}")))?;
         }
         drop((blackholes, turn));
-        Ok(())
+        applied
     }
 
-    /// Finds out which containers run. Returns those that have started since the last time.
-    async fn attach(&self, state: &mut State) -> Result<BTreeSet<NodeId>, DriverError> {
-        let mut detached = Vec::new();
-        for (id, endpoint) in &self.endpoints {
-            if let Some(Attached { tables, .. }) = state.attached.get(id) {
-                if tables.namespace.is_running() {
-                    continue;
-                }
-                // Another container may still use the namespace.
-                for is_ipv6 in [false, true] {
-                    tables.set(Filter::default(), is_ipv6).await.map_err(failed(*id))?;
-                }
-                add_counts(&mut state.retired, &tables.save().await.map_err(failed(*id))?);
-                state.attached.remove(id);
-            }
-            detached.push(async move { endpoint.container.pid().await.map(|pid| (*id, pid)) });
-        }
-        let mut started = BTreeSet::new();
-        for (id, pid) in try_join_all(detached).await? {
-            let namespace = match pid.map(Namespace::open) {
-                Some(Ok(namespace)) => namespace,
-                Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => return Err(failed(id)(error)),
-                // The engine may not have noticed the exit yet.
-                _ => continue,
-            };
-            state.link_local.insert(id, namespace.link_local_addresses());
-            state
-                .attached
-                .insert(id, Attached { tables: Tables::new(namespace), emulated: netem::Ends::default() });
-            started.insert(id);
-        }
-        Ok(started)
-    }
-
-    /// Makes the network of one container match its links.
-    async fn configure(
-        &self,
-        id: NodeId,
-        attached: &mut Attached,
-        filtered: &BTreeSet<NodeId>,
-        link_local: &BTreeMap<NodeId, Vec<IpAddr>>,
-    ) -> Result<(), DriverError> {
-        let addresses = |node, is_ipv6| {
-            let mut all = match self.endpoints.get(&node) {
-                Some(endpoint) => {
-                    let link_local = link_local.get(&node).into_iter().flatten();
-                    endpoint.addresses.iter().chain(link_local).map(IpAddr::to_string).collect()
-                }
-                None if node == OUTSIDE => self.outside.clone(),
-                None => Vec::new(),
-            };
-            all.retain(|address| address.contains(':') == is_ipv6);
-            all
+    /// Keeps the link from clients cut, if it is: they have no agent. `None` if that is not possible.
+    async fn hide_from_clients(&self, id: NodeId) -> Option<Vec<Blackhole>> {
+        let Some(endpoint) = self.endpoints.get(&id).filter(|_| self.links.shape((OUTSIDE, id)).is_cut())
+        else {
+            return Some(Vec::new());
         };
-        for is_ipv6 in [false, true] {
-            let filter = Filter::of(id, &self.links, filtered, |node| addresses(node, is_ipv6));
-            attached.tables.set(filter, is_ipv6).await.map_err(failed(id))?;
-        }
-        let ends = netem::around(id, self.links.all(), |node| addresses(node, false));
-        if self.has_netem && ends != attached.emulated {
-            let namespace = &attached.tables.namespace;
-            match netem::emulate(namespace, &ends).await {
-                Err(error) if namespace.is_running() => return Err(failed(id)(error)),
-                _ => attached.emulated = ends,
+        let addresses = is_privileged().then(|| endpoint.addresses.clone())?;
+        spawn_blocking(|| addresses.into_iter().map(|address| Blackhole::open(address).ok()).collect())
+            .await
+            .ok()?
+    }
+
+    /// How long it takes to open a TCP connection from a container along a link of this shape; `None` if it fails.
+    pub(crate) async fn connect(
+        &self,
+        from: NodeId,
+        address: SocketAddr,
+        shape: &Shape,
+    ) -> Result<Option<Duration>, DriverError> {
+        self.follow_restarts().await?;
+        let Some((_, agent)) = self.state.read().await.agents.get(&from).cloned() else { return Ok(None) };
+        agent.call(Request::Probe(address, PROBE_TIMEOUT + shape.opening_delay())).await
+    }
+
+    /// The engine may restart a service by its policy, and the new namespace has no agent.
+    async fn follow_restarts(&self) -> Result<(), DriverError> {
+        let known =
+            BTreeMap::from_iter(self.state.read().await.agents.iter().map(|(id, (pid, _))| (*id, *pid)));
+        for (id, endpoint) in &self.endpoints {
+            let known = known.get(id).copied();
+            if endpoint.pid(known).await? != known {
+                return self.apply().await;
             }
         }
         Ok(())
+    }
+
+    /// Gives each running container an agent, and each agent the state of its links.
+    async fn update(&self) -> Result<(), DriverError> {
+        let state = &mut *self.state.write().await;
+        if !state.is_open {
+            return Ok(());
+        }
+        let mut launching = Vec::new();
+        for (id, endpoint) in &self.endpoints {
+            let known = state.agents.get(id).map(|(pid, _)| *pid);
+            let pid = endpoint.pid(known).await?;
+            if pid != known {
+                self.retire(state, *id).await?;
+                launching.extend(pid.map(|pid| self.launch(endpoint, pid)));
+            }
+        }
+        for launched in join_all(launching).await {
+            let Some(Launched { id, pid, agent, link_local }) = launched? else { continue };
+            state.addresses.extend(link_local.into_iter().map(|address| (address, self.hosts[&id])));
+            state.agents.insert(id, (pid, agent));
+        }
+        let mut setting = Vec::new();
+        for (id, (_, agent)) in &state.agents {
+            let links = self.links_of(*id).map(|link| {
+                let conditions = isolated::conditions(&self.links.shape(link));
+                (self.link(link), share(conditions, link.1 == *id, state.agents.contains_key(&link.1)))
+            });
+            setting.push(agent.call::<()>(Request::Set(state.addresses.clone(), links.collect())));
+        }
+        try_join_all(setting).await.map(drop)
+    }
+
+    /// `None` if the container has exited in the meantime.
+    async fn launch(
+        &self,
+        Endpoint { container, addresses }: &Endpoint,
+        pid: i64,
+    ) -> Result<Option<Launched>, DriverError> {
+        let id = container.id;
+        let target = Target { name: &container.name, pid, address: addresses[0] };
+        let error = match self.launcher.launch(Some(target), self.hosts[&id]).await {
+            Ok((agent, link_local)) => return Ok(Some(Launched { id, pid, agent, link_local })),
+            Err(error) => error,
+        };
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+        while container.pid().await? == Some(pid) {
+            if Instant::now() > deadline {
+                return Err(error);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(None)
+    }
+
+    /// Ends the agent of a container that has exited, and keeps its counters.
+    async fn retire(&self, state: &mut State, id: NodeId) -> Result<(), DriverError> {
+        let Some((_, agent)) = state.agents.remove(&id) else { return Ok(()) };
+        let links = Vec::from_iter(self.links_of(id).map(|link| self.link(link)));
+        let counted: Vec<Counters> = agent.call(Request::Counters(links.clone())).await?;
+        for (link, counters) in links.into_iter().zip(counted) {
+            *state.retired.entry(link).or_default() += counters;
+        }
+        Ok(())
+    }
+
+    fn links_of(&self, id: NodeId) -> impl Iterator<Item = DirectedLink> {
+        self.hosts
+            .keys()
+            .filter(move |other| **other != id)
+            .flat_map(move |other| [(id, *other), (*other, id)])
+    }
+
+    fn link(&self, (from, to): DirectedLink) -> Link {
+        (self.hosts[&from], self.hosts[&to])
     }
 
     /// Where the receiver listens, if the sender is in that network.
@@ -214,12 +281,7 @@ impl Kernel {
 
 impl Fabric for Kernel {
     fn name(&self) -> &'static str {
-        match self.has_netem {
-            false => "direct, cut by the kernel's packet filter (iptables)",
-            true => {
-                "direct, cut by the kernel's packet filter (iptables) and slowed by its network emulator (netem)"
-            }
-        }
+        "direct; a helper in the network of each container drops or delays packets"
     }
 
     fn links(&self) -> &Links {
@@ -228,70 +290,61 @@ impl Fabric for Kernel {
 
     fn apply(&self) -> DriverFuture<'_> {
         Box::pin(async move {
-            let state = &mut *self.state.lock().await;
-            let started = self.attach(state).await?;
-            let filtered = state.attached.keys().copied().collect();
-            // New containers come first, because the others hold their cuts until then.
-            for is_new in [true, false] {
-                let mut configuring = Vec::new();
-                for (id, attached) in &mut state.attached {
-                    if started.contains(id) == is_new {
-                        configuring.push(self.configure(*id, attached, &filtered, &state.link_local));
-                    }
+            let Some(this) = self.this.upgrade() else { return Ok(()) };
+            // A caller that is cancelled must not leave an agent half started.
+            tokio::spawn(async move { this.update().await }).await.map_err(DriverError::new)?
+        })
+    }
+
+    fn drop_connections(&self, (from, to): DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        Box::pin(async move {
+            self.follow_restarts().await?;
+            let state = self.state.read().await;
+            // Both ends remember the connections, so that they stay dropped if one restarts.
+            let mut flows = Vec::new();
+            for (near, far) in [(from, to), (to, from)] {
+                if let Some(((_, agent), peer)) = state.agents.get(&near).zip(self.hosts.get(&far)) {
+                    flows =
+                        agent.call(Request::DropConnections(*peer, isolated::cut(is_reset), flows)).await?;
                 }
-                join_all(configuring).await.into_iter().collect::<Result<(), _>>()?;
             }
             Ok(())
         })
     }
 
-    fn probe<'a>(
-        &'a self,
-        link: DirectedLink,
-        system: &'a dyn Blueprint,
-    ) -> DriverFuture<'a, Option<Duration>> {
+    fn probe<'a>(&'a self, link: DirectedLink, _: &'a dyn Blueprint) -> DriverFuture<'a, Option<Duration>> {
         Box::pin(async move {
             let shape = self.links.shape(link);
-            // Without an address to probe, the packet counters are the only evidence.
-            let Some(address) = self.address(link) else {
-                return Ok((!shape.is_cut()).then(|| shape.quality().delay));
-            };
-            let pid = self.endpoints[&link.0].container.pid().await?;
-            let Some(caller) = pid.and_then(|pid| Namespace::open(pid).ok()) else { return Ok(None) };
-            Ok(probe::connect(system, Arc::new(caller), address, shape).await)
+            match self.address(link) {
+                Some(address) => self.connect(link.0, address, &shape).await,
+                // Without an address to probe, the packet counters are the only evidence.
+                None => {
+                    let is_cut = shape.is_cut() || self.links.shape((link.1, link.0)).is_cut();
+                    Ok((!is_cut).then(|| shape.quality().delay))
+                }
+            }
         })
     }
 
-    fn traffic(&self, link: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
+    fn traffic(&self, (from, to): DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
         Box::pin(async move {
-            let asked = Instant::now();
-            let mut state = self.state.lock().await;
-            // Concurrent calls share one reading.
-            if state.reading.as_ref().is_none_or(|(at, _)| *at < asked) {
-                let mut counts = state.retired.clone();
-                let saved =
-                    try_join_all(state.attached.values().map(|attached| attached.tables.save())).await;
-                let saved = saved
+            let link = (*self.hosts.get(&from)?, *self.hosts.get(&to)?);
+            let state = self.state.read().await;
+            let mut sum = state.retired.get(&link).copied().unwrap_or_default();
+            for end in [from, to] {
+                let Some((_, agent)) = state.agents.get(&end) else { continue };
+                let counted = agent.call::<[Counters; 1]>(Request::Counters(vec![link])).await;
+                sum += counted
                     .inspect_err(|error| veil_env::warn!(%error, "cannot read the packet counters"))
-                    .ok()?;
-                add_counts(&mut counts, &saved.concat());
-                state.reading = Some((Instant::now(), counts));
+                    .ok()?[0];
             }
-            state.reading.as_ref().map(|(_, counts)| counts.get(&link).copied().unwrap_or_default())
+            Some(isolated::traffic(sum))
         })
     }
 
     fn bypass(&self, (from, to): DirectedLink) -> BoxFuture<'_, Option<String>> {
         Box::pin(async move {
-            // The engine may restart a service by its policy, and the new namespace has no filter.
-            let has_exited = self
-                .state
-                .lock()
-                .await
-                .attached
-                .values()
-                .any(|attached| !attached.tables.namespace.is_running());
-            if has_exited && let Err(error) = self.apply().await {
+            if let Err(error) = self.follow_restarts().await {
                 return Some(error.to_string());
             }
             let node = [from, to]
@@ -304,6 +357,12 @@ impl Fabric for Kernel {
     }
 }
 
-fn failed(node: NodeId) -> impl Fn(io::Error) -> DriverError {
-    move |error| LocalError::Signal { node, reason: format!("its network: {error}") }.into()
+/// What the agent at one end of a link does of its conditions. Both hold a cut, so that it outlasts the restart of either.
+/// The rest is up to the receiver, so that packets in flight outlast their sender.
+fn share(conditions: Conditions, is_receiver: bool, receiver_has_agent: bool) -> Conditions {
+    if conditions.cut.is_some() || is_receiver || !receiver_has_agent {
+        conditions
+    } else {
+        Conditions::default()
+    }
 }

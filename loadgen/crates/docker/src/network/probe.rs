@@ -8,7 +8,7 @@ use loadgen_cluster::{
 };
 use loadgen_drivers::routes::PROBE_TIMEOUT;
 use tokio::time::{Instant, timeout};
-use veil_env::network::Network;
+use veil_env::network::{Network as _, Tcp};
 
 /// Where a node is probed: at its port `cluster`, or else at its first.
 pub(crate) fn address(Placement { direct, ports, .. }: &Placement) -> SocketAddr {
@@ -17,12 +17,8 @@ pub(crate) fn address(Placement { direct, ports, .. }: &Placement) -> SocketAddr
 }
 
 /// How long the system's handshake takes along a link of this shape, or that of TCP if it has none; `None` if it fails.
-pub(crate) async fn connect(
-    system: &dyn Blueprint,
-    network: Arc<dyn Network>,
-    address: SocketAddr,
-    shape: Shape,
-) -> Option<Duration> {
+pub(crate) async fn connect(system: &dyn Blueprint, address: SocketAddr, shape: Shape) -> Option<Duration> {
+    let network = Arc::new(Tcp::default());
     let limit = PROBE_TIMEOUT + shape.opening_delay();
     if let Some(handshake) = system.handshake(network.clone(), address.to_string(), shape) {
         return handshake.await;

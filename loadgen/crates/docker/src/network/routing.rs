@@ -1,6 +1,6 @@
 //! Decides what carries the links of a cluster of containers.
 
-use std::{io, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use loadgen_cluster::{
     DriverError, LinkNeeds,
@@ -12,7 +12,7 @@ use loadgen_drivers::{
     routes::Routes,
 };
 
-use super::{netem, tables};
+use super::agent::can_filter;
 use crate::storage::Storage;
 
 /// How links are disturbed.
@@ -20,8 +20,8 @@ use crate::storage::Storage;
 pub(crate) enum Method {
     /// Not at all.
     Direct,
-    /// The kernel's packet filter cuts them, and its network emulator may slow them.
-    Kernel { has_netem: bool },
+    /// The kernel passes their packets to an agent in each container's network.
+    Kernel,
     /// Proxies on this machine carry them. The text, for the report, says why.
     Proxy(Proxy, &'static str),
 }
@@ -34,7 +34,7 @@ pub(crate) enum Proxy {
 }
 
 impl Method {
-    /// Uses the kernel if it can do all that faults need, and otherwise the link proxy.
+    /// Uses the kernel if it can, and otherwise the link proxy.
     ///
     /// # Errors
     /// If neither can, or the nodes cannot share the hosts.
@@ -53,15 +53,16 @@ impl Method {
         }
         if options.links == LinkNeeds::None {
             // A power cut drops packets if it can.
-            let is_filtered = Storage::is_needed(options) && check_kernel(options, is_compose).await.is_ok();
-            return Ok(if is_filtered { Self::Kernel { has_netem: false } } else { Self::Direct });
+            let is_filtered = Storage::is_needed(options) && check_kernel(options).await.is_ok();
+            return Ok(if is_filtered { Self::Kernel } else { Self::Direct });
         }
-        match check_kernel(options, is_compose).await {
-            Ok(()) => Ok(Self::Kernel { has_netem: options.links == LinkNeeds::Shapes }),
-            Err((why, _)) if is_compose => Err(DriverError::new(format!(
-                "the links of Compose services can only be cut, and that takes root and iptables ({why}); use node.image, or \
-                 other faults"
-            ))),
+        // Services find one another by name, so no proxy can take over. Their agents report any obstacle.
+        if is_compose && options.hosts.is_empty() {
+            return Ok(Self::Kernel);
+        }
+        match check_kernel(options).await {
+            Ok(()) => Ok(Self::Kernel),
+            Err((why, _)) if is_compose => Err(why),
             Err((why, _)) if has_fixed_ports && needs_gates => Err(DriverError::new(format!(
                 "the kernel cannot inject these network faults ({why}), and the link proxy has to choose the ports: list \
                  only names in node.ports"
@@ -80,24 +81,14 @@ impl Method {
 }
 
 /// The error has the cause, and how the report describes the proxy that takes over.
-async fn check_kernel(options: &DriverOptions, is_compose: bool) -> Result<(), (io::Error, &'static str)> {
+async fn check_kernel(options: &DriverOptions) -> Result<(), (DriverError, &'static str)> {
     if !options.hosts.is_empty() {
         // So cuts need no special rights on the hosts, and end with the run.
-        let why = io::Error::other("the nodes are on other hosts");
+        let why = DriverError::new("the nodes are on other hosts");
         return Err((why, "every link through the link proxy on the machine of the run"));
     }
-    if options.links > if is_compose { LinkNeeds::Cuts } else { LinkNeeds::Shapes } {
-        let why = io::Error::other("it cannot slow or break their connections");
-        return Err((why, "every link through the link proxy, which alone breaks connections"));
-    }
     let unfiltered = "every link through the link proxy: no packet filter can be set from here";
-    tables::can_filter().await.map_err(|why| (why, unfiltered))?;
-    if options.links == LinkNeeds::Shapes {
-        let unshaped =
-            "every link through the link proxy: the kernel's network emulator (netem) is not there";
-        netem::can_emulate().await.map_err(|why| (why, unshaped))?;
-    }
-    Ok(())
+    can_filter(&options.program).await.map_err(|why| (why, unfiltered))
 }
 
 impl Proxy {

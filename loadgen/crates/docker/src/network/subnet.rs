@@ -1,6 +1,10 @@
 //! The addresses of a run: one subnet, in which every node has a permanent address.
 
-use std::{collections::HashMap, fmt, net::Ipv4Addr};
+use std::{
+    collections::HashMap,
+    fmt,
+    net::{IpAddr, Ipv4Addr},
+};
 
 use bollard::{
     errors::Error,
@@ -15,10 +19,9 @@ use crate::{engine::Engine, error::failed};
 const BLOCK: [u8; 2] = [10, 213];
 /// Nodes are numbered from here: n1 has number 11 in its subnet.
 const FIRST_NODE: u8 = 10;
-/// Load generators are numbered from here: g1 has number 65. All of them, at most 16, are in a separate block of
-/// addresses.
+/// Load generators are numbered from here: g1 has number 65.
 const FIRST_GENERATOR: u8 = 64;
-const GENERATORS_PREFIX: u8 = 27;
+const MAX_GENERATORS: u32 = 16;
 
 /// A subnet of 256 addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,14 +45,16 @@ impl Subnet {
 
     /// The address of a load generator, whose index starts at 0.
     pub(crate) fn generator(self, index: u32) -> Ipv4Addr {
-        // There are at most 16.
-        self.host(FIRST_GENERATOR + 1 + (index % 16) as u8)
+        self.host(FIRST_GENERATOR + 1 + (index % MAX_GENERATORS) as u8)
     }
 
-    /// The addresses from which clients connect, as the packet filter expects them: this machine and the load
-    /// generators.
-    pub(crate) fn outside(self) -> [String; 2] {
-        [self.gateway().to_string(), format!("{}/{GENERATORS_PREFIX}", self.host(FIRST_GENERATOR))]
+    /// The addresses from which clients connect: this machine and the load generators.
+    pub(crate) fn outside(self) -> Vec<IpAddr> {
+        (0..MAX_GENERATORS)
+            .map(|index| self.generator(index))
+            .chain([self.gateway()])
+            .map(IpAddr::V4)
+            .collect()
     }
 
     /// Creates a network with the first free subnet. The search starts at a number that depends on the process, so that

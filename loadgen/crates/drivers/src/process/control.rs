@@ -133,6 +133,10 @@ impl LinkControl for Processes {
         Box::pin(async move { self.fabric((from, to))?.probe((from, to), &*self.system).await })
     }
 
+    fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        Box::pin(async move { self.fabric(link)?.drop_connections(link, is_reset).await })
+    }
+
     fn traffic(&self, link: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
         Box::pin(async move { self.wiring.fabric.as_ref()?.traffic(link).await })
     }

@@ -171,6 +171,13 @@ impl LinkControl for SimulatedCluster {
         })
     }
 
+    fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
+        Box::pin(async move {
+            self.links.drop_connections(link, crate::fabric::ending(is_reset));
+            Ok(())
+        })
+    }
+
     fn traffic(&self, link: DirectedLink) -> BoxFuture<'_, Option<Traffic>> {
         Box::pin(async move { self.links.traffic(link) })
     }

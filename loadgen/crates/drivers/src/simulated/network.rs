@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
-use loadgen_cluster::link::{self, Lane, Links, OUTSIDE, OpenConnection};
+use loadgen_cluster::link::{self, Ending, Lane, Links, OUTSIDE, OpenConnection};
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -114,7 +114,7 @@ async fn connect(
         }
         return;
     };
-    let _counted = OpenConnection::along(&there, &back);
+    let mut connection = OpenConnection::along(&there, &back);
     let mut out = there.clone();
     let mut home = back.clone();
     let is_open = tokio::select! {
@@ -134,6 +134,14 @@ async fn connect(
         // If a machine loses its power, the other side must not see the connection close.
         biased;
         dark = power_cuts.of_either(from, to) => dark,
+        ending = connection.dropped() => {
+            if let Ending::Silent(_) = ending {
+                connection.discard(&mut caller, &mut callee).await;
+            }
+            near_reset.reset();
+            far_reset.reset();
+            return;
+        }
         led = link::lead(halves.0, halves.1, there, back, &mut rng) => {
             if led.is_err() {
                 near_reset.reset();

@@ -34,10 +34,13 @@ const REQUESTS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
 const MAX_NODES: u8 = 9;
 
 /// Runs a [`Launch`], which is in this file; with `-`, in the environment. With `@network`, keeps an isolated network.
-/// With `@disk`, serves a faulty disk.
+/// With `@disk`, serves a faulty disk. With `@links`, disturbs the links of a container.
 pub(super) fn main(config: &Path) -> ExitCode {
     if config == Path::new("@disk") {
         return loadgen_sandbox::disk::server_main();
+    }
+    if config == Path::new("@links") {
+        return network::agent::main();
     }
     if config == Path::new("@network") {
         return network::keeper_main();

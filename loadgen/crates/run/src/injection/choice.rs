@@ -105,7 +105,7 @@ fn draw(
 /// Checks that every node and service that the faults name exists.
 pub(crate) fn check_names(faults: &[Fault], topology: &Topology) -> Result<(), DriverError> {
     for (number, fault) in faults.iter().enumerate() {
-        let mut names: Vec<_> = fault.kind.names().into_iter().map(str::to_owned).collect();
+        let mut names: Vec<_> = fault.kind.names_of_members().into_iter().map(str::to_owned).collect();
         names.extend(
             fault.target.members().iter().filter(|member| member.service().is_some()).map(Member::to_string),
         );

@@ -210,6 +210,7 @@ fn traffic_between(before: &[Option<Traffic>], after: &[Option<Traffic>]) -> Vec
         increase("dropped_packets", |traffic| traffic.dropped_packets),
         increase("blocked_connections", |traffic| traffic.blocked_connections),
         increase("reset_connections", |traffic| traffic.reset_connections),
+        increase("dropped_connections", |traffic| traffic.dropped_connections),
         increase("blocked_bytes", |traffic| traffic.blocked_bytes),
         increase("delayed_bytes", |traffic| traffic.delayed_bytes),
     ];

@@ -4,72 +4,112 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     io,
-    net::SocketAddrV4,
-    os::fd::{AsFd as _, OwnedFd},
+    os::fd::{AsFd, OwnedFd},
     time::Instant,
 };
 
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use rustix::{
     event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll},
     io::retry_on_intr,
-    net::{AddressFamily, SendFlags, SocketFlags, SocketType, ipproto, sendto, socket_with},
 };
 
 use super::{
-    link::{Conditions, Counters, Link},
-    packet::Packet,
+    connections::Dropped,
+    link::{Conditions, Counters, Cut, Link},
+    packet::{Flow, Packet},
     queue::Queue,
-    topology::{Router, TAP},
 };
-use crate::sys::PacketRing;
 
 /// The most packets that are received before those that are due are sent.
 const BATCH: usize = 1024;
 /// The most rounds in which a healed link catches up with its sender before the kernel takes over.
 const CATCH_UP_ROUNDS: usize = 16;
 
-pub(super) struct Forwarder {
-    state: Mutex<State>,
+/// Takes packets from the kernel, and returns them. Its descriptor is readable when one has arrived.
+pub(super) trait Wire: AsFd {
+    /// Starts or stops taking the packets of a link.
+    fn divert(&mut self, link: Link, is_diverted: bool) -> io::Result<()>;
+
+    /// The next packet, if one has arrived.
+    fn receive(&mut self) -> Option<(Link, Packet)>;
+
+    /// Sends a packet on. If the kernel has no room for it, it is lost, as at any router.
+    fn send(&self, packet: Packet);
+}
+
+pub(super) struct Forwarder<W> {
+    state: Mutex<State<W>>,
     /// Signals that packets may be due earlier.
     changed: OwnedFd,
 }
 
-struct State {
-    router: Router,
-    input: PacketRing,
-    output: OwnedFd,
+struct State<W> {
+    wire: W,
     queues: BTreeMap<Link, Queue>,
     /// The links with packets in flight.
     busy: BTreeSet<Link>,
+    dropped: Dropped,
     seed: u64,
 }
 
-impl Forwarder {
-    /// The caller must be in the router's namespace.
-    pub(super) fn open(router: Router, seed: u64) -> io::Result<Self> {
-        let input = PacketRing::open(TAP)?;
-        let output =
-            socket_with(AddressFamily::INET, SocketType::RAW, SocketFlags::CLOEXEC, Some(ipproto::RAW))?;
-        let state = State { router, input, output, queues: BTreeMap::new(), busy: BTreeSet::new(), seed };
+impl<W: Wire> Forwarder<W> {
+    pub(super) fn new(wire: W, seed: u64) -> io::Result<Self> {
+        let state =
+            State { wire, queues: BTreeMap::new(), busy: BTreeSet::new(), dropped: Dropped::default(), seed };
         Ok(Self { state: Mutex::new(state), changed: eventfd(0, EventfdFlags::CLOEXEC)? })
+    }
+
+    pub(super) fn wire(&self) -> MappedMutexGuard<'_, W> {
+        MutexGuard::map(self.state.lock(), |state| &mut state.wire)
     }
 
     /// Takes a link over from the kernel, or hands it back if it is healthy.
     pub(super) fn set(&self, link: Link, conditions: Conditions) -> io::Result<()> {
         let mut state = self.state.lock();
-        let seed = state.seed;
+        if state.queue(link).conditions() == conditions {
+            return Ok(());
+        }
         // What was sent before the change meets the old conditions.
         state.forward();
-        state.queues.entry(link).or_insert_with(|| Queue::new(link, seed)).set(conditions, Instant::now());
+        state.queue(link).set(conditions, Instant::now());
         // Packets that the kernel forwards would overtake those that are still here.
         for _ in 0..CATCH_UP_ROUNDS {
             if !conditions.is_healthy() || state.forward() == 0 {
                 break;
             }
         }
-        state.router.divert(link, !conditions.is_healthy())?;
+        state.route(link)?;
         state.forward();
+        self.wake()
+    }
+
+    /// Ends connections between the ends of a link. The flows have its direction.
+    pub(super) fn drop_connections(
+        &self,
+        link: Link,
+        flows: &[Flow],
+        cut: Cut,
+        is_counted: bool,
+    ) -> io::Result<()> {
+        let mut state = self.state.lock();
+        for flow in flows {
+            let is_new = state.dropped.insert(link, *flow, cut, Instant::now());
+            state.queue(link).counters.dropped_connections += u64::from(is_new && is_counted);
+        }
+        state.route(link)?;
+        state.route((link.1, link.0))?;
+        if cut == Cut::Reset {
+            // Otherwise an idle connection would only be reset when it is used.
+            for packet in flows.iter().flat_map(|(from, to)| Packet::challenges((*to, *from))) {
+                state.wire.send(packet);
+            }
+        }
+        state.forward();
+        self.wake()
+    }
+
+    fn wake(&self) -> io::Result<()> {
         rustix::io::write(&self.changed, &1_u64.to_ne_bytes())?;
         Ok(())
     }
@@ -81,12 +121,20 @@ impl Forwarder {
     }
 
     pub(super) fn run(&self) -> io::Result<Infallible> {
-        let input = self.state.lock().input.as_fd().try_clone_to_owned()?;
+        let input = self.state.lock().wire.as_fd().try_clone_to_owned()?;
         loop {
             let due = {
                 let mut state = self.state.lock();
                 state.forward();
-                state.busy.iter().filter_map(|link| state.queues.get(link)?.due()).min()
+                for link in state.dropped.expire(Instant::now()) {
+                    state.route(link)?;
+                }
+                state
+                    .busy
+                    .iter()
+                    .filter_map(|link| state.queues.get(link)?.due())
+                    .chain(state.dropped.expiry)
+                    .min()
             };
             let timeout =
                 due.and_then(|due| Timespec::try_from(due.saturating_duration_since(Instant::now())).ok());
@@ -99,30 +147,50 @@ impl Forwarder {
     }
 }
 
-impl State {
-    /// Queues the packets that have arrived, and sends those that are due. Returns how many it has sent.
+impl<W: Wire> State<W> {
+    fn queue(&mut self, link: Link) -> &mut Queue {
+        self.queues.entry(link).or_insert_with(|| Queue::new(link, self.seed))
+    }
+
+    /// Leaves a link to the kernel, unless there is something to do to its packets.
+    fn route(&mut self, link: Link) -> io::Result<()> {
+        let is_diverted = !self.queue(link).conditions().is_healthy() || self.dropped.has_any(link);
+        self.wire.divert(link, is_diverted)
+    }
+
+    /// Queues the packets that have arrived, and sends those that are due. Returns how many were due.
     fn forward(&mut self) -> usize {
-        let mut sent = 0;
-        let mut send = |packet: Packet| {
-            let receiver = SocketAddrV4::new(packet.link().1.address(), 0);
-            // A packet that the kernel has no room for is lost, as at any router.
-            let _ = sendto(&self.output, packet.bytes(), SendFlags::empty(), &receiver);
-            sent += 1;
-        };
-        for packet in std::iter::from_fn(|| self.input.receive()).take(BATCH).filter_map(Packet::new) {
-            let Some(queue) = self.queues.get_mut(&packet.link()) else { continue };
-            self.busy.insert(packet.link());
-            if let Some(answer) = queue.push(packet, Instant::now()) {
-                send(answer);
-            }
+        for _ in 0..BATCH {
+            let Some((link, packet)) = self.wire.receive() else { break };
+            self.admit(link, packet);
         }
         let now = Instant::now();
+        let mut sent = 0;
         self.busy.retain(|link| {
             self.queues.get_mut(link).is_some_and(|queue| {
-                std::iter::from_fn(|| queue.pop(now)).for_each(&mut send);
+                while let Some(packet) = queue.pop(now) {
+                    self.wire.send(packet);
+                    sent += 1;
+                }
                 queue.due().is_some()
             })
         });
         sent
+    }
+
+    fn admit(&mut self, link: Link, packet: Packet) {
+        if let Some(segment) = packet.segment()
+            && let Some(cut) = self.dropped.check(segment)
+        {
+            if cut == Cut::Reset && !segment.is_reset() {
+                self.wire.send(segment.reset_receiver());
+                self.wire.send(segment.reset_sender());
+            }
+            return;
+        }
+        self.busy.insert(link);
+        if let Some(answer) = self.queue(link).push(packet, Instant::now()) {
+            self.wire.send(answer);
+        }
     }
 }

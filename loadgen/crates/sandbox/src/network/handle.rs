@@ -20,7 +20,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     keeper::{Request, Setup},
-    link::{Conditions, Counters, Host, Link},
+    link::{Conditions, Counters, Cut, Host, Link},
     namespace::{Endpoint, Namespace},
     packet::PROBE_TTL,
 };
@@ -98,6 +98,14 @@ impl Network {
         self.request::<()>(&Request::Set(changed.clone()))?;
         applied.extend(changed);
         Ok(())
+    }
+
+    /// Ends the TCP connections between the ends of a link for good, whichever has opened them. New ones work.
+    ///
+    /// # Errors
+    /// If the keeper has exited, or the kernel refuses the change.
+    pub fn drop_connections(&self, link: Link, cut: Cut) -> Result<(), NetworkError> {
+        self.request(&Request::DropConnections(link, cut))
     }
 
     /// What a link has done since the start.

@@ -13,11 +13,13 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    connections,
     forwarder::Forwarder,
-    link::{Conditions, Counters, Host, Link},
+    link::{Conditions, Counters, Cut, Host, Link},
     namespace::{Broker, Endpoint},
     netem::Netem,
     privileges,
+    tap::Tap,
     topology::Router,
 };
 
@@ -32,6 +34,7 @@ pub(super) struct Setup {
 pub(super) enum Request {
     Set(Vec<(Link, Conditions)>),
     Counters(Link),
+    DropConnections(Link, Cut),
 }
 
 /// The main function of the process that `Network::start` starts. No other thread may exist yet.
@@ -50,6 +53,7 @@ fn serve() -> io::Result<()> {
         Request::Set(links) => {
             answer(links.into_iter().try_for_each(|(link, conditions)| keeper.set(link, conditions)))
         }
+        Request::DropConnections(link, cut) => answer(keeper.drop_connections(link, cut)),
         Request::Counters(link) => answer(keeper.counters(link)),
     })
 }
@@ -59,7 +63,8 @@ fn answer(result: Result<impl Serialize, impl ToString>) -> io::Result<()> {
 }
 
 struct Keeper {
-    forwarder: Arc<Forwarder>,
+    forwarder: Arc<Forwarder<Tap>>,
+    broker: Arc<Broker>,
     netem: Netem,
 }
 
@@ -69,16 +74,18 @@ impl Keeper {
         let listener = UnixListener::bind_addr(&endpoint.address()?)?;
         let user = privileges::acquire()?;
         let (router, hosts) = Router::build(&hosts)?;
-        let forwarder = Arc::new(Forwarder::open(router, seed)?);
+        let forwarder = Arc::new(Forwarder::new(Tap::open(router)?, seed)?);
         let running = forwarder.clone();
-        thread::Builder::new().spawn(move || Broker { endpoint, listener, user, hosts }.run())?;
+        let broker = Arc::new(Broker { endpoint, listener, user, hosts });
+        let serving = broker.clone();
+        thread::Builder::new().spawn(move || serving.run())?;
         thread::Builder::new().spawn(move || {
             let Err(error) = running.run();
             // Otherwise slow links would turn into cuts that nobody knows of.
             let _ = answer(Err::<(), _>(format!("cannot forward packets: {error}")));
             std::process::exit(1)
         })?;
-        Ok(Self { forwarder, netem: Netem::default() })
+        Ok(Self { forwarder, broker, netem: Netem::default() })
     }
 
     fn set(&mut self, link: Link, conditions: Conditions) -> io::Result<()> {
@@ -86,11 +93,19 @@ impl Keeper {
         self.forwarder.set(link, if is_emulated { Conditions::default() } else { conditions })
     }
 
+    fn drop_connections(&self, link @ (from, to): Link, cut: Cut) -> io::Result<()> {
+        // This thread has to stay with the router.
+        let listed = thread::scope(|scope| {
+            scope.spawn(|| self.broker.enter(from).and_then(|_| connections::established())).join()
+        });
+        let mut flows = listed.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        flows.retain(|(_, remote)| remote.ip() == to.address());
+        self.forwarder.drop_connections(link, &flows, cut, true)
+    }
+
     fn counters(&mut self, link: Link) -> io::Result<Counters> {
-        let emulated = self.netem.counters(link)?;
         let mut counters = self.forwarder.counters(link);
-        counters.dropped_packets += emulated.dropped_packets;
-        counters.delayed_bytes += emulated.delayed_bytes;
+        counters += self.netem.counters(link)?;
         Ok(counters)
     }
 }

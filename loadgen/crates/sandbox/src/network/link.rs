@@ -59,6 +59,17 @@ pub struct Counters {
     pub dropped_packets: u64,
     /// TCP connections that were reset or refused.
     pub reset_connections: u64,
+    /// TCP connections that were dropped on request.
+    pub dropped_connections: u64,
     /// Bytes that were let through, with headers.
     pub delayed_bytes: u64,
+}
+
+impl std::ops::AddAssign for Counters {
+    fn add_assign(&mut self, other: Self) {
+        self.dropped_packets += other.dropped_packets;
+        self.reset_connections += other.reset_connections;
+        self.dropped_connections += other.dropped_connections;
+        self.delayed_bytes += other.delayed_bytes;
+    }
 }

@@ -172,6 +172,13 @@ impl Broker {
         });
     }
 
+    /// Moves this thread into the namespace of a host, and returns that.
+    pub(super) fn enter(&self, host: Host) -> io::Result<&File> {
+        let network = self.hosts.get(&host).ok_or(Errno::NODEV)?;
+        move_into_link_name_space(network.as_fd(), None)?;
+        Ok(network)
+    }
+
     fn serve(&self, mut stream: &UnixStream) -> io::Result<()> {
         let mut request = [0; 10];
         stream.read_exact(&mut request)?;
@@ -179,8 +186,7 @@ impl Broker {
         if u64::from_ne_bytes(secret) != self.endpoint.secret {
             return Err(Errno::ACCESS.into());
         }
-        let network = self.hosts.get(&Host(host)).ok_or(Errno::NODEV)?;
-        move_into_link_name_space(network.as_fd(), None)?;
+        let network = self.enter(Host(host))?;
         match kind {
             NAMESPACES => {
                 answer(stream, 0, &Vec::from_iter(self.user.iter().chain([network]).map(AsFd::as_fd)))

@@ -15,7 +15,7 @@ const FRA_IIFNAME: u16 = 3;
 const FRA_TABLE: u16 = 15;
 const FR_ACT_TO_TBL: u8 = 1;
 /// The length of `nlmsghdr`.
-const HEADER: usize = 16;
+pub(super) const HEADER: usize = 16;
 
 /// One end of a veth pair.
 pub(super) struct Device<'a> {
@@ -78,11 +78,7 @@ impl Netlink {
     }
 
     fn request(&self, action: &str, kind: u16, flags: i32, body: &[Vec<u8>]) -> io::Result<()> {
-        let body = body.concat();
-        let length = (HEADER + body.len()) as u32;
-        let flags = (flags | libc::NLM_F_REQUEST | libc::NLM_F_ACK) as u16;
-        let message = [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8], &body];
-        rustix::io::write(&self.0, &message.concat())?;
+        rustix::io::write(&self.0, &message(kind, flags | libc::NLM_F_ACK, &body.concat()))?;
         // The rest of the answer repeats the request, and is discarded.
         let mut answer = [0_u8; HEADER + 4];
         rustix::io::read(&self.0, &mut answer)?;
@@ -103,6 +99,25 @@ impl AsFd for Netlink {
     }
 }
 
+pub(super) fn message(kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {
+    let length = (HEADER + body.len()) as u32;
+    let flags = (flags | libc::NLM_F_REQUEST) as u16;
+    [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8], body].concat()
+}
+
+/// The value of the first attribute of this kind.
+pub(super) fn find_attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
+    loop {
+        let [a, b, c, d] = *attributes.first_chunk()?;
+        let length = usize::from(u16::from_ne_bytes([a, b]));
+        let value = attributes.get(4..length)?;
+        if u16::from_ne_bytes([c, d]) == kind {
+            return Some(value);
+        }
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
+    }
+}
+
 /// An `ifinfomsg` that sets these flags and leaves the others.
 fn link_header(device: u32, flags: i32) -> Vec<u8> {
     [[0; 4], device.to_ne_bytes(), flags.to_ne_bytes(), flags.to_ne_bytes()].concat()
@@ -117,11 +132,11 @@ fn route(table: u32, to: Ipv4Addr, device: u32) -> [Vec<u8>; 4] {
     ]
 }
 
-fn text(kind: u16, value: &str) -> Vec<u8> {
+pub(super) fn text(kind: u16, value: &str) -> Vec<u8> {
     attribute(kind, &[value.as_bytes(), &[0]].concat())
 }
 
-fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
+pub(super) fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     let mut bytes = [&(4 + value.len() as u16).to_ne_bytes(), &kind.to_ne_bytes(), value].concat();
     bytes.resize(bytes.len().next_multiple_of(4), 0);
     bytes

@@ -1,75 +1,148 @@
-//! Reads IPv4 and TCP headers, and builds resets.
+//! Reads IP and TCP headers, and builds resets.
 
-use super::link::{Host, Link};
+use std::{
+    net::{IpAddr, SocketAddr},
+    ops::RangeInclusive,
+};
 
+use super::netfilter::{Ticket, octets};
+
+/// The source ports of TCP probes, whose answers have the usual time to live. They are above Linux's ephemeral ports.
+pub(super) const PROBE_PORTS: RangeInclusive<u16> = 61_100..=61_355;
+/// The time to live that marks the segments which are built here.
+const FORGED_TTL: u8 = 198;
 /// The time to live that marks a probe behind the router. No system uses it by default.
 pub(super) const PROBE_TTL: u8 = 199;
 
 /// The length of an IPv4 or TCP header without options.
 const HEADER: usize = 20;
+const IPV6_HEADER: usize = 40;
 /// The offset of the time to live.
 pub(super) const TTL: usize = 8;
 /// The same within the packet that an ICMP error quotes.
 pub(super) const QUOTED_TTL: usize = HEADER + 8 + TTL;
 pub(super) const ICMP: u8 = 1;
 const UNREACHABLE: u8 = 3;
+const ICMPV6: u8 = 58;
+const NEIGHBOUR_DISCOVERY: RangeInclusive<u8> = 133..=136;
 const TCP: u8 = 6;
 const SYN: u8 = 0x02;
 const RST: u8 = 0x04;
 const PSH: u8 = 0x08;
 const ACK: u8 = 0x10;
 
-/// An IPv4 packet with at least a header.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Packet(Vec<u8>);
+/// One direction of a TCP connection: its source and its destination.
+pub(super) type Flow = (SocketAddr, SocketAddr);
+
+/// An IP packet with at least a header.
+#[derive(Debug)]
+pub(super) struct Packet {
+    bytes: Vec<u8>,
+    /// Set if the kernel holds the original.
+    pub(super) ticket: Option<Ticket>,
+}
 
 impl Packet {
     pub(super) fn new(bytes: Vec<u8>) -> Option<Self> {
-        (bytes.len() >= HEADER).then_some(Self(bytes))
+        let header = if bytes.first()? >> 4 == 6 { IPV6_HEADER } else { HEADER };
+        (bytes.len() >= header).then_some(Self { bytes, ticket: None })
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
-        &self.0
+        &self.bytes
     }
 
-    pub(super) fn link(&self) -> Link {
-        (Host(self.0[15]), Host(self.0[19]))
+    fn is_ipv6(&self) -> bool {
+        self.bytes[0] >> 4 == 6
+    }
+
+    fn field<const N: usize>(&self, offset: usize) -> [u8; N] {
+        std::array::from_fn(|index| self.bytes[offset + index])
+    }
+
+    pub(super) fn source(&self) -> IpAddr {
+        if self.is_ipv6() { self.field::<16>(8).into() } else { self.field::<4>(12).into() }
+    }
+
+    pub(super) fn destination(&self) -> IpAddr {
+        if self.is_ipv6() { self.field::<16>(24).into() } else { self.field::<4>(16).into() }
+    }
+
+    fn ttl(&self) -> u8 {
+        self.bytes[if self.is_ipv6() { 7 } else { TTL }]
+    }
+
+    /// What follows the IP header, if that is the header of this protocol.
+    fn payload(&self, protocol: u8) -> Option<&[u8]> {
+        let ip = &self.bytes;
+        if self.is_ipv6() {
+            return ip.get(IPV6_HEADER..).filter(|_| ip[6] == protocol);
+        }
+        let fragment_offset = u16::from_be_bytes([ip[6], ip[7]]) & 0x1fff;
+        ip.get(usize::from(ip[0] & 0x0f) * 4..).filter(|_| ip[9] == protocol && fragment_offset == 0)
     }
 
     /// Whether it is a probe, or the ICMP error that quotes one which arrived after its socket was closed.
     pub(super) fn is_probe(&self) -> bool {
-        let is_unreachable = self.0[9] == ICMP && self.0.get(HEADER) == Some(&UNREACHABLE);
-        self.0.get(if is_unreachable { QUOTED_TTL } else { TTL }) == Some(&PROBE_TTL)
+        if let Some(Segment { flow: (from, to), .. }) = self.segment() {
+            return PROBE_PORTS.contains(&from.port()) || PROBE_PORTS.contains(&to.port());
+        }
+        match self.payload(ICMP) {
+            Some([UNREACHABLE, ..]) => self.bytes.get(QUOTED_TTL) == Some(&PROBE_TTL),
+            _ => self.ttl() == PROBE_TTL,
+        }
     }
 
-    /// Its TCP header, unless it has none or is a reset, which must not be answered.
+    /// Whether it passes any fault: a reset from the link's other end, or neighbour discovery, which is IPv6's ARP.
+    pub(super) fn is_exempt(&self) -> bool {
+        match self.payload(ICMPV6) {
+            Some([kind, ..]) => NEIGHBOUR_DISCOVERY.contains(kind),
+            _ => self.ttl() == FORGED_TTL && self.segment().is_some_and(Segment::is_reset),
+        }
+    }
+
+    /// Its TCP header, if it has one.
     pub(super) fn segment(&self) -> Option<Segment> {
-        let ip = &self.0;
-        let fragment_offset = u16::from_be_bytes([ip[6], ip[7]]) & 0x1fff;
-        let tcp: &[u8; HEADER] = ip.get(usize::from(ip[0] & 0x0f) * 4..)?.first_chunk()?;
-        (ip[9] == TCP && fragment_offset == 0 && tcp[13] & RST == 0).then(|| Segment {
-            link: self.link(),
-            ports: (u16::from_be_bytes([tcp[0], tcp[1]]), u16::from_be_bytes([tcp[2], tcp[3]])),
+        let tcp: &[u8; HEADER] = self.payload(TCP)?.first_chunk()?;
+        Some(Segment {
+            flow: (
+                SocketAddr::new(self.source(), u16::from_be_bytes([tcp[0], tcp[1]])),
+                SocketAddr::new(self.destination(), u16::from_be_bytes([tcp[2], tcp[3]])),
+            ),
             sequence: u32::from_be_bytes([tcp[4], tcp[5], tcp[6], tcp[7]]),
             acknowledged: u32::from_be_bytes([tcp[8], tcp[9], tcp[10], tcp[11]]),
             flags: tcp[13],
         })
+    }
+
+    /// Segments of which at least one is outside the receiver's window. It answers with its sequence numbers, which a
+    /// reset needs.
+    pub(super) fn challenges(flow: Flow) -> [Self; 2] {
+        [0, 1 << 31].map(|sequence| Segment { flow, sequence, acknowledged: 0, flags: ACK }.encode())
     }
 }
 
 /// The header of a TCP segment.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Segment {
-    link: Link,
-    pub(super) ports: (u16, u16),
+    pub(super) flow: Flow,
     sequence: u32,
     acknowledged: u32,
     flags: u8,
 }
 
 impl Segment {
+    pub(super) fn opens_connection(self) -> bool {
+        self.flags & (SYN | ACK) == SYN
+    }
+
     pub(super) fn ends_write(self) -> bool {
         self.flags & PSH != 0
+    }
+
+    /// A reset must not be answered.
+    pub(super) fn is_reset(self) -> bool {
+        self.flags & RST != 0
     }
 
     /// A reset that the receiver accepts in place of this segment.
@@ -80,8 +153,7 @@ impl Segment {
     /// A reset that the sender accepts as the answer to this segment.
     pub(super) fn reset_sender(self) -> Packet {
         let answer = Self {
-            link: (self.link.1, self.link.0),
-            ports: (self.ports.1, self.ports.0),
+            flow: (self.flow.1, self.flow.0),
             sequence: self.acknowledged,
             acknowledged: self.sequence.wrapping_add(u32::from(self.flags & SYN != 0)),
             flags: RST | ACK,
@@ -90,10 +162,11 @@ impl Segment {
     }
 
     fn encode(self) -> Packet {
-        let addresses = [self.link.0.address().octets(), self.link.1.address().octets()].concat();
+        let (from, to) = self.flow;
+        let addresses = [octets(from.ip()), octets(to.ip())].concat();
         let mut tcp = [
-            &self.ports.0.to_be_bytes()[..],
-            &self.ports.1.to_be_bytes(),
+            &from.port().to_be_bytes()[..],
+            &to.port().to_be_bytes(),
             &self.sequence.to_be_bytes(),
             &self.acknowledged.to_be_bytes(),
             &[0x50, self.flags, 0, 0, 0, 0, 0, 0],
@@ -101,9 +174,13 @@ impl Segment {
         .concat();
         let sum = checksum(&[&addresses[..], &[0, TCP, 0, HEADER as u8], &tcp].concat());
         tcp[16..18].copy_from_slice(&sum.to_be_bytes());
-        // The kernel fills in the checksum of this header.
-        let ip = [0x45, 0, 0, 2 * HEADER as u8, 0, 0, 0, 0, 64, TCP, 0, 0];
-        Packet([&ip[..], &addresses, &tcp].concat())
+        let ip: &[u8] = if from.is_ipv6() {
+            &[0x60, 0, 0, 0, 0, HEADER as u8, TCP, FORGED_TTL]
+        } else {
+            // The kernel fills in the checksum of this header.
+            &[0x45, 0, 0, 2 * HEADER as u8, 0, 0, 0, 0, FORGED_TTL, TCP, 0, 0]
+        };
+        Packet { bytes: [ip, &addresses, &tcp].concat(), ticket: None }
     }
 }
 
@@ -117,14 +194,19 @@ fn checksum(bytes: &[u8]) -> u16 {
 
 #[cfg(test)]
 impl Packet {
-    /// A write of 1,000 bytes, with headers, from host 1 to host 2.
-    pub(super) fn example(sequence: u32, ttl: u8) -> Self {
-        let link = (Host(1), Host(2));
-        let mut packet =
-            Segment { link, ports: (5000, 80), sequence, acknowledged: 7, flags: PSH | ACK }.encode();
-        packet.0.resize(1000, 0);
-        packet.0[8] = ttl;
+    /// A write of 1,000 bytes, with headers, from this port.
+    pub(super) fn example(sequence: u32, port: u16) -> Self {
+        let flow = (([10, 77, 0, 1], port).into(), ([10, 77, 0, 2], 80).into());
+        let mut packet = Segment { flow, sequence, acknowledged: 7, flags: PSH | ACK }.encode();
+        packet.bytes.resize(1000, 0);
         packet
+    }
+}
+
+#[cfg(test)]
+impl PartialEq for Packet {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
     }
 }
 
@@ -138,14 +220,14 @@ mod tests {
     }
 
     #[test]
-    fn resets_later_fragments_udp_and_truncated_headers_are_not_segments() {
-        let write = Packet::example(1, 64);
-        assert!(write.segment().unwrap().reset_sender().segment().is_none());
+    fn later_fragments_udp_and_truncated_headers_are_not_segments() {
+        let write = Packet::example(1, 5000);
+        assert!(write.segment().unwrap().reset_sender().is_exempt() && !write.is_exempt());
         for (offset, value) in [(7, 1), (9, 17)] {
-            let mut other = write.clone();
-            other.0[offset] = value;
+            let mut other = Packet::example(1, 5000);
+            other.bytes[offset] = value;
             assert!(other.segment().is_none());
         }
-        assert!(Packet::new(write.0[..39].to_vec()).unwrap().segment().is_none());
+        assert!(Packet::new(write.bytes[..39].to_vec()).unwrap().segment().is_none());
     }
 }

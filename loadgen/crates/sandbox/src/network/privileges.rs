@@ -20,12 +20,17 @@ const SWITCHES: [(&str, &str, &str); 4] = [
     ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
 ];
 
+/// Whether this process is root, and may enter and configure network namespaces.
+pub fn is_privileged() -> bool {
+    let needed = CapabilitySet::SYS_ADMIN | CapabilitySet::NET_ADMIN | CapabilitySet::NET_RAW;
+    geteuid().is_root() && capabilities(None).is_ok_and(|sets| sets.effective.contains(needed))
+}
+
 /// Enters and returns a new user namespace, unless this is root with all that it needs. The process must have one thread.
 pub(super) fn acquire() -> io::Result<Option<File>> {
     let user = geteuid().as_raw();
     let group = getegid().as_raw();
-    let needed = CapabilitySet::SYS_ADMIN | CapabilitySet::NET_ADMIN | CapabilitySet::NET_RAW;
-    if user == 0 && capabilities(None)?.effective.contains(needed) {
+    if is_privileged() {
         return Ok(None);
     }
     sys::unshare(UnshareFlags::NEWUSER)

@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{
     link::{Conditions, Counters, Cut, Link},
-    packet::Packet,
+    packet::{Flow, Packet},
 };
 
 /// The most packets in flight on a link. More are dropped.
@@ -27,7 +27,7 @@ pub(super) struct Queue {
     packets: VecDeque<(Instant, Packet)>,
     /// When the backlog of a link with a rate will have been transmitted.
     idle_at: Option<Instant>,
-    reset_ports: VecDeque<(u16, u16)>,
+    reset_flows: VecDeque<Flow>,
     rng: ChaCha8Rng,
     pub(super) counters: Counters,
 }
@@ -40,7 +40,7 @@ impl Queue {
             conditions: Conditions::default(),
             packets: VecDeque::new(),
             idle_at: None,
-            reset_ports: VecDeque::new(),
+            reset_flows: VecDeque::new(),
             rng,
             counters: Counters::default(),
         }
@@ -49,7 +49,7 @@ impl Queue {
     /// Changes the conditions, also for packets in flight: a fault must not outlast its healing.
     pub(super) fn set(&mut self, conditions: Conditions, now: Instant) {
         self.conditions = conditions;
-        self.reset_ports.clear();
+        self.reset_flows.clear();
         if conditions.cut.is_some() {
             for (_, packet) in std::mem::take(&mut self.packets) {
                 self.counters.dropped_packets += self.weight(&packet);
@@ -68,14 +68,15 @@ impl Queue {
         let Conditions { cut, delay, loss, resets, .. } = self.conditions;
         let weight = self.weight(&packet);
         let reset = packet.segment().filter(|segment| match cut {
+            _ if segment.is_reset() => false,
             Some(cut) => cut == Cut::Reset,
             None => segment.ends_write() && self.happens(resets),
         });
         if let Some(segment) = reset {
-            if !self.reset_ports.contains(&segment.ports) {
+            if !self.reset_flows.contains(&segment.flow) {
                 self.counters.reset_connections += weight;
-                self.reset_ports.push_front(segment.ports);
-                self.reset_ports.truncate(RECENT_RESETS);
+                self.reset_flows.push_front(segment.flow);
+                self.reset_flows.truncate(RECENT_RESETS);
             }
             if self.packets.len() < MAX_PACKETS {
                 self.packets.push_back((now + delay, segment.reset_receiver()));
@@ -90,6 +91,10 @@ impl Queue {
             self.counters.dropped_packets += weight;
         }
         None
+    }
+
+    pub(super) fn conditions(&self) -> Conditions {
+        self.conditions
     }
 
     /// When the next packet is due.
@@ -131,7 +136,7 @@ fn transmission(bytes: usize, rate: Option<u64>) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::{link::Host, packet::PROBE_TTL};
+    use crate::network::{link::Host, packet::PROBE_PORTS};
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -140,7 +145,7 @@ mod tests {
     }
 
     fn writes() -> Vec<Packet> {
-        (0..100).map(|number| Packet::example(number, 64)).collect()
+        (0..100).map(|number| Packet::example(number, 5000)).collect()
     }
 
     fn filled(conditions: Conditions, seed: u64) -> (Queue, Instant) {
@@ -211,7 +216,7 @@ mod tests {
         assert_eq!(arrived(&mut queue, now + SECOND), writes());
         for cut in [None, Some(Cut::Silent)] {
             queue.set(Conditions { cut, ..fault() }, now);
-            queue.push(Packet::example(0, PROBE_TTL), now);
+            queue.push(Packet::example(0, *PROBE_PORTS.start()), now);
         }
         assert_eq!(queue.counters, Counters::default());
     }

@@ -5,12 +5,13 @@
 use std::{
     io::{ErrorKind, Read as _, Write as _},
     net::{SocketAddr, TcpListener, TcpStream, UdpSocket},
+    os::fd::AsFd as _,
     process::Command,
     thread,
     time::{Duration, Instant},
 };
 
-use loadgen_sandbox::network::{Conditions, Counters, Cut, Host, Namespace, Network};
+use loadgen_sandbox::network::{Conditions, Counters, Cut, Host, Namespace, Network, mute};
 use test_support::processes::wait_until;
 
 const A: Host = Host(1);
@@ -114,6 +115,39 @@ fn resets_reach_both_ends() {
         }
         assert_eq!(network.counters((A, B)).unwrap().reset_connections, 1);
     }
+}
+
+#[test]
+fn dropped_connections_stay_silent_until_they_are_reset_and_new_ones_work() {
+    let Some(network) = start() else { return };
+    let listener = listen(&network);
+    let mut old = connect(&network, &listener).unwrap();
+    network.drop_connections((B, A), Cut::Silent).unwrap();
+    for conditions in [Conditions { delay: DELAY, ..fault() }, Conditions::default()] {
+        network.set([((A, B), conditions)]).unwrap();
+    }
+    old.iter_mut().for_each(|end| end.write_all(b"lost").unwrap());
+    transfer(connect(&network, &listener).unwrap(), 100_000);
+    assert!(old.iter().all(|end| end.take_error().unwrap().is_none()));
+
+    let idle = connect(&network, &listener).unwrap();
+    network.drop_connections((B, A), Cut::Reset).unwrap();
+    for mut end in old.into_iter().chain(idle) {
+        assert_eq!(end.read(&mut [0]).unwrap_err().kind(), ErrorKind::ConnectionReset);
+    }
+    assert_eq!(network.counters((B, A)).unwrap().dropped_connections, 2);
+}
+
+#[test]
+fn a_muted_socket_acknowledges_nothing() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let server = listener.accept().unwrap().0;
+    mute(server.as_fd()).unwrap();
+    socket2::SockRef::from(&client).set_tcp_user_timeout(Some(DELAY)).unwrap();
+    client.set_read_timeout(Some(TIMEOUT)).unwrap();
+    client.write_all(b"hello").unwrap();
+    assert_eq!(client.read(&mut [0]).unwrap_err().kind(), ErrorKind::TimedOut);
 }
 
 #[test]

@@ -51,6 +51,13 @@ pub trait Definition: Debug + Send + Sync {
         }
     }
 
+    /// The effect on only the links between `node` and `others`, which may include the clients. A fault that has one
+    /// takes the key `with`.
+    #[doc(hidden)]
+    fn effect_between(&self, _node: NodeId, _others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        None
+    }
+
     /// What it needs of a cluster.
     #[doc(hidden)]
     fn capability(&self) -> Capability {

@@ -6,7 +6,9 @@ use std::{
     sync::LazyLock,
 };
 
-use super::{Definition, FaultKey, on_request, usual};
+use veil_types::NodeId;
+
+use super::{Definition, Effect, FaultKey, Settings, Topology, ends::Ends, on_request, usual};
 use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
 /// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
@@ -31,7 +33,51 @@ impl<T: Definition + Any + Clone + PartialEq> Value for T {
 
 /// A type of fault with its settings. See [`Definition`].
 #[derive(Debug)]
-pub struct FaultKind(Box<dyn Value>);
+pub struct FaultKind(Box<dyn Value>, Ends);
+
+/// The methods of [`Definition`] that the key `with` changes. Several faults share it, and their released types have no
+/// room for it.
+impl FaultKind {
+    /// See [`Definition::effect_in`].
+    pub fn effect_in(&self, topology: &Topology, node: NodeId) -> Box<dyn Effect> {
+        let narrowed = self.0.effect_between(node, &self.1.ids(topology)).filter(|_| self.1.is_given());
+        narrowed.unwrap_or_else(|| self.0.effect_in(topology, node))
+    }
+
+    /// See [`Definition::names`].
+    pub fn names_of_members(&self) -> Vec<&str> {
+        self.0.names().into_iter().chain(self.1.members()).collect()
+    }
+
+    /// See [`Definition::is_local_outage`].
+    pub fn is_local_outage(&self) -> bool {
+        self.0.is_local_outage() && !self.1.is_given()
+    }
+
+    /// See [`Definition::suits_peers`].
+    pub fn suits_peers(&self) -> bool {
+        self.0.suits_peers() && self.1.members().next().is_none()
+    }
+
+    pub(crate) fn resolve(&mut self, cluster: &Cluster) -> Result<(), (String, String)> {
+        self.0.resolve(cluster).and(self.1.resolve(cluster))
+    }
+
+    pub(crate) fn settings(&mut self) -> Settings<'_> {
+        let with =
+            self.takes_ends().then(|| self.1.key()).map(|FaultKey { key, setting }| (key.name, setting));
+        self.0.settings().into_iter().chain(with).collect()
+    }
+
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        let with = self.takes_ends().then(|| self.1.key());
+        self.0.keys().into_iter().chain(with).collect()
+    }
+
+    fn takes_ends(&self) -> bool {
+        self.0.effect_between(1, &[]).is_some()
+    }
+}
 
 impl FaultKind {
     /// Every fault with its default settings, in the order of tables and legends.
@@ -143,19 +189,19 @@ fn merged(declared: Vec<(String, Key)>) -> Option<Key> {
 
 impl<T: Definition + Any + Clone + PartialEq> From<T> for FaultKind {
     fn from(fault: T) -> Self {
-        Self(Box::new(fault))
+        Self(Box::new(fault), Ends::default())
     }
 }
 
 impl Clone for FaultKind {
     fn clone(&self) -> Self {
-        Self(self.0.boxed())
+        Self(self.0.boxed(), self.1.clone())
     }
 }
 
 impl PartialEq for FaultKind {
     fn eq(&self, other: &Self) -> bool {
-        self.0.equals(&*other.0)
+        self.0.equals(&*other.0) && self.1 == other.1
     }
 }
 

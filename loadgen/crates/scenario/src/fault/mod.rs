@@ -5,6 +5,7 @@
 mod capability;
 mod definition;
 mod effect;
+mod ends;
 mod error;
 mod kind;
 mod links;
@@ -71,5 +72,6 @@ faults! {
         links::groups::Groups,
         links::ring::Ring,
         machines::slow_sync::SlowSync,
+        links::drop_connections::DropConnections,
     ]
 }

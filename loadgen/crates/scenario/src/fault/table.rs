@@ -142,7 +142,10 @@ mod tests {
             text.contains("partly with process: only the clocks of simulated nodes have a speed"),
             "{text}"
         );
-        assert!(text.contains("\n            not with hosts: it needs nodes on this machine"), "{text}");
+        assert!(
+            text.contains("\n                  not with hosts: it needs nodes on this machine"),
+            "{text}"
+        );
         assert!(
             text.lines()
                 .any(|line| line.starts_with("kill ") && line.ends_with(" process, docker, hosts, simulated")),

@@ -112,7 +112,7 @@ fn peers_take_the_faults_that_make_sense_for_them() {
         Scenario::parse(&text, "b.toml").map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     };
     let fetch = "mix = { fetch = 1 }\n";
-    let expected = "a node, or one of kill, stop, restart, pause, throttle, ignore, link";
+    let expected = "a node, or one of kill, stop, restart, pause, throttle, ignore, link, drop_connections";
     for fault in ["partition", "replace", "disk_full", "flapping"] {
         let found = message(fetch, &format!("do = '{fault}'"));
         // Some faults have further requirements.

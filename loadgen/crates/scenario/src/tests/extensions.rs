@@ -65,6 +65,16 @@ fn in_a_ring_each_node_sees_another_majority() {
 }
 
 #[test]
+fn a_fault_of_links_can_name_both_ends() {
+    for kind in ["'partition'", "'flapping'", "'link'\ndelay = '1ms'", "'drop_connections'\nreset = true"] {
+        let pairs = |keys| separated(&read(COMPOSE, &format!("do = {kind}\n{keys}")), 2);
+        assert_eq!(pairs("target = 'db'\nwith = 'web'"), [(2, 31), (2, 32)]);
+        assert_eq!(pairs("target = 'db'\nwith = ['leader', 'leader']"), [(31, 33), (32, 33)]);
+        assert_eq!(pairs("target = 'app'\nwith = 'clients+n2'"), [(0, 1), (1, 2)]);
+    }
+}
+
+#[test]
 fn services_are_targets_and_have_links() {
     let cut = |keys| separated(&read(COMPOSE, keys), 2);
     assert_eq!(cut("do = 'partition'\ntarget = 'web'"), [(1, 2), (2, 31), (2, 32), (2, 33)]);

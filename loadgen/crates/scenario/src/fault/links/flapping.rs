@@ -50,6 +50,10 @@ impl Definition for Flapping {
         Box::new(Alternating { cutting, period: self.period.0 })
     }
 
+    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        Some(self.effect(others, node))
+    }
+
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![
             FaultKey::new(

@@ -59,6 +59,10 @@ impl Definition for Link {
         Box::new(Worse { links, quality: self.quality })
     }
 
+    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        Some(Self { links: Reach::Nodes, ..*self }.effect(others, node))
+    }
+
     /// Faults cannot affect the links between peers and nodes.
     fn suits_peers(&self) -> bool {
         self.links == Reach::All

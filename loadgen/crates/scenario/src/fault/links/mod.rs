@@ -2,6 +2,7 @@
 
 pub(super) mod bridge;
 pub(super) mod cut;
+pub(super) mod drop_connections;
 pub(super) mod flapping;
 pub(super) mod groups;
 pub(super) mod halves;

@@ -37,6 +37,10 @@ impl Definition for OneWay {
         Box::new(Cutting::new(links(nodes, node, self.direction), self.cut))
     }
 
+    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        Some(self.effect(others, node))
+    }
+
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![
             FaultKey::new(

@@ -34,6 +34,10 @@ impl Definition for Partition {
         Box::new(Cutting::new(links(nodes, node), self.cut))
     }
 
+    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        Some(self.effect(others, node))
+    }
+
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
         vec![self.cut.key()]
     }

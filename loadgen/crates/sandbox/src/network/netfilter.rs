@@ -1,0 +1,264 @@
+//! The requests of nfnetlink that pass packets to user space: rules of nftables, and the queue that they lead to.
+
+use std::{
+    io,
+    net::IpAddr,
+    os::fd::{AsFd, BorrowedFd, OwnedFd},
+    sync::Arc,
+};
+
+use rustix::{
+    io::Errno,
+    net::{AddressFamily, SocketFlags, SocketType, netlink, socket_with, sockopt},
+};
+
+use super::netlink::{HEADER, attribute, find_attribute, message, text};
+
+/// Packets with this mark are not queued.
+pub(super) const MARK: u32 = 0x7665_0000;
+const QUEUE: u16 = 0x7665;
+/// The most packets that the kernel holds, for all links together.
+const QUEUE_LENGTH: u32 = 200_000;
+const BUFFER_BYTES: usize = 16 << 20;
+const TABLE: &str = "sandbox";
+const QUEUE_CHAIN: &str = "enqueue";
+/// Before defragmentation, connection tracking and the namespace's own rules.
+const PRIORITY: i32 = -450;
+
+// From linux/netfilter/nf_tables.h. The attributes of an expression are numbered from 1; see `fields`.
+const NFTA_TABLE: u16 = 1;
+const NFTA_CHAIN_NAME: u16 = 3;
+const NFTA_CHAIN_HOOK: u16 = 4;
+const NFTA_RULE_CHAIN: u16 = 2;
+const NFTA_RULE_EXPRESSIONS: u16 = 4;
+const NFTA_LIST_ELEM: u16 = 1;
+const NFTA_DATA_VALUE: u16 = 1;
+const NFTA_DATA_VERDICT: u16 = 2;
+
+/// Whether a packet enters or leaves the namespace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    In,
+    Out,
+}
+
+impl Direction {
+    fn chain(self) -> &'static str {
+        if self == Self::In { "ingress" } else { "egress" }
+    }
+
+    fn hook(self) -> i32 {
+        if self == Self::In { libc::NF_INET_PRE_ROUTING } else { libc::NF_INET_LOCAL_OUT }
+    }
+}
+
+/// The rules of one IP version, in a table of their own.
+pub(super) struct Rules {
+    socket: OwnedFd,
+    is_ipv6: bool,
+}
+
+impl Rules {
+    /// Creates the table, which queues nothing yet.
+    pub(super) fn create(is_ipv6: bool) -> io::Result<Self> {
+        let this = Self { socket: open()?, is_ipv6 };
+        let mut batch = this.request(libc::NFT_MSG_NEWTABLE, &[]);
+        for direction in [Direction::In, Direction::Out] {
+            let hook = attribute(NFTA_CHAIN_HOOK, &fields(&[number(direction.hook()), number(PRIORITY)]));
+            batch.extend(
+                this.request(libc::NFT_MSG_NEWCHAIN, &[text(NFTA_CHAIN_NAME, direction.chain()), hook]),
+            );
+        }
+        batch.extend(this.request(libc::NFT_MSG_NEWCHAIN, &[text(NFTA_CHAIN_NAME, QUEUE_CHAIN)]));
+        // More kernels have the target of iptables than `nft_queue`. This is `xt_NFQ_info_v3`: one queue, which packets
+        // bypass if nobody listens.
+        let options = [QUEUE, 1, 1, 0].map(u16::to_ne_bytes).concat();
+        let enqueue = [
+            expression("meta", &[number(libc::NFT_REG_1), number(libc::NFT_META_MARK)]),
+            compare(libc::NFT_CMP_NEQ, &MARK.to_ne_bytes()),
+            expression("target", &[name("NFQUEUE"), number(3), options]),
+        ];
+        batch.extend(this.rule(QUEUE_CHAIN, &enqueue));
+        this.commit(&batch).map(|()| this)
+    }
+
+    /// Queues exactly the packets from or to these addresses. The switch is atomic.
+    pub(super) fn replace(&self, direction: Direction, addresses: &[IpAddr]) -> io::Result<()> {
+        let (source, length) = if self.is_ipv6 { (8, 16) } else { (12, 4) };
+        let offset = if direction == Direction::In { source } else { source + length };
+        let verdict = attribute(NFTA_DATA_VERDICT, &fields(&[number(libc::NFT_GOTO), name(QUEUE_CHAIN)]));
+        let mut batch = self.request(libc::NFT_MSG_DELRULE, &[text(NFTA_RULE_CHAIN, direction.chain())]);
+        for address in addresses.iter().filter(|address| address.is_ipv6() == self.is_ipv6) {
+            let expressions = [
+                expression(
+                    "payload",
+                    &[libc::NFT_REG_1, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, length].map(number),
+                ),
+                compare(libc::NFT_CMP_EQ, &octets(*address)),
+                expression("immediate", &[number(libc::NFT_REG_VERDICT), verdict.clone()]),
+            ];
+            batch.extend(self.rule(direction.chain(), &expressions));
+        }
+        self.commit(&batch)
+    }
+
+    fn rule(&self, chain: &str, expressions: &[Vec<u8>]) -> Vec<u8> {
+        let body = [text(NFTA_RULE_CHAIN, chain), attribute(NFTA_RULE_EXPRESSIONS, &expressions.concat())];
+        self.request(libc::NFT_MSG_NEWRULE, &body)
+    }
+
+    fn request(&self, kind: i32, attributes: &[Vec<u8>]) -> Vec<u8> {
+        let family = if self.is_ipv6 { libc::NFPROTO_IPV6 } else { libc::NFPROTO_IPV4 };
+        let flags = if kind == libc::NFT_MSG_DELRULE { 0 } else { libc::NLM_F_CREATE };
+        let body = [vec![family as u8, 0, 0, 0], text(NFTA_TABLE, TABLE), attributes.concat()];
+        message(((libc::NFNL_SUBSYS_NFTABLES << 8) | kind) as u16, flags, &body.concat())
+    }
+
+    fn commit(&self, batch: &[u8]) -> io::Result<()> {
+        let [begin, end] = [libc::NFNL_MSG_BATCH_BEGIN, libc::NFNL_MSG_BATCH_END]
+            .map(|kind| message(kind as u16, 0, &[0, 0, 0, libc::NFNL_SUBSYS_NFTABLES as u8]));
+        execute(&self.socket, &[&begin, batch, &end].concat())
+    }
+}
+
+/// The packets that the rules have selected. The kernel segments and checksums them, and holds each until its verdict.
+pub(super) struct PacketQueue {
+    socket: Arc<OwnedFd>,
+    buffer: Vec<u8>,
+}
+
+impl PacketQueue {
+    pub(super) fn bind() -> io::Result<Self> {
+        let socket = open()?;
+        let whole_packets = [0, 0, 0xff, 0xff, libc::NFQNL_COPY_PACKET as u8];
+        let settings = [
+            attribute(libc::NFQA_CFG_CMD as u16, &[libc::NFQNL_CFG_CMD_BIND as u8, 0, 0, 0]),
+            attribute(libc::NFQA_CFG_PARAMS as u16, &whole_packets),
+            attribute(libc::NFQA_CFG_QUEUE_MAXLEN as u16, &QUEUE_LENGTH.to_be_bytes()),
+        ];
+        execute(&socket, &queue_message(libc::NFQNL_MSG_CONFIG, &settings.concat()))?;
+        Ok(Self { socket: Arc::new(socket), buffer: vec![0; 128 << 10] })
+    }
+
+    /// The next packet, if one has arrived.
+    pub(super) fn receive(&mut self) -> Option<(Direction, Vec<u8>, Ticket)> {
+        loop {
+            let length = rustix::io::read(&self.socket, &mut self.buffer[..]).ok()?;
+            let received = &self.buffer[..length];
+            // A verdict fails if the packet has gone with its device.
+            if error_of(received).is_some() {
+                continue;
+            }
+            let attributes = received.get(HEADER + 4..)?;
+            let [id @ .., _, _, hook] =
+                *find_attribute(attributes, libc::NFQA_PACKET_HDR as u16)?.first_chunk::<7>()?;
+            let ticket = Ticket { socket: self.socket.clone(), id, verdict: libc::NF_DROP };
+            let direction =
+                if i32::from(hook) == Direction::In.hook() { Direction::In } else { Direction::Out };
+            return Some((
+                direction,
+                find_attribute(attributes, libc::NFQA_PAYLOAD as u16)?.to_vec(),
+                ticket,
+            ));
+        }
+    }
+}
+
+impl AsFd for PacketQueue {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}
+
+/// Stands for a packet that the kernel holds. Dropping it drops the packet.
+#[derive(Debug)]
+pub(super) struct Ticket {
+    socket: Arc<OwnedFd>,
+    id: [u8; 4],
+    verdict: i32,
+}
+
+impl Ticket {
+    /// Lets the packet pass.
+    pub(super) fn accept(mut self) {
+        self.verdict = libc::NF_ACCEPT;
+        drop(self);
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        let verdict =
+            attribute(libc::NFQA_VERDICT_HDR as u16, &[self.verdict.to_be_bytes(), self.id].concat());
+        // Without a verdict, the packet is lost.
+        let _ = rustix::io::write(&self.socket, &queue_message(libc::NFQNL_MSG_VERDICT, &verdict));
+    }
+}
+
+/// An address as packets have it.
+pub(super) fn octets(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
+    }
+}
+
+/// Makes room for bursts. In a user namespace, the machine's limits apply.
+pub(super) fn enlarge_buffers(socket: impl AsFd) -> io::Result<()> {
+    sockopt::set_socket_recv_buffer_size_force(&socket, BUFFER_BYTES)
+        .or_else(|_| sockopt::set_socket_recv_buffer_size(&socket, BUFFER_BYTES))?;
+    sockopt::set_socket_send_buffer_size_force(&socket, BUFFER_BYTES)
+        .or_else(|_| sockopt::set_socket_send_buffer_size(&socket, BUFFER_BYTES))?;
+    Ok(())
+}
+
+fn open() -> io::Result<OwnedFd> {
+    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
+    let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, flags, Some(netlink::NETFILTER))?;
+    enlarge_buffers(&socket).map(|()| socket)
+}
+
+/// The kernel has handled the messages when the write returns, and answers only those that have failed.
+fn execute(socket: &OwnedFd, messages: &[u8]) -> io::Result<()> {
+    rustix::io::write(socket, messages)?;
+    let mut first = None;
+    let mut answer = [0; HEADER + 4];
+    loop {
+        match rustix::io::read(socket, &mut answer) {
+            Ok(_) => first = first.or_else(|| error_of(&answer)),
+            Err(Errno::AGAIN) => return first.map_or(Ok(()), Err),
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+fn error_of(message: &[u8]) -> Option<io::Error> {
+    let code = i32::from_ne_bytes(*message.get(HEADER..)?.first_chunk()?);
+    (message[4..6] == (libc::NLMSG_ERROR as u16).to_ne_bytes()).then(|| io::Error::from_raw_os_error(-code))
+}
+
+fn queue_message(kind: i32, attributes: &[u8]) -> Vec<u8> {
+    let body = [&[0, 0], &QUEUE.to_be_bytes(), attributes].concat();
+    message(((libc::NFNL_SUBSYS_QUEUE << 8) | kind) as u16, 0, &body)
+}
+
+fn expression(kind: &str, values: &[Vec<u8>]) -> Vec<u8> {
+    attribute(NFTA_LIST_ELEM, &fields(&[name(kind), fields(values)]))
+}
+
+fn compare(operator: i32, value: &[u8]) -> Vec<u8> {
+    expression("cmp", &[number(libc::NFT_REG_1), number(operator), attribute(NFTA_DATA_VALUE, value)])
+}
+
+/// Attributes of the kinds 1, 2 and so on.
+fn fields(values: &[Vec<u8>]) -> Vec<u8> {
+    (1..).zip(values).flat_map(|(kind, value)| attribute(kind, value)).collect()
+}
+
+fn number(value: i32) -> Vec<u8> {
+    value.to_be_bytes().to_vec()
+}
+
+fn name(text: &str) -> Vec<u8> {
+    [text.as_bytes(), &[0]].concat()
+}

@@ -1,0 +1,124 @@
+//! `drop_connections`: the node's open connections end while new ones work, as when a NAT or a load balancer forgets them.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use loadgen_cluster::{
+    Cluster, LinkNeeds,
+    link::{DirectedLink, OUTSIDE},
+};
+use veil_types::NodeId;
+
+use super::probe::{self, both_ways};
+use crate::{
+    fault::{Definition, Dice, Effect, FaultFuture, FaultKey, Healthy},
+    keys::format::*,
+};
+
+/// How much longer chaos lets a system recover from a silent drop, which only its timeouts can detect.
+const DETECTION: Duration = Duration::from_secs(10);
+
+/// How the connections end.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct DropConnections {
+    /// Whether both ends get a reset. Otherwise nothing arrives any more, even after the heal.
+    pub reset: bool,
+}
+
+impl DropConnections {
+    fn between(self, node: NodeId, others: &[NodeId]) -> Dropping {
+        Dropping {
+            node,
+            others: others.iter().filter(|other| **other != node).map(|other| (*other, self.reset)).collect(),
+        }
+    }
+}
+
+impl Definition for DropConnections {
+    fn name(&self) -> &'static str {
+        "drop_connections"
+    }
+
+    fn about(&self) -> &'static str {
+        "its open connections end for good, while new ones work"
+    }
+
+    fn participle(&self) -> &'static str {
+        "disconnected"
+    }
+
+    fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        let mut dropping = self.between(node, nodes);
+        // The stale connections of the load generator would be charged to the system.
+        dropping.others.push((OUTSIDE, true));
+        Box::new(dropping)
+    }
+
+    fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
+        Some(Box::new(self.between(node, others)))
+    }
+
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        let about = "whether [connections](scenarios.md#dropped-connections) end with a reset, or silently";
+        vec![FaultKey::field("reset", &mut self.reset, flag().or_omitted(false), about)]
+    }
+
+    fn draw(&mut self, dice: &mut Dice) {
+        self.reset = dice.among([false, false, true]);
+    }
+
+    fn link_needs(&self) -> LinkNeeds {
+        LinkNeeds::Breaks
+    }
+
+    fn suits_peers(&self) -> bool {
+        true
+    }
+
+    fn may_hit_majority(&self) -> bool {
+        true
+    }
+
+    fn recovery(&self, usually: Duration) -> Duration {
+        if self.reset { usually } else { usually + DETECTION }
+    }
+}
+
+/// The effect of this fault.
+struct Dropping {
+    node: NodeId,
+    /// Each with whether its connections are reset.
+    others: Vec<(NodeId, bool)>,
+}
+
+impl Effect for Dropping {
+    fn links(&self) -> Vec<DirectedLink> {
+        both_ways(self.node, self.others.iter().map(|(other, _)| *other))
+    }
+
+    fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move {
+            let mut dropping = Vec::new();
+            for (other, is_reset) in &self.others {
+                dropping.push(cluster.drop_connections((self.node, *other), *is_reset));
+            }
+            try_join_all(dropping).await?;
+            Ok(())
+        })
+    }
+
+    /// Frees the clients, because the run's probes and final reads are among them.
+    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
+        Box::pin(async move {
+            if self.others.contains(&(OUTSIDE, false)) {
+                cluster.drop_connections((self.node, OUTSIDE), true).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Checks that new connections can be opened.
+    fn verify_healed<'a>(&'a self, cluster: &'a dyn Cluster, healthy: Healthy<'a>) -> FaultFuture<'a> {
+        Box::pin(async move { probe::all(cluster, &self.links(), healthy).await })
+    }
+}
