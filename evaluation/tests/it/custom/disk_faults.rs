@@ -47,3 +47,15 @@ fn the_power_is_cut_while_the_disk_hangs() {
         assert!(evidence.contains(row), "{evidence}");
     }
 }
+
+#[test]
+fn a_node_that_exits_long_after_a_disk_error_is_started_again() {
+    let scenario = STORE.replace("nodes = 2", "nodes = 1");
+    let Some(project) = Project::with(&scenario).filter(|_| super::has_fuse()) else { return };
+    // It keeps the lock, so it answers nothing while it shuts down.
+    let write = "try: journal.write(line.rjust(4096))\n                    except OSError: time.sleep(4); os._exit(1)";
+    let store = include_str!("store.py").replace("journal.write(line)", write);
+    fs::write(project.path().join("store.py"), format!("import os\n{store}")).unwrap();
+    let run = project.run(&["--fault=disk_full:n1@200ms+2500ms"]);
+    run.is_consistent("no element is lost").has_evidence("restarted_processes");
+}

@@ -18,6 +18,7 @@ mod operator;
 mod overlaps;
 mod recovery;
 mod resources;
+mod restarts;
 mod server;
 mod service_links;
 mod services;

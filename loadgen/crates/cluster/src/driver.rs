@@ -21,6 +21,7 @@ use crate::{
     link::{DirectedLink, Shape, Traffic},
     operator::Operator,
     pool::Launcher,
+    supervision::Supervision,
 };
 
 /// Starts, ends and slows nodes.
@@ -213,6 +214,12 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     #[doc(hidden)]
     fn reap(&self, _: NodeId) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
+    }
+
+    /// How members that exit are started again, if the driver can do that.
+    #[doc(hidden)]
+    fn supervision(&self) -> Option<&dyn Supervision> {
+        None
     }
 
     /// The processes of a node on this machine.

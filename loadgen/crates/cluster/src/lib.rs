@@ -25,6 +25,8 @@ pub mod pool;
 pub mod retention;
 #[doc(hidden)]
 pub mod spec;
+#[doc(hidden)]
+pub mod supervision;
 
 pub use driver::{
     ClockControl, Cluster, Containers, Description, DiskControl, LinkControl, MachineControl, NodeControl,

@@ -34,7 +34,7 @@ impl Container {
         let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
         if found.id.is_some_and(|id| groups.contains(&id)) {
             self.clock.follow(pid, false);
-        } else if self.engine.is_up(&self.name).await? {
+        } else if !self.is_exiting().await? {
             return Err(DriverError::new(format!(
                 "cannot change the clock of {}: its processes are not visible here; run on the engine's own host",
                 self.label()

@@ -13,6 +13,7 @@ use loadgen_cluster::{
     operator::Operator,
     pool::Launcher,
     spec::{Blueprint, NodeSpec, Placement},
+    supervision::Supervision,
 };
 use loadgen_drivers::fabric::Fabric;
 use rustix::process::Pid;
@@ -135,7 +136,11 @@ impl Cluster for ContainerCluster {
     }
 
     fn reap(&self, node: NodeId) -> BoxFuture<'_, Option<String>> {
-        Box::pin(async move { self.container(node).ok()?.reap().await })
+        Box::pin(async move { Some(self.container(node).ok()?.reap().await?.1) })
+    }
+
+    fn supervision(&self) -> Option<&dyn Supervision> {
+        Some(self)
     }
 
     fn pids(&self, node: NodeId) -> BoxFuture<'_, Vec<Pid>> {

@@ -14,14 +14,14 @@ use std::{
 
 use bollard::{
     models::{
-        ContainerInspectResponse, ContainerStateStatusEnum, ContainerUpdateBody, HostConfig, RestartPolicy,
-        RestartPolicyNameEnum,
+        ContainerInspectResponse, ContainerState, ContainerStateStatusEnum, ContainerUpdateBody, HostConfig,
+        RestartPolicy, RestartPolicyNameEnum,
     },
     query_parameters::StatsOptionsBuilder,
 };
 use futures_util::StreamExt as _;
 use loadgen_cluster::{
-    Crash, DriverError, Usage,
+    Crash, DriverError, FIRST_SERVICE, Usage,
     error::{Explanation, LocalError, at_path},
     evidence::Observation,
     spec::Incarnation,
@@ -30,7 +30,7 @@ use loadgen_drivers::clock::NodeClock;
 use parking_lot::Mutex;
 use tokio::{
     net::TcpStream,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use veil_types::NodeId;
 
@@ -38,6 +38,7 @@ use crate::{
     definition::{PERIOD, quota},
     engine::{Engine, has_exited, how_it_ended},
     error::failed,
+    policy::Policy,
 };
 
 /// The signal that ends a node as a power cut would.
@@ -46,6 +47,8 @@ pub(crate) const KILL: &str = "SIGKILL";
 const DIAL_TIMEOUT: Duration = Duration::from_millis(400);
 /// The pause between checks whether a process is gone.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// How long the engine may take to notice an exit.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many of the last log lines an error quotes.
 const TAIL_LINES: usize = 5;
 
@@ -68,6 +71,10 @@ pub(crate) struct Container {
     pub(crate) effects: Mutex<Vec<Observation>>,
     /// Whether a power cut has cut its links.
     pub(crate) is_silent: AtomicBool,
+    /// Its restart policy, once the engine no longer applies it.
+    pub(crate) policy: Mutex<Option<Policy>>,
+    /// Whether the run judges all its exits.
+    pub(crate) is_supervised: AtomicBool,
     /// While it is throttled, its own CPU limit: `NanoCpus`, period and quota.
     own_cpus: Mutex<Option<[i64; 3]>>,
     /// How much of the log file is from the containers that it has replaced.
@@ -93,6 +100,8 @@ impl Container {
             incarnation: Mutex::new(Incarnation::FIRST),
             effects: Mutex::default(),
             is_silent: AtomicBool::default(),
+            policy: Mutex::default(),
+            is_supervised: AtomicBool::default(),
             own_cpus: Mutex::default(),
             earlier_log_bytes: AtomicU64::default(),
         })
@@ -119,9 +128,7 @@ impl Container {
         Ok(self.engine.state(&self.name).await?.and_then(|state| state.pid).filter(|pid| *pid > 0))
     }
 
-    /// Starts it with its own CPU limit.
     pub(crate) async fn start(&self) -> Result<(), DriverError> {
-        self.throttle(None).await?;
         self.engine
             .docker
             .start_container(&self.name, None)
@@ -131,12 +138,13 @@ impl Container {
     }
 
     /// Ends it with a signal, and returns when its process is gone. The engine notices this a quarter of a second later,
-    /// and only then can it be started again. After the limit, it is killed.
-    pub(crate) async fn end_with(&self, signal: String, limit: Duration) -> Result<(), DriverError> {
+    /// and only then can it be started again. After the limit, it is killed. Returns whether it ended in time.
+    pub(crate) async fn end_with(&self, signal: String, limit: Duration) -> Result<bool, DriverError> {
         let mut should_run = self.should_run.clone().lock_owned().await;
         let failed = |reason| DriverError::from(LocalError::Signal { node: self.id, reason });
         let pid = match self.engine.state(&self.name).await? {
             Some(state) if state.running == Some(true) => state.pid,
+            Some(state) if self.has_completed(&state) => return Ok(true),
             Some(state) if has_exited(&state) => {
                 return Err(LocalError::Exited { node: self.id, reason: how_it_ended(&state) }.into());
             }
@@ -144,9 +152,6 @@ impl Container {
             None => return Err(failed("its container is gone".to_owned())),
         };
         *should_run = false;
-        let late = format!(
-            "it has not exited {limit:?} after {signal}; if it needs longer, raise node.stop_timeout"
-        );
         let is_killed = signal == KILL;
         let engine = self.engine.clone();
         let name = self.name.clone();
@@ -164,9 +169,9 @@ impl Container {
             }
         };
         tokio::select! {
-            () = gone => Ok(()),
-            ended = noticed => ended.map_err(DriverError::new)?,
-            () = sleep(limit) => self.engine.end_with(&self.name, KILL).await.and(Err(failed(late))),
+            () = gone => Ok(true),
+            ended = noticed => ended.map_err(DriverError::new)?.and(Ok(true)),
+            () = sleep(limit) => self.engine.end_with(&self.name, KILL).await.and(Ok(false)),
         }
     }
 
@@ -201,8 +206,10 @@ impl Container {
         Ok(())
     }
 
-    /// A restart by the engine would hide that a node has crashed.
+    /// A restart by the engine would hide a crash, so the run applies the policy itself.
     pub(crate) async fn disable_restarts(&self) -> Result<(), DriverError> {
+        let rule = self.inspect().await?.host_config.and_then(|config| config.restart_policy);
+        *self.policy.lock() = Some(Policy::new(rule.unwrap_or_default()));
         let never = RestartPolicy { name: Some(RestartPolicyNameEnum::NO), ..RestartPolicy::default() };
         self.update(
             "turn off the restarts of",
@@ -232,23 +239,44 @@ impl Container {
         })
     }
 
+    /// Whether it is a job that has done its work.
+    pub(crate) fn has_completed(&self, state: &ContainerState) -> bool {
+        self.id >= FIRST_SERVICE
+            && state.running != Some(true)
+            && has_exited(state)
+            && state.exit_code == Some(0)
+    }
+
+    /// Whether an action has failed because the container has exited, which the engine may not know yet.
+    pub(crate) async fn is_exiting(&self) -> Result<bool, DriverError> {
+        let deadline = Instant::now() + NOTICE_TIMEOUT;
+        while self.engine.is_up(&self.name).await? {
+            if Instant::now() >= deadline {
+                return Ok(false);
+            }
+            sleep(10 * POLL_INTERVAL).await;
+        }
+        Ok(true)
+    }
+
     /// How it has exited, if it should run.
     pub(crate) async fn crash(&self) -> Option<Crash> {
         let should_run = self.should_run.try_lock().is_ok_and(|should_run| *should_run);
         let state = self.engine.state(&self.name).await.ok()??;
-        (should_run && state.running != Some(true))
+        (should_run && state.running != Some(true) && !self.has_completed(&state))
             .then(|| Crash::new(Some(self.id), &format!("{}: ", self.label()), how_it_ended(&state)))
     }
 
     /// If it has exited by itself, accepts that it is down, and returns how it ended.
-    pub(crate) async fn reap(&self) -> Option<String> {
+    pub(crate) async fn reap(&self) -> Option<(ContainerState, String)> {
         let mut should_run = self.should_run.lock().await;
         let state = self.engine.state(&self.name).await.ok()??;
         if !*should_run || state.running == Some(true) {
             return None;
         }
         *should_run = false;
-        Some(self.log_tail().await.after(&how_it_ended(&state)).seen)
+        let evidence = self.log_tail().await.after(&how_it_ended(&state)).seen;
+        Some((state, evidence))
     }
 
     /// The end of its log, for an error.

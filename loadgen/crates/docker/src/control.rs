@@ -30,8 +30,36 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The pause between requests for the health of a service.
 const HEALTH_INTERVAL: Duration = Duration::from_millis(100);
+/// Compose's default for `stop_grace_period`.
+const STOP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 impl ContainerCluster {
+    /// Starts a container unless it runs. The caller has locked `should_run`.
+    pub(crate) async fn spawn(&self, container: &Container) -> Result<(), DriverError> {
+        if !container.engine.is_up(&container.name).await? {
+            self.set_silent(container, false).await?;
+            self.start_container(container).await?;
+            self.resources.forget_disk_errors(container.id);
+        }
+        if let Some(fabric) = &self.fabric
+            && let Some(pid) = container.pid().await?.and_then(|pid| Pid::from_raw(pid.try_into().ok()?))
+        {
+            fabric.assign(container.id, pid);
+        }
+        Ok(())
+    }
+
+    /// Waits until a node is ready, or another service is healthy.
+    pub(crate) async fn wait_until_started(&self, container: &Container) -> Result<(), DriverError> {
+        if container.id < FIRST_SERVICE {
+            self.wait_until_ready(container).await?;
+        } else {
+            self.wait_until_healthy(container).await?;
+        }
+        self.fabric.iter().for_each(|fabric| fabric.mark_ready(container.id));
+        Ok(())
+    }
+
     /// Starts a container, and restarts its sidecars, which the engine leaves in its old network namespace.
     async fn start_container(&self, container: &Container) -> Result<(), DriverError> {
         match &self.kernel {
@@ -61,6 +89,9 @@ impl ContainerCluster {
         let began = Instant::now();
         let why = loop {
             let state = service.inspect().await?.state.unwrap_or_default();
+            if service.has_completed(&state) {
+                return Ok(());
+            }
             if state.running != Some(true) {
                 break how_it_ended(&state);
             }
@@ -141,32 +172,32 @@ impl ContainerCluster {
         }
     }
 
-    /// Accepts the failure of an action on a node that a disk fault has made exit.
+    /// Accepts the failure of an action on a container that has exited, if that exit is left to the run.
     async fn excuse(&self, id: NodeId, result: Result<(), DriverError>) -> Result<(), DriverError> {
-        let Container { engine, name, should_run, .. } = self.container(id)?;
-        if result.is_err() && self.resources.excuses(id) {
-            let _settled = should_run.lock().await;
-            if !engine.is_up(name).await? {
+        let container = self.container(id)?;
+        if result.is_err() && self.resources.excuses(container) {
+            let _settled = container.should_run.lock().await;
+            if container.is_exiting().await? {
                 return Ok(());
             }
         }
         result
     }
 
-    async fn end_with(&self, id: NodeId, signal: String, limit: Duration) -> Result<(), DriverError> {
+    /// Returns whether it has ended within the limit.
+    async fn end_with(&self, id: NodeId, signal: &str, limit: Duration) -> Result<bool, DriverError> {
         let container = self.container(id)?;
-        let ended = container.end_with(signal, limit).await;
-        if ended.is_err() {
-            self.excuse(id, ended).await?;
-            *container.should_run.lock().await = false;
-        }
-        Ok(())
+        let ended = container.end_with(signal.to_owned(), limit).await;
+        let Err(error) = ended else { return ended };
+        self.excuse(id, Err(error)).await?;
+        *container.should_run.lock().await = false;
+        Ok(true)
     }
 }
 
 impl NodeControl for ContainerCluster {
     fn kill(&self, id: NodeId) -> DriverFuture<'_> {
-        Box::pin(self.end_with(id, KILL.to_owned(), Duration::MAX))
+        Box::pin(async move { self.end_with(id, KILL, Duration::MAX).await.map(drop) })
     }
 
     fn stop(&self, id: NodeId) -> DriverFuture<'_> {
@@ -175,14 +206,33 @@ impl NodeControl for ContainerCluster {
             let is_node = id < FIRST_SERVICE;
             let NodeSpec { stop_signal, stop_timeout, .. } =
                 self.spec(if is_node { container } else { &self.nodes()[0] })?;
-            // The Compose file or its image decides, unless the scenario names another signal than the default.
-            let signal = if self.resources.project.is_none() || is_node && stop_signal != "TERM" {
-                format!("SIG{stop_signal}")
-            } else {
-                let own = container.inspect().await?.config.and_then(|config| config.stop_signal);
-                own.filter(|signal| !signal.is_empty()).unwrap_or_else(|| "SIGTERM".to_owned())
-            };
-            self.end_with(id, signal, stop_timeout).await
+            let mut signal = format!("SIG{stop_signal}");
+            let mut limit = stop_timeout;
+            let is_compose = self.resources.project.is_some();
+            // The Compose file or its image decides, unless the scenario departs from the defaults.
+            if is_compose {
+                let own = container.inspect().await?.config.unwrap_or_default();
+                if !is_node || stop_signal == "TERM" {
+                    signal = own
+                        .stop_signal
+                        .filter(|name| !name.is_empty())
+                        .unwrap_or_else(|| "SIGTERM".to_owned());
+                }
+                if limit == NodeSpec::TIMEOUT {
+                    let seconds = own.stop_timeout.and_then(|seconds| seconds.try_into().ok());
+                    limit = seconds.map_or(STOP_GRACE_PERIOD, Duration::from_secs);
+                }
+            }
+            if self.end_with(id, &signal, limit).await? {
+                return Ok(());
+            }
+            let late = format!("it has not exited {limit:?} after {signal}");
+            if is_compose {
+                container.effects.lock().push(Observation::text("killed", late));
+                return Ok(());
+            }
+            let reason = format!("{late}; if it needs longer, raise node.stop_timeout");
+            Err(LocalError::Signal { node: id, reason }.into())
         })
     }
 
@@ -190,25 +240,16 @@ impl NodeControl for ContainerCluster {
         Box::pin(async move {
             let container = self.container(id)?;
             let mut should_run = container.should_run.lock().await;
-            if !container.engine.is_up(&container.name).await? {
-                self.set_silent(container, false).await?;
-                self.start_container(container).await?;
-            } else if *should_run {
+            if *should_run && container.engine.is_up(&container.name).await? {
                 return Ok(());
             }
+            if let Some(policy) = container.policy.lock().as_mut() {
+                policy.reset();
+            }
+            container.throttle(None).await?;
+            self.spawn(container).await?;
             *should_run = true;
-            if let Some(fabric) = &self.fabric
-                && let Some(pid) = container.pid().await?.and_then(|pid| Pid::from_raw(pid.try_into().ok()?))
-            {
-                fabric.assign(id, pid);
-            }
-            if id < FIRST_SERVICE {
-                self.wait_until_ready(container).await?;
-            } else {
-                self.wait_until_healthy(container).await?;
-            }
-            self.fabric.iter().for_each(|fabric| fabric.mark_ready(id));
-            Ok(())
+            self.wait_until_started(container).await
         })
     }
 

@@ -18,12 +18,14 @@ mod image;
 mod mount;
 mod network;
 mod owner;
+mod policy;
 mod power;
 mod replace;
 mod resources;
 mod save;
 mod start;
 mod storage;
+mod supervision;
 mod veil;
 mod watchdog;
 

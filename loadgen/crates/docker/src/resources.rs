@@ -116,9 +116,17 @@ impl Resources {
         self.storage.get().map(|storage| &storage.disks)
     }
 
-    /// Whether a node may exit, because a disk fault is active.
-    pub(crate) fn excuses(&self, node: NodeId) -> bool {
-        self.disks().is_some_and(|disks| disks.excuses(node))
+    /// Whether an exit of a container is left to the run: a disk fault or its restart policy may explain it.
+    pub(crate) fn excuses(&self, container: &Container) -> bool {
+        container.is_supervised.load(Ordering::SeqCst)
+            || self.disks().is_some_and(|disks| disks.excuses(container.id))
+    }
+
+    /// See [`Disks::forget_errors`].
+    pub(crate) fn forget_disk_errors(&self, node: NodeId) {
+        if let Some(disks) = self.disks() {
+            disks.forget_errors(node);
+        }
     }
 
     /// The labels of everything that the run creates.
@@ -213,9 +221,9 @@ impl Resources {
         answers
     }
 
-    /// Records the first crash of a node, or of a service that the run has restarted.
+    /// Records the first crash that is not left to the run.
     pub(crate) async fn note_crash(&self, container: &Container) {
-        if !self.excuses(container.id)
+        if !self.excuses(container)
             && let Some(crash) = container.crash().await
         {
             self.crash.get_or_init(|| crash);

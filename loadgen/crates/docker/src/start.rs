@@ -189,15 +189,10 @@ impl ContainerCluster {
         for group in groups {
             try_join_all(group).await?;
         }
-        // Not earlier: an application may rely on restarts until its database is up.
-        if self.resources.project.is_some() {
-            try_join_all(self.nodes().iter().map(|node| node.disable_restarts())).await?;
-        }
-        // A service with a faulty disk is watched like a node.
+        // A service has to finish its set-up before its disk can fail.
         for (id, name) in self.services() {
             if self.resources.options.faulty_services.contains(&name) {
                 self.restart(id).await?;
-                self.container(id)?.disable_restarts().await?;
             }
         }
         Ok(())

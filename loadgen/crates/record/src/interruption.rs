@@ -49,11 +49,13 @@ pub struct Interruption {
     pub at_s: Option<f64>,
     /// The error message.
     pub detail: String,
+    /// The name of the member, if it is a Compose service.
+    pub service: Option<String>,
 }
 
 impl Interruption {
     /// One that concerns no member and no fault.
     pub fn new(cause: Cause, detail: impl ToString) -> Self {
-        Self { cause, member: None, fault: None, at_s: None, detail: detail.to_string() }
+        Self { cause, member: None, fault: None, at_s: None, detail: detail.to_string(), service: None }
     }
 }

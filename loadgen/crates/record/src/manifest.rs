@@ -287,6 +287,7 @@ impl Interruption {
         for one in &interruptions {
             bounds.most("interruptions.fault", one.fault.unwrap_or(0) as u64, MAX_FAULTS - 1)?;
             bounds.number("interruptions.at_s", one.at_s.unwrap_or(0.0), 0.0..=MAX_TIME_S)?;
+            bounds.text("interruptions.service", one.service.as_deref().unwrap_or(""), MAX_DETAIL)?;
             bounds.text("interruptions.detail", &one.detail, 4 * MAX_DETAIL)?;
         }
         Ok(interruptions)

@@ -39,6 +39,14 @@ pub(crate) fn of_crash(crash: &Crash, failures: &[Interruption]) -> Interruption
     Interruption { member: crash.member, fault, at_s, ..Interruption::new(Cause::Crash, crash) }
 }
 
+/// Adds the names of Compose services, which the run directory has nowhere else unless a fault has hit them.
+pub(crate) fn name_services(failures: &mut [Interruption], services: &[(NodeId, String)]) {
+    for failure in failures {
+        failure.service =
+            services.iter().find(|(id, _)| Some(*id) == failure.member).map(|(_, name)| name.clone());
+    }
+}
+
 /// Why the run is not complete. An early end explains other failures, but not a member that does not start.
 pub(crate) fn interruptions(
     early_end: Option<Interruption>,

@@ -31,6 +31,7 @@ mod social;
 mod stages;
 mod start;
 mod summary;
+mod supervision;
 mod system;
 mod watching;
 
@@ -74,6 +75,7 @@ use probe::Stalls;
 use progress::Step;
 use start::start_peers;
 pub use start::{Started, SystemOptions, start_cluster, start_servers};
+use supervision::Supervisor;
 use system::{Nodes, SystemUnderTest};
 pub use watching::WatchOptions;
 
@@ -156,18 +158,28 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         peers: peers.clone(),
         database: database.clone(),
     });
-    let mut ended = load(scenario, targets, pool, (&observer, &journal), &watching, start, &stop).await;
-    let longest_stall = stalls.longest();
-    // Peers log users in, so they end before the nodes are read back.
-    if let Some(peers) = peers {
-        peers.end().await;
-    }
-
-    let step = Step::begin("reading the final state of every node");
-    let ids = system.ids().await;
-    let readback = system.read_back(&ids).await;
-    let stages = system.stages(&ids).await;
-    drop(step);
+    let supervisor = Arc::new(Supervisor::new(cluster.clone(), scenario, start));
+    let supervised = async {
+        let ended =
+            load(scenario, targets, pool, (&observer, &journal, &supervisor), &watching, start, &stop).await;
+        let longest_stall = stalls.longest();
+        // Peers log users in, so they end before the nodes are read back.
+        if let Some(peers) = peers {
+            peers.end().await;
+        }
+        let _step = Step::begin("reading the final state of every node");
+        supervisor.settle(stop.clone()).await;
+        let ids = system.ids().await;
+        let readback = system.read_back(&ids).await;
+        let stages = system.stages(&ids).await;
+        supervisor.settle(stop.clone()).await;
+        (ended, longest_stall, ids, readback, stages)
+    };
+    let (mut ended, longest_stall, ids, readback, stages) = supervisor.during(Box::pin(supervised)).await;
+    let mut crashes = supervisor.crashes();
+    ended.failures.splice(..0, supervisor.report(&mut ended.events, &mut ended.evidence));
+    drop(supervisor);
+    let services = cluster.as_ref().map(|cluster| cluster.services()).unwrap_or_default();
     // Its other tables are written again below, in order of time.
     if let Err(error) = journal.finish() {
         veil_env::warn!(%error, "the measurements of the machine are not complete");
@@ -177,20 +189,19 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     ended.failures.extend(system.failure().map(|why| Interruption::new(Cause::ClientFailed, why)));
     let mut problems = system.problems();
     drop(system);
-    let mut crashes = Vec::new();
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
     for (processes, offset) in [(cluster, 0), (database, FIRST_DATABASE - 1)] {
         let Some(processes) = processes else { continue };
         processes.end().await;
         if let Some(mut crash) = processes.crash() {
             crash.member = crash.member.map(|member| member + offset);
-            crash.evidence = redaction.secrets.redact(&crash.evidence);
             crashes.push(crash);
         }
     }
     // Before they are cut short, which could leave a part of a secret.
-    for failure in &mut ended.failures {
-        failure.detail = redaction.secrets.redact(&failure.detail);
+    let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
+    for text in crashes.iter_mut().map(|crash| &mut crash.evidence).chain(details) {
+        *text = redaction.secrets.redact(text);
     }
     // The signal that has stopped the run may also have reached its nodes.
     if !*stop.borrow() {
@@ -198,6 +209,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     }
     // They come first, as they are the likely cause of other failures.
     let crashes = Vec::from_iter(crashes.iter().map(|crash| failures::of_crash(crash, &ended.failures)));
+    ended.failures.retain(|one| one.cause != Cause::Crash || one.fault.is_some());
     ended.failures.splice(..0, crashes);
     // These quote logs.
     let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
@@ -227,6 +239,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         )),
         None => was_stopped.then(|| Interruption::new(Cause::Stopped, "stopped by the user")),
     };
+    failures::name_services(&mut ended.failures, &services);
     let interruptions = failures::interruptions(early_end, ended.failures);
     let reasons = Vec::from_iter(interruptions.iter().map(|one| one.detail.clone()));
     let interrupted = (!reasons.is_empty()).then(|| manifest::in_short(&reasons));
@@ -311,6 +324,9 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
             (Pool::assemble(&*launcher, tasks).await?, parts)
         }
     };
+    if let Some(driver) = cluster.as_ref().and_then(|cluster| cluster.supervision()) {
+        driver.take_over().await?;
+    }
     let peers = peers.map(|peers| peers as Arc<dyn Cluster>);
     Ok(Ready { peers, system, pool, parts })
 }

@@ -1,6 +1,6 @@
 //! Loads the cluster while faults are injected, and decides when both end.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use loadgen_record::{
     Counted, Event,
@@ -18,6 +18,7 @@ use crate::{
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
+    supervision::Supervisor,
     watching::{Sources, Watching},
 };
 
@@ -40,7 +41,7 @@ pub(crate) async fn load(
     scenario: &Scenario,
     targets: Option<Targets>,
     pool: Pool,
-    (observer, journal): (&Observer, &Journal),
+    (observer, journal, supervisor): (&Observer, &Journal, &Arc<Supervisor>),
     watching: &Watching,
     start: Instant,
     stop: &watch::Receiver<bool>,
@@ -61,9 +62,17 @@ pub(crate) async fn load(
         match targets {
             Some(targets) => {
                 let leadership = observer.leadership();
-                Injector::new(targets, leadership, start, seen, told, recorder.clone())
-                    .run(&scenario.faults, scenario.seed)
-                    .await
+                Injector::new(
+                    targets,
+                    leadership,
+                    start,
+                    seen,
+                    told,
+                    recorder.clone(),
+                    Some(supervisor.clone()),
+                )
+                .run(&scenario.faults, scenario.seed)
+                .await
             }
             None => {
                 drop(told);

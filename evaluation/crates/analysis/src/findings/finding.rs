@@ -154,7 +154,8 @@ pub struct Member {
 
 impl Member {
     pub(super) fn of(run: &RunDirectory, id: u64) -> Self {
-        Self { id, name: run.evidence.name(id) }
+        let mut own = run.recorded_interruptions.iter().filter(|one| one.member == Some(id));
+        Self { id, name: own.find_map(|one| one.service.clone()).unwrap_or_else(|| run.evidence.name(id)) }
     }
 
     /// What it shares with the members that run the same program; `None` for a node.

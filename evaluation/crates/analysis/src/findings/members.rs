@@ -1,19 +1,17 @@
 //! The findings about single members: they crash, do not come back, or leak.
 
 use evaluation_run::RunDirectory;
-use loadgen_record::{
-    FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, Manifest, interruption::Cause, problems::Symptom,
-};
+use loadgen_record::{FIRST_DATABASE, FIRST_PEER, Manifest, interruption::Cause, problems::Symptom};
 
 use super::{Finding, Kind, Member, Rule};
 use crate::growth;
 
-/// The nodes and database servers that did not start again. Other members only leave the run incomplete.
+/// The members that did not start again. Peers only leave the run incomplete.
 pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
     let mut failures = run.interruptions();
     failures.sort_by_key(|failure| failure.member);
     let findings = failures.into_iter().filter(|one| one.cause == Cause::NotStarted).filter_map(|failure| {
-        let id = failure.member.filter(|id| matches!(*id, ..FIRST_PEER | FIRST_DATABASE..FIRST_SERVICE))?;
+        let id = failure.member.filter(|id| matches!(*id, ..FIRST_PEER | FIRST_DATABASE..))?;
         let member = Member::of(run, id);
         let text = format!("{} did not start again", member.name);
         Some(Finding {

@@ -61,6 +61,8 @@ struct State {
     before: BTreeMap<&'static str, u64>,
     /// How many active faults would explain an exit.
     excuses: i32,
+    /// Whether the node's current process has got an error, after which it may exit at any time.
+    has_failed: bool,
 }
 
 impl Disks {
@@ -84,7 +86,9 @@ impl Disks {
         let disks = mounts.into_iter().map(|(node, mounts)| {
             let mut rng = ChaCha8Rng::seed_from_u64(options.seed);
             rng.set_stream(node);
-            let state = State { rng, initial_writes: 0, before: BTreeMap::new(), excuses: 0 }.into();
+            let state =
+                State { rng, initial_writes: 0, before: BTreeMap::new(), excuses: 0, has_failed: false }
+                    .into();
             (node, Arc::new(NodeDisk { mounts, state }))
         });
         Ok(Self(disks.collect()))
@@ -95,9 +99,19 @@ impl Disks {
         (!self.0.is_empty()).then_some(self)
     }
 
-    /// Whether an active fault would explain an exit of the node.
+    /// Whether an active fault, or an error from an earlier one, would explain an exit of the node.
     pub fn excuses(&self, node: NodeId) -> bool {
-        self.0.get(&node).is_some_and(|disk| disk.state.lock().excuses > 0)
+        self.0
+            .get(&node)
+            .map(|disk| disk.state.lock())
+            .is_some_and(|state| state.excuses > 0 || state.has_failed)
+    }
+
+    /// Says that the process which got the errors so far is gone.
+    pub fn forget_errors(&self, node: NodeId) {
+        if let Some(disk) = self.0.get(&node) {
+            disk.state.lock().has_failed = false;
+        }
     }
 
     /// Makes durable what was prepared for a node, if it has a disk.
@@ -214,11 +228,14 @@ impl FaultyDisks for Disks {
             DiskFault::Full => "the node needed no new disk space",
             DiskFault::Hang(_) | DiskFault::Error => "the node did not write to its disk",
         };
+        let returns_errors = matches!(fault, DiskFault::Error | DiskFault::Full);
         self.with(node, move |disk| {
             let (fault, what, counter) = translate(fault);
             disk.each(|mount| mount.set(fault, false))?;
             let before = disk.state.lock().before.remove(what).unwrap_or_default();
-            Ok(vec![match disk.count(counter)?.saturating_sub(before) {
+            let count = disk.count(counter)?.saturating_sub(before);
+            disk.state.lock().has_failed |= returns_errors && count > 0;
+            Ok(vec![match count {
                 0 => disk.unused()?.unwrap_or_else(|| Observation::text(finding::IDLE, idle)),
                 count => Observation::new(what, count as f64),
             }])

@@ -8,6 +8,7 @@ use loadgen_cluster::{
     error::{LocalError, at_path},
     link::{DirectedLink, Shape, Traffic},
     retention::remove_folder,
+    supervision::{Exit, Supervision},
 };
 use veil_types::NodeId;
 
@@ -60,6 +61,32 @@ impl NodeControl for Processes {
 
     fn throttle(&self, node: NodeId, share: Option<f64>) -> DriverFuture<'_> {
         Box::pin(self.control(node, move |node| node.process.throttle(share)))
+    }
+}
+
+/// Processes have no restart policy, so only a disk explains an exit.
+impl Supervision for Processes {
+    fn is_supervised(&self, node: NodeId) -> bool {
+        self.disks.excuses(node)
+    }
+
+    fn release(&self, node: NodeId) {
+        self.disks.forget_errors(node);
+    }
+
+    fn take_exit(&self, node: NodeId) -> BoxFuture<'_, Option<Exit>> {
+        Box::pin(async move {
+            let evidence = self.node(node).ok().filter(|_| self.is_supervised(node))?.process.reap().await?;
+            Some(Exit { evidence, follows_disk_error: true, ..Exit::default() })
+        })
+    }
+
+    fn respawn(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(async move { self.spawn(self.node(node)?).await })
+    }
+
+    fn until_ready(&self, node: NodeId) -> DriverFuture<'_> {
+        Box::pin(async move { self.wait_until_ready(self.node(node)?).await })
     }
 }
 

@@ -24,6 +24,7 @@ use loadgen_cluster::{
     launch::Launch,
     operator::Operator,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Routing},
+    supervision::Supervision,
 };
 use parking_lot::Mutex;
 use rustix::process::Pid;
@@ -207,14 +208,27 @@ impl Processes {
 
     /// Starts a node unless it is running, and waits until it is ready.
     async fn start_node(&self, node: &Node) -> Result<(), DriverError> {
+        self.spawn(node).await?;
+        self.wait_until_ready(node).await
+    }
+
+    async fn spawn(&self, node: &Node) -> Result<(), DriverError> {
         self.silence(node, false).await?;
         self.initialise(node).await?;
         let spec = node.spec();
         let process = &node.process;
         // At once: a connection that the node opened before this would count as a client's.
-        let assign = |root| self.wiring.fabric.iter().for_each(|fabric| fabric.assign(process.id, root));
+        let assign = |root| {
+            self.wiring.fabric.iter().for_each(|fabric| fabric.assign(process.id, root));
+            self.disks.forget_errors(process.id);
+        };
         let is_supervisor = !self.layout.is_self_contained;
-        process.start(self.command(node)?, is_supervisor, spec.ready_timeout, assign).await?;
+        process.start(self.command(node)?, is_supervisor, spec.ready_timeout, assign).await
+    }
+
+    async fn wait_until_ready(&self, node: &Node) -> Result<(), DriverError> {
+        let spec = node.spec();
+        let process = &node.process;
         let is_up = || async { process.group().await.is_some() };
         let mut reason =
             match ready::wait(&spec, &self.placements[node.index], &self.options.program, is_up).await {
@@ -330,6 +344,10 @@ impl Cluster for Processes {
         Box::pin(async move { self.node(node).ok()?.process.reap().await })
     }
 
+    fn supervision(&self) -> Option<&dyn Supervision> {
+        self.disks.control().is_some().then_some(self)
+    }
+
     fn pids(&self, node: NodeId) -> BoxFuture<'_, Vec<Pid>> {
         Box::pin(async move {
             let Ok(node) = self.node(node) else { return Vec::new() };
@@ -350,7 +368,8 @@ impl Cluster for Processes {
     }
 
     fn crash(&self) -> Option<Crash> {
-        self.crash.lock().clone().or_else(|| self.nodes.iter().find_map(|node| node.process.crash()))
+        self.nodes.iter().for_each(|node| self.note_crash(node));
+        self.crash.lock().clone()
     }
 
     fn describe(&self) -> Description {
@@ -361,8 +380,7 @@ impl Cluster for Processes {
     fn end(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             // Before any is killed, since some exit when they lose the others.
-            let crash = self.crash();
-            *self.crash.lock() = crash;
+            self.nodes.iter().for_each(|node| self.note_crash(node));
             for node in &self.nodes {
                 node.process.end().await;
             }

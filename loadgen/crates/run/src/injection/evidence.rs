@@ -71,6 +71,9 @@ impl Recorder {
         };
         if let Some(verb) = verb {
             state.observations.extend(site.cluster.processes(site.node).await.map(|count| match count {
+                0 if site.cluster.supervision().is_some_and(|driver| driver.is_supervised(site.node)) => {
+                    Observation::new("delayed_restarts", 1.0)
+                }
                 // A power cut also acts on the disk of a node that has exited.
                 0 if capability != Capability::Power => Observation::text(finding::NO_EFFECT, NO_PROCESSES),
                 count => Observation::new(format!("{verb}_processes"), count as f64),

@@ -4,7 +4,7 @@ use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use loadgen_cluster::Cluster;
-use loadgen_record::{Event, EventKind};
+use loadgen_record::{Event, EventKind, interruption::Cause};
 use loadgen_scenario::{
     Target,
     fault::{Capability, Effect, FaultError, FaultFuture, FaultKind, ProcessState},
@@ -78,6 +78,9 @@ impl Injection<'_> {
 
     async fn prepare(&self, claim: Claim) -> NodeFault {
         claim.before_injection().await;
+        if let Some(supervisor) = &self.injector.supervisor {
+            supervisor.before_fault(self.number, &self.kind, claim.node).await;
+        }
         let offset = self.choice.offset;
         let node = claim.node - offset;
         let effect = self.kind.effect_in(&self.choice.topology, node);
@@ -144,12 +147,30 @@ impl Injection<'_> {
         let is_down = claim.before_healing().await;
         let heal =
             || if is_down { effect.heal_while_down(&*self.cluster) } else { effect.heal(&*self.cluster) };
-        let is_healed = self.step(EventKind::Heal, claim.node, heal).await;
+        let healing = async {
+            match heal().await {
+                Err(error) if self.is_retried(claim.node, &error).await => Ok(()),
+                healed => healed,
+            }
+        };
+        let is_healed = self.step(EventKind::Heal, claim.node, || Box::pin(healing)).await;
+        if let Some(supervisor) = &self.injector.supervisor {
+            supervisor.after_fault(self.number, claim.node, is_healed).await;
+        }
         meter.finish(effect.take_observations()).await;
         if is_healed {
             claim.healed();
         }
         effect
+    }
+
+    /// Whether a heal has only failed to start a member, and the supervisor goes on trying.
+    async fn is_retried(&self, node: NodeId, error: &FaultError) -> bool {
+        let Some(supervisor) = &self.injector.supervisor else { return false };
+        // A replacement has further steps after the start.
+        self.kind.capability() != Capability::Membership
+            && crate::failures::classify(error).0 == Cause::NotStarted
+            && supervisor.retries(self.number, node).await
     }
 
     /// Makes a change, and records it. Returns whether it has succeeded.
@@ -187,7 +208,10 @@ impl Injection<'_> {
 
     /// Whether the node is expected to work, apart from the effects of this fault.
     fn is_healthy(&self, node: NodeId) -> bool {
-        !self.injector.claims.has_other(node + self.choice.offset, self.number)
+        let Injector { claims, supervisor, .. } = self.injector;
+        let node = node + self.choice.offset;
+        !claims.has_other(node, self.number)
+            && supervisor.as_ref().is_none_or(|supervisor| !supervisor.is_recovering(node))
     }
 
     /// Records a failure. Errors do not know the names of services, or of the servers of a database.

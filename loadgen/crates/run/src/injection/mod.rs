@@ -36,6 +36,7 @@ use self::{
     lifecycle::Injection,
     trigger::Triggers,
 };
+use crate::supervision::Supervisor;
 
 /// A fault that has waited this long for its target has left its place in the schedule. It goes on waiting.
 const LONG_WAIT: Duration = Duration::from_secs(3);
@@ -91,7 +92,7 @@ pub async fn inject_all(
     load: watch::Receiver<Progress>,
     told: mpsc::UnboundedSender<Event>,
 ) -> FaultLog {
-    let injector = Injector::new(targets.clone(), leadership, start, load, told, Recorder::default());
+    let injector = Injector::new(targets.clone(), leadership, start, load, told, Recorder::default(), None);
     let Injected { events, failures } = injector.run(faults, seed).await;
     FaultLog { events, failures: failures.into_iter().map(|failure| failure.detail).collect() }
 }
@@ -118,6 +119,7 @@ pub(crate) struct Injector {
     load: watch::Receiver<Progress>,
     told: mpsc::UnboundedSender<Event>,
     recorder: Recorder,
+    supervisor: Option<Arc<Supervisor>>,
 }
 
 /// The claims of a fault, with the time from which its duration counts; `None` if the load has ended first.
@@ -131,6 +133,7 @@ impl Injector {
         load: watch::Receiver<Progress>,
         told: mpsc::UnboundedSender<Event>,
         recorder: Recorder,
+        supervisor: Option<Arc<Supervisor>>,
     ) -> Self {
         let coordinator = watch::Sender::new(None);
         Self {
@@ -144,6 +147,7 @@ impl Injector {
             load,
             told,
             recorder,
+            supervisor,
         }
     }
 
@@ -201,11 +205,9 @@ impl Injector {
     /// What a fault has just run into.
     fn failure(&self, fault: usize, cause: Cause, detail: String) -> Interruption {
         Interruption {
-            cause,
-            member: None,
             fault: Some(fault),
             at_s: Some(self.start.elapsed().as_secs_f64()),
-            detail,
+            ..Interruption::new(cause, detail)
         }
     }
 

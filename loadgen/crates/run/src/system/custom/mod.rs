@@ -126,12 +126,13 @@ impl CustomSystem {
         asking.await
     }
 
-    /// Whether the node with this index is known to have exited, so that waiting for it is pointless.
+    /// Whether the node with this index is known to have exited for good, so that waiting for it is pointless.
     async fn is_down(&self, node: usize) -> bool {
-        match &self.nodes.cluster {
-            Some(cluster) => cluster.processes(cluster.members()[node].id).await == Some(0),
-            None => false,
-        }
+        let Some(cluster) = &self.nodes.cluster else { return false };
+        let id = cluster.members()[node].id;
+        // In this order, since a node that is started again is no longer supervised.
+        cluster.supervision().is_none_or(|driver| !driver.is_supervised(id))
+            && cluster.processes(id).await == Some(0)
     }
 
     /// Asks these nodes in turn, until one returns a value that is good.

@@ -1,7 +1,5 @@
 //! The effect of the faults under which a disk misbehaves until it is healed.
 
-use std::time::Duration;
-
 use loadgen_cluster::{
     Cluster,
     disk::{DiskFault, FaultyDisks},
@@ -10,7 +8,7 @@ use loadgen_cluster::{
 use veil_env::disk::DiskTrouble;
 use veil_types::NodeId;
 
-use super::machine::{EXIT_GRACE, Observations, exit_within, machines, quote_log};
+use super::machine::{Observations, machines, quote_log};
 use crate::fault::{Effect, FaultError, FaultFuture};
 
 pub(super) fn disturbance(node: NodeId, fault: DiskFault) -> Box<dyn Effect> {
@@ -39,15 +37,10 @@ impl Disturbance {
         Ok(machines(cluster, node)?.disturb_disk(node, is_active.then_some(trouble)).await?)
     }
 
-    /// Heals the disk, and restarts the node if it exits before the grace period ends.
-    async fn heal_mounted(
-        &self,
-        cluster: &dyn Cluster,
-        disks: &dyn FaultyDisks,
-        grace: Duration,
-    ) -> Result<(), FaultError> {
+    /// Heals the disk, and restarts the node if it has exited. A later exit is left to the run's supervisor.
+    async fn heal_mounted(&self, cluster: &dyn Cluster, disks: &dyn FaultyDisks) -> Result<(), FaultError> {
         self.observed.add(disks.heal(self.node, self.fault).await?);
-        let exit = exit_within(cluster, self.node, grace).await;
+        let exit = cluster.reap(self.node).await;
         disks.excuse(self.node, false);
         if let Some(log) = exit {
             self.observed.add([quote_log("exited", &log)]);
@@ -72,9 +65,7 @@ impl Effect for Disturbance {
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         Box::pin(async move {
             if let Some(disks) = cluster.faulty_disks() {
-                let has_errors = matches!(self.fault, DiskFault::Error | DiskFault::Full);
-                let grace = if has_errors { EXIT_GRACE } else { Duration::ZERO };
-                return self.heal_mounted(cluster, disks, grace).await;
+                return self.heal_mounted(cluster, disks).await;
             }
             self.set_unmounted(cluster, false).await?;
             if self.fault == DiskFault::Error {
@@ -88,7 +79,7 @@ impl Effect for Disturbance {
 
     fn heal_while_down<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         match cluster.faulty_disks() {
-            Some(disks) => Box::pin(self.heal_mounted(cluster, disks, Duration::ZERO)),
+            Some(disks) => Box::pin(self.heal_mounted(cluster, disks)),
             None => Box::pin(self.set_unmounted(cluster, false)),
         }
     }

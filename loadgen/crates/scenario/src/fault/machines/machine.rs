@@ -11,7 +11,7 @@ use veil_types::NodeId;
 
 use crate::fault::FaultError;
 
-/// How long a node that has met bad data or an I/O error may take to exit.
+/// How long the heal waits for a node to refuse damaged files. A later exit makes the run inconclusive.
 pub(super) const EXIT_GRACE: Duration = Duration::from_secs(1);
 const EXIT_POLL: Duration = Duration::from_millis(20);
 

@@ -1,0 +1,97 @@
+//! Compose's rules for stopping and restarting services.
+
+use std::fs;
+
+use super::{Project, Run, containers::can_cut_containers, has, has_fuse};
+
+const SCENARIO: &str = r#"
+version = 1
+client.http.read.request = "GET /{{ key }}"
+workload.name = "load"
+load = { mix = { read = 1 }, stages = [{ for = "8s", rate = 10 }] }
+pass.implied = []
+[node]
+prepare = ["cc", "-static", "-o", "image/fragile", "fragile.c"]
+compose = "compose.yaml"
+services = ["app"]
+ports = { client = 8080 }
+ready.timeout = "20s"
+"#;
+
+const COMPOSE: &str = "
+services:
+  db:
+    build: image
+    image: fragile
+    restart: always
+    stop_grace_period: 1s
+    networks: { default: { ipv4_address: 10.216.1.9 } }
+  app: { image: fragile, command: [10.216.1.9], depends_on: [db], restart: always }
+  worker: { image: fragile, command: [10.216.1.9], depends_on: [db], restart: on-failure }
+  job: { image: fragile, environment: [JOB=1] }
+networks:
+  default: { internal: true, ipam: { config: [{ subnet: 10.216.1.0/24 }] } }
+";
+
+/// Runs the project with these changes to its services.
+fn run(services: &str, options: &[&str], check: impl FnOnce(&Run)) {
+    if !has(&["cc", "docker-compose"]) || !can_cut_containers() || !has_fuse() {
+        return;
+    }
+    let _shared = crate::ENGINE.blocking_read();
+    let project = Project::empty();
+    fs::create_dir(project.path().join("image")).unwrap();
+    for (name, text) in [
+        ("scenario.toml", SCENARIO),
+        ("compose.yaml", COMPOSE),
+        ("compose.override.yaml", &format!("services: {{ {services} }}")),
+        ("fragile.c", include_str!("fragile.c")),
+        ("image/Dockerfile", "FROM scratch\nCOPY fragile /\nENTRYPOINT [\"/fragile\"]"),
+    ] {
+        fs::write(project.path().join(name), text).unwrap();
+    }
+    check(&project.run(options));
+}
+
+fn starts(run: &Run, name: &str) -> usize {
+    fs::read_to_string(run.folder.join("nodes").join(name).join("log.txt")).unwrap().lines().count()
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn services_with_a_policy_come_back_with_their_database_whatever_hits_them_meanwhile() {
+    let options = [
+        "--duration=36s",
+        "--fault=stop:db@1s+14s",
+        "--fault=kill:n1@5s+1s",
+        "--fault=pause:worker@6s+1s",
+        "--fault=throttle:worker@9s+1s",
+        "--fault=pause:n1@11s+1s",
+        "--fault=disk_error:n1@27s+2s",
+    ];
+    run("app: { volumes: [/store] }", &options, |run| {
+        run.exits(0).has_evidence("restarted_processes").has_evidence("failed_operations");
+        run.shows("faults.evidence.subject", "it has not exited 1s after SIGTERM");
+        assert_eq!([starts(run, "db"), starts(run, "job")], [2, 1]);
+        assert!(starts(run, "n1") > 2 && starts(run, "worker") > 1);
+    });
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn an_exit_without_a_fault_or_without_a_policy_is_a_crash() {
+    run("app: { environment: [REQUESTS=30] }", &[], |run| {
+        run.exits(1).shows("reasons", "n1 crashed: it exited unexpectedly: exit code 6");
+    });
+    run("worker: { restart: 'no' }", &["--fault=kill:db@1s+1s"], |run| {
+        assert_eq!(run.exits(1).values("findings.signature"), ["crash/no_crash@worker"]);
+    });
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_service_that_keeps_exiting_after_the_heal_has_not_recovered() {
+    run("worker: { environment: [ONCE=1] }", &["--fault=kill:db@1s+1s"], |run| {
+        run.exits(1).shows("findings.signature", "not_recovered/restarts@worker");
+    });
+}
