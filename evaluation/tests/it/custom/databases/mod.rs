@@ -18,7 +18,7 @@ fn etcd_passes_under_every_fault() {
         let project = example("etcd");
         let file = project.path().join("scenario.toml");
         // Its log is preallocated, so only snapshots need space.
-        let settings = "network = \"isolated\"\nenv.ETCD_SNAPSHOT_COUNT = \"10\"\nports =";
+        let settings = "env.ETCD_SNAPSHOT_COUNT = \"10\"\nports =";
         fs::write(&file, fs::read_to_string(&file).unwrap().replacen("ports =", settings, 1)).unwrap();
         assert_passes(project, "scenario.toml");
     }
