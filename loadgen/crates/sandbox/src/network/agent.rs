@@ -25,6 +25,8 @@ use super::{
     forwarder::Forwarder,
     interceptor::Interceptor,
     link::{Conditions, Cut, Host, Link},
+    netfilter::octets,
+    netlink::Netlink,
     packet::{Flow, PROBE_PORTS},
 };
 use crate::sys;
@@ -154,8 +156,14 @@ fn set(
     peers: BTreeMap<IpAddr, Host>,
     links: Vec<(Link, Conditions)>,
 ) -> io::Result<()> {
+    let is_cut =
+        |host: &Host| links.iter().any(|((_, to), conditions)| to == host && conditions.cut.is_some());
+    let unreachable =
+        Vec::from_iter(peers.iter().filter(|(_, host)| is_cut(host)).map(|(address, _)| octets(*address)));
     forwarder.wire().set_peers(peers)?;
-    links.into_iter().try_for_each(|(link, conditions)| forwarder.set(link, conditions))
+    links.into_iter().try_for_each(|(link, conditions)| forwarder.set(link, conditions))?;
+    // What was sent before the cut to a host that is down would arrive as soon as that starts.
+    Netlink::open()?.drop_unresolved(&unreachable)
 }
 
 fn drop_connections(

@@ -16,6 +16,8 @@ const FRA_TABLE: u16 = 15;
 const FR_ACT_TO_TBL: u8 = 1;
 /// The length of `nlmsghdr`.
 pub(super) const HEADER: usize = 16;
+/// The length of `ndmsg`.
+const NEIGHBOUR: usize = 12;
 
 /// One end of a veth pair.
 pub(super) struct Device<'a> {
@@ -75,6 +77,41 @@ impl Netlink {
 
     pub(super) fn delete_route(&self, table: u32, to: Ipv4Addr, device: u32) -> io::Result<()> {
         self.request("delete a route", libc::RTM_DELROUTE, 0, &route(table, to, device))
+    }
+
+    /// Drops the packets that wait for the hardware address of one of these neighbours.
+    pub(super) fn drop_unresolved(&self, addresses: &[Vec<u8>]) -> io::Result<()> {
+        for entry in self.dump(libc::RTM_GETNEIGH, &[0; NEIGHBOUR])? {
+            if let Some((header, attributes)) = entry.split_at_checked(NEIGHBOUR)
+                && header[8..10] == libc::NUD_INCOMPLETE.to_ne_bytes()
+                && let Some(address) = find_attribute(attributes, libc::NDA_DST)
+                && addresses.iter().any(|wanted| wanted == address)
+            {
+                let body = [header.to_vec(), attribute(libc::NDA_DST, address)];
+                // The entry or its device may be gone by now.
+                let _ = self.request("delete a neighbour", libc::RTM_DELNEIGH, 0, &body);
+            }
+        }
+        Ok(())
+    }
+
+    /// The bodies of all answers.
+    fn dump(&self, kind: u16, body: &[u8]) -> io::Result<Vec<Vec<u8>>> {
+        rustix::io::write(&self.0, &message(kind, libc::NLM_F_DUMP, body))?;
+        let mut bodies = Vec::new();
+        let mut buffer = vec![0_u8; 64 << 10];
+        loop {
+            let received = rustix::io::read(&self.0, &mut buffer[..])?;
+            let mut rest = &buffer[..received];
+            while let Some(&[a, b, c, d, kind @ ..]) = rest.first_chunk::<6>() {
+                if matches!(i32::from(u16::from_ne_bytes(kind)), libc::NLMSG_DONE | libc::NLMSG_ERROR) {
+                    return Ok(bodies);
+                }
+                let length = u32::from_ne_bytes([a, b, c, d]) as usize;
+                bodies.push(rest.get(HEADER..length).ok_or(io::ErrorKind::InvalidData)?.to_vec());
+                rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+            }
+        }
     }
 
     fn request(&self, action: &str, kind: u16, flags: i32, body: &[Vec<u8>]) -> io::Result<()> {
