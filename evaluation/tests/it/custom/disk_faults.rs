@@ -59,3 +59,19 @@ fn a_node_that_exits_long_after_a_disk_error_is_started_again() {
     let run = project.run(&["--fault=disk_full:n1@200ms+2500ms"]);
     run.is_consistent("no element is lost").has_evidence("restarted_processes");
 }
+
+#[test]
+fn a_power_cut_keeps_the_set_up_and_what_was_written_out() {
+    let Some(project) = Project::with(&STORE.replace("nodes = 2", "nodes = 1")).filter(|_| super::has_fuse())
+    else {
+        return;
+    };
+    let write = "journal.write(line); import ctypes, os; zero = ctypes.c_long(0); \
+        ctypes.CDLL(None).sync_file_range(journal.fileno(), zero, zero, 7); os.fsync(os.open(path.parent, 0))";
+    let set_up = "config = path.with_name('config'); path.exists() or config.open('a').write('set up'); \
+        assert config.read_text(); journal = ";
+    let path = project.path().join("store.py");
+    let store = fs::read_to_string(&path).unwrap();
+    fs::write(path, store.replace("journal.write(line)", write).replace("journal = ", set_up)).unwrap();
+    project.run(&["--fault", "power_cut:n1@1s+200ms"]).exits(0);
+}

@@ -34,6 +34,9 @@ pub type Observed<'a> = DriverFuture<'a, Vec<Observation>>;
 
 /// Breaks the disks of nodes. It does nothing to their processes.
 pub trait FaultyDisks: Sync {
+    /// Makes durable all that a member has written, if it has a disk, and watches the syncs of its processes from now on.
+    fn begin_load(&self, node: NodeId, pids: Vec<Pid>) -> DriverFuture<'_>;
+
     /// Begins a fault.
     fn inject(&self, node: NodeId, fault: DiskFault) -> DriverFuture<'_>;
 

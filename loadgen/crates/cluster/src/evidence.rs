@@ -16,6 +16,8 @@ pub mod finding {
     pub const NOT_MEASURED: &str = "not_measured";
     /// The node runs with damaged files, which may explain its later failure.
     pub const ACCEPTED: &str = "accepted";
+    /// The node may have timers that go by the right clock while it reads a wrong one, which may explain a failure.
+    pub const UNSHIFTED_TIMERS: &str = "unshifted_timers";
 }
 
 /// Counts the threads that still wait for a time of a shifted clock, which may explain a later outage.

@@ -57,6 +57,9 @@ impl ContainerCluster {
             self.wait_until_healthy(container).await?;
         }
         self.fabric.iter().for_each(|fabric| fabric.mark_ready(container.id));
+        if let Some(disks) = self.resources.disks() {
+            disks.watch(container.id, container.pids().await).await;
+        }
         Ok(())
     }
 

@@ -81,9 +81,9 @@ impl Storage {
         if !Self::is_needed(options) {
             return Ok(());
         }
-        if !options.hosts.is_empty() || !rustix::process::geteuid().is_root() {
+        if !options.hosts.is_empty() {
             return Err(DriverError::new(
-                "disk faults mount a file system over the volumes of containers; run as root, on the machine of the Docker engine",
+                "disk faults mount a file system over the volumes of containers; run on the machine of the Docker engine",
             ));
         }
         disks::check(true)

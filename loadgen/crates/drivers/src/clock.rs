@@ -1,7 +1,9 @@
 //! The time of day of a node on this machine, whichever processes it has.
 
 use std::{
+    collections::HashSet,
     fs::{self, File},
+    io,
     os::unix::fs::FileExt as _,
     sync::{Arc, Weak},
     thread::{self, Thread},
@@ -12,7 +14,10 @@ use loadgen_cluster::{
     DriverError, WrongClock,
     evidence::{ABSOLUTE_WAITS, Observation, finding},
 };
-use loadgen_sandbox::clock::{Error, Patcher, Skew};
+use loadgen_sandbox::{
+    clock::{Error, Patcher, Skew},
+    intercept,
+};
 use parking_lot::Mutex;
 use rustix::process::{Pid, geteuid};
 use tokio::task::spawn_blocking;
@@ -36,7 +41,7 @@ const NO_READS: &str = "the node did not read the time of day, or did so with sy
 pub fn check(for_containers: bool) -> Result<(), DriverError> {
     if for_containers && !geteuid().is_root() {
         return Err(DriverError::new(
-            "changing the clocks of containers needs root; run as root, or run the nodes as processes",
+            "changing the clocks of containers needs root, to trace their processes with ptrace; the group `docker` is not enough, so run with sudo",
         ));
     }
     Patcher::new().map(drop).map_err(DriverError::new)
@@ -75,6 +80,34 @@ struct Fault {
     missed: Option<Error>,
     /// Whether all processes had the wrong time at some moment.
     was_complete: bool,
+    /// The processes whose timed waits have been dealt with.
+    attached: HashSet<Pid>,
+    /// Those that did not stop for it.
+    busy: HashSet<Pid>,
+    /// Why some timers go by the right clock.
+    unshifted: Option<String>,
+}
+
+impl Fault {
+    /// Makes the timed waits of a process go by its own clock. Returns `false` if that has to be tried again.
+    fn attach(&mut self, pid: Pid) -> bool {
+        if self.skew.is_none() || self.attached.contains(&pid) {
+            return true;
+        }
+        match intercept::attach(pid) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                self.busy.insert(pid);
+                return false;
+            }
+            Err(error) => self.unshifted = Some(format!("its timed waits cannot be intercepted: {error}")),
+            Ok(()) if has_absolute_timer(pid) => {
+                self.unshifted = Some("it sets a timerfd to a time of day".to_owned())
+            }
+            Ok(()) => {}
+        }
+        self.attached.insert(pid);
+        true
+    }
 }
 
 impl NodeClock {
@@ -126,6 +159,9 @@ impl Shared {
                     skew: None,
                     missed: None,
                     was_complete: false,
+                    attached: HashSet::new(),
+                    busy: HashSet::new(),
+                    unshifted: None,
                 })
             }
         };
@@ -144,6 +180,10 @@ impl Shared {
         }
         if before != WrongClock::RIGHT && clock == WrongClock::RIGHT {
             self.effects.lock().extend(evidence(before, fault.patcher.take_reads(), fault.missed.take()));
+            let unshifted = fault.unshifted.take();
+            self.effects
+                .lock()
+                .extend(unshifted.map(|why| Observation::text(finding::UNSHIFTED_TIMERS, why)));
             if !std::mem::take(&mut fault.was_complete) {
                 let why = "a process could not be interrupted to change its clock; lengthen the fault";
                 self.effects.lock().push(Observation::text(finding::UNVERIFIED, why));
@@ -156,7 +196,11 @@ impl Shared {
     fn apply(&self, fault: &mut Fault) -> bool {
         let tree = self.tree.lock().clone();
         let mut is_done = true;
-        for pid in tree.iter().flat_map(|tree| tree.pids()) {
+        let mut pids = tree.map(|tree| tree.pids()).unwrap_or_default();
+        pids.sort_by_key(|pid| fault.busy.contains(pid));
+        // Before any clock changes. A round waits for one process at most, since all of a container may be frozen.
+        let _ = pids.iter().all(|pid| fault.attach(*pid));
+        for pid in pids {
             match fault.patcher.apply(pid, fault.skew) {
                 Ok(is_applied) => is_done &= is_applied,
                 Err(error) => fault.missed = fault.missed.take().or(Some(error)),
@@ -195,7 +239,17 @@ impl Tree {
     }
 }
 
-/// How many threads sleep until a time of day. The kernel has the right time, so they will wake late.
+/// Whether it has a timerfd of `CLOCK_REALTIME` that was last set with `TFD_TIMER_ABSTIME`.
+fn has_absolute_timer(pid: Pid) -> bool {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fdinfo")).into_iter().flatten().flatten();
+    let mut details = descriptors.filter_map(|entry| fs::read_to_string(entry.path()).ok());
+    details.any(|text| {
+        text.contains("clockid: 0\n")
+            && ["01", "03"].iter().any(|flags| text.contains(&format!("settime flags: {flags}\n")))
+    })
+}
+
+/// How many threads sleep until a time of day. They will wake late if the clock jumps back.
 fn absolute_waits(pid: Pid) -> usize {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let calls = threads.filter_map(|thread| fs::read_to_string(thread.path().join("syscall")).ok());

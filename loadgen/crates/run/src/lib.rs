@@ -327,6 +327,16 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
     if let Some(driver) = cluster.as_ref().and_then(|cluster| cluster.supervision()) {
         driver.take_over().await?;
     }
+    if let Some(cluster) = &cluster
+        && let Some(disks) = cluster.faulty_disks()
+    {
+        // In production, the set-up is long past when the power fails.
+        let mut members = Vec::from_iter(cluster.members().iter().map(|member| member.id));
+        members.extend(cluster.services().into_iter().map(|(id, _)| id));
+        for member in members {
+            disks.begin_load(member, cluster.pids(member).await).await?;
+        }
+    }
     let peers = peers.map(|peers| peers as Arc<dyn Cluster>);
     Ok(Ready { peers, system, pool, parts })
 }

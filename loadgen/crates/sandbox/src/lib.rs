@@ -4,5 +4,8 @@ pub mod clock;
 pub mod process;
 
 pub mod disk;
+mod hold;
+pub mod intercept;
+mod memory;
 pub mod network;
 mod sys;

@@ -49,12 +49,92 @@ pub(crate) fn fork_clock_reader() -> io::Result<(Pid, UnixStream)> {
     unsafe { libc::_exit(answered.is_err().into()) }
 }
 
-/// Traces a thread, and has it stop until the calling thread exits.
-pub(crate) fn interrupt(thread: Pid) -> io::Result<()> {
-    [libc::PTRACE_SEIZE, libc::PTRACE_INTERRUPT].into_iter().try_for_each(|request| {
-        // SAFETY: neither request takes a pointer.
-        check(unsafe { libc::ptrace(request, thread.as_raw_nonzero().get(), 0_usize, 0_usize) } as libc::c_int)
-    })
+/// A request of ptrace(2). Those that resume a thread deliver a signal, or 0.
+#[derive(Clone, Copy)]
+pub(crate) enum Trace {
+    Seize,
+    Interrupt,
+    Continue(i32),
+    UntilCall(i32),
+}
+
+pub(crate) fn trace(thread: Pid, request: Trace) -> io::Result<()> {
+    let (request, data) = match request {
+        Trace::Seize => (libc::PTRACE_SEIZE, libc::PTRACE_O_TRACESYSGOOD),
+        Trace::Interrupt => (libc::PTRACE_INTERRUPT, 0),
+        Trace::Continue(signal) => (libc::PTRACE_CONT, signal),
+        Trace::UntilCall(signal) => (libc::PTRACE_SYSCALL, signal),
+    };
+    // SAFETY: none of these requests takes a pointer.
+    check(unsafe { libc::ptrace(request, thread.as_raw_nonzero().get(), 0_usize, data as usize) }
+        as libc::c_int)
+}
+
+/// The state of a stopped tracee on x86-64.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Context {
+    pub(crate) registers: [u64; 27],
+    pub(crate) blocked_signals: u64,
+}
+
+impl Context {
+    pub(crate) fn of(thread: Pid) -> io::Result<Self> {
+        Self::default().transfer(thread, false)
+    }
+
+    pub(crate) fn apply(self, thread: Pid) -> io::Result<()> {
+        self.transfer(thread, true).map(drop)
+    }
+
+    fn transfer(mut self, thread: Pid, is_write: bool) -> io::Result<Self> {
+        const NT_PRSTATUS: usize = 1;
+        let (registers, signals) = match is_write {
+            true => (libc::PTRACE_SETREGSET, libc::PTRACE_SETSIGMASK),
+            false => (libc::PTRACE_GETREGSET, libc::PTRACE_GETSIGMASK),
+        };
+        let thread = thread.as_raw_nonzero().get();
+        let mut buffer = libc::iovec {
+            iov_len: size_of_val(&self.registers),
+            iov_base: self.registers.as_mut_ptr().cast(),
+        };
+        // SAFETY: each request gets the length of its buffer, and the buffers outlive the calls.
+        unsafe {
+            check(libc::ptrace(registers, thread, NT_PRSTATUS, &raw mut buffer) as libc::c_int)?;
+            check(libc::ptrace(signals as _, thread, size_of::<u64>(), &raw mut self.blocked_signals)
+                as libc::c_int)?;
+        }
+        Ok(self)
+    }
+}
+
+/// The next call that a seccomp filter has intercepted.
+pub(crate) fn receive_call(listener: &OwnedFd) -> io::Result<libc::seccomp_notif> {
+    // SAFETY: all zeros are a valid `seccomp_notif`, which is what this request takes.
+    unsafe {
+        let mut call: libc::seccomp_notif = std::mem::zeroed();
+        check(libc::ioctl(listener.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_RECV, &raw mut call)).map(|()| call)
+    }
+}
+
+/// How an intercepted call ends.
+#[derive(Clone, Copy)]
+pub(crate) enum Answer {
+    /// The kernel carries it out.
+    Continue,
+    Success,
+    Error(i32),
+}
+
+/// Does nothing if a signal has ended the call meanwhile.
+pub(crate) fn answer_call(listener: &OwnedFd, id: u64, answer: Answer) {
+    let (error, flags) = match answer {
+        Answer::Continue => (0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
+        Answer::Success => (0, 0),
+        Answer::Error(number) => (-number, 0),
+    };
+    let mut response = libc::seccomp_notif_resp { id, val: 0, error, flags };
+    // SAFETY: this request takes a `seccomp_notif_resp`.
+    unsafe { libc::ioctl(listener.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SEND, &raw mut response) };
 }
 
 /// Makes the kernel segment and checksum all that a device sends. The socket names the device's namespace.

@@ -16,7 +16,10 @@ mod plan;
 
 use evaluation_check::CheckReport;
 use evaluation_run::RunDirectory;
-use loadgen_record::evidence::{ABSOLUTE_WAITS, finding::ACCEPTED};
+use loadgen_record::evidence::{
+    ABSOLUTE_WAITS,
+    finding::{ACCEPTED, UNSHIFTED_TIMERS},
+};
 use loadgen_scenario::Implied;
 
 pub use self::finding::{Finding, Kind, Member, Rule, Variant};
@@ -110,6 +113,10 @@ fn side_effect(run: &RunDirectory, failovers: &[Failover], finding: &Finding) ->
                 if finding.rule != Rule::Restarts =>
             {
                 "threads that wait for a time of the shifted clock"
+            }
+            (UNSHIFTED_TIMERS, Kind::Crash) if !is_same_member => return None,
+            (UNSHIFTED_TIMERS, Kind::Crash | Kind::Outage | Kind::NotRecovered | Kind::Unavailable) => {
+                "timers that ignore the shifted clock"
             }
             _ => return None,
         };

@@ -74,16 +74,21 @@ fn a_silent_node_fails_unless_the_run_was_cut_short() {
 }
 
 #[test]
-fn a_crash_fails_unless_that_node_has_damaged_files() {
-    for (node, verdict) in [(1, Verdict::Fail), (2, Verdict::Inconclusive)] {
+fn a_crash_fails_unless_that_node_has_damaged_files_or_unshifted_timers() {
+    for (node, kind, what, verdict) in [
+        (1, "bit_rot", ACCEPTED, Verdict::Fail),
+        (2, "bit_rot", ACCEPTED, Verdict::Inconclusive),
+        (1, "clock", UNSHIFTED_TIMERS, Verdict::Fail),
+        (2, "clock", UNSHIFTED_TIMERS, Verdict::Inconclusive),
+    ] {
         let mut run = SyntheticRun::leader_kill().run();
         run.problems.push(NodeProblem::new(Some(2), Symptom::Crashed, "bad checksum"));
         run.evidence = Evidence::new(vec![EvidenceRow {
             fault: 0,
-            kind: "bit_rot".into(),
+            kind: kind.into(),
             node,
             name: format!("n{node}"),
-            what: "accepted".into(),
+            what: what.into(),
             amount: None,
             subject: None,
         }]);

@@ -18,13 +18,18 @@ use loadgen_cluster::{
     evidence::{Observation, finding},
     spec::DriverOptions,
 };
-use loadgen_sandbox::disk::{self, Counters, Damage, Disk, Entry, Fault, Loss, Rot};
+use loadgen_sandbox::{
+    disk::{self, Counters, Damage, Disk, Entry, Fault, Loss, Rot},
+    intercept,
+};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use rustix::process::Pid;
+use rustix::process::{Pid, geteuid};
 use tokio::task::spawn_blocking;
 use veil_types::NodeId;
+
+use self::bypass::Outside;
 
 const REMEDY: &str = "make it keep its data in `{{ data }}`, or with Compose in a volume";
 
@@ -33,13 +38,12 @@ const REMEDY: &str = "make it keep its data in `{{ data }}`, or with Compose in 
 /// # Errors
 /// If it cannot, with the remedy.
 pub fn check(for_containers: bool) -> Result<(), DriverError> {
-    disk::check().map_err(DriverError::new)?;
-    if for_containers && !disk::admits_other_users() {
+    if for_containers && !geteuid().is_root() {
         return Err(DriverError::new(
-            "containers cannot use this user's FUSE mounts; add `user_allow_other` to /etc/fuse.conf, or run as root",
+            "disk faults on containers need root, to mount a file system over their volumes in the engine's folder; the group `docker` is not enough, so run with sudo",
         ));
     }
-    Ok(())
+    disk::check().map_err(DriverError::new)
 }
 
 /// The disks of a cluster. Dropping this unmounts them.
@@ -50,6 +54,7 @@ pub struct Disks(BTreeMap<NodeId, Arc<NodeDisk>>);
 struct NodeDisk {
     mounts: Vec<(PathBuf, Disk)>,
     state: Mutex<State>,
+    outside: Mutex<Outside>,
 }
 
 #[derive(Debug)]
@@ -57,6 +62,10 @@ struct State {
     rng: ChaCha8Rng,
     /// The writes that prepared the disk.
     initial_writes: u64,
+    /// The syncs of the whole disk before the load or the last power cut.
+    full_syncs: u64,
+    /// Why the system calls of a process are not intercepted.
+    unwatched: Option<std::io::Error>,
     /// The counters of faults at their injection, by the name of the observation.
     before: BTreeMap<&'static str, u64>,
     /// How many active faults would explain an exit.
@@ -86,10 +95,17 @@ impl Disks {
         let disks = mounts.into_iter().map(|(node, mounts)| {
             let mut rng = ChaCha8Rng::seed_from_u64(options.seed);
             rng.set_stream(node);
-            let state =
-                State { rng, initial_writes: 0, before: BTreeMap::new(), excuses: 0, has_failed: false }
-                    .into();
-            (node, Arc::new(NodeDisk { mounts, state }))
+            let state = State {
+                rng,
+                initial_writes: 0,
+                full_syncs: 0,
+                unwatched: None,
+                before: BTreeMap::new(),
+                excuses: 0,
+                has_failed: false,
+            }
+            .into();
+            (node, Arc::new(NodeDisk { mounts, state, outside: Mutex::default() }))
         });
         Ok(Self(disks.collect()))
     }
@@ -120,6 +136,17 @@ impl Disks {
     /// If the file system has failed.
     pub async fn sync(&self, node: NodeId) -> Result<(), DriverError> {
         if self.0.contains_key(&node) { self.with(node, NodeDisk::sync).await } else { Ok(()) }
+    }
+
+    /// Lets a node's disk see the `sync_file_range` of these processes, and of those that they start.
+    pub async fn watch(&self, node: NodeId, pids: Vec<Pid>) {
+        let watching = self.with(node, |disk| {
+            let errors = Vec::from_iter(pids.into_iter().filter_map(|pid| intercept::attach(pid).err()));
+            disk.state.lock().unwatched = errors.into_iter().next();
+            Ok(())
+        });
+        // It may have no disk.
+        let _ = watching.await;
     }
 
     /// Empties the disk of a node that is down.
@@ -184,6 +211,26 @@ impl NodeDisk {
         Ok(())
     }
 
+    /// How often the whole disk was synced since the last call.
+    fn take_full_syncs(&self) -> Result<u64, DriverError> {
+        let count = self.count(|counters| counters.full_syncs)?;
+        Ok(count.saturating_sub(std::mem::replace(&mut self.state.lock().full_syncs, count)))
+    }
+
+    /// What may have made a power cut milder or harsher than a real one.
+    fn caveats(&self) -> Result<Vec<Observation>, DriverError> {
+        let mut caveats = Vec::new();
+        if let count @ 1.. = self.take_full_syncs()? {
+            let why = "of the whole disk before the cut, by sync, syncfs or the kernel";
+            caveats.push(Observation::new("completed_writebacks", count as f64).of(why));
+        }
+        if let Some(error) = &self.state.lock().unwatched {
+            let why = format!("sync_file_range was ignored, because a process could not be traced: {error}");
+            caveats.push(Observation::text("unwatched", why));
+        }
+        Ok(caveats)
+    }
+
     /// The finding for a node that has never written here.
     fn unused(&self) -> Result<Option<Observation>, DriverError> {
         let is_unused = self.count(|counters| counters.writes)? == self.state.lock().initial_writes;
@@ -213,6 +260,16 @@ fn observe_loss(Loss { path, bytes, entry }: Loss) -> impl Iterator<Item = Obser
 }
 
 impl FaultyDisks for Disks {
+    fn begin_load(&self, node: NodeId, pids: Vec<Pid>) -> DriverFuture<'_> {
+        Box::pin(async move {
+            if self.0.contains_key(&node) {
+                self.watch(node, pids).await;
+                self.with(node, |disk| disk.each(Disk::sync).and_then(|_| disk.take_full_syncs())).await?;
+            }
+            Ok(())
+        })
+    }
+
     fn inject(&self, node: NodeId, fault: DiskFault) -> DriverFuture<'_> {
         self.with(node, move |disk| {
             let (fault, what, counter) = translate(fault);
@@ -253,6 +310,7 @@ impl FaultyDisks for Disks {
             if observed.is_empty() {
                 observed.push(disk.unused()?.unwrap_or_else(|| Observation::new("lost_bytes", 0.0)));
             }
+            observed.extend(disk.caveats()?);
             Ok(observed)
         })
     }
@@ -287,11 +345,16 @@ impl FaultyDisks for Disks {
         self.with(node, move |disk| {
             let folders = disk.mounts.iter().filter_map(|(folder, _)| folder.metadata().ok());
             let devices = Vec::from_iter(folders.map(|folder| folder.dev()));
-            let file = pids.into_iter().find_map(|pid| bypass::data_file_outside(pid, &devices));
-            Ok(Vec::from_iter(file.map(|file| {
-                let why = format!("the node writes to {}, outside its data folder; {REMEDY}", file.display());
-                Observation::text(finding::BYPASSED, why)
-            })))
+            let is_unused = disk.unused()?.is_some();
+            let files = disk.outside.lock().search(&pids, &devices);
+            if let Some(file) = files.iter().find(|file| file.is_data).or(files.first().filter(|_| is_unused))
+            {
+                let why =
+                    format!("the node writes to {}, outside its data folder; {REMEDY}", file.path.display());
+                return Ok(vec![Observation::text(finding::BYPASSED, why)]);
+            }
+            let logs = files.iter().filter(|file| file.is_new);
+            Ok(logs.map(|file| Observation::text("unaffected_file", file.path.to_string_lossy())).collect())
         })
     }
 

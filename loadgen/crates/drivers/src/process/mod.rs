@@ -229,11 +229,14 @@ impl Processes {
     async fn wait_until_ready(&self, node: &Node) -> Result<(), DriverError> {
         let spec = node.spec();
         let process = &node.process;
+        self.watch_syncs(process.id).await;
         let is_up = || async { process.group().await.is_some() };
         let mut reason =
             match ready::wait(&spec, &self.placements[node.index], &self.options.program, is_up).await {
                 Ok(()) => {
                     self.wiring.fabric.iter().for_each(|fabric| fabric.mark_ready(process.id));
+                    // Again, for processes that were forked during the first time.
+                    self.watch_syncs(process.id).await;
                     return Ok(());
                 }
                 Err(NotReady::Ended) => log_tail(&process.log),
@@ -244,6 +247,12 @@ impl Processes {
             reason.hints.push(hint.to_owned());
         }
         Err(node.does_not_start(reason))
+    }
+
+    async fn watch_syncs(&self, node: NodeId) {
+        if self.disks.control().is_some() {
+            self.disks.watch(node, self.pids(node).await).await;
+        }
     }
 
     fn node(&self, id: NodeId) -> Result<&Node, DriverError> {

@@ -11,7 +11,7 @@ const JUMP_BYTES: usize = 5;
 pub(super) struct Image {
     pub(super) original: Vec<u8>,
     /// Where the stub goes: into the padding of the last page.
-    stub: usize,
+    pub(super) stub: usize,
     /// Where each of [`stub::FUNCTIONS`] starts.
     entries: Vec<usize>,
 }

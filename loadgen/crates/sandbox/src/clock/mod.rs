@@ -4,9 +4,7 @@
 //! `gettimeofday` and `time` get a jump to a stub that asks the kernel, changes the answer and counts the call. A fork
 //! inherits that; an exec does not.
 
-mod hold;
 mod image;
-mod memory;
 mod stub;
 #[cfg(test)]
 #[cfg(target_arch = "x86_64")]
@@ -21,13 +19,15 @@ use std::{
 
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, waitpid};
 
-pub use self::hold::untraced;
-use self::{
+use self::image::Image;
+pub use crate::hold::untraced;
+use crate::{
     hold::{has_exited, hold, status},
-    image::Image,
     memory::Memory,
+    sys::fork_clock_reader,
 };
-use crate::sys::fork_clock_reader;
+
+static IMAGE: OnceLock<Result<Image, Error>> = OnceLock::new();
 
 /// Why a clock cannot be changed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -67,6 +67,19 @@ impl Skew {
         let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos() as i64;
         Self(now.saturating_add(Self::offset(ms).0) | 1)
     }
+
+    /// How far it is ahead at this right time, both in nanoseconds.
+    pub(crate) fn offset_at(self, now: i64) -> i64 {
+        if self.0 & 1 == 0 { self.0 } else { self.0.saturating_sub(now) }
+    }
+}
+
+/// The wrong time that a process has, if any.
+pub(crate) fn skew_of(memory: &Memory) -> Option<Skew> {
+    let image = IMAGE.get()?.as_ref().ok()?;
+    let setting = memory.read(memory.vdso + image.stub as u64).ok()?;
+    let is_patched = !image.original[image.stub..].starts_with(&setting);
+    Some(Skew(i64::from_le_bytes(setting))).filter(|skew| is_patched && skew.0 != 0)
 }
 
 /// Changes the clocks of a group of processes, and counts their reads.
@@ -84,7 +97,6 @@ impl Patcher {
     /// # Errors
     /// If it does not work on this machine.
     pub fn new() -> Result<Self, Error> {
-        static IMAGE: OnceLock<Result<Image, Error>> = OnceLock::new();
         if !cfg!(target_arch = "x86_64") {
             return Err(Error::Architecture);
         }
@@ -117,7 +129,7 @@ impl Patcher {
 
     fn attempt(&mut self, pid: Pid, skew: Option<Skew>) -> io::Result<()> {
         let memory = Memory::open(pid)?;
-        let count = memory.count()?;
+        let count = u64::from_ne_bytes(memory.read(memory.counter)?);
         // A fork starts with the count of its parent.
         let before = self.counts.insert((pid, memory.counter), count).unwrap_or(count);
         self.reads += count.saturating_sub(before);
@@ -138,7 +150,7 @@ fn patch(image: &Image, pid: Pid, skew: Option<Skew>) -> io::Result<()> {
         if threads.iter().any(|address| image.splits_jump(address.wrapping_sub(memory.vdso))) {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        memory.write_vdso(&image.patched(skew.map(|skew| skew.0), memory.counter))
+        memory.write(memory.vdso, &image.patched(skew.map(|skew| skew.0), memory.counter))
     })
 }
 

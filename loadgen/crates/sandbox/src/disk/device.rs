@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io, mem,
+    ops::Range,
     os::unix::fs::MetadataExt as _,
     sync::{Arc, mpsc::Sender},
     time::{Duration, Instant},
@@ -38,6 +39,8 @@ pub(super) struct Handle {
     _keep_open: Option<Arc<File>>,
     /// Like Linux, report a failed sync once through every handle that was open.
     has_error: bool,
+    /// By thread, the synchronous write whose `fsync` is yet to come. The kernel does not name the range there.
+    pub(super) syncing: BTreeMap<u32, Range<u64>>,
     /// The entries of a folder when reading began, so that removals do not shift them.
     pub(super) entries: Vec<(Inode, fs::FileType, std::ffi::OsString)>,
 }
@@ -161,8 +164,16 @@ impl Device {
         let tree = &mut self.volume.tree;
         let file = tree.node(inode)?.kind.is_file().then(|| tree.file(inode)).transpose()?;
         let number = self.handles.last_key_value().map_or(1, |(last, _)| last + 1);
-        self.handles
-            .insert(number, Handle { inode, _keep_open: file, has_error: false, entries: Vec::new() });
+        self.handles.insert(
+            number,
+            Handle {
+                inode,
+                _keep_open: file,
+                has_error: false,
+                syncing: BTreeMap::new(),
+                entries: Vec::new(),
+            },
+        );
         Ok(number)
     }
 
@@ -224,6 +235,7 @@ impl Device {
     pub(super) fn write_back(&mut self, inode: Inode, offset: u64, data: &[u8]) -> io::Result<()> {
         if inode == SENTINEL {
             self.volume.model.sync_all();
+            self.counters.full_syncs += 1;
             self.trips += 1;
             let _ = self.tripped.send(());
         } else {
@@ -242,10 +254,14 @@ impl Device {
         self.trips -= 1;
     }
 
-    pub(super) fn sync(&mut self, number: u64) -> io::Result<()> {
+    /// Syncs a range of a file, or all of it.
+    pub(super) fn sync(&mut self, number: u64, range: Option<Range<u64>>) -> io::Result<()> {
         let inode = self.handle(number)?.inode;
         if !self.has(Fault::Error) {
-            self.volume.model.sync(inode);
+            match range {
+                Some(range) => self.volume.write_out(inode, range).map(|()| self.volume.model.commit())?,
+                None => self.volume.model.sync(inode),
+            }
         } else if self.volume.model.fail_sync(inode) {
             self.handles.values_mut().for_each(|handle| handle.has_error |= handle.inode == inode);
         }

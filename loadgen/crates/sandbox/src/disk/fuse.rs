@@ -17,13 +17,13 @@ use std::{
 use fuser::{
     BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
     OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use parking_lot::Mutex;
 use rustix::{
     fs::{
-        AtFlags, CWD, FallocateFlags, Mode, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, mknodat, statvfs,
-        utimensat,
+        AtFlags, CWD, FallocateFlags, Mode, Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, lremovexattr,
+        mknodat, statvfs, utimensat,
     },
     io::Errno,
 };
@@ -32,8 +32,8 @@ use super::{
     device::Device,
     model::Inode,
     protocol::Fault,
-    tree::{HIDDEN, ROOT, SENTINEL, TRASH},
-    volume,
+    tree::{HIDDEN, Name, ROOT, SENTINEL, TRASH},
+    volume, xattr,
 };
 
 /// The kernel may cache for long, because it is told of every change that it has not made.
@@ -68,6 +68,29 @@ impl Adapter {
     fn add(&self, reply: ReplyEntry, add: impl FnOnce(&mut volume::Volume) -> io::Result<Inode>) {
         self.entry(reply, |device| device.reserve().and_then(|()| add(&mut device.volume)));
     }
+
+    fn create_file(&self, name: Name, mode: u32, owner: Owner, reply: ReplyCreate) {
+        let created = self.with(|device| {
+            device.reserve()?;
+            let make = |path: &Path| fs::File::create_new(path).map(drop);
+            let inode = device.volume.create(name, Some(mode), owner, make)?;
+            Ok((attributes(device, inode)?, FileHandle(device.open(inode)?)))
+        });
+        answer!(reply, created, (found, handle) => reply.created(&TTL, &found, Generation(0), handle, CACHED));
+    }
+
+    fn at_path<T>(&self, inode: INodeNo, action: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+        self.with(|device| action(&device.volume.tree.path(inode.0)?))
+    }
+}
+
+/// A size of 0 asks for the length.
+fn answer_xattr(reply: ReplyXattr, size: u32, value: io::Result<Vec<u8>>) {
+    answer!(reply, value, value => match size as usize {
+        0 => reply.size(value.len() as u32),
+        size if size < value.len() => reply.error(fuser::Errno::ERANGE),
+        _ => reply.data(&value),
+    });
 }
 
 fn attributes(device: &Device, inode: Inode) -> io::Result<FileAttr> {
@@ -209,13 +232,51 @@ impl Filesystem for Adapter {
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        let created = self.with(|device| {
-            device.reserve()?;
-            let make = |path: &Path| fs::File::create_new(path).map(drop);
-            let inode = device.volume.create((parent.0, name.into()), Some(mode), owner, make)?;
-            Ok((attributes(device, inode)?, FileHandle(device.open(inode)?)))
-        });
-        answer!(reply, created, (found, handle) => reply.created(&TTL, &found, Generation(0), handle, CACHED));
+        self.create_file((parent.0, name.into()), mode, owner, reply);
+    }
+
+    fn tmpfile(
+        &self,
+        _: &Request,
+        _: INodeNo,
+        mode: u32,
+        _: u32,
+        _: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let name = self.0.lock().volume.tree.name_in_trash();
+        self.create_file(name, mode, owner, reply);
+    }
+
+    fn getxattr(&self, _: &Request, inode: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
+        let value = match xattr::written_out(name) {
+            Some(range) => self.with(|device| device.volume.write_out(inode.0, range)).map(|()| Vec::new()),
+            None => self.at_path(inode, |path| xattr::get(path, name)),
+        };
+        answer_xattr(reply, size, value);
+    }
+
+    fn listxattr(&self, _: &Request, inode: INodeNo, size: u32, reply: ReplyXattr) {
+        answer_xattr(reply, size, self.at_path(inode, xattr::list));
+    }
+
+    fn setxattr(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        name: &OsStr,
+        value: &[u8],
+        flags: i32,
+        _: u32,
+        reply: ReplyEmpty,
+    ) {
+        answer!(reply, self.at_path(inode, |path| xattr::set(path, name, value, flags)));
+    }
+
+    fn removexattr(&self, _: &Request, inode: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        answer!(reply, self.at_path(inode, |path| Ok(lremovexattr(path, name)?)));
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -272,7 +333,7 @@ impl Filesystem for Adapter {
         &self,
         request: &Request,
         INodeNo(inode): INodeNo,
-        _: FileHandle,
+        handle: FileHandle,
         offset: u64,
         data: &[u8],
         origin: WriteFlags,
@@ -286,9 +347,19 @@ impl Filesystem for Adapter {
             return finish(self.with(|device| device.write_back(inode, offset, data)));
         }
         let data = data.to_vec();
-        let write =
-            move |device: &mut Device| device.write(inode, offset, &data, flags.0 & libc::O_DIRECT != 0);
-        self.0.lock().submit(request.pid(), false, Box::new(move |device| finish(device.and_then(write))));
+        let thread = request.pid();
+        let is_direct = flags.0 & libc::O_DIRECT != 0;
+        let write = move |device: &mut Device| {
+            device.write(inode, offset, &data, is_direct)?;
+            // A direct write may be asynchronous, and threads of a foreign PID namespace are all 0.
+            if flags.0 & libc::O_DSYNC != 0 && !is_direct && thread != 0 {
+                // A long write arrives in parts.
+                let range = device.handle(handle.0)?.syncing.entry(thread).or_insert(offset..offset);
+                *range = range.start.min(offset)..range.end.max(offset + u64::from(length));
+            }
+            Ok(())
+        };
+        self.0.lock().submit(thread, false, Box::new(move |device| finish(device.and_then(write))));
     }
 
     fn fallocate(
@@ -312,7 +383,9 @@ impl Filesystem for Adapter {
     }
 
     fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
-        let sync = move |device: &mut Device| device.sync(handle.0);
+        let range =
+            self.0.lock().handle(handle.0).ok().and_then(|handle| handle.syncing.remove(&request.pid()));
+        let sync = move |device: &mut Device| device.sync(handle.0, range);
         self.0.lock().submit(
             request.pid(),
             true,

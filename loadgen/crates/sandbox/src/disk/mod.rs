@@ -13,8 +13,10 @@ mod sentinel;
 mod server;
 mod tree;
 mod volume;
+mod xattr;
 
 pub use handle::Disk;
-pub use mount::{admits_other_users, check};
+pub use mount::check;
 pub use protocol::{Counters, Damage, Entry, Error, Fault, Loss, Rot};
 pub use server::server_main;
+pub(crate) use xattr::write_out;

@@ -39,7 +39,7 @@ pub fn check() -> Result<(), Error> {
 }
 
 /// Whether other users, and so containers, can use a disk. It takes root, or `user_allow_other` in `/etc/fuse.conf`.
-pub fn admits_other_users() -> bool {
+fn admits_other_users() -> bool {
     let allows = |text: String| text.lines().any(|line| line.trim() == "user_allow_other");
     geteuid().is_root() || fs::read_to_string("/etc/fuse.conf").is_ok_and(allows)
 }
@@ -74,8 +74,19 @@ impl Mount {
         let kernel = session.notifier();
         // It would unmount a second time.
         std::mem::forget(session);
+        // Only root may.
+        let _ = lift_dirty_limit(folder);
         Ok(Self { watchdog, kernel })
     }
+}
+
+/// Lets this mount have as many dirty pages as a real disk. FUSE gets 1 % of that, and the writeback that follows would
+/// be taken for a `sync`.
+fn lift_dirty_limit(folder: &Path) -> io::Result<()> {
+    let device = rustix::fs::stat(folder)?.st_dev;
+    let settings = format!("/sys/class/bdi/{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
+    fs::write(format!("{settings}/max_ratio"), "100")?;
+    fs::write(format!("{settings}/strict_limit"), "0")
 }
 
 impl Drop for Mount {

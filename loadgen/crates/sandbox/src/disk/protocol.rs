@@ -104,6 +104,8 @@ pub struct Counters {
     pub bytes_written: u64,
     /// Successful syncs of files and folders.
     pub syncs: u64,
+    /// How often `sync`, `syncfs` or the kernel's writeback has made everything durable.
+    pub full_syncs: u64,
     /// Requests that [`Fault::Hang`] blocked.
     pub hung: u64,
     /// Syncs that [`Fault::SlowSync`] delayed.

@@ -98,7 +98,11 @@ impl Server {
             Request::Counters => return answer(io::Result::Ok(self.device.lock().counters)),
             Request::Freeze => self.device.lock().freeze(),
             Request::Set { fault, active } => self.device.lock().set(fault, active),
-            Request::Sync => self.device.lock().volume.model.sync_all(),
+            Request::Sync => {
+                // This fetches the dirty pages of mapped files.
+                self.evict_all();
+                self.device.lock().volume.model.sync_all();
+            }
         }
         answer(io::Result::Ok(()))
     }

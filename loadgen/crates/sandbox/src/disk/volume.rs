@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File, Permissions},
     io,
+    ops::Range,
     os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, lchown},
     path::Path,
 };
@@ -103,6 +104,12 @@ impl Volume {
         file.write_all_at(data, offset)
     }
 
+    /// Sends a part of a file to the drive, whose cache the next sync of any file empties.
+    pub(super) fn write_out(&mut self, inode: Inode, range: Range<u64>) -> io::Result<()> {
+        self.model.flush_range(inode, self.tree.metadata(inode)?.len(), range);
+        Ok(())
+    }
+
     pub(super) fn truncate(&mut self, inode: Inode, length: u64) -> io::Result<()> {
         let file = self.tree.file(inode)?;
         let size = size(&file)?;
@@ -142,7 +149,7 @@ impl Volume {
 
     pub(super) fn collect_garbage(&mut self) {
         self.garbage.extend(self.model.take_durable().into_iter().filter_map(|change| match change {
-            Change::Moved { to: name @ (TRASH, _), .. } => Some(name),
+            Change::Added(name @ (TRASH, _)) | Change::Moved { to: name @ (TRASH, _), .. } => Some(name),
             _ => None,
         }));
         for name in std::mem::take(&mut self.garbage) {

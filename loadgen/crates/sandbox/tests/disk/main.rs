@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod databases;
+#[cfg(target_arch = "x86_64")]
+mod intercepted;
 
 use std::{
     fs::{self, File},
@@ -76,6 +78,18 @@ fn a_cut_undoes_what_was_not_synced() {
             "mkdir('d'); rename('old', 'd/f'); unlink('d/f'); rmdir('d')",
             &["old lost 0 bytes and is the earlier file again"],
         ),
+        (
+            "f = open('.', O_RDWR | O_TMPFILE); write(f, b'12'); link(f'/proc/self/fd/{f}', 'new', src_dir_fd=f)",
+            &["new lost 2 bytes and is gone"],
+        ),
+        (
+            "link('old', 'new'); posix_fallocate(open('new', O_RDWR), 0, 8); unlink('new')",
+            &["old lost 2 bytes"],
+        ),
+        (
+            "mkdir('new'); assert ctypes.CDLL(None).renameat2(-100, b'old', -100, b'new', 2) == 0",
+            &["new lost 0 bytes and is gone", "old lost 0 bytes and is the earlier file again"],
+        ),
         ("write(open('new', O_WRONLY | O_CREAT), b'12')", &["new lost 2 bytes and is gone"]),
         (
             "f = open('new', O_WRONLY | O_CREAT); write(f, b'12'); rename('new', 'old')",
@@ -104,6 +118,8 @@ fn every_kind_of_sync_is_honoured() {
         "m = mmap.mmap(-1, 4096); m.write(data); write(open('old', O_RDWR | O_DIRECT | O_DSYNC), m)",
         "write(f, data); ctypes.CDLL(None).syncfs(f)",
         "m = mmap.mmap(f, 0); m.write(data); ctypes.CDLL(None).syncfs(f)",
+        "g = open('.', O_RDWR | O_TMPFILE); write(g, data); fsync(g); unlink('old'); link(f'/proc/self/fd/{g}', 'old', src_dir_fd=g); fsync(g)",
+        "write(open('old', O_RDWR | O_DSYNC), data * (3 << 20))",
         "write(open('new', O_RDWR | O_CREAT), data); rename('new', 'old'); fsync(open('.', 0))",
         "g = open('old', O_RDWR | O_TRUNC); write(g, data); close(g); fsync(open('.', 0))",
     ];
@@ -112,6 +128,17 @@ fn every_kind_of_sync_is_honoured() {
         assert_eq!(on.cut(), [""; 0], "{way}");
         assert!(on.read("old").starts_with(letter), "{way}");
     }
+}
+
+#[test]
+fn a_synchronous_write_saves_only_its_own_pages() {
+    let Some(on) = Mounted::new() else { return };
+    let code = "write(open('old', O_RDWR), b'12'); f = open('old', O_RDWR | O_DSYNC); pwrite(f, b'!', 5000)";
+    on.run(code);
+    assert_eq!(on.cut(), ["old lost 2 bytes"]);
+    assert!(on.read("old").starts_with("before") && on.read("old").ends_with('!'));
+    on.run(&format!("{code}; fsync(f)"));
+    assert_eq!(on.cut(), [""; 0]);
 }
 
 #[test]
@@ -124,6 +151,9 @@ f = open('gone', O_RDWR | O_CREAT, 0o400); unlink('gone'); fsync(f); posix_fallo
 write(f, b'x'); assert (fstat(f).st_nlink, fstat(f).st_size, pread(f, 1, 0)) == (0, 9, b'x')
 fcntl.lockf(f, fcntl.LOCK_EX); fcntl.flock(f, fcntl.LOCK_EX)
 s = socket.socket(socket.AF_UNIX); s.bind('s'); s.listen(); socket.socket(socket.AF_UNIX).connect('s'); unlink('s')
+setxattr('old', 'user.a', b'1' * 999); assert 'user.a' in listxattr('old') and getxattr('old', 'user.a') == b'1' * 999
+removexattr('old', 'user.a'); assert 'user.a' not in listxattr('old')
+assert fstat(open('.', O_RDWR | O_TMPFILE)).st_nlink == 0
 utime('old', (1, 2)); assert stat('old').st_mtime == 2
 if getuid() == 0: chown('.', 7, 7); setuid(7)
 mkdir('d'); assert stat('d').st_uid == getuid()

@@ -160,12 +160,33 @@ impl<C> Model<C> {
         self.log(Vec::new());
     }
 
+    /// The same for the pages of a range, in a file of this size. Appended pages before them become a hole.
+    pub(super) fn flush_range(&mut self, file: Inode, size: u64, range: Range<u64>) {
+        let Some(epoch) = self.last_epoch(file).filter(|epoch| epoch.durable_at.is_none()) else { return };
+        let pages = range.start / PAGE..range.end.max(range.start).div_ceil(PAGE);
+        let pages = Vec::from_iter(epoch.old_pages.range(pages).map(|(page, _)| *page));
+        let Some(last) = pages.last() else { return };
+        let reached = epoch.old_size.max(size.min((last + 1) * PAGE));
+        let flushed = Epoch {
+            began: epoch.began,
+            old_size: mem::replace(&mut epoch.old_size, reached),
+            old_pages: pages.iter().filter_map(|page| epoch.old_pages.remove_entry(page)).collect(),
+            growth: epoch.growth.extract_if(.., |(_, size)| *size <= reached).collect(),
+            ..Epoch::default()
+        };
+        let rest = mem::replace(epoch, flushed);
+        self.flush(file);
+        if !rest.old_pages.is_empty() {
+            self.dirty.entry(file).or_default().push(rest);
+        }
+    }
+
     /// Adds a journal entry, whose changes are kept or lost together.
     pub(super) fn log(&mut self, changes: Vec<C>) {
         self.journal.push_back((self.now, changes));
     }
 
-    fn commit(&mut self) {
+    pub(super) fn commit(&mut self) {
         self.commit_first(self.journal.len());
     }
 

@@ -140,3 +140,13 @@ fn a_page_whose_sync_failed_is_written_only_if_it_changes_again() {
     machine.model.sync(0);
     assert_eq!(machine.outcomes(), [vec![2, 1]].into());
 }
+
+#[test]
+fn a_flushed_range_is_durable_with_the_next_commit_and_the_rest_is_not() {
+    let mut machine = Machine::new();
+    machine.write(0, 0..8000, 1);
+    machine.model.flush_range(0, 8000, 0..1);
+    assert!(machine.outcomes().contains(&Vec::new()));
+    machine.model.commit();
+    assert_eq!(machine.outcomes(), [4096, 8000].map(|size| vec![1; size]).into());
+}

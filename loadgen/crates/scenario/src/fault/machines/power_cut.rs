@@ -87,7 +87,14 @@ impl Effect for PowerLoss {
     }
 
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
-        Box::pin(async move { Ok(cluster.restart(self.node).await?) })
+        Box::pin(async move {
+            cluster.restart(self.node).await?;
+            if let Some(disks) = cluster.faulty_disks() {
+                // Recovery shows which files hold data.
+                self.observed.add(disks.find_bypass(self.node, cluster.pids(self.node).await).await?);
+            }
+            Ok(())
+        })
     }
 
     fn take_observations(&self) -> Vec<Observation> {

@@ -1,4 +1,4 @@
-//! The vDSO and the read counter in the memory of a process.
+//! The memory of another process, with its vDSO and its counter of clock reads.
 
 use std::{
     fs::{self, File},
@@ -12,17 +12,17 @@ const AT_EXECFN: u64 = 31;
 const AT_SYSINFO_EHDR: u64 = 33;
 
 /// The memory of a process until its next exec.
-pub(super) struct Memory {
+pub(crate) struct Memory {
     file: File,
-    pub(super) vdso: u64,
+    pub(crate) vdso: u64,
     /// The process cannot write to its vDSO, so it counts in the last word of its stack. The kernel leaves that unused,
     /// after the path of the executable.
-    pub(super) counter: u64,
+    pub(crate) counter: u64,
 }
 
 impl Memory {
     /// Fails with `WouldBlock` during an exec.
-    pub(super) fn open(pid: Pid) -> io::Result<Self> {
+    pub(crate) fn open(pid: Pid) -> io::Result<Self> {
         let file = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         let vector = fs::read(format!("/proc/{pid}/auxv"))?;
         let words: Vec<_> = vector.as_chunks().0.iter().copied().map(u64::from_ne_bytes).collect();
@@ -41,21 +41,20 @@ impl Memory {
     }
 
     /// At most `length` bytes from the start of the vDSO.
-    pub(super) fn read_vdso(&self, length: usize) -> io::Result<Vec<u8>> {
+    pub(crate) fn read_vdso(&self, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
         let read = self.file.read_at(&mut bytes, self.vdso)?;
         bytes.truncate(read);
         Ok(bytes)
     }
 
-    /// The kernel copies the pages first, as for a breakpoint, so no other process is affected.
-    pub(super) fn write_vdso(&self, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(bytes, self.vdso)
+    /// The kernel copies pages of the vDSO first, as for a breakpoint, so no other process is affected.
+    pub(crate) fn write(&self, address: u64, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(bytes, address)
     }
 
-    pub(super) fn count(&self) -> io::Result<u64> {
-        let mut word = [0; 8];
-        self.file.read_exact_at(&mut word, self.counter)?;
-        Ok(u64::from_ne_bytes(word))
+    pub(crate) fn read<const N: usize>(&self, address: u64) -> io::Result<[u8; N]> {
+        let mut bytes = [0; N];
+        self.file.read_exact_at(&mut bytes, address).map(|()| bytes)
     }
 }

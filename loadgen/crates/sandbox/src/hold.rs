@@ -13,11 +13,11 @@ use std::{
 use parking_lot::RwLock;
 use rustix::{process::Pid, thread::gettid};
 
-use crate::sys::interrupt;
+use crate::sys::{Trace, trace};
 
 /// How long threads may take to stop. Those of a throttled container wait for their next period.
-const LIMIT: Duration = Duration::from_millis(250);
-const POLL_INTERVAL: Duration = Duration::from_micros(100);
+pub(crate) const LIMIT: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// Locked for writing while a child of this process is traced.
 static CHILDREN: RwLock<()> = RwLock::new(());
@@ -30,13 +30,34 @@ pub fn untraced<T>(wait: impl FnOnce() -> T) -> T {
 }
 
 /// Runs `action` with the address at which each thread will continue. Fails with `WouldBlock` if one does not stop.
-pub(super) fn hold(pid: Pid, action: impl FnOnce(Vec<u64>) -> io::Result<()> + Send) -> io::Result<()> {
-    let is_child = status(pid, "PPid:") == Some(std::process::id().to_string());
-    let _guard = is_child.then(|| CHILDREN.write());
+pub(crate) fn hold(pid: Pid, action: impl FnOnce(Vec<u64>) -> io::Result<()> + Send) -> io::Result<()> {
+    let _guard = is_child(pid).then(|| CHILDREN.write());
+    as_tracer(|| stop_threads(pid).and_then(action))
+}
+
+pub(crate) fn is_child(pid: Pid) -> bool {
+    status(pid, "PPid:") == Some(std::process::id().to_string())
+}
+
+/// Traces a thread, and asks it to stop. Fails with `WouldBlock` while another thread of this process traces it.
+pub(crate) fn seize(thread: Pid) -> io::Result<()> {
+    if trace(thread, Trace::Seize).is_err() {
+        if status(thread, "TracerPid:")
+            .is_some_and(|tracer| Path::new("/proc/self/task").join(tracer).exists())
+        {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        // That tracer may just have exited.
+        trace(thread, Trace::Seize)?;
+    }
+    trace(thread, Trace::Interrupt)
+}
+
+/// Runs `action`, and then releases all threads that it has seized.
+pub(crate) fn as_tracer(action: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
     // The exit of a tracer releases all threads. PTRACE_DETACH fails for those that are frozen or wait for a disk.
     let (tracer, result) = thread::scope(|scope| {
-        let tracer =
-            thread::Builder::new().spawn_scoped(scope, || (gettid(), stop_threads(pid).and_then(action)))?;
+        let tracer = thread::Builder::new().spawn_scoped(scope, || (gettid(), action()))?;
         tracer.join().map_err(|_| io::Error::other("the tracer panicked"))
     })?;
     while Path::new(&format!("/proc/self/task/{tracer}")).exists() {
@@ -57,7 +78,7 @@ fn stop_threads(pid: Pid) -> io::Result<Vec<u64>> {
             match threads.get(&id.as_raw_nonzero()) {
                 Some(Some(_)) => continue,
                 Some(None) => {}
-                None => match interrupt(id) {
+                None => match seize(id) {
                     Err(_) if has_exited(id) => continue,
                     other => other?,
                 },
@@ -87,12 +108,12 @@ fn instruction_pointer(thread: Pid) -> Option<u64> {
 }
 
 /// Whether it is gone, or has given up its memory.
-pub(super) fn has_exited(thread: Pid) -> bool {
+pub(crate) fn has_exited(thread: Pid) -> bool {
     status(thread, "VmSize:").is_none()
 }
 
 /// A field of `/proc/PID/status`.
-pub(super) fn status(pid: Pid, field: &str) -> Option<String> {
+pub(crate) fn status(pid: Pid, field: &str) -> Option<String> {
     let text = fs::read(format!("/proc/{pid}/status")).ok()?;
     String::from_utf8_lossy(&text).lines().find_map(|line| Some(line.strip_prefix(field)?.trim().to_owned()))
 }
