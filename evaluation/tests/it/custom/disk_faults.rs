@@ -56,7 +56,7 @@ fn a_node_that_exits_long_after_a_disk_error_is_started_again() {
     let write = "try: journal.write(line.rjust(4096))\n                    except OSError: time.sleep(4); os._exit(1)";
     let store = include_str!("store.py").replace("journal.write(line)", write);
     fs::write(project.path().join("store.py"), format!("import os\n{store}")).unwrap();
-    let run = project.run(&["--fault=disk_full:n1@200ms+2500ms"]);
+    let run = project.run(&["--fault=disk_full:n1@1500ms+1s"]);
     run.is_consistent("no element is lost").has_evidence("restarted_processes");
 }
 

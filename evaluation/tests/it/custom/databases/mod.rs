@@ -28,7 +28,8 @@ fn etcd_passes_under_every_fault() {
 #[ignore = "slow: .ci/run --all runs it"]
 fn mariadb_passes_under_every_fault() {
     if has(&["mariadbd", "mariadb-install-db"]) {
-        assert_passes(Project::empty(), "mariadb.toml");
+        // Its installer splits paths at spaces.
+        assert_passes(Project(tempfile::tempdir().unwrap()), "mariadb.toml");
     }
 }
 
@@ -95,10 +96,10 @@ fn applicable_faults(project: &Project, scenario: &str) -> Vec<String> {
     list.expect(&printed).split(", ").map(str::to_owned).collect()
 }
 
-/// As in a hunt, no power cut follows a failed sync: a node that restarts in between cannot know which of the pages
-/// that it reads are not on its disk.
+/// A random order, without those that `docs/testing/known-anomalies.md` excludes.
 fn shuffle(kinds: &mut [String], rng: &mut StdRng) {
     kinds.shuffle(rng);
+    kinds.sort_by_key(|kind| kind == "drop_connections");
     let [cut, error] =
         ["power_cut", "disk_error"].map(|name| kinds.iter().position(|kind| kind == name).expect(name));
     if error < cut {
@@ -109,7 +110,12 @@ fn shuffle(kinds: &mut [String], rng: &mut StdRng) {
 /// A `[[fault]]` as an inline table. It hits the leader, if there is one.
 fn fault(index: usize, kind: &str, rng: &mut StdRng) -> String {
     let start = if index == 0 { "at = '3s'" } else { "at = '3s', after = 'all_healed', wait = '3s'" };
-    let heal = if matches!(kind, "restart" | "move_leader" | "compact") { "" } else { ", heal = '2s'" };
+    let heal = match kind {
+        "restart" | "move_leader" | "compact" => "",
+        // A log of small records takes this long to need another block.
+        "disk_full" => ", heal = '9s'",
+        _ => ", heal = '2s'",
+    };
     let settings = match kind {
         "clock" if rng.random() => ", ahead = '30s'",
         "clock" => ", behind = '30s'",
