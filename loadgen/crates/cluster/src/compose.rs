@@ -1,6 +1,8 @@
-//! What a scenario says about its Compose project.
+//! What a scenario says about its Compose project, and what a run finds out about its services.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use veil_types::NodeId;
 
 /// The Compose project of which a run starts a private copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,4 +32,28 @@ pub enum External {
     Copy,
     /// Private ones that are empty. Single files are copied.
     Empty,
+}
+
+/// A part of a member on which faults act.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Part {
+    /// A process that keeps running.
+    Process,
+    /// A network namespace of its own.
+    Network,
+    /// A volume.
+    Volume,
+    /// Volumes that belong to the run, and that no other member writes to.
+    PrivateData,
+}
+
+/// A part that a member lacks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MissingPart {
+    /// The node or service.
+    pub member: NodeId,
+    /// What it lacks.
+    pub part: Part,
+    /// The cause, and the remedy if there is one.
+    pub reason: String,
 }

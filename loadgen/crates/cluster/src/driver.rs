@@ -15,6 +15,7 @@ use veil_types::{Member, NodeId};
 use crate::{
     DriverError, DriverFuture, NodeLimits, ProgramStage,
     access::NodeAccess,
+    compose::MissingPart,
     disk::FaultyDisks,
     error::LocalError,
     evidence::Observation,
@@ -182,6 +183,18 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     #[doc(hidden)]
     fn services(&self) -> Vec<(NodeId, String)> {
         Vec::new()
+    }
+
+    /// Whether a service has exited with code 0, and will not be restarted.
+    #[doc(hidden)]
+    fn has_completed(&self, _: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(ready(false))
+    }
+
+    /// What keeps faults from single nodes or services.
+    #[doc(hidden)]
+    fn missing_parts(&self) -> &[MissingPart] {
+        &[]
     }
 
     /// How many processes a node has; `None` if the driver cannot tell.

@@ -7,6 +7,7 @@ use loadgen_cluster::{
     ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError, DriverFuture,
     FIRST_SERVICE, NodeLimits, NodeStates, ProgramControl, Usage,
     access::NodeAccess,
+    compose::MissingPart,
     disk::FaultyDisks,
     error::LocalError,
     evidence::Observation,
@@ -85,6 +86,18 @@ impl Drop for ContainerCluster {
 impl Cluster for ContainerCluster {
     fn members(&self) -> &[Member] {
         &self.members
+    }
+
+    fn has_completed(&self, service: NodeId) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let Ok(Container { engine, name, .. }) = self.container(service) else { return false };
+            let state = engine.state(name).await.ok().flatten();
+            state.is_some_and(|state| state.running == Some(false) && state.exit_code == Some(0))
+        })
+    }
+
+    fn missing_parts(&self) -> &[MissingPart] {
+        self.resources.project.as_ref().map_or(&[], |project| &project.missing_parts)
     }
 
     fn services(&self) -> Vec<(NodeId, String)> {

@@ -1,31 +1,123 @@
-//! Which faults this machine can inject.
+//! Finds out which faults this machine can inject into which members.
 
 use std::path::Path;
 
-use loadgen_cluster::{Driver, DriverError};
-use loadgen_drivers::{clock, disks, isolated};
-use loadgen_scenario::{
-    Cluster, Scenario,
-    custom::Source,
-    fault::{
-        Capability,
-        table::{self, Availability},
-    },
+use loadgen_cluster::{
+    Driver, DriverError,
+    compose::{MissingPart, Part},
+    error::at_path,
 };
+use loadgen_drivers::{clock, disks, isolated};
+use loadgen_scenario::{Cluster, Inventory, Obstacle, Scenario, custom::Source, fault::Capability};
 
-/// Every fault, and what keeps this machine from injecting it into the scenario's nodes. `program` is the executable
-/// of the run.
-pub async fn available_faults(scenario: &Scenario, program: &Path) -> Vec<Availability> {
-    let cluster = &scenario.cluster;
-    let network = network_obstacle(cluster, program).await;
-    let mut faults = table::for_cluster(cluster);
-    for fault in faults.iter_mut().filter(|fault| fault.obstacle.is_none()) {
-        fault.obstacle = match fault.capability {
-            Capability::Network => network.clone(),
-            capability => machine_obstacle(capability, cluster),
-        };
+use crate::{RunError, RunOptions, progress::Step, redaction::Redaction, system};
+
+/// The members of the scenario's system, and what this machine can do to each. A Compose project is started for that.
+/// `program` is the executable of the run.
+///
+/// # Errors
+/// If the project does not start.
+pub async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, RunError> {
+    let inventory = on_this_machine(&scenario.cluster, program).await;
+    if !inventory.has_project() {
+        return Ok(inventory);
     }
-    faults
+    let _step = Step::begin("starting the project once, to see its services");
+    let folder = tempfile::TempDir::with_prefix("veil-survey-").map_err(at_path(&std::env::temp_dir()))?;
+    let quiet = Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() }.settle()?;
+    let options = RunOptions::new(quiet, String::new(), folder.path().to_owned(), program.to_owned());
+    let system = match system::start(&options, folder.path()).await {
+        Ok(system) => system,
+        Err(error) => {
+            // The error may point to a log.
+            drop(Redaction::new(scenario, &folder.keep()));
+            return Err(error);
+        }
+    };
+    let Some(cluster) = system.nodes().cluster.clone() else { return Ok(inventory) };
+    let inventory = with_services(inventory, &*cluster).await;
+    drop(system);
+    cluster.end().await;
+    Ok(inventory?)
+}
+
+/// What can be told without a start.
+pub(crate) async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
+    let mut inventory = Inventory::new(cluster);
+    let mut checked = Vec::new();
+    for kind in cluster.fault_types() {
+        let capability = kind.capability();
+        if checked.contains(&capability) || inventory.common_obstacle(&kind).is_some() {
+            continue;
+        }
+        checked.push(capability);
+        let obstacle = match capability {
+            Capability::Network => network_obstacle(cluster, program).await,
+            _ => machine_obstacle(capability, cluster),
+        };
+        if let Some(reason) = obstacle {
+            inventory.deny(capability, reason);
+        }
+    }
+    inventory
+}
+
+/// Adds what a running cluster shows.
+pub(crate) async fn with_services(
+    inventory: Inventory,
+    cluster: &dyn loadgen_cluster::Cluster,
+) -> Result<Inventory, DriverError> {
+    let services = cluster.services();
+    let mut missing = cluster.missing_parts().to_vec();
+    for (member, _) in &services {
+        if cluster.has_completed(*member).await {
+            let reason = "it is a job that ends before the load".to_owned();
+            missing.push(MissingPart { member: *member, part: Part::Process, reason });
+        }
+    }
+    inventory.with_services(&services, &missing).map_err(DriverError::new)
+}
+
+/// Fits the schedule that chaos has drawn to the members of a custom system.
+pub(crate) async fn aim_chaos(scenario: &mut Scenario, program: &Path) -> Result<(), RunError> {
+    let mut inventory = Inventory::new(&scenario.cluster);
+    if inventory.has_project() {
+        if inventory.named_targets().is_none() {
+            loadgen_console::remark(
+                "note: chaos hits the nodes; node.targets = [\"*\"] adds the other services",
+            );
+        }
+        inventory = survey(scenario, program).await?;
+    }
+    let mut aimed = scenario.faults.clone();
+    inventory.aim(&mut aimed, scenario.seed);
+    if aimed.is_empty() && !scenario.faults.is_empty() {
+        check_members(scenario, &inventory)?;
+        return Err(DriverError::new("node.targets: no fault of [chaos] can hit these services").into());
+    }
+    if let dropped @ 1.. = scenario.faults.len() - aimed.len() {
+        loadgen_console::aside(format_args!(
+            "warning: chaos leaves out {dropped} of its faults, which can hit no member; `evaluation try` says why"
+        ));
+    }
+    scenario.faults = aimed;
+    Ok(())
+}
+
+/// Refuses a fault that its target cannot take.
+pub(crate) fn check_members(scenario: &Scenario, inventory: &Inventory) -> Result<(), DriverError> {
+    let any_applies = scenario.faults.iter().any(|fault| inventory.refusal(fault).is_none());
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        let Some((member, obstacle)) = inventory.refusal(fault) else { continue };
+        let text =
+            format!("fault[{index}]: cannot inject {} into {}: {obstacle}", fault.kind.name(), member.label);
+        // Earlier releases drew such faults, and their findings must still replay.
+        if obstacle != Obstacle::Alone || !any_applies {
+            return Err(DriverError::new(text));
+        }
+        loadgen_console::aside(format_args!("warning: {text}"));
+    }
+    Ok(())
 }
 
 /// Refuses a schedule that this machine cannot inject. Drivers check the network when they build it.

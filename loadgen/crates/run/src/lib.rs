@@ -44,8 +44,7 @@ use std::{
 use tokio::{sync::watch, time::Instant};
 use veil_env::executor;
 
-#[doc(hidden)]
-pub use available::available_faults;
+pub use available::survey;
 pub use error::RunError;
 pub use folder::make as make_folder;
 use journal::Journal;
@@ -61,7 +60,7 @@ use loadgen_record::{
     problems::NodeProblem,
     write_events, write_node_samples, write_stage_samples,
 };
-use loadgen_scenario::{Images, Origin, Scenario};
+use loadgen_scenario::{Images, Inventory, Origin, Scenario};
 use loadgen_workload::{
     Names,
     generator::{InProcess, Processes, Task},
@@ -101,6 +100,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         let changes = cli::http::to_running("--nodes", addresses);
         options.scenario = Scenario::parse_changed(&options.scenario.to_toml(), "the scenario", &changes)?;
     }
+    let has_chaos = options.scenario.chaos.is_some();
     options.scenario = options.scenario.settle()?;
     if options.nodes.is_some() && !options.scenario.faults.is_empty() {
         return Err(RunError::NotOurs);
@@ -117,6 +117,13 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         return Err(RunError::NothingToKeep);
     }
     available::check(&options.scenario)?;
+    let mut interrupted = stop.clone();
+    if has_chaos && options.scenario.cluster.custom.is_some() {
+        tokio::select! {
+            aimed = available::aim_chaos(&mut options.scenario, &options.program) => aimed?,
+            _ = interrupted.wait_for(|stop| *stop) => return Err(RunError::Interrupted),
+        }
+    }
     let watching = Watching::begin(&options.name, &options.scenario, &options.watch).await?;
     let (began, began_at) = (SystemTime::now(), Instant::now());
     let folder = folder::make(&options.out, &options.name, began)?;
@@ -124,7 +131,6 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let _running =
         folder::begin(&folder, &scenario.to_redacted_toml()).inspect_err(|_| folder::discard(&folder))?;
     let redaction = redaction::Redaction::new(scenario, &folder);
-    let mut interrupted = stop.clone();
     let ready = tokio::select! {
         ready = get_ready(&options, &folder) => ready,
         _ = interrupted.wait_for(|stop| *stop) => Err(RunError::Interrupted),
@@ -282,6 +288,10 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
     drop(step);
     if let Some(cluster) = &cluster {
         injection::check_names(&scenario.faults, &loadgen_scenario::fault::Topology::of(&**cluster))?;
+        if scenario.cluster.custom.is_some() {
+            let inventory = available::with_services(Inventory::new(&scenario.cluster), &**cluster).await?;
+            available::check_members(scenario, &inventory)?;
+        }
     }
     if options.flush && cluster.is_some() && !scenario.cluster.is_running() {
         let _step = Step::begin("waiting for the disk to be idle");

@@ -14,6 +14,7 @@ mod error;
 mod experiment;
 pub mod fault;
 mod file;
+mod inventory;
 #[doc(hidden)]
 pub mod keys;
 
@@ -45,6 +46,7 @@ pub use distance::Distance;
 pub use error::ScenarioError;
 pub use experiment::{Combination, Experiment};
 pub use file::ScenarioText;
+pub use inventory::{Inventory, MemberInfo, Obstacle, UnknownService};
 pub use limit::{Comparison, FailoverFigure, Implied, Limit, Metric, Window};
 #[doc(hidden)]
 pub use limit_resource::{NodeResource, ResourceMetric, ResourceStatistic};

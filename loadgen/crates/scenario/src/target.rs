@@ -51,6 +51,14 @@ impl Target {
         Member::Node(id).into()
     }
 
+    /// Whether this name means something else than a service.
+    pub(crate) fn is_keyword(name: &str) -> bool {
+        use Target::{All, Coordinator, Follower, Leader, Majority, Minority, Others, Random, Same};
+        [Leader, Coordinator, Random, Follower, Minority, Majority, All, Same, Others]
+            .iter()
+            .any(|keyword| keyword.to_string() == folded(name))
+    }
+
     /// The members that it names.
     pub fn members(&self) -> &[Member] {
         if let Self::Members(members) = self { members } else { &[] }
@@ -199,7 +207,7 @@ impl When {
 pub(crate) const MAX_FAULTS: usize = 1000;
 
 impl Cluster {
-    fn source(&self) -> Option<&Source> {
+    pub(crate) fn source(&self) -> Option<&Source> {
         self.custom.as_ref().map(|custom| &custom.node.source)
     }
 

@@ -11,7 +11,9 @@ use evaluation_analysis::{
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{Event, EventKind};
 use loadgen_run::{Retention, RunOptions, cli::Reseed};
-use loadgen_scenario::{Implied, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState};
+use loadgen_scenario::{
+    Implied, Inventory, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState,
+};
 use serde::{Deserialize, Serialize};
 
 use super::pace::{MIN_PATIENCE, Pace};
@@ -44,6 +46,15 @@ pub(super) struct Finding {
     pub(super) fault: Option<usize>,
 }
 
+/// A fault that took effect.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Hit {
+    /// Its type.
+    pub(super) kind: String,
+    /// The members, as a scenario names them.
+    pub(super) members: Vec<String>,
+}
+
 /// What a run has shown.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Outcome {
@@ -53,8 +64,10 @@ pub(super) struct Outcome {
     /// Why the lack of findings means nothing.
     pub(super) undecided: Option<String>,
     pub(super) operations: u64,
-    /// The type of each fault that took effect.
-    pub(super) effective: Vec<String>,
+    /// The faults that took effect.
+    pub(super) effective: Vec<Hit>,
+    /// How many faults were injected before the load ended.
+    pub(super) injected: usize,
     /// The type of each fault that may not have, and why.
     pub(super) doubtful: Vec<(String, String)>,
     /// For how long no write had succeeded when the load ended.
@@ -130,9 +143,17 @@ fn examine(mut run: RunDirectory) -> Outcome {
             .find(|one| one.kind == Kind::IneffectiveFault && one.fault == Some(index))
         {
             Some(doubt) => outcome.doubtful.push((kind.name().to_owned(), doubt.text.clone())),
-            None => outcome.effective.push(kind.name().to_owned()),
+            None => {
+                let hit = events(&run, EventKind::Fault).filter(|event| event.fault == Some(index));
+                let members = match fault.target.members() {
+                    [] => hit.map(|event| run.evidence.name(event.node)).collect(),
+                    named => named.iter().map(ToString::to_string).collect(),
+                };
+                outcome.effective.push(Hit { kind: kind.name().to_owned(), members });
+            }
         }
     }
+    outcome.injected = injected.len();
     let is_untouched = outcome.effective.is_empty() && !run.scenario.faults.is_empty();
     outcome.undecided =
         undecided(&run, &assessment).or_else(|| is_untouched.then(|| "no fault took effect".to_owned()));
@@ -180,12 +201,18 @@ fn gap_s(downtime: Stretch) -> f64 {
 
 fn pace(run: &RunDirectory) -> Pace {
     let mut pace = Pace::default();
+    let is_project = Inventory::new(&run.scenario.cluster).has_project();
     for (index, fault) in run.scenario.faults.iter().enumerate() {
         let last = |kind| events(run, kind).filter(|event| event.fault == Some(index)).last();
         let (Some(injected), Some(healed)) = (last(EventKind::Fault), last(EventKind::Heal)) else {
             continue;
         };
         let kind = &fault.kind;
+        // The services of a project differ too much for one figure.
+        if is_project {
+            let planned_s = fault.heal.unwrap_or_default().as_secs_f64();
+            pace.note_overhead(fault, healed.completed_s - injected.invoked_s - planned_s);
+        }
         let is_crash = kind.process_state() == ProcessState::Killed;
         pace.restarts.extend(is_crash.then_some(healed.completed_s - healed.invoked_s));
         let (from_s, ends): (_, Vec<_>) = match fault.target {

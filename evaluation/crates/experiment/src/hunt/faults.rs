@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use loadgen_scenario::{
-    After, Cluster, Fault, SystemProperties, Target,
-    fault::{Capability, FaultKind, table::Availability},
+    After, Cluster, Fault, Inventory, SystemProperties, Target,
+    fault::{Capability, FaultKind},
 };
 
 const HEADING: &str = "Choose the faults";
@@ -31,11 +31,11 @@ impl FaultArgs {
     /// The faults to inject, and why each of the others is left out.
     pub(super) fn choose(
         &self,
-        cluster: &Cluster,
-        available: &[Availability],
+        inventory: &Inventory,
     ) -> anyhow::Result<(Vec<FaultKind>, BTreeMap<String, String>)> {
+        let cluster = inventory.cluster();
         for name in self.include.iter().chain(&self.exclude).chain(&self.only) {
-            let known: Vec<_> = available.iter().map(|fault| fault.name).collect();
+            let known: Vec<_> = cluster.fault_types().iter().map(|kind| kind.name()).collect();
             anyhow::ensure!(
                 known.contains(&name.as_str()),
                 "there is no fault {name:?}; expected one of {}",
@@ -47,9 +47,8 @@ impl FaultArgs {
         for kind in cluster.fault_types() {
             let name = kind.name().to_owned();
             let is_asked = self.include.contains(&name) || self.only.contains(&name);
-            let obstacle =
-                available.iter().find(|fault| fault.name == name).and_then(|fault| fault.obstacle.as_deref());
-            let reason = match obstacle {
+            let obstacle = obstacle(&kind, inventory);
+            let reason = match obstacle.as_deref() {
                 _ if self.exclude.contains(&name) || (!self.only.is_empty() && !is_asked) => {
                     Some("excluded by an option")
                 }
@@ -72,6 +71,16 @@ impl FaultArgs {
         );
         Ok((chosen, skipped))
     }
+}
+
+/// Why a fault can be drawn at no member.
+fn obstacle(kind: &FaultKind, inventory: &Inventory) -> Option<String> {
+    if let Some(obstacle) = inventory.common_obstacle(kind) {
+        return Some(obstacle.to_string());
+    }
+    let targets = inventory.members().iter().filter(|info| inventory.is_target(info));
+    let reasons = targets.map(|info| Some(format!("{}: {}", info.label, inventory.obstacle(kind, info)?)));
+    Some(reasons.collect::<Option<Vec<_>>>()?.join(". "))
 }
 
 fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {

@@ -1,6 +1,8 @@
 //! Searches for a failure with many short runs, each with different faults and another load.
 
+mod application;
 mod attempt;
+mod coverage;
 mod episode;
 mod faults;
 mod isolation;
@@ -14,6 +16,7 @@ mod summary;
 mod tests;
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -36,6 +39,7 @@ use serde_json::json;
 
 pub use self::attempt::{AttemptArgs, attempt};
 use self::{
+    coverage::Coverage,
     faults::FaultArgs,
     isolation::Isolation,
     jobs::Jobs,
@@ -48,6 +52,7 @@ use crate::search::{LEAST, Progress, Runs, parse_limit};
 
 /// The search gives up after this many runs in a row could not be made.
 const MAX_ERRORS: u32 = 8;
+const STOPPED: &str = "stopped by the user";
 
 /// The command line of `evaluation hunt`.
 #[derive(Debug, Args)]
@@ -122,6 +127,7 @@ pub fn main(args: &HuntArgs, detail: Detail) -> anyhow::Result<ExitCode> {
         let interrupt = async {
             stops.next().await;
             pool.is_interrupted.set(true);
+            pool.cancel();
             std::future::pending().await
         };
         tokio::select! {
@@ -133,8 +139,16 @@ pub fn main(args: &HuntArgs, detail: Detail) -> anyhow::Result<ExitCode> {
 }
 
 async fn hunt(args: &HuntArgs, base: Scenario, pool: &Pool) -> anyhow::Result<Summary> {
-    let available = loadgen_run::available_faults(&base, &std::env::current_exe()?).await;
-    let (kinds, mut not_tried) = args.faults.choose(&base.cluster, &available)?;
+    let program = std::env::current_exe()?;
+    let inventory = tokio::select! {
+        inventory = loadgen_run::survey(&base, &program) => inventory?,
+        () = pool.cancelled() => {
+            let mut summary = Summary::new(base.seed, BTreeMap::new());
+            summary.interrupted = Some(STOPPED.to_owned());
+            return Ok(summary);
+        }
+    };
+    let (kinds, mut not_tried) = args.faults.choose(&inventory)?;
     console::remark(format_args!(
         "hunting for {} with {} types of faults",
         format_duration(args.time_limit),
@@ -143,7 +157,7 @@ async fn hunt(args: &HuntArgs, base: Scenario, pool: &Pool) -> anyhow::Result<Su
     not_tried.extend(
         kinds.iter().map(|kind| (kind.name().to_owned(), "in no decided run; raise --time-limit".to_owned())),
     );
-    if !base.cluster.names_leader() {
+    if !base.cluster.names_leader() && base.cluster.nodes > 1 {
         not_tried.insert("aiming at the leader".to_owned(), "the client has no `status`".to_owned());
     }
     if base.cluster.custom.as_ref().is_some_and(|custom| custom.client.route == Route::Leader) {
@@ -156,10 +170,12 @@ async fn hunt(args: &HuntArgs, base: Scenario, pool: &Pool) -> anyhow::Result<Su
         one_node: args.faults.one_node,
         is_random: args.random,
     };
+    let mut summary = Summary::new(base.seed, not_tried);
+    summary.coverage = Coverage::new(&inventory, &kinds);
     let mut search = Search {
-        summary: Summary::new(base.seed, not_tried),
+        summary,
         jobs: Jobs::new(args.jobs, &base),
-        planner: Planner::new(base, kinds, settings),
+        planner: Planner::new(base, inventory, kinds, settings),
         progress: Progress::begin(Duration::from_secs(10)),
     };
     let found = search.run(pool, args.time_limit).await?;
@@ -241,6 +257,7 @@ impl Search {
                     pool.is_prepared.set(!jobs.is_serial());
                     if !judged.outcome.findings.is_empty() {
                         planner.pace.restarts.extend(&judged.outcome.pace.restarts);
+                        planner.pace.add_overheads(&judged.outcome.pace);
                         break Ok(Some((scenario, judged)));
                     }
                     planner.learn(&scenario, Some(&judged.outcome));
@@ -259,7 +276,7 @@ impl Search {
         };
         summary.seconds = began.elapsed().as_secs_f64();
         if pool.is_interrupted.get() {
-            summary.interrupted = Some("stopped by the user".to_owned());
+            summary.interrupted = Some(STOPPED.to_owned());
         }
         pool.drain(runs).await;
         found

@@ -1,10 +1,10 @@
 //! How fast the system recovers. All times of a schedule are multiples of that.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_scenario::{
     After, Fault,
-    fault::{FaultKind, ProcessState},
+    fault::{DropConnections, FaultKind, ProcessState},
 };
 
 use crate::search::shrink::episodes;
@@ -19,6 +19,9 @@ pub(super) const MIN_PATIENCE: Duration = Duration::from_secs(20);
 pub(super) struct Pace {
     pub(super) elections: Vec<f64>,
     pub(super) restarts: Vec<f64>,
+    /// How much longer than planned faults lasted, by [`overhead_key`]. A service may take its whole grace period to stop,
+    /// and a whole interval of its health check to be ready.
+    overheads: BTreeMap<String, f64>,
 }
 
 impl Pace {
@@ -28,6 +31,28 @@ impl Pace {
         for (own, more) in [(&mut self.elections, &more.elections), (&mut self.restarts, &more.restarts)] {
             own.extend(more);
             own.drain(..own.len().saturating_sub(KEPT));
+        }
+        self.add_overheads(more);
+    }
+
+    pub(super) fn add_overheads(&mut self, more: &Self) {
+        for (key, seconds) in &more.overheads {
+            let known = self.overheads.entry(key.clone()).or_insert(*seconds);
+            *known = known.midpoint(*seconds);
+        }
+    }
+
+    pub(super) fn note_overhead(&mut self, fault: &Fault, seconds: f64) {
+        if fault.heal.is_some() || fault.kind.heals_by_itself() {
+            self.overheads.insert(overhead_key(fault), seconds.max(0.0));
+        }
+    }
+
+    fn overhead(&self, fault: &Fault) -> Duration {
+        match self.overheads.get(&overhead_key(fault)) {
+            Some(seconds) => Duration::from_millis((seconds * 1e3) as u64),
+            None if restarts(&fault.kind) => self.restart(),
+            None => Duration::ZERO,
         }
     }
 
@@ -51,6 +76,15 @@ impl Pace {
         Duration::from_secs((10 * (self.election() + self.restart())).as_secs()).max(MIN_PATIENCE)
     }
 
+    /// The same after these faults. A dead connection is only noticed by its timeout, which is often half a minute.
+    pub(super) fn patience_after(&self, faults: &[Fault]) -> Duration {
+        if faults.iter().any(|fault| drops_connections(&fault.kind)) {
+            self.deadline()
+        } else {
+            self.patience()
+        }
+    }
+
     /// When the last of these faults is expected to be healed.
     pub(super) fn end(&self, faults: &[Fault]) -> Duration {
         let mut injected = LEAD_IN;
@@ -66,8 +100,7 @@ impl Pace {
                         After::AllHealed => end,
                     }
             });
-            let restart = if restarts(&fault.kind) { self.restart() } else { Duration::ZERO };
-            healed = injected + fault.heal.unwrap_or_default() + restart;
+            healed = injected + fault.heal.unwrap_or_default() + self.overhead(fault);
             end = end.max(healed);
         }
         end
@@ -77,6 +110,10 @@ impl Pace {
     pub(super) fn tail(&self, faults: &[Fault]) -> Duration {
         2 * self.election() + self.restart() + Duration::from_millis(150) * episodes(faults).count() as u32
     }
+}
+
+fn overhead_key(fault: &Fault) -> String {
+    format!("{:?} {}", fault.kind.process_state(), fault.target)
 }
 
 /// Below the median, because other faults and a busy machine only ever add time.
@@ -89,4 +126,9 @@ fn typical(seconds: &[f64], default: f64) -> Duration {
 /// Whether healing the fault may start the node.
 pub(super) fn restarts(kind: &FaultKind) -> bool {
     matches!(kind.process_state(), ProcessState::Killed | ProcessState::Stopped | ProcessState::Unstable)
+}
+
+/// Whether connections stay dead after the heal.
+pub(super) fn drops_connections(kind: &FaultKind) -> bool {
+    kind.downcast::<DropConnections>().is_some()
 }

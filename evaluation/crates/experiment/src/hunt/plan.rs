@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use loadgen_scenario::{
-    Arrival, Edit, Fault, Implied, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage, Target,
+    Arrival, Edit, Fault, Implied, Inventory, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage,
+    Target,
     custom::{Ending, ModelSpec, Route, Source},
     fault::FaultKind,
 };
@@ -11,6 +12,7 @@ use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 
 use super::{
+    application::Application,
     attempt::Outcome,
     episode::{self, AIMED, Episode, Pattern},
     faults::is_survivable,
@@ -20,6 +22,8 @@ use super::{
 
 /// The length of the runs in which nodes stay up, so that leaks show.
 const SOAK: Duration = Duration::from_secs(20);
+/// How long faults hit an application in a run. It takes long to start, so runs are longer than those of a cluster.
+const APPLICATION_RUN: Duration = Duration::from_secs(30);
 /// In this many runs, there are three such runs, and one that may destroy a node's data.
 const ROUND: u64 = 30;
 /// Keys in use at a time, and operations on each. Few keys show races; short-lived ones keep a lost write from being
@@ -39,6 +43,9 @@ pub(super) struct Settings {
 /// Draws the scenarios of a hunt.
 pub(super) struct Planner {
     base: Scenario,
+    inventory: Inventory,
+    application: Option<Application>,
+    /// The types that all nodes take.
     kinds: Vec<FaultKind>,
     settings: Settings,
     pub(super) pace: Pace,
@@ -56,8 +63,20 @@ pub(super) struct Planner {
 }
 
 impl Planner {
-    pub(super) fn new(base: Scenario, kinds: Vec<FaultKind>, settings: Settings) -> Self {
+    pub(super) fn new(
+        base: Scenario,
+        inventory: Inventory,
+        mut kinds: Vec<FaultKind>,
+        settings: Settings,
+    ) -> Self {
+        let application = Application::new(&inventory, &kinds, settings.one_node);
+        kinds.retain(|kind| {
+            let nodes = inventory.targets(kind).into_iter().filter(|info| info.member.service().is_none());
+            nodes.count() == base.cluster.nodes as usize
+        });
         Self {
+            inventory,
+            application,
             rng: ChaCha8Rng::seed_from_u64(base.seed),
             isolation: if is_set(&base, "node.network") || base.cluster.is_running() {
                 Isolation::Off
@@ -82,8 +101,12 @@ impl Planner {
         let Some(outcome) = outcome else { return };
         self.pace.add(&outcome.pace);
         self.has_headroom = outcome.is_fast;
-        let is_stuck =
-            outcome.outage_s > (scenario.load.length() / 2).max(6 * self.pace.election()).as_secs_f64();
+        let mut long = scenario.load.length() / 2;
+        if let Some(application) = &mut self.application {
+            application.learn(&scenario.faults, outcome);
+            long = long.min(APPLICATION_RUN / 4);
+        }
+        let is_stuck = outcome.outage_s > long.max(6 * self.pace.election()).as_secs_f64();
         if is_stuck && self.count >= self.next_suspect && !scenario.pass.implied.contains(&Implied::Recovered)
         {
             self.next_suspect = self.count + 6;
@@ -93,10 +116,12 @@ impl Planner {
 
     /// The next scenario, which should not take longer than the time that is `left`.
     pub(super) fn next(&mut self, left: Duration) -> Result<Scenario, ScenarioError> {
-        if let Some(mut suspect) =
-            self.suspect.take().filter(|suspect| suspect.load.length() + self.pace.patience() < left)
+        if let Some(mut suspect) = self
+            .suspect
+            .take()
+            .filter(|suspect| suspect.load.length() + self.pace.patience_after(&suspect.faults) < left)
         {
-            suspect.load.stages[0].length += self.pace.patience();
+            suspect.load.stages[0].length += self.pace.patience_after(&suspect.faults);
             // An overload that the hunt has caused is no failure to recover.
             let rate = self.rate(false);
             suspect.load.stages[0].rate_from = rate;
@@ -115,6 +140,9 @@ impl Planner {
             self.vary_load(&mut scenario);
         }
         let mut length = self.pace.end(&scenario.faults) + self.pace.tail(&scenario.faults);
+        if self.application.is_some() {
+            length += APPLICATION_RUN / 8;
+        }
         if scenario.faults.is_empty() && !is_control {
             length = SOAK;
             scenario.pass.implied.push(Implied::Recovered);
@@ -128,7 +156,18 @@ impl Planner {
     fn schedule(&mut self, left: Duration) -> Vec<Fault> {
         let (destructive, mut kinds): (Vec<_>, Vec<_>) =
             self.kinds.iter().cloned().partition(|kind| kind.destroys_data());
-        if kinds.is_empty() || (self.count % ROUND == 7 && !destructive.is_empty()) {
+        let destroys = self.count % ROUND == 7 && !destructive.is_empty();
+        let may_soak = left > SOAK && self.settings.length.is_none();
+        // Several nodes may be a cluster, at which every other run aims.
+        let is_for_nodes = self.base.cluster.nodes > 1 && self.count.is_multiple_of(2) && !kinds.is_empty();
+        if let Some(application) = self.application.as_mut().filter(|_| !destroys && !is_for_nodes) {
+            if self.count % ROUND == 8 && may_soak {
+                return Vec::new();
+            }
+            let length = self.settings.length.unwrap_or(APPLICATION_RUN).min(left / 2);
+            return application.schedule(length, &self.pace, &mut self.rng);
+        }
+        if kinds.is_empty() || destroys {
             return self.fill(&destructive, Duration::ZERO);
         }
         if self.count == 1 {
@@ -136,7 +175,6 @@ impl Planner {
             self.deck.push(episode::blackout);
             return self.fill(&kinds, Duration::ZERO);
         }
-        let may_soak = left > SOAK && self.settings.length.is_none();
         match self.count % ROUND {
             // It has a run of its own, because a later restart would cure a node that is stuck.
             4 if !self.settings.is_random => {
@@ -192,7 +230,8 @@ impl Planner {
             let longer = [&faults[..], &episode.faults].concat();
             let is_allowed =
                 !self.settings.one_node || has_one_target(&episode.faults, self.base.cluster.nodes);
-            if is_drawn && is_allowed && is_survivable(&longer) {
+            let applies = episode.faults.iter().all(|fault| self.inventory.refusal(fault).is_none());
+            if is_drawn && is_allowed && applies && is_survivable(&longer) {
                 faults = longer;
             } else if postponed.len() < 3 {
                 postponed.push(pattern);

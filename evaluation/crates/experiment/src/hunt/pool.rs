@@ -76,6 +76,12 @@ impl Pool {
         self.cancelled.send_replace(true);
     }
 
+    /// Waits until the runs in progress are to end.
+    pub(super) async fn cancelled(&self) {
+        // The sender is in `self`.
+        let _ = self.cancelled.subscribe().wait_for(|cancelled| *cancelled).await;
+    }
+
     /// Ends the runs in progress, and waits until they have cleaned up.
     pub(super) async fn drain(&self, mut runs: Runs<impl Future>) {
         self.cancel();
@@ -96,8 +102,7 @@ impl Pool {
             .args(self.keep_data.then_some("--keep-data"));
         // In a group of its own, it does not get Ctrl-C.
         command.process_group(0);
-        let mut cancelled = self.cancelled.subscribe();
-        let Some(exited) = child::run(command, cancelled.wait_for(|cancelled| *cancelled)).await? else {
+        let Some(exited) = child::run(command, self.cancelled()).await? else {
             return Ok(None);
         };
         match exited.result() {

@@ -61,7 +61,7 @@ impl Reducer<'_> {
         // A leak takes its time to show.
         if self.run.outcome.findings.first().is_none_or(|finding| !finding.takes_time) {
             let waits = scenario.pass.implied.contains(&Implied::Recovered);
-            let margin = if waits { pace.patience() } else { pace.election() };
+            let margin = if waits { pace.patience_after(&faults) } else { pace.election() };
             scenario.load.stages[0].length = pace.end(&faults) + pace.tail(&faults) + margin;
         }
         // The finding is established, and there is no time to wait that long for each node that is stuck.

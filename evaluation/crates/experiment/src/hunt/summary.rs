@@ -7,7 +7,7 @@ use evaluation_run::escape;
 use loadgen_record::quantity::counted;
 use serde::Serialize;
 
-use super::attempt::Outcome;
+use super::{attempt::Outcome, coverage::Coverage};
 
 /// How many reasons for undecided runs are listed.
 const LISTED: usize = 3;
@@ -29,6 +29,7 @@ pub(super) struct Summary {
     /// What was not tried, and why.
     pub(super) not_tried: BTreeMap<String, String>,
     pub(super) smallest: Option<Smallest>,
+    pub(super) coverage: Coverage,
 }
 
 /// The smallest scenario that failed.
@@ -62,9 +63,10 @@ impl Summary {
             return self.add_undecided(why.clone());
         }
         self.runs += 1;
-        for kind in &outcome.effective {
-            *self.faults.entry(kind.clone()).or_default() += 1;
-            self.not_tried.remove(kind);
+        for hit in &outcome.effective {
+            *self.faults.entry(hit.kind.clone()).or_default() += 1;
+            self.not_tried.remove(&hit.kind);
+            self.coverage.add(hit);
         }
     }
 
@@ -78,12 +80,16 @@ impl Summary {
 
     /// The verdict of a hunt without a finding, and the reason if it is no pass.
     pub(super) fn verdict(&self) -> (Verdict, Option<String>) {
+        let missed = self.coverage.missed().join(", ");
         let doubt = match self.runs {
             _ if self.interrupted.is_some() => self.interrupted.clone(),
             0 => Some("no run ended in time; raise --time-limit".to_owned()),
             _ if self.faults.is_empty() => Some("no fault took effect in a decided run".to_owned()),
-            runs => (2 * self.undecided > runs)
-                .then(|| format!("{} of {runs} runs were undecided", self.undecided)),
+            runs if 2 * self.undecided > runs => {
+                Some(format!("{} of {runs} runs were undecided", self.undecided))
+            }
+            _ if missed.is_empty() => None,
+            _ => Some(format!("no fault took effect on {missed}; raise --time-limit")),
         };
         (if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass }, doubt)
     }
@@ -108,8 +114,9 @@ impl fmt::Display for Summary {
             }
             return row("scenario", &scenario.display().to_string());
         }
-        let tried: Vec<_> = self.faults.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-        tried.chunks(7).try_for_each(|tried| row("tried", &tried.join(", ")))?;
+        for (index, line) in self.coverage.table().iter().enumerate().filter(|_| !self.faults.is_empty()) {
+            row(if index == 0 { "tried" } else { "" }, line)?;
+        }
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         self.not_tried.iter().for_each(|(what, why)| by_reason.entry(why).or_default().push(what));
         by_reason

@@ -1,8 +1,12 @@
 use std::collections::BTreeSet;
 
-use loadgen_scenario::{Target, fault::table::for_cluster};
+use loadgen_scenario::{Inventory, Target};
 
-use super::{attempt::Outcome, faults::is_survivable, *};
+use super::{
+    attempt::{Hit, Outcome},
+    faults::is_survivable,
+    *,
+};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -19,8 +23,9 @@ fn custom(nodes: u32, client: &str) -> Scenario {
 }
 
 fn planner(base: Scenario, settings: Settings) -> Planner {
-    let (kinds, _) = FaultArgs::default().choose(&base.cluster, &for_cluster(&base.cluster)).unwrap();
-    Planner::new(base, kinds, settings)
+    let inventory = Inventory::new(&base.cluster);
+    let (kinds, _) = FaultArgs::default().choose(&inventory).unwrap();
+    Planner::new(base, inventory, kinds, settings)
 }
 
 fn draw(base: Scenario, settings: Settings) -> Vec<Scenario> {
@@ -39,6 +44,8 @@ fn every_cluster_gets_valid_schedules_that_can_be_replayed() {
     let own = [1, 2, 3, 5].into_iter().flat_map(|nodes| [custom(nodes, ""), custom(nodes, "status = true")]);
     for drawn in own.chain(built_in.map(parse)).flat_map(|base| draw(base, Settings::default())) {
         assert!(is_survivable(&drawn.faults), "{}", drawn.to_toml());
+        let is_alone = drawn.cluster.nodes == 1;
+        assert!(!is_alone || drawn.faults.iter().all(|fault| fault.kind.name() != "partition"));
         assert_eq!(Scenario::parse(&drawn.to_toml(), "b.toml").unwrap(), drawn);
     }
 }
@@ -105,7 +112,36 @@ fn a_pass_needs_half_of_the_runs_to_be_decided() {
     assert_eq!(summary.verdict().0, Verdict::Inconclusive);
     summary.add(&Outcome { undecided: Some("the checker gave up".to_owned()), ..Outcome::default() });
     assert_eq!(summary.verdict().0, Verdict::Inconclusive);
-    summary.add(&Outcome { effective: vec!["kill".to_owned()], ..Outcome::default() });
+    summary.add(&Outcome {
+        effective: vec![Hit { kind: "kill".to_owned(), ..Hit::default() }],
+        ..Outcome::default()
+    });
     assert_eq!(summary.verdict().0, Verdict::Pass);
     assert!(summary.to_string().contains("the checker gave up"));
+}
+
+#[test]
+fn every_service_of_an_application_gets_every_type_of_fault() {
+    let base = parse(
+        "node = { compose = 'c.yaml', services = ['app'], ports.client = 80 }\nworkload.name = 'set'\nclient.command = ['c']",
+    );
+    let services = Vec::from_iter((loadgen_record::FIRST_SERVICE..).zip(["db", "worker"].map(str::to_owned)));
+    let inventory = Inventory::new(&base.cluster).with_services(&services, &[]).unwrap();
+    let (kinds, _) = FaultArgs::default().choose(&inventory).unwrap();
+    let mut summary = Summary::default();
+    summary.coverage = Coverage::new(&inventory, &kinds);
+    let hit = |kind: &str, member| Hit { kind: kind.to_owned(), members: vec![member] };
+    summary.add(&Outcome { effective: vec![hit("kill", "n1".to_owned())], ..Outcome::default() });
+    assert!(summary.verdict().1.unwrap().starts_with("no fault took effect on db, worker"));
+
+    let mut planner = Planner::new(base, inventory, kinds, Settings::default());
+    for drawn in (0..14).map(|_| planner.next(HOUR).unwrap()) {
+        assert!(is_survivable(&drawn.faults), "{}", drawn.to_toml());
+        let effective =
+            drawn.faults.iter().map(|fault| hit(fault.kind.name(), fault.target.to_string())).collect();
+        summary.add(&Outcome { effective, ..Outcome::default() });
+    }
+    assert_eq!(summary.verdict().0, Verdict::Pass);
+    let table = summary.coverage.table();
+    assert!(table.len() > 15 && table.iter().all(|row| !row.contains(" 0")), "{table:#?}");
 }

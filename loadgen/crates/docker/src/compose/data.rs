@@ -1,4 +1,4 @@
-//! Decides which folders hold a node's data, so that faults may damage or empty them.
+//! Decides on which parts of a service faults may act, above all on which folders.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loadgen_cluster::{DriverError, FIRST_SERVICE, error::at_path, spec::DriverOptions};
+use loadgen_cluster::{
+    DriverError, FIRST_SERVICE,
+    compose::{MissingPart, Part},
+    error::at_path,
+    spec::DriverOptions,
+};
 use veil_types::NodeId;
 
 use super::{
@@ -32,6 +37,10 @@ enum Refusal {
     Shared { target: String, other: String },
     #[error("disk faults act on local volumes, and it has none; mount one where it keeps its data")]
     NoVolume,
+    #[error(
+        "volumes_from names a container outside the project, whose data faults must not damage; mount its volumes as external ones"
+    )]
+    Borrowed,
 }
 
 /// The folders of containers, by their IDs.
@@ -63,8 +72,24 @@ pub(super) async fn prepare(
     cli.apply(&plan.config, &["up", "--no-start", "--no-build"]).await?;
     let mounts = writers(engine, plan).await?;
     let mut faulty = Vec::new();
-    for (id, target, is_faulty) in targets {
-        let folders = of_service(&target.name, &mounts, plan, store, is_faulty)?;
+    let has_disk = |name| of_service(name, &mounts, plan, store, true).is_ok();
+    let any_node_has_disk = plan.nodes.iter().any(|node| has_disk(&node.name));
+    for (id, target, is_wanted) in targets {
+        let name = &target.name;
+        // Disk faults choose among the nodes that have a disk.
+        let is_faulty = is_wanted && (id >= FIRST_SERVICE || !any_node_has_disk || has_disk(name));
+        if !is_faulty && !options.wipes {
+            continue;
+        }
+        let folders = of_service(name, &mounts, plan, store, is_faulty)
+            .map_err(|refusal| DriverError::new(format!("the service {name}: {refusal}")))?;
+        if !folders.is_empty() {
+            fs::read_dir(store).map_err(|error| DriverError::new(format!(
+                "the faults change the volumes of {name}, which cannot be opened ({error}); run as root, on the machine of the Docker engine"
+            )))?;
+        }
+        // The engine creates the source of a bind mount only when its container starts.
+        folders.iter().try_for_each(|path| fs::create_dir_all(path).map_err(at_path(path)))?;
         if is_faulty {
             faulty.extend(folders.iter().map(|path| (id, path.clone())));
         }
@@ -73,16 +98,46 @@ pub(super) async fn prepare(
     Ok((data, Some(Storage::mount(options, faulty).await?)))
 }
 
+/// What the containers of a project lack, once they are created.
+pub(super) async fn missing_parts(
+    engine: &Engine,
+    plan: &Plan,
+    store: &Path,
+    ids: &[NodeId],
+) -> Result<Vec<MissingPart>, DriverError> {
+    let mounts = writers(engine, plan).await?;
+    let mut missing = Vec::new();
+    for (member, container) in ids.iter().copied().zip(&plan.nodes).chain((FIRST_SERVICE..).zip(&plan.others))
+    {
+        let name = &container.name;
+        let mut lacks = |part, reason| missing.push(MissingPart { member, part, reason });
+        if member >= FIRST_SERVICE {
+            if is_job(plan, name) {
+                lacks(Part::Process, "it is a job that ends before the load".to_owned());
+            }
+            if let Some(mode) = plan.config["services"][name]["network_mode"].as_str() {
+                lacks(Part::Network, format!("it has no network of its own (network_mode: {mode})"));
+            }
+        }
+        match of_service(name, &mounts, plan, store, true) {
+            Ok(_) => {}
+            Err(refusal @ Refusal::NoVolume) => lacks(Part::Volume, refusal.to_string()),
+            Err(refusal) => lacks(Part::PrivateData, refusal.to_string()),
+        }
+    }
+    Ok(missing)
+}
+
+/// Whether another service waits until it has ended.
+fn is_job(plan: &Plan, name: &str) -> bool {
+    entries(&plan.config["services"])
+        .any(|(_, service)| service["depends_on"][name]["condition"] == "service_completed_successfully")
+}
+
 /// The folders that each service can write to during faults.
 async fn writers<'a>(engine: &Engine, plan: &'a Plan) -> Result<Vec<(&'a str, Folder)>, DriverError> {
-    let dependencies =
-        || entries(&plan.config["services"]).flat_map(|(_, service)| entries(&service["depends_on"]));
-    // A job that prepares a volume has ended before any fault.
-    let is_job = |name: &str| {
-        dependencies().any(|(job, how)| job == name && how["condition"] == "service_completed_successfully")
-    };
     let services: Vec<_> =
-        plan.nodes.iter().chain(plan.others.iter().filter(|other| !is_job(&other.name))).collect();
+        plan.nodes.iter().chain(plan.others.iter().filter(|other| !is_job(plan, &other.name))).collect();
     let mut mounts = Vec::new();
     for service in services {
         let mut folders = storage::folders(engine, &service.container).await?;
@@ -98,31 +153,19 @@ fn of_service(
     plan: &Plan,
     store: &Path,
     needs_volume: bool,
-) -> Result<Vec<PathBuf>, DriverError> {
+) -> Result<Vec<PathBuf>, Refusal> {
     let external: Vec<_> =
         entries(&plan.config["volumes"]).filter_map(|(key, volume)| external_name(key, volume)).collect();
     let borrows_volumes = entries(&plan.config["services"])
         .any(|(_, service)| service["volumes_from"].to_string().contains("\"container:"));
     if borrows_volumes {
-        return Err(DriverError::new(
-            "node.compose: volumes_from names a container outside the project, whose data faults must not damage; mount \
-             its volumes as external ones",
-        ));
+        return Err(Refusal::Borrowed);
     }
     let is_private = |folder: &Folder| match &folder.volume {
         Some(name) => !external.contains(name),
         None => store::resolve(&folder.path).starts_with(store::resolve(store)),
     };
-    let folders = select(name, mounts, is_private, needs_volume)
-        .map_err(|refusal| DriverError::new(format!("the service {name}: {refusal}")))?;
-    if !folders.is_empty() {
-        fs::read_dir(store).map_err(|error| DriverError::new(format!(
-                "the faults change the volumes of {name}, which cannot be opened ({error}); run as root, on the machine of the Docker engine"
-            )))?;
-    }
-    // The engine creates the source of a bind mount only when its container starts.
-    folders.iter().try_for_each(|path| fs::create_dir_all(path).map_err(at_path(path)))?;
-    Ok(folders)
+    select(name, mounts, is_private, needs_volume)
 }
 
 /// The outermost folders of a service, given those of all services.

@@ -21,7 +21,7 @@ use bollard::query_parameters::ListNetworksOptions;
 use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError,
-    compose::{ComposeOptions, External},
+    compose::{ComposeOptions, External, MissingPart},
     spec::DriverOptions,
 };
 use serde_json::{Value, json};
@@ -56,6 +56,7 @@ pub(crate) struct Project {
     pub(crate) others: Vec<Container>,
     /// The folders with each node's data, if faults will change them.
     pub(crate) data: data::Data,
+    pub(crate) missing_parts: Vec<MissingPart>,
     /// The configuration of the services.
     services: Value,
     _guard: Guard,
@@ -78,7 +79,7 @@ impl Project {
         let (mut config, profiles) = cli.resolve().await?;
         describe_external_networks(engine, options, &mut config).await;
         let mut retries = 0..RETRIES;
-        let (mut plan, (data, storage)) = loop {
+        let (mut plan, store, (data, storage)) = loop {
             let store = Store::create(engine, &name, &labels).await?;
             let inputs = Inputs {
                 project: &name,
@@ -109,7 +110,7 @@ impl Project {
                 Ok::<_, DriverError>(prepared)
             };
             match starting.await {
-                Ok(started) => break (plan, started),
+                Ok(started) => break (plan, store.path.clone(), started),
                 Err(error)
                     if COLLISIONS.iter().any(|text| error.to_string().contains(text))
                         && retries.next().is_some() =>
@@ -123,10 +124,14 @@ impl Project {
         for container in plan.nodes.iter_mut().chain(&mut plan.others) {
             add_external_addresses(engine, container).await?;
         }
+        let missing_parts = data::missing_parts(engine, &plan, &store, ids).await?;
         let services = plan.config["services"].take();
         let Plan { subnets, gateways, nodes, others, .. } = plan;
         let subnets = subnets.iter().map(IpNet::to_string).collect();
-        Ok((Self { name, subnets, gateways, nodes, others, data, services, _guard: guard }, storage))
+        Ok((
+            Self { name, subnets, gateways, nodes, others, data, missing_parts, services, _guard: guard },
+            storage,
+        ))
     }
 
     /// Replaces the container of the node with this index. Its volumes stay.

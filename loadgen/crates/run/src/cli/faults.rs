@@ -3,19 +3,19 @@
 use loadgen_console as console;
 use loadgen_drivers::isolated;
 use loadgen_scenario::{
+    Inventory, Obstacle,
     custom::{Node, Source},
-    fault::table::Availability,
+    fault::FaultKind,
 };
 
-use crate::{RunOptions, available::available_faults};
+use crate::RunOptions;
 
-/// Prints which faults this machine can inject into these nodes, and why not the others.
+/// Prints which faults this machine can inject into these members, and why not the others.
 ///
 /// # Errors
 /// If the nodes are to be isolated, and cannot be.
-pub(super) async fn print(options: &RunOptions, node: &Node) -> anyhow::Result<()> {
-    let faults = available_faults(&options.scenario, &options.program).await;
-    console::print(&list(&faults))?;
+pub(super) async fn print(options: &RunOptions, node: &Node, inventory: &Inventory) -> anyhow::Result<()> {
+    console::print(&list(inventory))?;
     if node.source != Source::Commands || node.is_running() {
         return Ok(());
     }
@@ -30,19 +30,33 @@ pub(super) async fn print(options: &RunOptions, node: &Node) -> anyhow::Result<(
     Ok(console::print(&format!("  network faults only affect TCP through the link proxy; {remedy}\n"))?)
 }
 
-/// A line with the faults that can be injected, and one for each reason why others cannot.
-fn list(faults: &[Availability]) -> String {
-    let mut groups: Vec<(Option<&str>, Vec<&str>)> = vec![(None, Vec::new())];
-    for fault in faults {
-        let obstacle = fault.obstacle.as_deref();
+/// The faults that can be injected, and a line for each reason why others cannot. Services differ, so each is listed.
+fn list(inventory: &Inventory) -> String {
+    let all = inventory.cluster().fault_types();
+    let common = |kind: &FaultKind| inventory.common_obstacle(kind);
+    if !inventory.has_project() {
+        return lines("faults that can be injected here", &all, common);
+    }
+    let (possible, impossible): (Vec<_>, Vec<_>) = all.into_iter().partition(|kind| common(kind).is_none());
+    let members = inventory.members().iter().map(|info| {
+        let heading = format!("faults that can be injected into {}", info.label);
+        lines(&heading, &possible, |kind| inventory.obstacle(kind, info))
+    });
+    members.chain([lines("other faults", &impossible, common)]).collect()
+}
+
+fn lines(heading: &str, kinds: &[FaultKind], obstacle: impl Fn(&FaultKind) -> Option<Obstacle>) -> String {
+    let mut groups: Vec<(Option<Obstacle>, Vec<&str>)> = vec![(None, Vec::new())];
+    for kind in kinds {
+        let obstacle = obstacle(kind);
         match groups.iter_mut().find(|(known, _)| *known == obstacle) {
-            Some((_, names)) => names.push(fault.name),
-            None => groups.push((obstacle, vec![fault.name])),
+            Some((_, names)) => names.push(kind.name()),
+            None => groups.push((obstacle, vec![kind.name()])),
         }
     }
-    let line = |(obstacle, names): (Option<&str>, Vec<&str>)| match obstacle {
-        None if names.is_empty() => String::new(),
-        None => format!("faults that can be injected here: {}\n", names.join(", ")),
+    let line = |(obstacle, names): (Option<Obstacle>, Vec<&str>)| match obstacle {
+        None if names.is_empty() => format!("{heading}: none\n"),
+        None => format!("{heading}: {}\n", names.join(", ")),
         Some(why) => format!("  cannot inject {}: {why}\n", names.join(", ")),
     };
     groups.into_iter().map(line).collect()

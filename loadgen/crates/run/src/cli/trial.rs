@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 use anyhow::Context as _;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_scenario::{
-    Scenario, ScenarioText,
+    Inventory, Scenario, ScenarioText,
     custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
 };
 use loadgen_systems::custom::{Answered, Op, shown};
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::values::{parse_set, set};
 use crate::{
-    RunOptions,
+    RunOptions, available,
     redaction::Redaction,
     system::{SystemUnderTest as _, custom::CustomSystem},
 };
@@ -51,9 +51,12 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
-        super::faults::print(&options, &custom.node).await?;
+        let inventory = available::on_this_machine(&options.scenario.cluster, &options.program).await;
+        if !inventory.has_project() {
+            super::faults::print(&options, &custom.node, &inventory).await?;
+        }
         anyhow::Ok(tokio::select! {
-            tried = perform(&options, &custom) => Some(tried),
+            tried = perform(&options, &custom, inventory) => Some(tried),
             _ = stops.next() => None,
         })
     })?;
@@ -80,7 +83,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
+async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
     let system = CustomSystem::start(options, &options.out).await?;
     let cluster = system.nodes().cluster.clone().context("no node was started")?;
@@ -89,6 +92,10 @@ async fn perform(options: &RunOptions, custom: &Custom) -> anyhow::Result<()> {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
         }
         system.set_up_with(&mut show).await?;
+        if inventory.has_project() {
+            let inventory = available::with_services(inventory, &*cluster).await?;
+            super::faults::print(options, &custom.node, &inventory).await?;
+        }
         let node = system.asked().first().copied().unwrap_or_default();
         if let Some(named) = &custom.client.named {
             return try_named(&system, node, named).await;

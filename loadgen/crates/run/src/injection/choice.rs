@@ -21,6 +21,8 @@ pub(super) struct Choice {
     pub(super) topology: Topology,
     /// How many nodes, counted from the last one, are no targets.
     pub(super) spared: usize,
+    /// The members that lack what the fault acts on.
+    pub(super) unable: Vec<NodeId>,
     /// What is added to their numbers, so that no other process of the run has the same one.
     pub(super) offset: u64,
     /// The nodes of the previous fault, if this one has waited for it.
@@ -33,7 +35,7 @@ impl Choice {
     pub(super) fn choose(&mut self, fault: &Footprint, active: &Active, roles: Roles) -> Vec<NodeId> {
         let nodes = &self.topology.nodes;
         let voters = &nodes[..nodes.len().saturating_sub(self.spared)];
-        let admits = |node: &NodeId| active.admits(*node, fault);
+        let admits = |node: &NodeId| !self.unable.contains(node) && active.admits(*node, fault);
         let exactly = |nodes: Vec<NodeId>| if nodes.iter().all(admits) { nodes } else { Vec::new() };
         // A silent node is about to lose its role, if there is another node to take it.
         let in_role = |node: Option<NodeId>| {

@@ -184,8 +184,18 @@ impl Injector {
             _ => (self.targets.nodes.clone(), self.targets.workers, 0),
         };
         let rng = ChaCha8Rng::seed_from_u64(seed.wrapping_add(number as u64));
-        let mut choice =
-            Choice { target, topology: Topology::of(&*cluster), spared, offset, previous: Vec::new(), rng };
+        let missing =
+            cluster.missing_parts().iter().filter(|missing| fault.kind.capability().needs(missing.part));
+        let unable = missing.map(|missing| missing.member).collect();
+        let mut choice = Choice {
+            target,
+            topology: Topology::of(&*cluster),
+            spared,
+            unable,
+            offset,
+            previous: Vec::new(),
+            rng,
+        };
         let (asked, claims) = match self.claim_when_due(number, &fault, &mut choice).await {
             Ok(Some(claimed)) => claimed,
             Ok(None) => return Injected::default(),

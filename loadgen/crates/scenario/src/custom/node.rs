@@ -45,6 +45,9 @@ table! {
         compose = either(text(), list(text()));
         /// its services that are nodes; a repeated name is the next replica
         services = list(text());
+        /// the services that [a hunt and chaos hit](../testing/compose.md#faults-on-any-service); `["*"]` for all
+        targets: Option<Vec<String>> = list(text()).read(targets).optional()
+            .by_default("all for a hunt, the nodes for chaos").only_for(Scope::Compose);
         /// what the run gets for Compose's writable bind mounts and external resources
         external: External = named(compose::EXTERNAL).or("shared").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
@@ -144,6 +147,8 @@ pub struct Node {
     /// Where they are, if they are already running.
     pub(super) addresses: Vec<Template>,
     pub(super) compose: Option<ComposeOptions>,
+    /// The services at which faults are drawn.
+    pub(crate) targets: Option<Vec<String>>,
     pub(super) prepare: Option<Vec<Template>>,
     pub(super) all: Settings,
     /// The settings and variables of single nodes.
@@ -323,6 +328,7 @@ impl Node {
         let node = Self {
             source: if is_running { Source::Commands } else { source },
             compose: compose.filter(|_| !is_running),
+            targets: section.targets()?.filter(|_| !is_running),
             addresses,
             ports,
             user: section.user()?,
@@ -457,6 +463,13 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
         external: keys.external()?,
         timeout: keys.compose_timeout()?,
     }))
+}
+
+fn targets(list: &Item) -> Result<Vec<String>, Invalid> {
+    const EXPECTED: &str = "services such as [\"app\", \"db\"], or [\"*\"]";
+    Some(strings(list, EXPECTED)?)
+        .filter(|names| !names.is_empty())
+        .ok_or_else(|| list.invalid("is empty", EXPECTED))
 }
 
 fn strings(list: &Item, expected: &str) -> Result<Vec<String>, Invalid> {

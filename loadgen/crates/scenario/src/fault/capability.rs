@@ -3,6 +3,7 @@
 use loadgen_cluster::{
     Driver::{self, Docker, Hosts, Process, Simulated},
     NodeLimits,
+    compose::Part,
 };
 
 use self::NodeKind::{BuiltIn, Commands, Compose, Image, Running, Veil};
@@ -122,6 +123,17 @@ impl Capability {
     /// Which nodes it needs, unless all kinds will do.
     pub fn restriction(self) -> Option<&'static str> {
         ANY_NODES.iter().find_map(|nodes| self.missing_for(*nodes))
+    }
+
+    /// Whether a member must have this part for it.
+    pub fn needs(self, part: Part) -> bool {
+        let uses_disk = matches!(self, Self::DiskSpace | Self::Disk | Self::Power);
+        match part {
+            Part::Process => true,
+            Part::Network => self == Self::Network,
+            Part::Volume => uses_disk,
+            Part::PrivateData => uses_disk || self == Self::Membership,
+        }
     }
 
     /// The limit that has to be set for it: what is wrong, and what is expected.

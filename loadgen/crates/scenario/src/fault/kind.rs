@@ -8,7 +8,7 @@ use std::{
 
 use veil_types::NodeId;
 
-use super::{Definition, Effect, FaultKey, Settings, Topology, ends::Ends, on_request, usual};
+use super::{Capability, Definition, Effect, FaultKey, Settings, Topology, ends::Ends, on_request, usual};
 use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
 /// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
@@ -118,6 +118,17 @@ impl FaultKind {
             .into_iter()
             .filter_map(|(key, setting)| Some((key, setting.write()?)))
             .collect()
+    }
+
+    /// Whether it can be injected into a Compose service that is not a node.
+    pub(crate) fn suits_services(&self) -> bool {
+        !matches!(self.capability(), Capability::Programs | Capability::Command) && !self.has_one_target()
+    }
+
+    /// Whether it only acts on links between members.
+    pub(crate) fn needs_second_member(&self) -> bool {
+        self.capability() == Capability::Network
+            && (self.least_nodes() > 1 || self.effect(&[1], 1).links().is_empty())
     }
 
     /// Why no driver can inject it into this cluster: what is wrong, and what is expected.

@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
-use loadgen_cluster::Driver;
+use loadgen_cluster::{Driver, compose::Part};
 use serde::Serialize;
 
-use super::{Capability, FaultKind, NodeKind};
-use crate::Cluster;
+use super::{FaultKind, NodeKind};
 
 /// One kind of fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -26,33 +25,6 @@ pub struct Row {
 /// Every kind of fault.
 pub fn table() -> Vec<Row> {
     FaultKind::each().iter().map(row).collect()
-}
-
-/// Whether a fault can be injected into a certain cluster.
-#[doc(hidden)]
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Availability {
-    /// The name used in scenarios.
-    pub name: &'static str,
-    /// What it needs.
-    pub capability: Capability,
-    /// Why it cannot be injected; `None` if it can.
-    pub obstacle: Option<String>,
-}
-
-/// Every kind of fault, and whether it can be injected into this cluster.
-#[doc(hidden)]
-pub fn for_cluster(cluster: &Cluster) -> Vec<Availability> {
-    let availability = |kind: &FaultKind| {
-        let capability = kind.capability();
-        let obstacle = (capability.missing_for(cluster.node_kind()).map(|reason| format!("it {reason}")))
-            .or_else(|| kind.driver_obstacle(cluster).map(str::to_owned))
-            .or_else(|| {
-                kind.obstacle(cluster).map(|(wrong, expected)| format!("it {wrong}; expected {expected}"))
-            });
-        Availability { name: kind.name(), capability, obstacle }
-    };
-    FaultKind::each().iter().chain(&cluster.own_faults()).map(availability).collect()
 }
 
 impl Row {
@@ -78,10 +50,23 @@ impl Row {
         })
     }
 
-    /// Which nodes the fault needs, unless those of any system will do.
+    /// What the fault needs of its target, apart from a driver that can inject it.
     #[doc(hidden)]
-    pub fn restriction(&self) -> Option<&'static str> {
-        FaultKind::named(self.name)?.capability().restriction()
+    pub fn restrictions(&self) -> Vec<String> {
+        let Some(kind) = FaultKind::named(self.name) else { return Vec::new() };
+        let mut all = Vec::from_iter(kind.capability().restriction().map(str::to_owned));
+        if kind.least_nodes() > 1 && kind.own_targets(1).is_none_or(|members| !members.is_empty()) {
+            all.push(format!("needs {} nodes", kind.least_nodes()));
+        } else if kind.needs_second_member() {
+            all.push("needs a second node or service".to_owned());
+        }
+        if kind.capability().needs(Part::Volume) {
+            all.push("in Compose, needs a volume".to_owned());
+        }
+        if !kind.suits_services() {
+            all.push("hits only nodes".to_owned());
+        }
+        all
     }
 }
 
@@ -117,8 +102,8 @@ pub fn text() -> String {
             let how = if row.drivers.contains(driver) { "partly" } else { "not" };
             let _ = writeln!(out, "{:names$}  {how} with {driver}: {reason}", "");
         }
-        if let Some(restriction) = row.restriction() {
-            let _ = writeln!(out, "{:names$}  {restriction}", "");
+        if let restrictions @ [_, ..] = &row.restrictions()[..] {
+            let _ = writeln!(out, "{:names$}  {}", "", restrictions.join("; "));
         }
     }
     out

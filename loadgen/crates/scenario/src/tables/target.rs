@@ -124,10 +124,7 @@ fn given(
         "minority" => "\"minority\" of one node is empty".to_owned(),
         "follower" => "a single node has no follower".to_owned(),
         _ if cluster.may_have_service(name) => {
-            require("a service", &|kind| {
-                !matches!(kind.capability(), Capability::Programs | Capability::Command)
-                    && !kind.has_one_target()
-            })?;
+            require("a service", &FaultKind::suits_services)?;
             return Ok(Member::Service(name.to_owned()).into());
         }
         "peer" => {

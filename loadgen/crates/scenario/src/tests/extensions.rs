@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::fault::{FaultKind, Topology, table::for_cluster};
+use crate::fault::{FaultKind, Topology};
 
 const FIVE: &str = "[cluster]\nnodes = 5\n";
 const COMPOSE: &str = "[node]\ncompose = 'c.yaml'\nservices = ['app', 'web']\nports = { client = 80 }\n\
@@ -130,8 +130,8 @@ fn chaos_draws_them_when_it_names_them() {
 #[test]
 fn a_cluster_says_why_it_cannot_take_a_fault() {
     let obstacle = |cluster: &str, name| {
-        let faults = for_cluster(&parse(&format!("{LEAST}{cluster}")).cluster);
-        faults.into_iter().find(|fault| fault.name == name).unwrap().obstacle
+        let inventory = crate::Inventory::new(&parse(&format!("{LEAST}{cluster}")).cluster);
+        inventory.common_obstacle(&FaultKind::named(name).unwrap()).map(|obstacle| obstacle.to_string())
     };
     assert_eq!(obstacle(COMPOSE, "groups"), None);
     assert_eq!(obstacle(COMPOSE, "replace"), None);
