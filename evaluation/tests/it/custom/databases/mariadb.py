@@ -8,11 +8,8 @@ from typing import Any
 
 PROTOCOL_41, SECURE_CONNECTION = 0x200, 0x8000
 OK, EOF, ERROR = 0x00, 0xFE, 0xFF
-# Small files grow page by page, so that large rows in many partitions notice a full disk.
-TABLE = (
-    "CREATE TABLE IF NOT EXISTS test.elements (element bigint PRIMARY KEY, padding blob) "
-    "PARTITION BY HASH (element) PARTITIONS 71"
-)
+# The padding makes the table need another page while the disk is full.
+TABLE = "CREATE TABLE IF NOT EXISTS test.elements (id int AUTO_INCREMENT PRIMARY KEY, element bigint, padding blob)"
 
 
 class Session:
@@ -56,7 +53,7 @@ for line in sys.stdin:
         if op["f"] == "setup":
             session.query(TABLE)
         elif op["f"] == "add":
-            session.query(f"INSERT INTO test.elements VALUES ({op['value']}, repeat('.', 9000))")
+            session.query(f"INSERT INTO test.elements VALUES (NULL, {op['value']}, repeat('.', 160))")
         else:
             answer["value"] = session.query("SELECT element FROM test.elements")
         answer["type"] = "ok"

@@ -31,11 +31,15 @@ class Handler(BaseHTTPRequestHandler):
         self.execute("INSERT INTO elements VALUES (?, ?)", int(self.path[1:]), time.time())
 
     def execute(self, sql: str, *values: float) -> None:
-        try:
-            with lock:
+        status, body = 503, '"busy"'
+        # An unbounded queue would never drain on a slow machine.
+        if lock.acquire(timeout=0.5):
+            try:
                 status, body = 200, json.dumps([row[0] for row in database.execute(sql, values)])
-        except sqlite3.Error as error:
-            status, body = 500, json.dumps(str(error))
+            except sqlite3.Error as error:
+                status, body = 500, json.dumps(str(error))
+            finally:
+                lock.release()
         self.send_response_only(status)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
