@@ -185,9 +185,9 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Whether a service has exited with code 0, and will not be restarted.
+    /// Whether a service has exited, and will not be restarted.
     #[doc(hidden)]
-    fn has_completed(&self, _: NodeId) -> BoxFuture<'_, bool> {
+    fn has_exited(&self, _: NodeId) -> BoxFuture<'_, bool> {
         Box::pin(ready(false))
     }
 

@@ -18,6 +18,8 @@ pub mod finding {
     pub const ACCEPTED: &str = "accepted";
     /// The node may have timers that go by the right clock while it reads a wrong one, which may explain a failure.
     pub const UNSHIFTED_TIMERS: &str = "unshifted_timers";
+    /// The disk could not see `sync_file_range`, which may explain lost data.
+    pub const UNWATCHED: &str = "unwatched";
 }
 
 /// Counts the threads that still wait for a time of a shifted clock, which may explain a later outage.

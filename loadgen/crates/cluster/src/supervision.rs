@@ -31,6 +31,8 @@ pub struct Exit {
     pub follows_disk_error: bool,
     /// Whether it is a job that has completed: no node, and its exit code is 0.
     pub is_completion: bool,
+    /// Whether the kernel ended it, for lack of memory or a segmentation fault, say. No program exits so by design.
+    pub is_fatal: bool,
     /// How long ago the process was started; zero if that is unknown.
     pub age: Duration,
     /// What its policy says.

@@ -88,11 +88,11 @@ impl Cluster for ContainerCluster {
         &self.members
     }
 
-    fn has_completed(&self, service: NodeId) -> BoxFuture<'_, bool> {
+    fn has_exited(&self, service: NodeId) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             let Ok(Container { engine, name, .. }) = self.container(service) else { return false };
             let state = engine.state(name).await.ok().flatten();
-            state.is_some_and(|state| state.running == Some(false) && state.exit_code == Some(0))
+            state.is_some_and(|state| state.running == Some(false))
         })
     }
 

@@ -8,7 +8,7 @@ use std::{
 use bollard::models::ContainerState;
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    DriverError, DriverFuture,
+    DriverError, DriverFuture, FIRST_SERVICE,
     error::LocalError,
     supervision::{Exit, Supervision},
 };
@@ -21,11 +21,24 @@ use crate::{cluster::ContainerCluster, container::Container};
 const STEADY: Duration = Duration::from_secs(3);
 /// After this time, it only has to run. If it exits again, that is a crash.
 const STEADY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The exit codes for SIGILL, SIGBUS, SIGFPE and SIGSEGV.
+const FATAL_CODES: [i64; 4] = [132, 135, 136, 139];
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl ContainerCluster {
     async fn supervise(&self, container: &Container) -> Result<(), DriverError> {
         wait_until_steady(container, self.spec(&self.nodes()[0])?.ready_timeout).await?;
+        let state = container.inspect().await?.state.unwrap_or_default();
+        // A job that seeds a database may fail because its data is already there.
+        if let (FIRST_SERVICE.., Some(false), Some(code @ 1..)) =
+            (container.id, state.running, state.exit_code)
+        {
+            loadgen_console::aside(format_args!(
+                "warning: {} exited with code {code} before the load",
+                container.label()
+            ));
+            return Ok(());
+        }
         container.disable_restarts().await?;
         *container.should_run.lock().await = true;
         container.is_supervised.store(true, Ordering::SeqCst);
@@ -96,6 +109,8 @@ impl Supervision for ContainerCluster {
                 evidence,
                 follows_disk_error: self.resources.disks().is_some_and(|disks| disks.excuses(id)),
                 is_completion: container.has_completed(&state),
+                is_fatal: state.oom_killed == Some(true)
+                    || state.exit_code.is_some_and(|code| FATAL_CODES.contains(&code)),
                 age,
                 restart: restart.unwrap_or_default(),
             })

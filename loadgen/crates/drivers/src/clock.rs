@@ -201,6 +201,11 @@ impl Shared {
         // Before any clock changes. A round waits for one process at most, since all of a container may be frozen.
         let _ = pids.iter().all(|pid| fault.attach(*pid));
         for pid in pids {
+            // Its timed waits would go by the right clock.
+            if fault.skew.is_some() && !fault.attached.contains(&pid) {
+                is_done = false;
+                continue;
+            }
             match fault.patcher.apply(pid, fault.skew) {
                 Ok(is_applied) => is_done &= is_applied,
                 Err(error) => fault.missed = fault.missed.take().or(Some(error)),

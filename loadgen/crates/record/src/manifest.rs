@@ -75,8 +75,7 @@ pub struct Manifest {
     /// The limits of each node; `None` without limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<NodeLimits>,
-    /// How links were routed, cut and shaped, in words: `direct`, `every link through the link proxy`, `direct, cut by
-    /// iptables`.
+    /// How links were routed, cut and shaped, in words, such as `direct` or `every link through the link proxy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub links: Option<String>,
     /// The version that the servers of another system report, such as `etcd Version: 3.4.23`.

@@ -70,8 +70,8 @@ pub(crate) async fn with_services(
     let services = cluster.services();
     let mut missing = cluster.missing_parts().to_vec();
     for (member, _) in &services {
-        if cluster.has_completed(*member).await {
-            let reason = "it is a job that ends before the load".to_owned();
+        if cluster.has_exited(*member).await {
+            let reason = "it exits before the load".to_owned();
             missing.push(MissingPart { member: *member, part: Part::Process, reason });
         }
     }
@@ -88,6 +88,14 @@ pub(crate) async fn aim_chaos(scenario: &mut Scenario, program: &Path) -> Result
             );
         }
         inventory = survey(scenario, program).await?;
+    }
+    // A schedule must not depend on the machine.
+    for kind in scenario.faults.iter().map(|fault| &fault.kind) {
+        if let Some(Obstacle::Missing(why)) = inventory.common_obstacle(kind) {
+            return Err(
+                DriverError::new(format!("cannot inject {} on this machine: {why}", kind.name())).into()
+            );
+        }
     }
     let mut aimed = scenario.faults.clone();
     inventory.aim(&mut aimed, scenario.seed);

@@ -18,7 +18,7 @@ use evaluation_check::CheckReport;
 use evaluation_run::RunDirectory;
 use loadgen_record::evidence::{
     ABSOLUTE_WAITS,
-    finding::{ACCEPTED, UNSHIFTED_TIMERS},
+    finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED},
 };
 use loadgen_scenario::Implied;
 
@@ -101,7 +101,7 @@ pub(crate) fn find_by(
     findings
 }
 
-/// What a healed fault has left behind that may explain a finding. Nothing explains a wrong answer.
+/// What a healed fault has left behind that may explain a finding.
 fn side_effect(run: &RunDirectory, failovers: &[Failover], finding: &Finding) -> Option<String> {
     let earlier =
         failovers.iter().filter(|fault| finding.span_s.is_none_or(|(from_s, _)| fault.asked_s <= from_s));
@@ -114,9 +114,12 @@ fn side_effect(run: &RunDirectory, failovers: &[Failover], finding: &Finding) ->
             {
                 "threads that wait for a time of the shifted clock"
             }
-            (UNSHIFTED_TIMERS, Kind::Crash) if !is_same_member => return None,
+            (UNSHIFTED_TIMERS | UNWATCHED, Kind::Crash) if !is_same_member => return None,
             (UNSHIFTED_TIMERS, Kind::Crash | Kind::Outage | Kind::NotRecovered | Kind::Unavailable) => {
                 "timers that ignore the shifted clock"
+            }
+            (UNWATCHED, Kind::WrongAnswer | Kind::Diverged | Kind::Crash | Kind::NotRecovered) => {
+                "a disk that ignored sync_file_range, because its processes could not be traced"
             }
             _ => return None,
         };

@@ -78,6 +78,7 @@ fn a_crash_fails_unless_that_node_has_damaged_files_or_unshifted_timers() {
     for (node, kind, what, verdict) in [
         (1, "bit_rot", ACCEPTED, Verdict::Fail),
         (2, "bit_rot", ACCEPTED, Verdict::Inconclusive),
+        (2, "power_cut", UNWATCHED, Verdict::Inconclusive),
         (1, "clock", UNSHIFTED_TIMERS, Verdict::Fail),
         (2, "clock", UNSHIFTED_TIMERS, Verdict::Inconclusive),
     ] {

@@ -163,11 +163,14 @@ fn examine(mut run: RunDirectory) -> Outcome {
 /// Unlike in a single run, one fault that came too late or touched nothing is no reason.
 fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
     let doubt = assessment.findings.iter().find_map(|finding| {
+        if finding.excuse.is_some() && finding.kind <= Kind::Diverged {
+            return Some(finding.reason());
+        }
         let evidence = finding.evidence.first()?;
         match (finding.kind, &finding.rule) {
             (Kind::Undecided, Rule::Check(check)) => Some(format!("check {}: {evidence}", check.name())),
             (Kind::Incomplete, _) => Some(evidence.clone()),
-            (_, Rule::NoCrash | Rule::Serves) if finding.excuse.is_some() => Some(evidence.clone()),
+            (_, Rule::Restarts | Rule::Serves) if finding.excuse.is_some() => Some(evidence.clone()),
             _ => None,
         }
     });

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use clap::Args;
 use loadgen_scenario::{
     After, Cluster, Fault, Inventory, SystemProperties, Target,
-    fault::{Capability, FaultKind},
+    fault::{Capability, FaultKind, ProcessState},
 };
+
+use super::pace::drops_connections;
 
 const HEADING: &str = "Choose the faults";
 
@@ -102,6 +104,10 @@ pub(super) fn is_survivable(faults: &[Fault]) -> bool {
                 && is_power_cut(next)
                 && next.target == Target::Same
                 && next.trigger.is_some_and(|trigger| trigger.after == After::Injection)
+        }
+        // A graceful shutdown may wait for a request on a dead connection, as that of etcd does.
+        (kind, later) if drops_connections(kind) => {
+            later.iter().all(|fault| fault.kind.process_state() != ProcessState::Stopped)
         }
         _ => true,
     })

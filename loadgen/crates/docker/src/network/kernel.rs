@@ -182,7 +182,7 @@ impl Kernel {
         agent.call(Request::Probe(address, PROBE_TIMEOUT + shape.opening_delay())).await
     }
 
-    /// The engine may restart a service by its policy, and the new namespace has no agent.
+    /// Until the load begins, the engine may restart a service by its policy, and the new namespace has no agent.
     async fn follow_restarts(&self) -> Result<(), DriverError> {
         let known =
             BTreeMap::from_iter(self.state.read().await.agents.iter().map(|(id, (pid, _))| (*id, *pid)));

@@ -141,7 +141,7 @@ impl Disks {
     /// Lets a node's disk see the `sync_file_range` of these processes, and of those that they start.
     pub async fn watch(&self, node: NodeId, pids: Vec<Pid>) {
         let watching = self.with(node, |disk| {
-            let errors = Vec::from_iter(pids.into_iter().filter_map(|pid| intercept::attach(pid).err()));
+            let errors = Vec::from_iter(pids.into_iter().filter_map(|pid| attach(pid).err()));
             disk.state.lock().unwatched = errors.into_iter().next();
             Ok(())
         });
@@ -226,7 +226,7 @@ impl NodeDisk {
         }
         if let Some(error) = &self.state.lock().unwatched {
             let why = format!("sync_file_range was ignored, because a process could not be traced: {error}");
-            caveats.push(Observation::text("unwatched", why));
+            caveats.push(Observation::text(finding::UNWATCHED, why));
         }
         Ok(caveats)
     }
@@ -237,6 +237,15 @@ impl NodeDisk {
         let why = format!("the node has written nothing to its data folder; {REMEDY}");
         Ok(is_unused.then(|| Observation::text(finding::NO_EFFECT, why)))
     }
+}
+
+/// Intercepts the system calls of a process. On a busy machine, it may not stop at the first attempt.
+fn attach(pid: Pid) -> std::io::Result<()> {
+    let is_busy = |error: &std::io::Error| error.kind() == std::io::ErrorKind::WouldBlock;
+    (0..5)
+        .map(|_| intercept::attach(pid))
+        .find(|result| !result.as_ref().is_err_and(is_busy))
+        .unwrap_or_else(|| intercept::attach(pid))
 }
 
 /// The fault of the file system, and the name and counter of its effect.

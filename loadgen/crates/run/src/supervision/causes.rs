@@ -54,17 +54,28 @@ impl Hit {
 }
 
 /// The index of the hit that explains an exit, which is noticed `now`: the first active one, or else the last one healed.
-pub(super) fn explain(hits: &[Hit], member: NodeId, exit: &Exit, now: Duration) -> Option<usize> {
+/// A member that `is_starting` has not been ready since its start.
+pub(super) fn explain(
+    hits: &[Hit],
+    member: NodeId,
+    exit: &Exit,
+    is_starting: bool,
+    now: Duration,
+) -> Option<usize> {
     let started = now.checked_sub(exit.age);
     let causes = hits.iter().enumerate().rev().filter(|(_, hit)| {
         let is_own = hit.member == member;
         let has_failed_start =
-            exit.age < SUCCESSFUL_START && started.is_some_and(|time| hit.lingers_at(time));
+            (is_starting || exit.age < SUCCESSFUL_START) && started.is_some_and(|time| hit.lingers_at(time));
         match exit.restart {
             _ if exit.follows_disk_error => is_own && hit.returns_disk_errors(),
+            _ if exit.is_fatal => false,
             // The run has started it without regard to `depends_on`.
             Restart::NoPolicy => {
-                !is_own && hit.member >= FIRST_SERVICE && hit.breaks_connections() && has_failed_start
+                !is_own
+                    && hit.member.max(member) >= FIRST_SERVICE
+                    && hit.breaks_connections()
+                    && has_failed_start
             }
             _ if is_own && (hit.ends_process() || hit.is_on_disk()) => false,
             _ if hit.breaks_connections() => started <= Some(hit.to) || has_failed_start,
@@ -85,7 +96,7 @@ mod tests {
     fn explains(name: &str, member: NodeId, life: [u64; 2], exit: &Exit) -> bool {
         let [from, to, started, now] = [20, 25, life[0], life[1]].map(Duration::from_secs);
         let hit = Hit { fault: 0, kind: FaultKind::named(name).unwrap(), member, from, to };
-        explain(&[hit], APP, &Exit { age: now.saturating_sub(started), ..exit.clone() }, now).is_some()
+        explain(&[hit], APP, &Exit { age: now.saturating_sub(started), ..exit.clone() }, false, now).is_some()
     }
 
     #[test]
@@ -103,6 +114,18 @@ mod tests {
         ] {
             assert_eq!(explains(name, member, life, &exit), expected, "{name} of {member}, {life:?}");
         }
+        assert!(!explains("kill", DB, [0, 21], &Exit { is_fatal: true, ..exit }));
+    }
+
+    #[test]
+    fn a_slow_start_of_a_service_may_fail_while_a_node_is_away() {
+        let [from, to, age, now] = [20, 25, 14, 40].map(Duration::from_secs);
+        let hits = [Hit { fault: 0, kind: FaultKind::named("kill").unwrap(), member: APP, from, to }];
+        let exit = Exit { age, ..Exit::default() };
+        assert_eq!(
+            [true, false].map(|is_starting| explain(&hits, DB, &exit, is_starting, now)),
+            [Some(0), None]
+        );
     }
 
     #[test]

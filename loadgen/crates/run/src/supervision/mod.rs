@@ -146,14 +146,24 @@ impl Supervisor {
         self.hits.lock().push(hit);
     }
 
-    /// Takes on a member that has exited while a heal started it. Returns whether it gets another attempt.
+    /// Takes on a member that did not get ready when a heal started it. Returns whether it gets another attempt.
     pub(crate) async fn retries(&self, fault: usize, id: NodeId) -> bool {
         let Some((driver, mut member)) = self.lock(id).await else { return false };
-        let Some(exit) = driver.take_exit(id).await else { return false };
+        let exit = driver.take_exit(id).await;
         let since = self.start.elapsed();
+        let Some(exit) = exit else {
+            // It may not get ready while another member has a fault.
+            let is_cause = |hit: &Hit| hit.member != id && hit.to >= since.saturating_sub(self.timeout);
+            let cause = self.hits.lock().iter().rposition(is_cause).filter(|_| driver.is_supervised(id));
+            let Some(hit) = cause else { return false };
+            let recovery = Recovery { hit, since, attempt: Duration::ZERO, follows_disk_error: false };
+            *member = Member { phase: Phase::Starting, recovery: Some(recovery) };
+            return true;
+        };
         let own = self.find(fault, id).filter(|_| exit.restart != Restart::NoPolicy);
-        let Some(hit) = explain(&self.hits.lock(), id, &exit, since).or(own) else { return false };
+        let Some(hit) = explain(&self.hits.lock(), id, &exit, true, since).or(own) else { return false };
         member.recovery = Some(Recovery { hit, since, attempt: exit.age, follows_disk_error: false });
+        member.phase = Phase::Starting;
         self.judge(id, &mut member, &exit);
         member.phase != Phase::Idle
     }
@@ -277,8 +287,12 @@ impl Supervisor {
             return;
         }
         let may_retry = restart != Restart::NoPolicy || member.phase != Phase::Idle;
-        let ongoing = member.recovery.filter(|_| may_retry && age < SUCCESSFUL_START && !follows_disk_error);
-        let cause = explain(&self.hits.lock(), id, exit, now).or(ongoing.map(|recovery| recovery.hit));
+        let is_starting = member.phase == Phase::Starting;
+        let has_failed_start =
+            (is_starting || age < SUCCESSFUL_START) && !follows_disk_error && !exit.is_fatal;
+        let ongoing = member.recovery.filter(|_| may_retry && has_failed_start);
+        let cause =
+            explain(&self.hits.lock(), id, exit, is_starting, now).or(ongoing.map(|recovery| recovery.hit));
         let Some(hit) = cause else {
             member.recovery = None;
             return self.give_up(id, member, Cause::Crash, evidence);
