@@ -101,7 +101,7 @@ impl Fault {
             }
             Err(error) => self.unshifted = Some(format!("its timed waits cannot be intercepted: {error}")),
             Ok(()) if has_absolute_timer(pid) => {
-                self.unshifted = Some("it sets a timerfd to a time of day".to_owned())
+                self.unshifted = Some("it sets a timerfd to a time of day".to_owned());
             }
             Ok(()) => {}
         }

@@ -139,7 +139,7 @@ impl Supervisor {
             _ if hit.ends_process() => *member = Member::default(),
             // Nothing else would use the disk.
             Phase::Due(_) if hit.is_on_disk() && !self.is_kept_down(id) => {
-                self.respawn(driver, id, &mut member).await
+                self.respawn(driver, id, &mut member).await;
             }
             _ => {}
         }
@@ -314,7 +314,7 @@ impl Supervisor {
                 *self.log.lock().exits.entry((hit, id)).or_default() += 1;
             }
             Err(why) => {
-                self.give_up(id, member, Cause::NotStarted, format!("{} {why}: {evidence}", self.name(id)))
+                self.give_up(id, member, Cause::NotStarted, format!("{} {why}: {evidence}", self.name(id)));
             }
         }
     }

@@ -86,7 +86,7 @@ fn serve() -> io::Result<()> {
         match request {
             Request::Set(peers, links) => answer(number, set(&forwarder, peers, links))?,
             Request::DropConnections(peer, cut, counted) => {
-                answer(number, drop_connections(&forwarder, (setup.host, peer), cut, &counted))?
+                answer(number, drop_connections(&forwarder, (setup.host, peer), cut, &counted))?;
             }
             Request::Counters(links) => {
                 let counters = Vec::from_iter(links.into_iter().map(|link| forwarder.counters(link)));

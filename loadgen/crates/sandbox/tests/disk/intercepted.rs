@@ -73,7 +73,7 @@ assert semaphore.acquire(timeout=600)";
     let mut patcher = Patcher::new().unwrap();
     for skew in [Skew::offset(-3_600_000), Skew::offset(3_600_000), Skew::stopped(-3_600_000)] {
         run("/".as_ref(), code, |pid| {
-            wait_until("it is patched", || patcher.apply(pid, Some(skew)).unwrap())
+            wait_until("it is patched", || patcher.apply(pid, Some(skew)).unwrap());
         });
     }
 }

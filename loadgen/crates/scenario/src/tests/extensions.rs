@@ -130,7 +130,7 @@ fn chaos_draws_them_when_it_names_them() {
 #[test]
 fn a_cluster_says_why_it_cannot_take_a_fault() {
     let obstacle = |cluster: &str, name| {
-        let inventory = crate::Inventory::new(&parse(&format!("{LEAST}{cluster}")).cluster);
+        let inventory = Inventory::new(&parse(&format!("{LEAST}{cluster}")).cluster);
         inventory.common_obstacle(&FaultKind::named(name).unwrap()).map(|obstacle| obstacle.to_string())
     };
     assert_eq!(obstacle(COMPOSE, "groups"), None);
