@@ -140,8 +140,12 @@ fn only_a_pool_with_a_timeout_recovers_from_a_silent_drop() {
     for (timeout_ms, code) in [(500, 0), (0, 1)] {
         let Some(project) = project(3, true, timeout_ms) else { return };
         let _shared = crate::ENGINE.blocking_read();
-        let options =
-            ["--duration=15s", "--set=pass.implied=['recovered']", "--fault=drop_connections:db@2s+1s"];
+        let options = [
+            "--duration=15s",
+            "--set=pass.implied=['recovered']",
+            "--set=client.timeouts={ convergence = '5s', final_read = '5s' }",
+            "--fault=drop_connections:db@2s+1s",
+        ];
         assert_eq!(project.run(&options).exits(code).evidence("dropped_connections"), [1.0]);
     }
 }

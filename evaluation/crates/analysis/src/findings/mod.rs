@@ -20,7 +20,7 @@ use loadgen_record::evidence::{
     ABSOLUTE_WAITS,
     finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED},
 };
-use loadgen_scenario::Implied;
+use loadgen_scenario::{Implied, fault::DropConnections};
 
 pub use self::finding::{Finding, Kind, Member, Rule, Variant};
 use crate::{failover::Failover, limit::LimitReport};
@@ -82,7 +82,8 @@ pub(crate) fn find_by(
         limits::name_the_error(run, &mut findings);
         findings.sort_by_key(|finding| finding.kind);
         for finding in &mut findings {
-            finding.excuse = side_effect(run, failovers, finding);
+            finding.excuse =
+                side_effect(run, failovers, finding).or_else(|| dead_connections(run, failovers, finding));
         }
     }
     // A crash explains why the run is not complete.
@@ -99,6 +100,20 @@ pub(crate) fn find_by(
         None => Some(finding.kind),
     });
     findings
+}
+
+/// Only a timeout reveals a connection that was dropped silently, and the load may have ended before that.
+fn dead_connections(run: &RunDirectory, failovers: &[Failover], finding: &Finding) -> Option<String> {
+    const TIMEOUT_S: f64 = 60.0;
+    let is_implied = matches!(finding.rule, Rule::Limit { implied: Some(_), .. } | Rule::NoOutage);
+    let until_s = finding.span_s.filter(|_| finding.kind == Kind::Outage).map_or(run.end_s(), |span| span.1);
+    let is_cause = |fault: &&Failover| {
+        let drop =
+            run.scenario.faults.get(fault.index).and_then(|fault| fault.kind.downcast::<DropConnections>());
+        drop.is_some_and(|drop| !drop.reset) && (0.0..TIMEOUT_S).contains(&(until_s - fault.asked_s))
+    };
+    let fault = failovers.iter().find(is_cause).filter(|_| is_implied && finding.is_failure())?;
+    Some(format!("fault {} left dead connections, which may take {TIMEOUT_S} s to time out", fault.index))
 }
 
 /// What a healed fault has left behind that may explain a finding.

@@ -44,6 +44,16 @@ fn an_outage_fails_unless_it_follows_a_fault_or_is_intended_or_of_an_earlier_rel
 }
 
 #[test]
+fn a_load_that_ends_soon_after_a_silent_drop_cannot_show_that_the_system_is_stuck() {
+    for (reset, verdict) in [(true, Verdict::Fail), (false, Verdict::Inconclusive)] {
+        let mut run = changed(15.0, fail);
+        run.history.operations.iter_mut().filter(|o| o.due_s() > 15.0).for_each(fail);
+        run.scenario.faults[0].kind = DropConnections { reset }.into();
+        assert_eq!(assess(&run).judgement.verdict, verdict);
+    }
+}
+
+#[test]
 fn one_kind_of_operation_can_have_an_outage() {
     let run = changed(6.0, |operation| {
         if operation.kind == loadgen_scenario::OperationKind::View {

@@ -5,11 +5,14 @@ use std::{cell::LazyCell, collections::BTreeMap};
 
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
-    FIRST_PEER,
+    FIRST_PEER, FIRST_SERVICE,
     limit::{Stalls, without_majority},
     quantity::counted,
 };
-use loadgen_scenario::{OperationId, OutcomeKind, fault::FaultKind};
+use loadgen_scenario::{
+    Inventory, OperationId, OutcomeKind,
+    fault::{Capability, FaultKind},
+};
 
 use crate::failover::{DECIDING_S, Failover};
 
@@ -119,7 +122,7 @@ pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: 
         answered_s.fold(f64::NEG_INFINITY, f64::max)
     });
     let (nobody, for_good): (Vec<_>, Vec<_>) =
-        nobody_left(&run.node_ids(), failovers).into_iter().partition(|time| time.1 <= *last_answer_s);
+        nobody_left(run, failovers).into_iter().partition(|time| time.1 <= *last_answer_s);
     let timeout_s = run.scenario.load.timeout.as_secs_f64();
     let is_left_out = |o: &Operation| {
         let due_s = o.due_s();
@@ -306,13 +309,22 @@ fn should_serve_from(run: &RunDirectory, failovers: &[Failover]) -> f64 {
     failovers.iter().map(|fault| healed_s(fault).unwrap_or(fault.injected_s)).fold(0.0, f64::max)
 }
 
-/// The times during which faults affected every node, in seconds.
-fn nobody_left(nodes: &[u64], failovers: &[Failover]) -> Vec<(f64, f64)> {
+/// The times during which faults affected every node, in seconds. They may all depend on any other service.
+fn nobody_left(run: &RunDirectory, failovers: &[Failover]) -> Vec<(f64, f64)> {
+    let nodes = run.node_ids();
+    let has_services = Inventory::new(&run.scenario.cluster).has_project();
     // The changes in the number of affected nodes.
     let mut changes: Vec<(f64, u64, i64)> = Vec::new();
-    let silences = |fault: &&Failover| FaultKind::named(&fault.kind).is_some_and(|kind| kind.silences());
-    for fault in failovers.iter().filter(silences) {
-        for &node in &fault.nodes {
+    for fault in failovers {
+        let Some(kind) = FaultKind::named(&fault.kind).filter(|kind| !kind.is_tolerable()) else { continue };
+        let affected = match &fault.nodes {
+            targets if targets.iter().any(|id| *id >= FIRST_SERVICE) => &nodes,
+            targets if kind.silences() || (has_services && kind.capability() == Capability::Network) => {
+                targets
+            }
+            _ => continue,
+        };
+        for &node in affected {
             changes.push((fault.asked_s, node, 1));
             changes.push((fault.healed_s.unwrap_or(f64::INFINITY), node, -1));
         }

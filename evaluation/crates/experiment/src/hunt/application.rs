@@ -113,7 +113,11 @@ impl Application {
             _ if rng.random_ratio(1, 3) => LONG,
             _ => MEDIUM,
         };
-        let mut fault = self.fault(kind, member, length, rng);
+        let mut fault = self.fault(kind.clone(), member, length, rng);
+        // Most programs cope with a reset, so the silent drop comes first.
+        if drops_connections(&kind) && !is_repeat {
+            fault.kind = kind;
+        }
         // While another member is slow, this one has more work half done.
         let slows_other = |pair: &&Pair| {
             pair.member != *member && matches!(pair.kind.name(), "link" | "pause" | "slow_sync")

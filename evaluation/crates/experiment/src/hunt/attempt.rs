@@ -72,6 +72,8 @@ pub(super) struct Outcome {
     pub(super) doubtful: Vec<(String, String)>,
     /// For how long no write had succeeded when the load ended.
     pub(super) outage_s: f64,
+    /// How long the load went on after the last heal.
+    pub(super) after_heal_s: f64,
     /// Whether a fifth of the operations were answered at once.
     pub(super) is_fast: bool,
     pub(super) pace: Pace,
@@ -129,6 +131,7 @@ fn examine(mut run: RunDirectory) -> Outcome {
         findings: findings.collect(),
         operations: assessment.total.offered,
         outage_s,
+        after_heal_s: end_s - healed_s,
         is_fast: 5 * fast.count() as u64 > assessment.total.offered,
         pace: pace(&run),
         ..Outcome::default()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use loadgen_scenario::{
-    After, Cluster, Fault, Inventory, SystemProperties, Target,
+    After, Cluster, Fault, Inventory, Obstacle, SystemProperties, Target,
     fault::{Capability, FaultKind, ProcessState},
 };
 
@@ -81,8 +81,10 @@ fn obstacle(kind: &FaultKind, inventory: &Inventory) -> Option<String> {
         return Some(obstacle.to_string());
     }
     let targets = inventory.members().iter().filter(|info| inventory.is_target(info));
+    let targets = targets.filter(|info| inventory.obstacle(kind, info) != Some(Obstacle::NoNode));
     let reasons = targets.map(|info| Some(format!("{}: {}", info.label, inventory.obstacle(kind, info)?)));
-    Some(reasons.collect::<Option<Vec<_>>>()?.join(". "))
+    let reasons = reasons.collect::<Option<Vec<_>>>()?;
+    Some(if reasons.is_empty() { Obstacle::NoNode.to_string() } else { reasons.join(". ") })
 }
 
 fn is_promised(kind: &FaultKind, cluster: &Cluster) -> bool {

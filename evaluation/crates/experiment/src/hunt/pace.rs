@@ -130,5 +130,5 @@ pub(super) fn restarts(kind: &FaultKind) -> bool {
 
 /// Whether connections stay dead after the heal.
 pub(super) fn drops_connections(kind: &FaultKind) -> bool {
-    kind.downcast::<DropConnections>().is_some()
+    kind.downcast::<DropConnections>().is_some_and(|drop| !drop.reset)
 }

@@ -24,6 +24,8 @@ use super::{
 const SOAK: Duration = Duration::from_secs(20);
 /// How long faults hit an application in a run. It takes long to start, so runs are longer than those of a cluster.
 const APPLICATION_RUN: Duration = Duration::from_secs(30);
+/// The further load after that, in which its connection pools recover.
+const APPLICATION_TAIL: Duration = Duration::from_secs(5);
 /// In this many runs, there are three such runs, and one that may destroy a node's data.
 const ROUND: u64 = 30;
 /// Keys in use at a time, and operations on each. Few keys show races; short-lived ones keep a lost write from being
@@ -74,6 +76,9 @@ impl Planner {
             let nodes = inventory.targets(kind).into_iter().filter(|info| info.member.service().is_none());
             nodes.count() == base.cluster.nodes as usize
         });
+        let mut pace = Pace::default();
+        // Until it is measured: services wait for health checks.
+        pace.restarts.extend(application.is_some().then_some(2.5));
         Self {
             inventory,
             application,
@@ -87,7 +92,7 @@ impl Planner {
             kinds,
             deck: AIMED.into_iter().rev().filter(|_| !settings.is_random).collect(),
             settings,
-            pace: Pace::default(),
+            pace,
             count: 0,
             has_headroom: false,
             suspect: None,
@@ -101,12 +106,13 @@ impl Planner {
         let Some(outcome) = outcome else { return };
         self.pace.add(&outcome.pace);
         self.has_headroom = outcome.is_fast;
-        let mut long = scenario.load.length() / 2;
-        if let Some(application) = &mut self.application {
+        let is_stuck = if let Some(application) = &mut self.application {
             application.learn(&scenario.faults, outcome);
-            long = long.min(APPLICATION_RUN / 4);
-        }
-        let is_stuck = outcome.outage_s > long.max(6 * self.pace.election()).as_secs_f64();
+            // Any fault may cause an outage here, so only the time after the last heal tells.
+            outcome.outage_s.min(outcome.after_heal_s) > APPLICATION_TAIL.as_secs_f64()
+        } else {
+            outcome.outage_s > (scenario.load.length() / 2).max(6 * self.pace.election()).as_secs_f64()
+        };
         if is_stuck && self.count >= self.next_suspect && !scenario.pass.implied.contains(&Implied::Recovered)
         {
             self.next_suspect = self.count + 6;
@@ -141,7 +147,7 @@ impl Planner {
         }
         let mut length = self.pace.end(&scenario.faults) + self.pace.tail(&scenario.faults);
         if self.application.is_some() {
-            length += APPLICATION_RUN / 8;
+            length += APPLICATION_TAIL;
         }
         if scenario.faults.is_empty() && !is_control {
             length = SOAK;
@@ -256,7 +262,8 @@ impl Planner {
         let is_raised =
             may_raise && load.arrival != Arrival::Closed && self.has_headroom && self.rng.random();
         // Races need concurrent operations.
-        if is_raised { (4.0 * peak).min(250.0).max(peak) } else { peak }
+        let factor = if self.application.is_some() { 2.0 } else { 4.0 };
+        if is_raised { (factor * peak).min(250.0).max(peak) } else { peak }
     }
 
     fn vary_load(&mut self, scenario: &mut Scenario) {
