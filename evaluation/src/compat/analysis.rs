@@ -58,7 +58,7 @@ pub struct Assessment {
 
 convert!(Assessment = evaluation_analysis::assessment::Assessment {
     judgement, kinds, checks, limits, series, caveat; total, by_operation, failovers, stalls, waits, errors
-} + { findings: Vec::new(), excludes_stalls: false });
+} + { findings: Vec::new(), properties: Vec::new(), excludes_stalls: false });
 
 impl Assessment {
     /// The inner assessment, without findings.

@@ -6,6 +6,7 @@ use evaluation_check::CheckReport;
 use evaluation_run::{ErrorCount, Operation, RunDirectory};
 use loadgen_record::{
     limit::Stalls,
+    properties::Property,
     statistics::{Latencies, LatencyRecorder, Precision},
 };
 use loadgen_scenario::{OperationId, OutcomeKind};
@@ -37,6 +38,8 @@ pub struct Assessment {
     pub kinds: Vec<KindFigures>,
     /// The results of the checkers.
     pub checks: Vec<CheckReport>,
+    /// What became of the user's own rules, the worst first.
+    pub properties: Vec<Property>,
     /// Which limits hold.
     pub limits: Vec<LimitReport>,
     /// The times in which the machine itself stalled.
@@ -171,7 +174,8 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         stalls,
         excludes_stalls: run.scenario.pass.limits.iter().any(|limit| limit.excludes_stalls),
         errors: run.history.errors.clone(),
-        caveat: run.scenario.load.arrival.caveat(),
+        caveat: run.scenario.load.arrival.caveat().filter(|_| !run.scenario.runs_commands()),
+        properties: run.properties.all.clone(),
         failovers,
     }
 }

@@ -3,7 +3,7 @@
 use evaluation_analysis::{
     anomalies::Episode,
     assessment::Assessment,
-    findings::{Finding, Kind},
+    findings::{Finding, Kind, Rule},
     verdict::Verdict,
 };
 use evaluation_run::RunDirectory;
@@ -24,9 +24,10 @@ pub(crate) fn moments(episode: &Episode<'_>) -> [f64; 2] {
 
 /// The failures of members or of the service that have a time, with their first and last moment.
 pub(crate) fn incidents(assessment: &Assessment) -> Vec<(&Finding, [f64; 2])> {
-    let findings = assessment
-        .failures()
-        .filter(|one| matches!(one.kind, Kind::Crash | Kind::Outage | Kind::NotRecovered));
+    let findings = assessment.failures().filter(|one| {
+        matches!(one.kind, Kind::Crash | Kind::Outage | Kind::NotRecovered)
+            || matches!(one.rule, Rule::Property(..))
+    });
     findings.filter_map(|one| one.span_s.map(|span| (one, span.into()))).take(MAX_EPISODES).collect()
 }
 

@@ -12,7 +12,12 @@ use evaluation_analysis::{
     waits::LONG_MS,
 };
 use evaluation_run::{LogLine, RunDirectory};
-use loadgen_record::{EventKind, quantity::thousands, statistics::Precision};
+use loadgen_record::{
+    EventKind,
+    properties::{Execution, Property},
+    quantity::thousands,
+    statistics::Precision,
+};
 use loadgen_scenario::custom::OperationNames;
 use maud::{Markup, html};
 
@@ -31,6 +36,9 @@ const MANY_EVENTS: usize = 40;
 /// How many of the longest waits are listed, and of the most frequent errors.
 const WAITS: usize = 10;
 const ERRORS: usize = 30;
+/// How many properties are listed, and how many executions of commands.
+const PROPERTIES: usize = 2000;
+const EXECUTIONS: usize = 300;
 
 /// Renders the report. `logs` are the lines around its anomalies.
 pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], logs: &[LogLine]) -> String {
@@ -39,6 +47,8 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], l
     let (near, others): (Vec<&Figure>, _) =
         figures.iter().partition(|figure| fault_of(figure, assessment).is_some());
     let mut sections = vec![
+        ("Properties", properties(assessment)),
+        ("Commands", executions(run)),
         ("Failover", failovers(run, assessment, &near)),
         ("Fault evidence", evidence(run)),
         ("Limits", limits(assessment)),
@@ -60,14 +70,17 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], l
         ("Scenario", scenario(run)),
         ("Files", files()),
     ];
-    sections.retain(|(_, content)| !content.0.is_empty());
+    let has_requests = !run.scenario.runs_commands();
+    sections.retain(|(title, content)| {
+        !content.0.is_empty() && (has_requests || !["Slowest requests", "Operations"].contains(title))
+    });
     let body = html! {
         h1 { (name) }
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
         (finding::finding(run, assessment, logs))
-        (tiles(assessment, run.scenario.operation_names()))
+        @if has_requests { (tiles(assessment, run.scenario.operation_names())) }
         nav.contents aria-label="Contents" { ul {
             @for (title, _) in &sections { li { a href={ "#" (anchor(title)) } { (title) } } }
         } }
@@ -114,6 +127,18 @@ fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Marku
             @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
         }
     }
+}
+
+fn properties(assessment: &Assessment) -> Markup {
+    let table = crate::properties::table(&assessment.properties, PROPERTIES);
+    html! { @if !table.rows.is_empty() { div.output { (list(&table, "Properties", Property::FILE)) } } }
+}
+
+fn executions(run: &RunDirectory) -> Markup {
+    let table = crate::properties::executions(&run.properties.executions, EXECUTIONS);
+    let content =
+        html! { @if !table.rows.is_empty() { div.output { (list(&table, "Commands", Execution::FILE)) } } };
+    folded(table.rows.len() > WAITS, "Each execution, with its output", &content)
 }
 
 fn evidence(run: &RunDirectory) -> Markup {

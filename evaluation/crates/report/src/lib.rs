@@ -15,6 +15,7 @@ mod html;
 pub mod markdown;
 #[doc(hidden)]
 pub mod page;
+mod properties;
 mod stages;
 pub mod summary;
 mod tables;

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use evaluation_analysis::{anomalies::episodes, assessment::Assessment, verdict::Verdict};
 use evaluation_check::CheckResult;
 use evaluation_run::{RunDirectory, escape::line};
-use loadgen_record::quantity::thousands;
+use loadgen_record::{properties::Property, quantity::thousands};
 
 use crate::{
     environment::{self, LogCell, NodeColumns},
@@ -57,6 +57,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
 
     describe_finding(&mut out, run, assessment);
 
+    list(&mut out, &crate::properties::table(&assessment.properties, 10 * FEW), Property::FILE);
     let kinds = words::kinds(&assessment.kinds);
     if !kinds.is_empty() {
         table(&mut out, &words::KINDS, 2);

@@ -22,7 +22,7 @@ pub struct Table {
 }
 
 impl Table {
-    fn of<T>(
+    pub(crate) fn of<T>(
         columns: &'static [&'static str],
         all: &[T],
         most: usize,

@@ -10,6 +10,7 @@ use evaluation_analysis::{
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
+use loadgen_record::properties::{Modality, Property, Source, Status};
 pub use loadgen_record::quantity::{bytes, latency, time};
 use loadgen_record::statuses::StatusCount;
 use loadgen_record::{
@@ -80,7 +81,9 @@ pub fn story(assessment: &Assessment) -> String {
 pub(crate) fn outline(assessment: &Assessment) -> String {
     let total = &assessment.total;
     let faults = &assessment.failovers;
+    let commands = commands(&assessment.properties);
     let mut parts = vec![match faults.as_slice() {
+        [] if commands.is_some() => "no faults".to_owned(),
         [] if total.ok < total.offered => {
             format!(
                 "no faults, {} of {} requests did not succeed",
@@ -113,7 +116,26 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
         _ => None,
     });
     parts.extend(findings.map(str::to_owned));
+    parts.extend(commands);
+    let mut properties = assessment.properties.iter();
+    if properties.clone().any(|one| one.passes > 0)
+        && properties.all(|one| one.status() >= Status::NotReached)
+    {
+        parts.push("no property violated".to_owned());
+    }
     parts.join(", ")
+}
+
+/// `38 of 40 commands succeeded`; `None` for another workload.
+pub(crate) fn commands(all: &[Property]) -> Option<String> {
+    let own = all.iter().filter(|one| one.source == Source::Command && one.kind == Modality::Always);
+    let (ok, others) =
+        own.map(|one| (one.passes, one.failures + one.ignored)).reduce(|a, b| (a.0 + b.0, a.1 + b.1))?;
+    Some(format!(
+        "{} of {} succeeded",
+        thousands(ok),
+        loadgen_record::quantity::counted(ok + others, "command")
+    ))
 }
 
 /// The longest outage at any fault, or above noise during its healing.

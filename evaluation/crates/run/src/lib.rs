@@ -50,6 +50,7 @@ use loadgen_record::{
     legacy,
     limit::{Recordings, Stalls},
     problems::NodeProblem,
+    properties::Properties,
     resources::{self, ResourceSample, Resources},
     statuses::{self, StatusCount},
     table::Storage,
@@ -164,6 +165,8 @@ pub struct RunDirectory {
     pub recorded_interruptions: Vec<Interruption>,
     /// The HTTP responses by operation and status.
     pub statuses: Vec<StatusCount>,
+    /// What became of the user's own rules and commands.
+    pub properties: Properties,
 }
 
 impl RunDirectory {
@@ -276,6 +279,7 @@ impl RunDirectory {
             kept: kept(path),
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
+            properties: Properties::read(path)?,
             problems,
             recorded_interruptions,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
@@ -312,6 +316,7 @@ impl RunDirectory {
             problems: Vec::new(),
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
+            properties: Properties::default(),
         }
     }
 
@@ -345,6 +350,9 @@ impl RunDirectory {
         let planned_s = self.phases().end_s();
         match self.manifest.interrupted {
             None => planned_s,
+            Some(_) if self.scenario.runs_commands() => {
+                self.properties.executions.iter().map(|one| one.to_s).fold(0.0, f64::max).min(planned_s)
+            }
             Some(_) => self.rows().last().map_or(0.0, |last| last.due_s()).min(planned_s),
         }
     }

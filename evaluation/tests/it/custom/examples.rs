@@ -161,3 +161,37 @@ fn replicated_servers_show_their_known_anomalies_only_with_the_unsafe_setting() 
         project.run(&options(&["--set", safe_setting])).is_consistent("operations checked");
     }
 }
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn the_balances_of_pgbench_survive_power_cuts() {
+    if has(&["pgbench", "/usr/lib/postgresql"]) && super::has_fuse() {
+        let run = example("postgres").run_file("pgbench.toml", &[]);
+        run.exits(0).has_property("balances", "pass").has_property("pgbench", "pass");
+    }
+}
+
+/// The tests of the example `etcd-tests` pass, and those of both SDKs fail with serializable reads.
+fn sdk_tests_find_stale_reads(project: &Project, file: &str) {
+    for (serializable, code, result) in [(false, 0, "pass"), (true, 1, "fail")] {
+        let run = project.run_file(file, &[&format!("--set=vars.serializable={serializable}")]);
+        run.exits(code).has_property("all members recover", "pass");
+        run.has_property("a read sees an acknowledged write", result)
+            .has_property("the revision never goes back", result);
+    }
+}
+
+/// It is one test, because only those that need Docker can reach the registries of the SDKs.
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn etcd_under_compose_and_as_processes_runs_the_same_sdk_tests() {
+    if !has(&["etcd", "cargo", "pip3"]) {
+        return;
+    }
+    let project = example("etcd-tests");
+    sdk_tests_find_stale_reads(&project, "scenario.toml");
+    if has(&["docker-compose"]) && can_cut_containers() {
+        let _shared = crate::ENGINE.blocking_read();
+        sdk_tests_find_stale_reads(&project, "compose.toml");
+    }
+}

@@ -20,6 +20,7 @@ mod overlaps;
 mod recovery;
 mod resources;
 mod restarts;
+mod rules;
 mod server;
 mod service_links;
 mod services;

@@ -68,3 +68,23 @@ fn the_scenario_that_init_writes_for_the_shop_runs() {
     assert!(code == 0 && printed.contains("GET /health at app:8080"), "{printed}");
     project.run_file("own.toml", &["--duration=3s", "--limit=failed == 0"]).exits(0);
 }
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn checks_in_a_service_find_the_dead_consumer() {
+    let _shared = crate::ENGINE.blocking_read();
+    let Some(project) = shop() else { return };
+    let history =
+        "--set=check.history={ service = 'db', history = true, command = ['sh', '-c', 'grep -c add >&2'] }";
+    // It holds once its first execution has been killed.
+    let killed = "--set=check.killed={ service = 'redis', timeout = '5s', command = ['sh', '-c', \
+        'read -r pid < /tmp/pid || { echo $$ > /tmp/pid; exec sleep 999; }; test ! -e /proc/$pid'] }";
+    let run = project.run(&[
+        "--set=vars.bug=dead-consumer",
+        "--set=client.timeouts.convergence=10s",
+        history,
+        killed,
+    ]);
+    run.exits(1).has_property("every-order-has-an-invoice", "fail");
+    run.has_property("killed", "pass").has_property("stock", "pass").has_property("history", "pass");
+}

@@ -235,6 +235,12 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
         None
     }
 
+    /// How commands run inside members, if these are containers.
+    #[doc(hidden)]
+    fn exec(&self) -> Option<&dyn crate::exec::Exec> {
+        None
+    }
+
     /// The processes of a node on this machine.
     #[doc(hidden)]
     fn pids(&self, _: NodeId) -> BoxFuture<'_, Vec<Pid>> {

@@ -36,6 +36,9 @@ pub struct Launch {
     pub temporary: Option<PathBuf>,
     /// The network namespace in which they run. They then also get a PID namespace, where that is possible.
     pub namespace: Option<String>,
+    /// Whether the supervisor ends with its command, and passes on the exit code as a shell does.
+    #[serde(default)]
+    pub is_job: bool,
 }
 
 impl Launch {

@@ -14,6 +14,7 @@ mod driver;
 pub mod error;
 #[doc(hidden)]
 pub mod evidence;
+pub mod exec;
 #[doc(hidden)]
 pub mod launch;
 pub mod link;
@@ -23,6 +24,7 @@ pub mod operator;
 pub mod options;
 pub mod pool;
 pub mod retention;
+pub mod sdk;
 #[doc(hidden)]
 pub mod spec;
 #[doc(hidden)]

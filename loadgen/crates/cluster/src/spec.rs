@@ -131,6 +131,8 @@ pub struct DriverOptions {
     pub faulty_services: Vec<String>,
     /// Whether a fault will remove the data of a node.
     pub wipes: bool,
+    /// The folder in which each member gets one for its [assertions](crate::sdk), if these are collected.
+    pub assertions: Option<PathBuf>,
 }
 
 impl DriverOptions {
@@ -144,6 +146,7 @@ impl DriverOptions {
             seed,
             limits: NodeLimits::default(),
             wipes: false,
+            assertions: None,
             faulty_disks: false,
             faulty_services: Vec::new(),
             retention,

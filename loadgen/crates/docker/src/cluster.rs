@@ -1,6 +1,10 @@
 //! A cluster of containers, whichever system they run.
 
-use std::{fmt, path::PathBuf, sync::Arc};
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{Arc, atomic::Ordering},
+};
 
 use futures_util::future::{BoxFuture, join_all};
 use loadgen_cluster::{
@@ -11,6 +15,7 @@ use loadgen_cluster::{
     disk::FaultyDisks,
     error::LocalError,
     evidence::Observation,
+    exec::Exec,
     operator::Operator,
     pool::Launcher,
     spec::{Blueprint, NodeSpec, Placement},
@@ -102,7 +107,13 @@ impl Cluster for ContainerCluster {
 
     fn services(&self) -> Vec<(NodeId, String)> {
         let others = self.resources.project.iter().flat_map(|project| &project.others);
-        (FIRST_SERVICE..).zip(others.map(|other| other.service.clone())).collect()
+        let all = (FIRST_SERVICE..).zip(others.map(|other| other.service.clone()));
+        all.filter(|(id, _)| !self.container(*id).is_ok_and(|one| one.is_exempt.load(Ordering::SeqCst)))
+            .collect()
+    }
+
+    fn exec(&self) -> Option<&dyn Exec> {
+        Some(self)
     }
 
     fn processes(&self, node: NodeId) -> BoxFuture<'_, Option<usize>> {

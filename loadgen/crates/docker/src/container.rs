@@ -75,6 +75,8 @@ pub(crate) struct Container {
     pub(crate) policy: Mutex<Option<Policy>>,
     /// Whether the run judges all its exits.
     pub(crate) is_supervised: AtomicBool,
+    /// Whether it runs test commands, and so takes no faults.
+    pub(crate) is_exempt: AtomicBool,
     /// While it is throttled, its own CPU limit: `NanoCpus`, period and quota.
     own_cpus: Mutex<Option<[i64; 3]>>,
     /// How much of the log file is from the containers that it has replaced.
@@ -102,6 +104,7 @@ impl Container {
             is_silent: AtomicBool::default(),
             policy: Mutex::default(),
             is_supervised: AtomicBool::default(),
+            is_exempt: AtomicBool::default(),
             own_cpus: Mutex::default(),
             earlier_log_bytes: AtomicU64::default(),
         })

@@ -38,6 +38,9 @@ impl ContainerCluster {
     pub(crate) async fn spawn(&self, container: &Container) -> Result<(), DriverError> {
         if !container.engine.is_up(&container.name).await? {
             self.set_silent(container, false).await?;
+            if let Some(root) = &self.resources.options.assertions {
+                loadgen_cluster::sdk::rotate(&root.join(container.label())).map_err(DriverError::new)?;
+            }
             self.start_container(container).await?;
             self.resources.forget_disk_errors(container.id);
         }

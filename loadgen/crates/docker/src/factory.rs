@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::Path, sync::Arc};
 use bollard::models::{
     ContainerCreateBody, HostConfig, Mount, MountVolumeOptions, PortBinding, VolumeCreateRequest,
 };
-use loadgen_cluster::{DriverError, error::at_path, spec::NodeSpec};
+use loadgen_cluster::{DriverError, error::at_path, sdk, spec::NodeSpec};
 
 use crate::{
     container::Container,
@@ -16,7 +16,7 @@ use crate::{
     engine::Engine,
     error::failed,
     files, image,
-    mount::volume,
+    mount::{Access, bind, volume},
     resources::Resources,
 };
 
@@ -112,10 +112,15 @@ impl Factory {
         // An anonymous volume takes the files, because the root may be read-only.
         let mut mounts = vec![volume(&node.name, DATA), Mount { source: None, ..volume("", FILES) }];
         mounts.extend(self.image_volumes(node, &image).await?);
+        let mut env = spec.env.clone();
+        if let Some(root) = &self.resources.options.assertions {
+            mounts.push(bind(&crate::sdk::create(root, &node.label())?, sdk::MOUNT, Access::Write)?);
+            env.extend(sdk::env(Path::new(sdk::MOUNT), sdk::LOCAL));
+        }
         let body = ContainerCreateBody {
             image: Some(image),
             cmd,
-            env: Some(spec.env.iter().map(|(name, value)| format!("{name}={value}")).collect()),
+            env: Some(env.iter().map(|(name, value)| format!("{name}={value}")).collect()),
             labels: Some(self.resources.labels()),
             healthcheck: is_confined.then(no_health_check),
             networking_config: self.resources.subnet.map(|subnet| at(&network, subnet.node(node.id))),

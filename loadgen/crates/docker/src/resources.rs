@@ -69,12 +69,19 @@ pub(crate) struct Generator {
 
 impl Resources {
     /// Connects to the engines, removes the remains of crashed runs, and starts a watchdog on each host.
-    pub(crate) async fn open(options: DriverOptions, run: String) -> Result<Self, DriverError> {
+    pub(crate) async fn open(mut options: DriverOptions, run: String) -> Result<Self, DriverError> {
         let mut engines = try_join_all(options.hosts.iter().map(Engine::at)).await?;
         if engines.is_empty() {
             let engine = Engine::connect().await?;
             engine.ensure_reachable().await?;
             engines.push(engine);
+        }
+        if let Some(root) = &options.assertions
+            && !(options.hosts.is_empty()
+                && root.to_str().is_some()
+                && crate::sdk::shares_files(&engines[0]).await)
+        {
+            options.assertions = None;
         }
         let swept: usize = try_join_all(engines.iter().map(owner::sweep)).await?.into_iter().sum();
         if swept > 0 {

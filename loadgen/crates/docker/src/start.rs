@@ -277,8 +277,7 @@ async fn from_compose(
         all.push((*id, format!("n{id}"), node));
     }
     for (id, service) in (FIRST_SERVICE..).zip(&project.others) {
-        let is_taken = all.iter().any(|(_, folder, _)| *folder == service.name);
-        all.push((id, format!("{}{}", service.name, if is_taken { ".service" } else { "" }), service));
+        all.push((id, crate::compose::label(service, &ids), service));
     }
     for (id, folder, found) in all {
         let folder = resources.options.folder.join(folder);

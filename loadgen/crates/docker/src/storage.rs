@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use loadgen_cluster::{DriverError, spec::DriverOptions};
+use loadgen_cluster::{DriverError, sdk, spec::DriverOptions};
 use loadgen_drivers::disks::{self, Disks};
 use rustix::mount::{UnmountFlags, unmount};
 use veil_types::NodeId;
@@ -32,6 +32,9 @@ pub(crate) async fn folders(engine: &Engine, container: &str) -> Result<Vec<Fold
     let mut folders = Vec::new();
     for mount in mounts {
         if mount.rw != Some(true) || !matches!(mount.typ.as_deref(), Some("volume" | "bind")) {
+            continue;
+        }
+        if mount.destination.as_deref() == Some(sdk::MOUNT) {
             continue;
         }
         let mut folder = Folder {

@@ -29,6 +29,7 @@ mod operations;
 mod outcome;
 #[doc(hidden)]
 pub mod problems;
+pub mod properties;
 pub mod quantity;
 mod readback;
 #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! `problems.csv`: the nodes that crashed, or were not back after the last heal.
 
-use std::{io::ErrorKind, path::Path};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
@@ -56,10 +56,7 @@ impl NodeProblem {
     /// # Errors
     /// If the file exists, but cannot be read or is malformed.
     pub fn read(run: &Path) -> Result<Vec<Self>, RecordError> {
-        match rows::read(&run.join(FILE)) {
-            Err(RecordError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-            rows => rows,
-        }
+        rows::read_optional(&run.join(FILE))
     }
 
     /// Writes them into a run directory, if there are any.
@@ -67,7 +64,6 @@ impl NodeProblem {
     /// # Errors
     /// If the file cannot be written.
     pub fn write(run: &Path, problems: &[Self]) -> Result<(), RecordError> {
-        let kept = &problems[..problems.len().min(Self::MAX_ROWS)];
-        if kept.is_empty() { Ok(()) } else { rows::write(&run.join(FILE), kept) }
+        rows::write_optional(&run.join(FILE), problems)
     }
 }

@@ -1,6 +1,6 @@
 //! Tables of a run directory: CSV files with a header.
 
-use std::{collections::BTreeSet, fs::File, path::Path};
+use std::{collections::BTreeSet, fs::File, io::ErrorKind, path::Path};
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -36,6 +36,19 @@ pub(crate) fn read<T: Row>(path: &Path) -> Result<Vec<T>, RecordError> {
         rows.push(row);
     }
     Ok(rows)
+}
+
+/// Reads a table that only exists if it has rows.
+pub(crate) fn read_optional<T: Row>(path: &Path) -> Result<Vec<T>, RecordError> {
+    match read(path) {
+        Err(RecordError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        rows => rows,
+    }
+}
+
+/// Writes as much of such a table as can be read back.
+pub(crate) fn write_optional<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> {
+    if rows.is_empty() { Ok(()) } else { write(path, &rows[..rows.len().min(T::MAX_ROWS)]) }
 }
 
 /// Checks that a column does not contain more different nodes than a cluster can have.

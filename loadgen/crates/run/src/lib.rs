@@ -27,6 +27,7 @@ mod probe;
 mod progress;
 mod readback;
 mod redaction;
+mod rules;
 mod social;
 mod stages;
 mod start;
@@ -41,6 +42,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use futures_util::future::OptionFuture;
 use tokio::{sync::watch, time::Instant};
 use veil_env::executor;
 
@@ -166,18 +168,33 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     });
     let supervisor = Arc::new(Supervisor::new(cluster.clone(), scenario, start));
     let supervised = async {
-        let ended =
-            load(scenario, targets, pool, (&observer, &journal, &supervisor), &watching, start, &stop).await;
+        let loading = Box::pin(load(
+            scenario,
+            targets,
+            pool,
+            (&observer, &journal, &supervisor),
+            &watching,
+            start,
+            &stop,
+        ));
+        let ended = match system.rules() {
+            Some(rules) => rules.beside(loading, start, &stop).await,
+            None => loading.await,
+        };
         let longest_stall = stalls.longest();
         // Peers log users in, so they end before the nodes are read back.
         if let Some(peers) = peers {
             peers.end().await;
         }
-        let _step = Step::begin("reading the final state of every node");
+        let step = Step::begin("reading the final state of every node");
         supervisor.settle(stop.clone()).await;
         let ids = system.ids().await;
         let readback = system.read_back(&ids).await;
         let stages = system.stages(&ids).await;
+        drop(step);
+        if let Some(rules) = system.rules() {
+            rules.conclude(!ended.events.is_empty(), &stop).await;
+        }
         supervisor.settle(stop.clone()).await;
         (ended, longest_stall, ids, readback, stages)
     };
@@ -194,6 +211,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     manifest::add_nodes(&mut manifest, system.nodes(), &ids);
     ended.failures.extend(system.failure().map(|why| Interruption::new(Cause::ClientFailed, why)));
     let mut problems = system.problems();
+    let seen = OptionFuture::from(system.rules().map(|rules| rules.finish(start))).await;
     drop(system);
     // Before anything is written: this deletes the data of the nodes, which may have filled the disk.
     for (processes, offset) in [(cluster, 0), (database, FIRST_DATABASE - 1)] {
@@ -230,6 +248,9 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let mut events: Vec<Event> = ended.events.into_iter().chain(observed.leaders).collect();
     events.sort_by(|a, b| a.completed_s.total_cmp(&b.completed_s));
     write_events(&folder.join(file::EVENTS), &events)?;
+    if let Some(seen) = seen {
+        seen.judge(&folder, &events, started).write(&folder)?;
+    }
     let gathered = gather::gather(&folder, &parts, ended.counted, started, scenario.operation_names())?;
     ended.failures.extend(gathered.flaws.iter().map(|flaw| Interruption::new(Cause::HistoryDamaged, flaw)));
     let clock_error = ended.clock_error.unwrap_or_default();

@@ -50,6 +50,8 @@ impl Redaction {
 
 impl Drop for Redaction {
     fn drop(&mut self) {
+        // Assertions are in `properties.csv` by now. Most runs have no such folder.
+        let _ = fs::remove_dir_all(self.run.join(loadgen_cluster::sdk::ROOT));
         if self.secrets.is_empty() {
             return;
         }

@@ -52,6 +52,11 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
     DriverOptions {
         faulty_disks,
         faulty_services,
+        assertions: cluster
+            .custom
+            .as_ref()
+            .filter(|custom| custom.collects_assertions)
+            .map(|_| run.join(loadgen_cluster::sdk::ROOT)),
         wipes: scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Membership),
         hosts: hosts_in_use(cluster.driver, &cluster.hosts),
         limits: cluster.limits,

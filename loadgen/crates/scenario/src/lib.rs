@@ -94,6 +94,11 @@ impl Scenario {
         self.operation_names().of(operation)
     }
 
+    /// Whether its workload is `commands`, so that it has no requests.
+    pub fn runs_commands(&self) -> bool {
+        self.cluster.custom.as_ref().is_some_and(|custom| custom.commands.is_some())
+    }
+
     /// Whether checkers read its history. Those of Veil always do, even if they are not required.
     #[doc(hidden)]
     pub fn checks_history(&self) -> bool {

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    custom::{actions, client, node, request, timeouts, workload},
+    custom::{actions, checks, client, logs, node, request, timeouts, workload},
     keys::{Key, REQUIRED, Table},
     tables::{self, chaos, cluster, fault, hosts, load, pass, system},
 };
@@ -71,6 +71,8 @@ pub fn tables() -> Vec<&'static Table> {
         request::RequestKeys::table(),
         request::ResponseKeys::table(),
         workload::WorkloadKeys::table(),
+        checks::CheckKeys::table(),
+        logs::LogKeys::table(),
     ]
 }
 

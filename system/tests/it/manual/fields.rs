@@ -46,6 +46,8 @@ pub fn run_fields(root: &Path) -> String {
         ("events.csv", "Event"),
         ("evidence.csv", "EvidenceRow"),
         ("problems.csv", "NodeProblem"),
+        ("properties.csv", "Property"),
+        ("commands.csv", "Execution"),
         ("nodes.csv", "NodeSample"),
         ("resources.csv", "ResourceSample"),
         ("statuses.csv", "StatusCount"),

@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 
 use evaluation_run::RunDirectory;
-use loadgen_record::{FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE, interruption::Cause};
+use loadgen_record::{
+    FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE,
+    interruption::Cause,
+    properties::{Modality, Source},
+};
 use loadgen_scenario::{HistoryCheck, Implied};
 
 /// What was found. The failures come first, by their seriousness. The others make a run inconclusive.
@@ -19,6 +23,10 @@ pub enum Kind {
     Outage,
     /// A member or the service did not come back.
     NotRecovered,
+    /// A test command exited with an error that no fault excuses.
+    CommandFailed,
+    /// A member logged a line that it must not.
+    LogMatch,
     /// A member's use of a resource grows without bound.
     Leak,
     /// A limit of the scenario is not met.
@@ -50,6 +58,8 @@ impl Kind {
             Self::Diverged => "diverged",
             Self::Outage => "outage",
             Self::NotRecovered => "not_recovered",
+            Self::CommandFailed => "command_failed",
+            Self::LogMatch => "log_match",
             Self::Leak => "leak",
             Self::Limit => "limit",
             Self::Unavailable => "unavailable",
@@ -84,6 +94,8 @@ pub enum Rule {
         /// The condition, unless the limit is written in the scenario.
         implied: Option<Implied>,
     },
+    /// A property of the user's holds.
+    Property(Source, Modality),
     /// No member exits by itself.
     NoCrash,
     /// Every member starts again after a fault.
@@ -107,6 +119,7 @@ impl Rule {
             Self::Check(check) => check.name(),
             Self::Limit { implied: Some(implied), .. } => implied.name(),
             Self::Limit { text, .. } => text,
+            Self::Property(source, _) => source.name(),
             Self::NoCrash => "no_crash",
             Self::Restarts => "restarts",
             Self::Serves => "serves",
@@ -127,6 +140,8 @@ pub enum Variant {
     Interruption(Cause),
     /// The type of a fault that proves nothing.
     FaultType(String),
+    /// The name of a property.
+    Property(String),
     /// No request that a limit covers was due.
     NothingDue,
 }
@@ -137,7 +152,7 @@ impl Variant {
         match self {
             Self::Anomaly(name) => (*name).to_owned(),
             Self::Interruption(cause) => cause.name(),
-            Self::FaultType(name) => name.clone(),
+            Self::FaultType(name) | Self::Property(name) => name.clone(),
             Self::NothingDue => "nothing_due".to_owned(),
         }
     }

@@ -1,6 +1,6 @@
 //! Finds every reason why a run does not pass. A pass requires, of Veil and of any other system:
 //!
-//! 1. Every answer is right.
+//! 1. Every answer is right, and every rule of the user's holds.
 //! 2. Every node is back after the last heal, and none has crashed.
 //! 3. There is no outage without a fault.
 //! 4. Nothing leaks.
@@ -13,6 +13,7 @@ mod limits;
 mod members;
 mod outage;
 mod plan;
+mod properties;
 
 use evaluation_check::CheckReport;
 use evaluation_run::RunDirectory;
@@ -20,6 +21,7 @@ use loadgen_record::evidence::{
     ABSOLUTE_WAITS,
     finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED},
 };
+use loadgen_record::properties::Modality;
 use loadgen_scenario::{Implied, fault::DropConnections};
 
 pub use self::finding::{Finding, Kind, Member, Rule, Variant};
@@ -75,6 +77,7 @@ pub(crate) fn find_by(
             findings.extend(outage::longest(run, failovers));
         }
         findings.extend(members::leaks(run));
+        findings.extend(properties::find(run, failovers));
     }
     findings.extend(checks::undecided(run, checks));
     findings.extend(limits.iter().filter_map(|limit| limits::not_met(run, failovers, limit)));
@@ -118,11 +121,18 @@ fn dead_connections(run: &RunDirectory, failovers: &[Failover], finding: &Findin
 
 /// What a healed fault has left behind that may explain a finding.
 fn side_effect(run: &RunDirectory, failovers: &[Failover], finding: &Finding) -> Option<String> {
+    // The user's rules have the excuses of what they resemble. One that does not hold in time may only be late.
+    let kind = match finding.rule {
+        Rule::Property(_, Modality::Eventually) if finding.is_failure() => Kind::NotRecovered,
+        _ if finding.kind == Kind::CommandFailed => Kind::NotRecovered,
+        _ if finding.kind == Kind::LogMatch => Kind::Crash,
+        _ => finding.kind,
+    };
     let earlier =
         failovers.iter().filter(|fault| finding.span_s.is_none_or(|(from_s, _)| fault.asked_s <= from_s));
     earlier.flat_map(|fault| run.evidence.of(fault.index)).find_map(|row| {
         let is_same_member = finding.members.iter().any(|member| member.id == row.node);
-        let what = match (row.what.as_str(), finding.kind) {
+        let what = match (row.what.as_str(), kind) {
             (ACCEPTED, Kind::Crash | Kind::NotRecovered) if is_same_member => "damaged files",
             (ABSOLUTE_WAITS, Kind::Outage | Kind::NotRecovered | Kind::Unavailable)
                 if finding.rule != Rule::Restarts =>

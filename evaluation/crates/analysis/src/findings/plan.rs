@@ -35,8 +35,7 @@ pub(super) fn ineffective_faults(run: &RunDirectory) -> impl Iterator<Item = Fin
 }
 
 pub(super) fn no_requests(run: &RunDirectory) -> Option<Finding> {
-    run.rows()
-        .is_empty()
+    (run.rows().is_empty() && !run.scenario.runs_commands())
         .then(|| Finding::new(Kind::NoRequests, Rule::AsPlanned, "the run has no requests".to_owned()))
 }
 

@@ -20,6 +20,10 @@ pub(crate) const AT_THE_END: &str = "every kind of operation was answered at the
 /// Evaluates the implied limits of a run, in the order of reports, except those that the scenario disables.
 pub(super) fn evaluate(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<LimitReport> {
     let mut reports = Vec::new();
+    // They are all about requests.
+    if run.scenario.runs_commands() {
+        return reports;
+    }
     for implied in Implied::ALL.into_iter().filter(|implied| run.scenario.pass.implied.contains(implied)) {
         let mut add = |text: &str, found: Found| reports.push(report(implied, text, found));
         match implied {

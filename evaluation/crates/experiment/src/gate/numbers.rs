@@ -108,6 +108,9 @@ fn blind(assessment: &Assessment) -> BTreeSet<String> {
     let is_late = assessment.finding(Kind::GeneratorLate).is_some();
     let reasons = assessment.findings.iter().filter_map(|finding| match (finding.kind, &finding.rule) {
         (Kind::GeneratorLate, _) => Some("the load generator was late".to_owned()),
+        (Kind::Undecided, Rule::Property(source, _)) => {
+            Some(format!("{} {:?} could not be decided", source.name(), finding.variant.as_ref()?.name()))
+        }
         (Kind::Undecided, Rule::Check(check)) => {
             Some(format!("check {} could not be completed", check.name()))
         }

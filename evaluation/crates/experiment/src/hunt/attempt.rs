@@ -9,7 +9,10 @@ use evaluation_analysis::{
     findings::{Kind, Rule},
 };
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::{Event, EventKind};
+use loadgen_record::{
+    Event, EventKind,
+    properties::{Property, Source},
+};
 use loadgen_run::{Retention, RunOptions, cli::Reseed};
 use loadgen_scenario::{
     Implied, Inventory, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState,
@@ -77,6 +80,8 @@ pub(super) struct Outcome {
     /// Whether a fifth of the operations were answered at once.
     pub(super) is_fast: bool,
     pub(super) pace: Pace,
+    /// The user's own, without counter-examples.
+    pub(super) properties: Vec<Property>,
 }
 
 /// Makes the run, and prints its outcome as JSON.
@@ -127,9 +132,11 @@ fn examine(mut run: RunDirectory) -> Outcome {
             fault: found.fault,
         });
     let fast = run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
+    let commands = run.properties.executions.iter().filter(|one| one.source == Source::Command);
     let mut outcome = Outcome {
         findings: findings.collect(),
-        operations: assessment.total.offered,
+        operations: assessment.total.offered + commands.count() as u64,
+        properties: run.properties.all.iter().map(|one| Property { detail: None, ..one.clone() }).collect(),
         outage_s,
         after_heal_s: end_s - healed_s,
         is_fast: 5 * fast.count() as u64 > assessment.total.offered,
@@ -172,15 +179,15 @@ fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
         let evidence = finding.evidence.first()?;
         match (finding.kind, &finding.rule) {
             (Kind::Undecided, Rule::Check(check)) => Some(format!("check {}: {evidence}", check.name())),
+            (_, Rule::Property(..)) if !finding.is_failure() => Some(finding.reason()),
             (Kind::Incomplete, _) => Some(evidence.clone()),
             (_, Rule::Restarts | Rule::Serves) if finding.excuse.is_some() => Some(evidence.clone()),
             _ => None,
         }
     });
+    let is_idle = !run.scenario.runs_commands() && acknowledged_s(run).next().is_none();
     // The scenario may have turned off the limit on missing history.
-    doubt
-        .or_else(|| run.history_flaw.clone())
-        .or_else(|| acknowledged_s(run).next().is_none().then(|| "no write succeeded".to_owned()))
+    doubt.or_else(|| run.history_flaw.clone()).or_else(|| is_idle.then(|| "no write succeeded".to_owned()))
 }
 
 fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {
@@ -222,7 +229,9 @@ fn pace(run: &RunDirectory) -> Pace {
         let is_crash = kind.process_state() == ProcessState::Killed;
         pace.restarts.extend(is_crash.then_some(healed.completed_s - healed.invoked_s));
         let (from_s, ends): (_, Vec<_>) = match fault.target {
-            Target::All if is_crash => (healed.completed_s, acknowledged_s(run).collect()),
+            Target::All if is_crash && !run.scenario.runs_commands() => {
+                (healed.completed_s, acknowledged_s(run).collect())
+            }
             Target::Leader if kind.ends_tenure() => (
                 injected.completed_s,
                 events(run, EventKind::Leader).map(|event| event.completed_s).collect(),

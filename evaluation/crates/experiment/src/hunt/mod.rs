@@ -10,6 +10,7 @@ mod jobs;
 mod pace;
 mod plan;
 mod pool;
+mod properties;
 mod reduce;
 mod summary;
 #[cfg(test)]
@@ -34,7 +35,10 @@ use evaluation_run::escape;
 use humantime::format_duration;
 use loadgen_console::{self as console, signals::Stops};
 use loadgen_run::cli::RunArgs;
-use loadgen_scenario::{After, Fault, Implied, Scenario, custom::Route};
+use loadgen_scenario::{
+    After, Fault, Implied, Metric, Scenario,
+    custom::{Driving, Route},
+};
 use serde_json::json;
 
 pub use self::attempt::{AttemptArgs, attempt};
@@ -87,8 +91,8 @@ impl HuntArgs {
         self.junit.as_deref()
     }
 
-    /// The scenario without what the hunt chooses itself.
-    fn base(&self) -> anyhow::Result<Scenario> {
+    /// The scenario without what the hunt chooses itself, and whether limits were all that checked its answers.
+    fn base(&self) -> anyhow::Result<(Scenario, bool)> {
         anyhow::ensure!(
             self.run.nodes.is_none(),
             "--nodes: a hunt only takes running nodes from node.address or --url"
@@ -104,14 +108,28 @@ impl HuntArgs {
                 "note: the hunt draws its own faults instead of the scenario's; see --only and --exclude",
             );
         }
-        if scenario.pass.limits.iter().any(|limit| limit.resource().is_none()) {
+        let drops_limits = scenario.pass.limits.iter().any(|limit| limit.resource().is_none());
+        let has_dropped_checks = drops_limits && !judges_answers(&scenario);
+        if drops_limits {
             console::aside("warning: a hunt only judges limits on resources; `evaluation run` judges all");
         }
         scenario.pass.limits.retain(|limit| limit.resource().is_some());
         scenario.pass.implied = vec![Implied::WholeHistory];
         scenario.clone().settle()?;
-        Ok(scenario)
+        Ok((scenario, has_dropped_checks))
     }
+}
+
+/// Whether a wrong answer is a finding without the scenario's limits.
+fn judges_answers(scenario: &Scenario) -> bool {
+    let Some(custom) = scenario.cluster.custom.as_ref().filter(|_| !scenario.checks_history()) else {
+        return true;
+    };
+    // A client program may report wrong answers as errors, and leave them to such a limit.
+    let counts_errors =
+        scenario.pass.limits.iter().any(|limit| matches!(limit.metric, Metric::Count(_) | Metric::OkRatio));
+    !custom.judged_operations().is_empty()
+        && (matches!(custom.client.driving, Driving::Http(_)) || !counts_errors)
 }
 
 /// Hunts, and prints the result. It does so even if a signal ends the hunt early.
@@ -119,10 +137,10 @@ impl HuntArgs {
 /// # Errors
 /// If the scenario cannot be run on this machine, or the result cannot be written.
 pub fn main(args: &HuntArgs, detail: Detail) -> anyhow::Result<ExitCode> {
-    let base = args.base()?;
+    let (base, has_dropped_checks) = args.base()?;
     let pool = Pool::new(&args.run.output, args.run.name(), args.run.keep_data)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let summary = runtime.block_on(async {
+    let mut summary = runtime.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let interrupt = async {
             stops.next().await;
@@ -135,6 +153,7 @@ pub fn main(args: &HuntArgs, detail: Detail) -> anyhow::Result<ExitCode> {
             never = interrupt => never,
         }
     })?;
+    summary.has_dropped_checks = has_dropped_checks;
     report(args, &summary, detail)
 }
 

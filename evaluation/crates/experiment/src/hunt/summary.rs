@@ -4,13 +4,17 @@ use std::{collections::BTreeMap, fmt, path::PathBuf};
 
 use evaluation_analysis::verdict::Verdict;
 use evaluation_run::escape;
-use loadgen_record::quantity::counted;
+use loadgen_record::{properties::Status, quantity::counted};
 use serde::Serialize;
 
-use super::{attempt::Outcome, coverage::Coverage};
+use super::{attempt::Outcome, coverage::Coverage, properties::Totals};
 
 /// How many reasons for undecided runs are listed.
 const LISTED: usize = 3;
+/// How many properties that were not reached are.
+const UNREACHED: usize = 20;
+const ONLY_LIMITS: &str = "the scenario's only checks are limits, which a hunt drops because faults break them; replace them \
+                           with answers of type = \"violation\", or add a [check]";
 
 /// The runs of a search, without those that shrink a finding.
 #[derive(Debug, Default, Serialize)]
@@ -30,6 +34,10 @@ pub(super) struct Summary {
     pub(super) not_tried: BTreeMap<String, String>,
     pub(super) smallest: Option<Smallest>,
     pub(super) coverage: Coverage,
+    properties: Totals,
+    /// Whether limits were dropped from a scenario whose workload checks nothing.
+    #[serde(skip)]
+    pub(super) has_dropped_checks: bool,
 }
 
 /// The smallest scenario that failed.
@@ -56,6 +64,7 @@ impl Summary {
 
     pub(super) fn add(&mut self, outcome: &Outcome) {
         self.operations += outcome.operations;
+        self.properties.add(&outcome.properties);
         for (kind, why) in outcome.doubtful.iter().filter(|(kind, _)| !self.faults.contains_key(kind)) {
             self.not_tried.insert(kind.clone(), why.clone());
         }
@@ -84,6 +93,7 @@ impl Summary {
         let doubt = match self.runs {
             _ if self.interrupted.is_some() => self.interrupted.clone(),
             0 => Some("no run ended in time; raise --time-limit".to_owned()),
+            _ if self.has_dropped_checks && !self.properties.examine_data() => Some(ONLY_LIMITS.to_owned()),
             _ if self.faults.is_empty() => Some("no fault took effect in a decided run".to_owned()),
             runs if 2 * self.undecided > runs => {
                 Some(format!("{} of {runs} runs were undecided", self.undecided))
@@ -116,6 +126,17 @@ impl fmt::Display for Summary {
         }
         for (index, line) in self.coverage.table().iter().enumerate().filter(|_| !self.faults.is_empty()) {
             row(if index == 0 { "tried" } else { "" }, line)?;
+        }
+        let [passed, unreached] =
+            [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
+        if passed + unreached > 0 {
+            row("properties", &format!("{passed} passed, {unreached} not reached"))?;
+        }
+        for property in self.properties.with(Status::NotReached).take(UNREACHED) {
+            row("not reached", &format!("{} ({})", property.title(), property.kind.name()))?;
+        }
+        if unreached > UNREACHED {
+            row("", "--json lists the others")?;
         }
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         self.not_tried.iter().for_each(|(what, why)| by_reason.entry(why).or_default().push(what));

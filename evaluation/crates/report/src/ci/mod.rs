@@ -10,10 +10,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use evaluation_analysis::{assessment::Assessment, findings::Rule, limit::LimitReport, verdict::Verdict};
+use evaluation_analysis::{
+    assessment::Assessment,
+    findings::{Rule, Variant},
+    limit::LimitReport,
+    verdict::Verdict,
+};
 use evaluation_check::CheckResult;
 use evaluation_run::RunDirectory;
 use loadgen_console as console;
+use loadgen_record::properties::Status;
 
 /// Several results that belong together.
 #[derive(Debug, Clone, PartialEq)]
@@ -152,11 +158,23 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
         };
         Case { name: format!("limit {text}"), outcome }
     });
+    let properties = assessment.properties.iter().map(|property| {
+        let rule = Rule::Property(property.source, property.kind);
+        let variant = Some(Variant::Property(property.name.clone()));
+        let outcome = match assessment.findings.iter().find(|one| one.rule == rule && one.variant == variant)
+        {
+            Some(finding) if finding.is_failure() => Outcome::Failed(crate::properties::example(property)),
+            Some(finding) => Outcome::Undecided(finding.reason()),
+            None if property.status() == Status::Pass => Outcome::Passed,
+            None => Outcome::Skipped(property.status().label().to_owned()),
+        };
+        Case { name: format!("{} ({})", property.title(), property.kind.name()), outcome }
+    });
     let judgement = &assessment.judgement;
     Suite {
         name: run.manifest.scenario.clone(),
         verdict: Outcome::of(judgement.verdict, &judgement.reasons),
-        cases: checks.chain(limits).collect(),
+        cases: checks.chain(properties).chain(limits).collect(),
     }
 }
 

@@ -45,6 +45,7 @@ pub(super) struct Data {
     pub(super) faults: Vec<Lasting>,
     pub(super) leaders: Vec<Lasting>,
     pub(super) anomalies: Vec<Lasting>,
+    pub(super) commands: Vec<Lasting>,
 }
 
 /// Operations, by column. Where nothing ended in some way, the list is empty.
@@ -122,6 +123,7 @@ impl Data {
             faults: faults(run, assessment),
             leaders: leaders(run),
             anomalies: anomalies(run, assessment, end_s),
+            commands: commands(run, end_s),
         }
     }
 }
@@ -228,6 +230,24 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
         }
     }
     all
+}
+
+fn commands(run: &RunDirectory, end_s: f64) -> Vec<Lasting> {
+    const MAX: usize = 500;
+    let executions =
+        crate::properties::notable(&run.properties.executions, MAX).into_iter().map(|one| Lasting {
+            from: one.from_s.min(end_s * 0.99),
+            to: Some(one.to_s.min(end_s)),
+            label: format!("{}: {}", one.name, one.result()),
+            told: format!(
+                "{}: {}, {}\n{}",
+                one.name,
+                one.result(),
+                crate::properties::duration(one),
+                one.output
+            ),
+        });
+    executions.collect()
 }
 
 fn anomalies(run: &RunDirectory, assessment: &Assessment, end_s: f64) -> Vec<Lasting> {

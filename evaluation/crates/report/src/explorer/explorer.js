@@ -288,6 +288,7 @@
     }
     lane(byId("explore-faults"), data.faults);
     lane(byId("explore-anomalies"), data.anomalies);
+    lane(byId("explore-commands"), data.commands);
     lane(byId("explore-leaders"), data.leaders);
     const [first, last] = [view.from, view.to].map((at) => Math.round(at / data.column_s));
     const counts = ["offered", ...OUTCOMES].map((name) => `${number(sum(view.operation[name], first, last))} ${name}`);

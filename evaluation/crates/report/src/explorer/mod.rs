@@ -52,6 +52,9 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> Markup {
                 div.lane id="explore-anomalies" hidden[data.anomalies.is_empty()] {
                     @for episode in &data.anomalies { (span(episode)) }
                 }
+                div.lane id="explore-commands" hidden[data.commands.is_empty()] {
+                    @for execution in &data.commands { (span(execution)) }
+                }
                 div.lane id="explore-leaders" { @for leader in &data.leaders { (span(leader)) } }
             }
             script type="application/json" id="explore-data" { (PreEscaped(json)) }

@@ -4,6 +4,7 @@ mod capacity;
 mod closeup;
 mod columns;
 mod ecdf;
+mod executions;
 mod experiment;
 mod goodput;
 mod lane;

@@ -27,6 +27,7 @@ use loadgen_scenario::OutcomeKind;
 use super::{
     Sketch,
     columns::{Column, columns},
+    executions,
     lane::{self, Bar, LANE, Look},
     latency, machine,
     plot::{self, LEFT, MANY_FAULTS, Mark, Plot, RIGHT},
@@ -53,6 +54,9 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
         told(0.5),
         told(0.99),
     );
+    let commands = crate::words::commands(&assessment.properties);
+    let caption =
+        commands.map_or(caption, |counts| format!("Commands and faults on one time axis: {counts}."));
     vec![Sketch::new("timeline", caption, draw(run, assessment))]
 }
 
@@ -62,10 +66,13 @@ fn draw(run: &RunDirectory, assessment: &Assessment) -> Drawing {
     let x = Scale::linear((0.0, end_s), (LEFT, RIGHT));
 
     drawing.head(&run.manifest.name, (LEFT, 28.0), 17.0);
-    let mut y = 62.0;
-    y = rates(&mut drawing, run, assessment, x, y);
-    y = anomaly_lanes(&mut drawing, run, assessment, x, y);
-    y = latency::panel(&mut drawing, run, assessment, x, y + 44.0);
+    let mut y = 26.0;
+    if !run.scenario.runs_commands() {
+        y = rates(&mut drawing, run, assessment, x, y + 36.0);
+        y = anomaly_lanes(&mut drawing, run, assessment, x, y);
+        y = latency::panel(&mut drawing, run, assessment, x, y + 44.0);
+    }
+    y = executions::lanes(&mut drawing, &run.properties.executions, &assessment.failovers, x, y);
     y = machine::lane(&mut drawing, run, assessment, x, y);
     y = lanes(&mut drawing, run, x, y, &assessment.failovers);
     plot::time_axis(&mut drawing, &x, y, "time (s)");

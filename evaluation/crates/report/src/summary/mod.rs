@@ -8,7 +8,10 @@ mod finding;
 
 use std::collections::BTreeMap;
 
-use loadgen_record::{Containers, Machine, NodeLimits, NodeManifest, StageSample, formats};
+use loadgen_record::{
+    Containers, Machine, NodeLimits, NodeManifest, StageSample, formats,
+    properties::{Property, Status},
+};
 use loadgen_scenario::custom::OperationNames;
 use serde::Serialize;
 
@@ -311,6 +314,19 @@ pub(crate) struct AddedFields {
     /// The HTTP responses by operation and status; only with HTTP templates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     statuses: Vec<loadgen_record::statuses::StatusCount>,
+    /// The user's own rules, the worst first; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    properties: Vec<PropertyResult>,
+}
+
+/// A row of `properties.csv` with its result.
+#[derive(Serialize)]
+struct PropertyResult {
+    /// `pass`, `fail`, `inconclusive` or `not_reached`.
+    result: Status,
+    /// The row.
+    #[serde(flatten)]
+    property: Property,
 }
 
 impl AddedFields {
@@ -318,6 +334,9 @@ impl AddedFields {
         Self {
             findings: assessment.findings.iter().map(Finding::of).collect(),
             statuses: run.statuses.clone(),
+            properties: (run.properties.all.iter().cloned())
+                .map(|property| PropertyResult { result: property.status(), property })
+                .collect(),
         }
     }
 }

@@ -7,7 +7,10 @@ use evaluation_analysis::{
 };
 use evaluation_check::{CheckReport, CheckResult};
 use evaluation_run::RunDirectory;
-use loadgen_record::quantity::{counted, thousands, time};
+use loadgen_record::{
+    properties::{Property, Source, Status},
+    quantity::{counted, thousands, time},
+};
 use loadgen_scenario::{HistoryCheck, OutcomeKind, custom::OperationNames};
 
 use super::Detail;
@@ -25,9 +28,11 @@ pub(super) fn all(
     let failed = run.filter(|_| assessment.judgement.verdict == Verdict::Fail);
     let names = run.map(|run| run.scenario.operation_names()).unwrap_or_default();
     let hit_leader = assessment.failovers.iter().all(|fault| fault.elect != Elect::NotLeader);
-    vec![
+    let commands = words::commands(&assessment.properties);
+    let mut rows = vec![
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
         ("requests", vec![requests(&assessment.total, run.and_then(request_rate))]),
+        ("commands", Vec::from_iter(commands.clone())),
         ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
         ("latency", latencies(assessment, names)),
@@ -36,11 +41,28 @@ pub(super) fn all(
         ("evidence", run.map(|run| evidence(run, detail)).unwrap_or_default()),
         ("growth", run.map(|run| growth(run, detail)).unwrap_or_default()),
         ("checks", checks(&assessment.checks, detail)),
+        ("properties", properties(&assessment.properties, detail)),
         ("violation", violations(&assessment.checks, detail)),
         ("limits", limits(assessment, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
         ("note", notes(assessment, failed)),
-    ]
+    ];
+    let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log);
+    rows.retain(|(label, _)| match *label {
+        "requests" | "latency" | "slowest" => commands.is_none(),
+        "limits" => commands.is_none() || !assessment.limits.is_empty(),
+        "checks" => !has_own_checks || !assessment.checks.is_empty(),
+        _ => true,
+    });
+    rows
+}
+
+/// The reasons name those that failed.
+fn properties(all: &[Property], detail: Detail) -> Vec<String> {
+    let listed = all.iter().filter(|one| detail == Detail::Full || one.status() == Status::NotReached);
+    let entries =
+        listed.map(|one| format!("{} ({}): {}", one.title(), one.kind.name(), one.status().label()));
+    crate::properties::counts(all).into_iter().chain(shorten(entries, detail)).collect()
 }
 
 /// Requests sent per second after the warm-up; `None` if the run ended before that.
@@ -139,6 +161,10 @@ fn slowest(assessment: &Assessment, detail: Detail, names: OperationNames) -> Ve
 }
 
 fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec<String> {
+    // Without requests, downtime is not measured.
+    if words::commands(&assessment.properties).is_some() {
+        return shorten(assessment.failovers.iter().map(injection), detail);
+    }
     if detail == Detail::Full || assessment.failovers.len() <= FEW {
         return assessment.failovers.iter().map(|one| fault(one, names)).collect();
     }
@@ -153,9 +179,12 @@ fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     shorten(entries, detail)
 }
 
+fn injection(fault: &Failover) -> String {
+    format!("{} {} at {:.1} s", fault.node_names(), participle(fault), fault.injected_s)
+}
+
 fn fault(fault: &Failover, names: OperationNames) -> String {
-    let mut parts =
-        vec![format!("{} {} at {:.1} s", fault.node_names(), participle(fault), fault.injected_s)];
+    let mut parts = vec![injection(fault)];
     match fault.elect {
         Elect::After { ms, node, .. } => parts.push(format!("n{node} elected after {}", time(ms))),
         Elect::Never => parts.push("no new leader".to_owned()),

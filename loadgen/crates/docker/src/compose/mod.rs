@@ -22,6 +22,7 @@ use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError,
     compose::{ComposeOptions, External, MissingPart},
+    sdk,
     spec::DriverOptions,
 };
 use serde_json::{Value, json};
@@ -97,7 +98,10 @@ impl Project {
                 taken: &taken_subnets(engine).await?,
                 offset: std::process::id().to_le_bytes()[0],
             };
-            let plan = Plan::new(&config, &inputs).map_err(DriverError::new)?;
+            let mut plan = Plan::new(&config, &inputs).map_err(DriverError::new)?;
+            if let Some(root) = &driver.assertions {
+                collect_assertions(&mut plan, root, ids)?;
+            }
             for warning in &plan.warnings {
                 loadgen_console::aside(format_args!("warning: {warning}"));
             }
@@ -148,6 +152,30 @@ impl Project {
     pub(crate) fn sidecar(&self, index: usize) -> Option<&String> {
         recreate::sidecar(&self.services, &self.nodes[index].name)
     }
+}
+
+/// The name of the folders of a service that is not one of these nodes.
+pub(crate) fn label(service: &Container, nodes: &[NodeId]) -> String {
+    let is_taken = nodes.iter().any(|id| format!("n{id}") == service.name);
+    format!("{}{}", service.name, if is_taken { ".service" } else { "" })
+}
+
+/// Gives each container its folder in `root`, and points the SDKs to it.
+fn collect_assertions(plan: &mut Plan, root: &Path, ids: &[NodeId]) -> Result<(), DriverError> {
+    let nodes = ids.iter().map(|id| format!("n{id}")).zip(&plan.nodes);
+    for (label, container) in nodes.chain(plan.others.iter().map(|other| (label(other, ids), other))) {
+        let mount =
+            json!({ "type": "bind", "source": crate::sdk::create(root, &label)?, "target": sdk::MOUNT });
+        let service = &mut plan.config["services"][&container.name];
+        service["volumes"] = config::items(&service["volumes"]).iter().cloned().chain([mount]).collect();
+        for (name, value) in sdk::env(Path::new(sdk::MOUNT), sdk::LOCAL) {
+            match &mut service["environment"] {
+                Value::Array(variables) => variables.push(format!("{name}={value}").into()),
+                variables => variables[name] = value.into(),
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Whether nothing uses a port of this machine. The engine may bind ports that this process may not.

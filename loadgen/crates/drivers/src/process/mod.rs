@@ -23,6 +23,7 @@ use loadgen_cluster::{
     evidence::Observation,
     launch::Launch,
     operator::Operator,
+    sdk,
     spec::{Blueprint, DriverOptions, Incarnation, Layout, NodeSpec, Placement, Routing},
     supervision::Supervision,
 };
@@ -81,6 +82,10 @@ impl Node {
 
     fn write_files(&self) -> Result<(), DriverError> {
         self.spec().files.iter().try_for_each(|(name, text)| self.folders.write(name, text))
+    }
+
+    fn rotate_assertions(&self) -> Result<(), DriverError> {
+        self.folders.assertions.iter().try_for_each(|folder| sdk::rotate(folder).map_err(at_path(folder)))
     }
 
     fn does_not_start(&self, reason: impl Into<Explanation>) -> DriverError {
@@ -156,6 +161,7 @@ impl Processes {
         }
         let log = &node.process.log;
         for command in &node.spec().init {
+            node.rotate_assertions()?;
             let init = Launch { commands: vec![command.clone()], ..self.launch(node) };
             let limit = node.spec().ready_timeout;
             let late = |_| {
@@ -175,11 +181,12 @@ impl Processes {
     /// What a supervisor has to run for a node.
     fn launch(&self, node: &Node) -> Launch {
         let spec = node.spec();
+        let assertions = node.folders.assertions.iter().flat_map(|folder| sdk::env(folder, sdk::LOCAL));
         Launch {
             parent: std::process::id(),
             commands: spec.commands.clone(),
             folder: Some(node.folders.dir.clone()),
-            env: spec.env.clone(),
+            env: spec.env.clone().into_iter().chain(assertions).collect(),
             clears_env: spec.clears_env,
             user: node.folders.user,
             temporary: node.folders.temporary.as_ref().map(|folder| folder.path().to_owned()),
@@ -222,6 +229,7 @@ impl Processes {
             self.wiring.fabric.iter().for_each(|fabric| fabric.assign(process.id, root));
             self.disks.forget_errors(process.id);
         };
+        node.rotate_assertions()?;
         let is_supervisor = !self.layout.is_self_contained;
         process.start(self.command(node)?, is_supervisor, spec.ready_timeout, assign).await
     }

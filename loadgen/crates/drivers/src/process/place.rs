@@ -3,7 +3,7 @@
 use std::{
     fs, io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    os::unix::fs::{PermissionsExt as _, chown},
+    os::unix::fs::{PermissionsExt as _, chown, symlink},
     path::{Path, PathBuf},
 };
 
@@ -89,6 +89,8 @@ pub(super) struct Folders {
     /// Where its files are.
     pub(super) dir: PathBuf,
     pub(super) data: PathBuf,
+    /// Where it writes assertions.
+    pub(super) assertions: Option<PathBuf>,
     /// The user and group of its processes.
     pub(super) user: Option<(u32, u32)>,
     /// Holds files and data if that user cannot enter the run directory.
@@ -112,7 +114,8 @@ impl Folders {
         // The names of another system's files could collide with the run's.
         let dir = if layout.is_self_contained { home.clone() } else { home.join("files") };
         let log = LogWatcher::start(record.join("log.txt")).map_err(at_path(&record))?;
-        let folders = Self {
+        let mut folders = Self {
+            assertions: None,
             _log: log,
             record,
             dir,
@@ -122,6 +125,15 @@ impl Folders {
             retention: options.retention.clone(),
         };
         [&home, &folders.dir, &folders.data].into_iter().try_for_each(|path| folders.make(path))?;
+        if let Some(root) = &options.assertions {
+            let mut folder = root.join(process_name(id));
+            if is_unreachable {
+                let link = std::mem::replace(&mut folder, home.join("sdk"));
+                fs::create_dir_all(root).and_then(|()| symlink(&folder, &link)).map_err(at_path(&link))?;
+            }
+            folders.make(&folder)?;
+            folders.assertions = Some(folder);
+        }
         Ok(folders)
     }
 

@@ -9,6 +9,7 @@ use loadgen_record::{
     evidence::Evidence,
     file,
     limit::{Judged, LimitReport},
+    properties::{Properties, Property, Status},
 };
 use loadgen_scenario::Scenario;
 use veil_types::in_json;
@@ -32,7 +33,15 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
     let storage = loadgen_record::table::Storage::for_run(folder, &scenario, &manifest);
     let judged = Judged::with_storage(folder, &scenario, &manifest, &storage)?;
     let doubts = Evidence::read(folder)?.doubts();
-    let code = exit_code(&judged, manifest.complete && doubts.is_empty());
+    let mut open = Properties::read(folder)?.all;
+    open.retain(|property| property.status() <= Status::Inconclusive);
+    for Property { source, name, .. } in &open {
+        console::aside(format_args!(
+            "{} {name:?} did not pass: `evaluation report` judges it",
+            source.name()
+        ));
+    }
+    let code = exit_code(&judged, manifest.complete && doubts.is_empty() && open.is_empty());
     if json {
         let told = serde_json::json!({
             "folder": in_json(folder),

@@ -1,7 +1,7 @@
 //! `init`: writes one of the examples in `loadgen/examples`, which this program contains, a scenario for a Compose
 //! project, or a workflow for CI.
 
-use std::{fs, path::PathBuf};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::builder::PossibleValuesParser;
@@ -16,6 +16,9 @@ use super::{
 /// The start of `[node]` where isolation works. Examples that do not set `network` run anywhere.
 const ISOLATED: &str = "\n[node]\nnetwork = \"isolated\"    # Or \"shared\", to reach other servers.\n";
 
+/// What precedes `[load]` in a scenario that says nothing about logs.
+const LOGS: &str = "\n[logs]\nstandard = true    # Panics, failed assertions, and sanitizer and race reports fail a run.\n\n[load]\n";
+
 macro_rules! examples {
     ($($name:literal: $($file:literal)*;)*) => {
         [$(($name, &[$(($file, include_str!(concat!("../../../../examples/", $name, "/", $file)))),*])),*]
@@ -23,13 +26,16 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 13] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 14] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
     "redis-sentinel": "scenario.toml" "single.toml" "power-cut.toml" "client.py";
-    "postgres": "scenario.toml" "power-cut.toml" "client.py";
+    "postgres": "scenario.toml" "pgbench.toml" "power-cut.toml" "client.py";
     "etcd": "scenario.toml" "admin.sh";
     "etcd-compose": "scenario.toml" "compose.yaml" "build-image.sh";
+    "etcd-tests": "scenario.toml" "compose.toml" "compose.yaml" "build.sh" "build-image.sh" "counter/Cargo.toml"
+        "counter/src/main.rs" "tests/helper_etcd.py" "tests/first_ready.py" "tests/parallel_driver_register.py"
+        "tests/eventually_agree.py";
     "shop": "scenario.toml" "compose.yaml" "Dockerfile" ".dockerignore" "requirements.txt" "schema.sql" "app.py" "worker.py"
         "backends.py" "bugs.py" "local-images.sh";
     "last-write-wins": "scenario.toml" "store.py";
@@ -88,8 +94,13 @@ pub fn init(InitArgs { name, folder, scenario, workflow }: &InitArgs) -> anyhow:
     let isolates = !has_containers && !sets_network && can_isolate()?;
     for (file, text) in files {
         let path = folder.join(file);
+        fs::create_dir_all(path.parent().unwrap_or(&folder))?;
         let text = if isolates { text.replace("\n[node]\n", ISOLATED) } else { (*text).to_owned() };
+        let text = if text.contains("standard = ") { text } else { text.replace("\n[load]\n", LOGS) };
         super::create(&path, &text).with_context(|| format!("{}: cannot be created", path.display()))?;
+        if file.starts_with("tests/") && text.starts_with("#!") {
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
+        }
         console::print(&format!("{}\n", path.display()))?;
     }
     let scenario = folder.join("scenario.toml");

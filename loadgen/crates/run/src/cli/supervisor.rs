@@ -32,6 +32,8 @@ use tokio::signal::unix::{SignalKind, signal};
 const REQUESTS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
 /// The number of nodes that a custom system can have.
 const MAX_NODES: u8 = 9;
+/// The exit code of a job that cannot be started, as in a shell.
+const NOT_STARTED: u8 = 127;
 
 /// Runs a [`Launch`], which is in this file; with `-`, in the environment. With `@network`, keeps an isolated network.
 /// With `@disk`, serves a faulty disk. With `@links`, disturbs the links of a container.
@@ -45,9 +47,11 @@ pub(super) fn main(config: &Path) -> ExitCode {
     if config == Path::new("@network") {
         return network::keeper_main();
     }
-    read(config).and_then(|launch| run(&launch)).unwrap_or_else(|error| {
+    let launch = read(config);
+    let is_job = launch.as_ref().is_ok_and(|launch| launch.is_job);
+    launch.and_then(|launch| run(&launch)).unwrap_or_else(|error| {
         console::aside(console::sentence(&error));
-        ExitCode::FAILURE
+        if is_job { NOT_STARTED.into() } else { ExitCode::FAILURE }
     })
 }
 
@@ -106,6 +110,10 @@ async fn supervise(launch: &Launch, side: Option<Side>) -> anyhow::Result<ExitCo
     };
     loop {
         match wait(WaitOptions::NOHANG) {
+            Ok(Some((pid, status))) if launch.is_job && started.iter().any(|(own, _)| *own == Some(pid)) => {
+                let code = status.exit_status().or(status.terminating_signal().map(|signal| 128 + signal));
+                return Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX).into());
+            }
             // The init process has said why.
             Ok(Some((_, status)))
                 if matches!(side, Some(Side::Parent(_))) && status.exit_status() == Some(1) =>

@@ -1,9 +1,14 @@
 //! `try`: starts the nodes of a custom system, performs each operation once, and says what is wrong.
 
-use std::{path::PathBuf, process::ExitCode, time::Duration};
+use std::{
+    path::PathBuf,
+    process::ExitCode,
+    time::{Duration, SystemTime},
+};
 
 use anyhow::Context as _;
 use loadgen_console::{self as console, signals::Stops};
+use loadgen_record::properties::Property;
 use loadgen_scenario::{
     Inventory, Scenario, ScenarioText,
     custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
@@ -87,6 +92,7 @@ async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) ->
     let Scenario { load, .. } = &options.scenario;
     let system = CustomSystem::start(options, &options.out).await?;
     let cluster = system.nodes().cluster.clone().context("no node was started")?;
+    let (start, started) = (Instant::now(), SystemTime::now());
     let performed = async {
         for member in cluster.members() {
             console::print(&format!("n{} is ready at {}\n", member.id, member.client))?;
@@ -163,9 +169,26 @@ async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) ->
         Ok(())
     };
     let performed = performed.await;
+    if performed.is_ok() {
+        system.rules.try_each().await;
+    }
+    let seen = system.rules.finish(start).await;
     drop(system);
     cluster.end().await;
-    performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))
+    performed.and(cluster.panic().map_or(Ok(()), |crash| Err(anyhow::anyhow!(crash))))?;
+    show_properties(&seen.judge(&options.out, &[], started).all)
+}
+
+/// Lists what became of the user's rules. The error is the first that is violated or undecided.
+fn show_properties(properties: &[Property]) -> anyhow::Result<()> {
+    for property in properties.iter().filter(|one| one.passes > 0 || one.detail.is_some()) {
+        let title = property.title().replace(veil_types::is_unprintable, " ");
+        console::print(&format!("{title}: {}\n", property.status().label()))?;
+    }
+    match properties.iter().find_map(|one| Some((one, one.detail.as_ref()?))) {
+        Some((one, detail)) => anyhow::bail!("{} {:?}: {detail}", one.source.name(), one.name),
+        None => Ok(()),
+    }
 }
 
 /// Sends each request of the load once, after those whose values it needs.

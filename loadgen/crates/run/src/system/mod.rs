@@ -15,7 +15,7 @@ use veil_client::ClientError;
 use veil_env::network::Network;
 use veil_types::NodeId;
 
-use crate::{RunError, RunOptions, observe::Observer};
+use crate::{RunError, RunOptions, observe::Observer, rules::Rules};
 
 /// The number of the node at each address.
 pub(crate) type NodeIds = BTreeMap<String, NodeId>;
@@ -48,6 +48,11 @@ pub(crate) trait SystemUnderTest: Send + Sync {
     /// Makes nodes that listen ready for load.
     fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
         Box::pin(ready(Ok(())))
+    }
+
+    /// The user's own rules and test commands.
+    fn rules(&self) -> Option<&Rules> {
+        None
     }
 
     /// How many users are registered before the load.

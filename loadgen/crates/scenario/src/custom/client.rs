@@ -26,8 +26,10 @@ table! {
     ClientKeys "client" "`[client]`" {
         /// a program that speaks JSON lines; [Clients](../testing/your-own-system.md#clients) explains this table
         command: Vec<Template> = command().only_for(ClientProgram);
-        /// its environment variables
+        /// its environment variables, and those of [test commands](../testing/commands.md)
         env: Vec<(String, Template)> = env().only_for(ClientProgram);
+        /// its operations with [your own names](../testing/rules.md#in-a-client-program), and their weights
+        operations: Option<NamedRequests> = map(number()).read(operations).optional().only_for(ClientProgram);
         /// client processes per node and load generator, up to 256
         processes: u32 = count(1..=256).or(4).only_for(ClientProgram);
         /// concurrent requests per client process
@@ -127,13 +129,24 @@ pub enum Route {
 }
 
 impl Client {
-    pub(super) fn read(item: &Item, ports: &[(String, Option<u16>)], model: Model) -> Result<Self, Invalid> {
-        let keys = ClientKeys::of(item)?;
-        let settings = HttpSettings::read(&keys)?;
-        let mut named = None;
+    pub(super) fn read(
+        keys: &ClientKeys,
+        ports: &[(String, Option<u16>)],
+        model: Model,
+    ) -> Result<Self, Invalid> {
+        let settings = HttpSettings::read(keys)?;
+        let mut named = keys.operations()?;
+        if named.is_some() && model != Model::Load {
+            let wrong = format!("cannot be combined with the workload {}", model.name());
+            return Err(keys.invalid("operations", wrong, "no workload.name"));
+        }
+        let has_commands = model == Model::Commands;
+        let of_program = ClientKeys::table().keys.iter().filter(|key| key.scope == Some(ClientProgram));
+        let of_program =
+            of_program.filter(|key| !has_commands || key.name != "env").find_map(|key| keys.get(key.name));
         let (driving, has_setup, has_status) = match keys.http() {
             Some(http) => {
-                if let Some(item) = ClientKeys::table().given(ClientProgram, &keys) {
+                if let Some(item) = of_program {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
                 let (requests, is_named) = requests(&http, ports, &settings, model)?;
@@ -145,8 +158,9 @@ impl Client {
                 let [has_setup, has_status] = ["setup", "status"].map(has);
                 (Driving::Http(requests), has_setup, has_status)
             }
+            None if has_commands && of_program.is_none() => (Driving::Http(BTreeMap::new()), false, false),
             None => {
-                if let Some(item) = ClientKeys::table().given(Http, &keys) {
+                if let Some(item) = ClientKeys::table().given(Http, keys) {
                     return Err(
                         item.invalid("is a setting of client.http", "no such key with a client program")
                     );
@@ -165,7 +179,7 @@ impl Client {
         if route == Route::Leader && !has_status {
             return Err(keys.invalid("route", "no leader is known", super::NEEDS_STATUS));
         }
-        let timeouts = Timeouts::read(&TimeoutKeys::within(&keys, "timeouts")?)?;
+        let timeouts = Timeouts::read(&TimeoutKeys::within(keys, "timeouts")?)?;
         let fails_over = keys.failover()?;
         Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named })
     }
@@ -187,6 +201,22 @@ fn functions() -> Vec<&'static str> {
         }
     }
     names
+}
+
+fn operations(table: &Item) -> Result<NamedRequests, Invalid> {
+    let mut weights = BTreeMap::new();
+    let entries = table.entries("names with weights, such as { pay = 9, audit = 1 }")?;
+    if entries.len() > MAX_REQUESTS {
+        return Err(table.invalid("has too many operations", format!("at most {MAX_REQUESTS}")));
+    }
+    for item in entries {
+        let taken = Vec::from_iter(weights.keys().copied().chain(["setup", "status"]));
+        weights.insert(check_name(&item, item.name_in(table), &taken)?, item.integer_u32(0..=1_000_000)?);
+    }
+    if weights.values().all(|weight| *weight == 0) {
+        return Err(table.invalid("has no operation for the load", "one with a weight above 0"));
+    }
+    Ok(NamedRequests::new(weights))
 }
 
 /// Whether the run itself sends this request. A weight makes it part of the load instead.
@@ -223,6 +253,10 @@ fn requests(
         }
         names.push(name);
         requests.insert(name, request);
+    }
+    if model == Model::Commands {
+        table.section(&["setup", "status"])?;
+        return Ok((requests, false));
     }
     if ModelSpec::of(model).is_checked() {
         // Any other request is a misspelt operation.

@@ -1,13 +1,16 @@
 //! A system that the scenario itself describes: `[node]`, `[client]`, `[workload]` and `[vars]`.
 
 pub(crate) mod actions;
+pub(crate) mod checks;
 pub(crate) mod client;
+mod commands;
 mod compose;
 mod encoding;
 #[cfg(test)]
 mod http_tests;
 mod jinja;
 pub mod legacy;
+pub(crate) mod logs;
 mod models;
 mod named;
 pub(crate) mod node;
@@ -25,16 +28,19 @@ use std::path::PathBuf;
 
 use toml::{Table, Value};
 
-use self::workload::WorkloadKeys;
 #[doc(hidden)]
 pub use self::{
     actions::ActionCommand,
+    checks::Check,
+    commands::Commands,
+    logs::{LogRules, Pattern},
     named::{NamedRequests, OperationNames},
     request::{HttpSettings, HttpVersion, RowOrder},
     running::{AddressError, Endpoint, parse_url},
     secrets::{Secrets, is_secret_name},
     timeouts::Timeouts,
 };
+use self::{client::ClientKeys, workload::WorkloadKeys};
 pub use self::{
     client::{Client, Driving, Route},
     models::{Draw, Ending, Function, Model, ModelSpec, NO_TOKEN, Objects, TrialStep, Workload},
@@ -51,7 +57,7 @@ use crate::{
 /// What it takes to know the leader.
 pub(crate) const NEEDS_STATUS: &str = "client.status = true, or a template client.http.status";
 /// The tables that are written as they were read.
-const VERBATIM: [&str; 3] = ["node", "client", "vars"];
+const VERBATIM: [&str; 6] = ["node", "client", "workload", "vars", "check", "logs"];
 
 /// The description of a system under test. Running it starts the programs that it names.
 #[derive(Debug, Clone, PartialEq)]
@@ -65,6 +71,18 @@ pub struct Custom {
     pub client: Client,
     /// What they are asked.
     pub workload: Workload,
+    /// The programs of the workload `commands`.
+    #[doc(hidden)]
+    pub commands: Option<Commands>,
+    /// The user's own checks.
+    #[doc(hidden)]
+    pub checks: Vec<Check>,
+    /// What no member may log.
+    #[doc(hidden)]
+    pub logs: LogRules,
+    /// Whether programs get a file for assertions.
+    #[doc(hidden)]
+    pub collects_assertions: bool,
     verbatim: Table,
 }
 
@@ -89,6 +107,36 @@ impl Custom {
         OperationNames::new(self.workload.model, self.client.named.as_ref())
     }
 
+    /// Whether a check reads the results of named operations, which are otherwise not recorded.
+    #[doc(hidden)]
+    pub fn keeps_results(&self) -> bool {
+        !ModelSpec::of(self.workload.model).is_checked()
+            && self.checks.iter().any(|check| check.reads_history)
+    }
+
+    /// The operations whose answers a response rule examines, or a client program with its own operations.
+    #[doc(hidden)]
+    pub fn judged_operations(&self) -> Vec<&'static str> {
+        match &self.client.driving {
+            Driving::Http(requests) => {
+                let judged = requests
+                    .iter()
+                    .filter(|(_, request)| request.responses.iter().any(|rule| rule.violation.is_some()));
+                judged.map(|(name, _)| *name).collect()
+            }
+            Driving::Program { .. } => self.operation_names().own().map(|(_, name)| name).collect(),
+        }
+    }
+
+    /// Whether it states rules of its own, so that each of its runs has properties.
+    #[doc(hidden)]
+    pub fn has_rules(&self) -> bool {
+        self.commands.is_some()
+            || !self.checks.is_empty()
+            || !self.logs.patterns.is_empty()
+            || !self.judged_operations().is_empty()
+    }
+
     /// The default checks, and all that are possible.
     pub(crate) fn checks(&self) -> (Vec<HistoryCheck>, Vec<HistoryCheck>) {
         let usual = Vec::from_iter(
@@ -103,7 +151,9 @@ impl Custom {
         if let Some(node) = tables.get_mut("node").and_then(|node| node.as_table_mut()) {
             node.insert("folder".to_owned(), self.folder.to_string_lossy().as_ref().into());
         }
-        tables.insert("workload".to_owned(), self.workload.to_table().into());
+        let mut workload = self.workload.to_table();
+        workload.extend(tables.get("workload").and_then(Value::as_table).cloned().unwrap_or_default());
+        tables.insert("workload".to_owned(), workload.into());
         tables.to_string()
     }
 }
@@ -134,7 +184,7 @@ fn resolved(vars: &Table) -> Table {
 /// Reads the custom system of the scenario with this `text`, if it has one.
 pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, Invalid> {
     let Some(node) = root.get("node") else {
-        return match ["client", "workload", "vars"].into_iter().find_map(|key| root.get(key)) {
+        return match VERBATIM.into_iter().find_map(|key| root.get(key)) {
             Some(item) => Err(item.invalid(
                 "given without [node]",
                 "[node], which describes your own system; or the option --url",
@@ -155,8 +205,15 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
     if let Some(node) = table {
         node.remove("folder");
     }
-    let client = root.need("client", "[client] with command or http")?;
-    let mut workload = Workload::read(&WorkloadKeys::within(root, "workload")?, Some(Model::Load))?;
+    let keys = WorkloadKeys::within(root, "workload")?;
+    let mut workload = Workload::read(&keys, Some(Model::Load))?;
+    let client = ClientKeys::within(root, "client")?;
+    let commands = if workload.model == Model::Commands {
+        Some(Commands::read(&keys, client.env()?, node.source != Source::Commands)?)
+    } else {
+        root.need("client", "[client] with command or http")?;
+        None
+    };
     let mut client = Client::read(&client, &node.ports, workload.model)?;
     if let Some((named, spared)) = client.named.as_mut().zip(beside_other) {
         legacy::group_rarest(named, &spared);
@@ -166,7 +223,21 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         let item = root.need("workload", "[workload] with a name, such as \"cas-register\"")?;
         workload = Workload::read(&WorkloadKeys::of(&item)?, None)?;
     }
-    Ok(Some(Box::new(Custom { folder, node, client, workload, verbatim })))
+    if let Some(Value::Table(mut table)) = verbatim.remove("workload") {
+        table.retain(|key, _| workload::is_verbatim(workload.model, key));
+        verbatim.extend((!table.is_empty()).then(|| ("workload".to_owned(), table.into())));
+    }
+    Ok(Some(Box::new(Custom {
+        folder,
+        node,
+        client,
+        workload,
+        commands,
+        checks: checks::read(root)?,
+        logs: LogRules::read(root)?,
+        collects_assertions: keys.assertions()?,
+        verbatim,
+    })))
 }
 
 /// Checks that a custom system fits the rest of its scenario.

@@ -12,6 +12,13 @@ use crate::{
 const PLACEHOLDERS: [&str; 9] = ["vars", "env", "key", "value", "client", "run", "body", "status", "headers"];
 const ORDERS: [(&str, RowOrder); 3] =
     [("random", RowOrder::Random), ("sequential", RowOrder::Sequential), ("client", RowOrder::Client)];
+/// A violation says nothing about the outcome.
+const TYPES: [(&str, Option<Answer>); 4] = [
+    ("ok", Some(Answer::Ok)),
+    ("fail", Some(Answer::Fail)),
+    ("info", Some(Answer::Info)),
+    ("violation", None),
+];
 const CSV: &str = "the path of a CSV file";
 
 pub(super) type DataFiles = BTreeMap<String, (PathBuf, RowOrder)>;
@@ -54,8 +61,10 @@ table! {
         status: Vec<u32> = either(number(), list(number())).read(codes).or_value(Vec::new()).by_default("any 2xx");
         /// an expression that must hold too
         when: Option<Template> = expression(CONDITION, "an expression such as \"not body.succeeded\"");
-        /// the operation's outcome
-        r#type: Answer = named([("ok", Answer::Ok), ("fail", Answer::Fail), ("info", Answer::Info)]).or("ok");
+        /// the operation's outcome; a `violation` is a [wrong answer](../testing/rules.md#wrong-answers)
+        r#type: Option<Answer> = named(TYPES).or("ok");
+        /// what a violation means
+        message: Option<String> = string("a sentence").optional();
         /// an expression for its result
         value: Option<Template> =
             expression("", "an expression such as \"body.value\" or \"none\"").by_default("\"body\"");
@@ -102,6 +111,9 @@ pub struct Response {
     pub answer: Answer,
     /// Its result, which renders as JSON.
     pub value: Option<Template>,
+    /// If the response is a wrong answer, what that means; it may be empty. The outcome is then unknown.
+    #[doc(hidden)]
+    pub violation: Option<String>,
 }
 
 /// The settings of all HTTP requests. Paths are relative to the folder of the scenario.
@@ -273,7 +285,14 @@ fn responses(list: &Item) -> Result<Vec<Response>, Invalid> {
 
 fn response(item: &Item) -> Result<Response, Invalid> {
     let keys = ResponseKeys::of(item)?;
-    Ok(Response { status: keys.status()?, when: keys.when()?, answer: keys.r#type()?, value: keys.value()? })
+    let (answer, violation) = match (keys.r#type()?, keys.message()?) {
+        (None, message) => (Answer::Info, Some(message.unwrap_or_default())),
+        (Some(answer), None) => (answer, None),
+        (Some(_), Some(_)) => {
+            return Err(keys.invalid("message", "describes a violation", "type = \"violation\""));
+        }
+    };
+    Ok(Response { status: keys.status()?, when: keys.when()?, answer, violation, value: keys.value()? })
 }
 
 fn codes(item: &Item) -> Result<Vec<u32>, Invalid> {

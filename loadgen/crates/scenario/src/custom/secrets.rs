@@ -129,7 +129,9 @@ impl Redactor {
     fn templates(&mut self, name: &str, value: &mut Value, literals: bool) {
         match value {
             // These hold expressions on responses, and names of files.
-            _ if matches!(name, "save" | "responses" | "data") && !value.is_str() => {}
+            _ if matches!(name, "save" | "responses" | "data")
+                && !value.is_str()
+                && value.get("command").is_none() => {}
             Value::Table(table) => {
                 table.iter_mut().for_each(|(name, one)| self.templates(name, one, literals));
             }
@@ -279,7 +281,9 @@ impl Custom {
         let mut tables = self.verbatim.clone();
         let mut redactor = Redactor::default();
         // What `[node]` spells out belongs to nodes that only exist for this run.
-        for (name, literals) in [("node", self.node.is_running()), ("client", true)] {
+        for (name, literals) in
+            [("node", self.node.is_running()), ("client", true), ("workload", true), ("check", true)]
+        {
             tables.get_mut(name).into_iter().for_each(|table| redactor.templates(name, table, literals));
         }
         let nodes =

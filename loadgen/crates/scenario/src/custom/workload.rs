@@ -2,7 +2,7 @@
 
 use toml::Table;
 
-use super::{Model, ModelSpec, Workload};
+use super::{Model, ModelSpec, Workload, commands::CommandKeys};
 use crate::{
     document::Invalid,
     keys::{format::*, table},
@@ -27,7 +27,15 @@ table! {
         total: u32 = count(1..=1_000_000).or(100) => workload.total;
         /// `queue`: whether a message may be delivered more than once
         duplicates: bool = flag().or(true) => workload.duplicates;
+        /// whether members, clients and commands get a file for [assertions](../testing/commands.md#assertions)
+        assertions: bool = flag().or(true);
+        ..CommandKeys::table().keys.clone()
     }
+}
+
+/// Whether a workload takes a key that [`Workload`] has no field for.
+pub(super) fn is_verbatim(model: Model, key: &str) -> bool {
+    key == "assertions" || (model == Model::Commands && CommandKeys::table().names().contains(&key))
 }
 
 impl Workload {
@@ -53,7 +61,10 @@ impl Workload {
             return Err(keys.invalid("name", "missing", "a workload, such as name = \"cas-register\""));
         };
         let spec = ModelSpec::of(model);
-        let mut unused = WorkloadKeys::table().names().into_iter().filter(|key| !spec.takes(key));
+        let mut unused = WorkloadKeys::table()
+            .names()
+            .into_iter()
+            .filter(|key| !spec.takes(key) && !is_verbatim(model, key));
         if let Some(item) = unused.find_map(|key| keys.get(key)) {
             return Err(item.invalid(format!("cannot be combined with {}", model.name()), "no such key"));
         }

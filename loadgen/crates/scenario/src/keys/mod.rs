@@ -28,7 +28,7 @@ pub struct Key {
     pub default: String,
     /// What it means, in Markdown.
     pub about: String,
-    scope: Option<Scope>,
+    pub(crate) scope: Option<Scope>,
     omits_default: bool,
     written_after: Option<&'static str>,
 }

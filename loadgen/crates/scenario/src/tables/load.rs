@@ -55,7 +55,9 @@ table! {
 }
 
 pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Invalid> {
-    let arrival = keys.arrival()?;
+    // A command starts when another has ended, whatever rate the stages have.
+    let has_commands = custom.is_some_and(|custom| custom.commands.is_some());
+    let arrival = keys.arrival().map(|arrival| if has_commands { Arrival::Closed } else { arrival })?;
     let load = Load {
         clients: keys.clients()?,
         generators: keys.generators()?,
@@ -63,7 +65,7 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
         arrival,
         max_in_flight: keys.max_in_flight()?,
         timeout: keys.timeout()?,
-        stages: stages(keys, arrival)?,
+        stages: stages(keys, arrival, has_commands)?,
         mix: custom.map_or_else(|| mix::mix(keys), |custom| mix::custom(keys, custom))?,
         images: keys.images()?,
         multicast: keys.multicast()?,
@@ -77,11 +79,11 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
     Ok(load)
 }
 
-fn stages(section: &Section, arrival: Arrival) -> Result<Vec<Stage>, Invalid> {
+fn stages(section: &Section, arrival: Arrival, has_commands: bool) -> Result<Vec<Stage>, Invalid> {
     const EXPECTED: &str = "a list of stages such as [{ for = \"40s\", rate = 400 }]";
     let item = section.need("stages", EXPECTED)?;
-    let stages: Vec<_> =
-        (item.array(EXPECTED)?.iter().map(|item| stage(item, arrival))).collect::<Result<_, _>>()?;
+    let stages: Vec<_> = (item.array(EXPECTED)?.iter().map(|item| stage(item, arrival, has_commands)))
+        .collect::<Result<_, _>>()?;
     if stages.is_empty() {
         return Err(item.invalid("is empty", EXPECTED));
     }
@@ -100,11 +102,11 @@ fn stages(section: &Section, arrival: Arrival) -> Result<Vec<Stage>, Invalid> {
     Ok(stages)
 }
 
-fn stage(item: &Item, arrival: Arrival) -> Result<Stage, Invalid> {
+fn stage(item: &Item, arrival: Arrival, has_commands: bool) -> Result<Stage, Invalid> {
     const RATE: &str = "requests per second: a number from 0 to 1000000, or [from, to]";
     let keys = StageKeys::of(item)?;
     let length = keys.r#for()?;
-    let rate = match (arrival, keys.rate()) {
+    let rate = match (arrival, keys.rate().filter(|_| !has_commands)) {
         (Arrival::Closed, None) => None,
         (Arrival::Closed, Some(rate)) => {
             let expected = "no rate: each client sends its next operation when the last one has ended";

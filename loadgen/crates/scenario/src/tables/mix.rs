@@ -49,7 +49,7 @@ fn table(item: &Item, kinds: &[OperationId], names: OperationNames) -> Result<Mi
         Ok((kind, weight))
     };
     let mix = kinds.iter().copied().map(weight).collect::<Result<Mix, Invalid>>()?;
-    if mix.values().all(|weight| *weight == 0) {
+    if !mix.is_empty() && mix.values().all(|weight| *weight == 0) {
         return Err(item.invalid("is all zero", "at least one operation above 0"));
     }
     Ok(mix)

@@ -49,6 +49,10 @@ table! {
         workload = subtable("workload");
         /// values for its templates, which `--set` and `[matrix]` can change
         vars = map(any());
+        /// [your own rules](../testing/rules.md#checks) for it, by name
+        check = map(subtable("check"));
+        /// what its members must not log
+        logs = subtable("logs");
     }
 }
 

@@ -3,6 +3,7 @@
 mod http;
 mod leader;
 mod program;
+mod violations;
 
 use std::{
     collections::BTreeMap,
@@ -257,10 +258,9 @@ impl CustomClient {
             false => (1..=nodes).map(of_node).collect(),
         };
         let addresses: Vec<_> = endpoints.iter().map(|endpoint| endpoint.address.clone()).collect();
-        let run = blake3::hash(options.folder.as_os_str().as_encoded_bytes()).to_hex();
         let contexts = (0..addresses.len()).map(|index| {
             let mut context = custom.context(&addresses, index);
-            context["run"] = run[..10].into();
+            context["run"] = run_id(&options.folder).into();
             context
         });
         let defect = Defect::default();
@@ -271,7 +271,7 @@ impl CustomClient {
                 let start = |(index, context)| {
                     let mut launch = custom.launch(command, env, &context)?;
                     launch.namespace = options.namespace();
-                    Ok(program::Pool::start(index, launch, size, timeouts.setup, options, defect.clone()))
+                    Ok(program::Pool::start(index, launch, size, custom, options, defect.clone()))
                 };
                 Transport::Programs(contexts.enumerate().map(start).collect::<Result<_, ClientError>>()?)
             }
@@ -316,6 +316,15 @@ impl CustomClient {
             }
             Transport::Http(http) => http.ask(turn, node, op, deadline).await,
         }
+    }
+
+    /// The result of an operation as JSON, without secrets.
+    pub fn redacted(&self, result: &Value) -> String {
+        let mut secrets = self.secrets.clone();
+        secrets.add_fields(result);
+        let text = secrets.redact(&result.to_string());
+        // A secret may have been a number.
+        if text.parse::<Value>().is_ok() { text } else { Value::from(text).to_string() }
     }
 
     /// Has each client process carry out an operation, so that starting and connecting do not count as latency. So
@@ -374,6 +383,11 @@ impl CustomClient {
     pub fn defect(&self) -> watch::Receiver<Option<String>> {
         self.defect.0.subscribe()
     }
+}
+
+/// The placeholder `run`, given the folder with the nodes' logs.
+pub fn run_id(folder: &Path) -> String {
+    blake3::hash(folder.as_os_str().as_encoded_bytes()).to_hex()[..10].to_owned()
 }
 
 /// The log of the client programs of the node with this index.

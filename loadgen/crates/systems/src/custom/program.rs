@@ -14,8 +14,11 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, future::join_all};
-use loadgen_cluster::launch::{Launch, Supervisor};
-use loadgen_scenario::custom::Answer;
+use loadgen_cluster::{
+    launch::{Launch, Supervisor},
+    sdk,
+};
+use loadgen_scenario::custom::{Answer, Custom};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -26,7 +29,10 @@ use tokio::{
 };
 use tokio_util::codec::{FramedRead, LinesCodec};
 
-use super::{Answered, ClientOptions, Defect, MAX_ANSWER, Op, log_of, note, shown};
+use super::{
+    Answered, ClientOptions, Defect, MAX_ANSWER, Op, log_of, note, shown,
+    violations::{Violations, folder_of},
+};
 
 /// A replacement that takes this much longer to start than expected hangs.
 const START_MARGIN: Duration = Duration::from_secs(15);
@@ -43,17 +49,31 @@ struct Request<'a> {
 #[derive(Deserialize)]
 struct Response {
     id: u64,
-    r#type: Answer,
+    r#type: Type,
+    #[serde(default)]
+    message: Value,
     #[serde(default)]
     value: Value,
     #[serde(default)]
     error: Value,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Type {
+    Ok,
+    Fail,
+    Info,
+    Violation,
+}
+
 /// The client processes of one node.
 pub(super) struct Pool {
     node: usize,
     launch: Launch,
+    /// The folder for their assertions.
+    assertions: Option<PathBuf>,
+    violations: Arc<Violations>,
     options: ClientOptions,
     defect: Defect,
     /// Has a permit for each further operation that the processes can take.
@@ -78,13 +98,14 @@ struct Process {
     /// Tells its task to end it.
     dismiss: Notify,
     started: Instant,
+    violations: Arc<Violations>,
 }
 
 #[derive(Default)]
 struct State {
     /// The lines that have not been written yet.
     input: Vec<u8>,
-    pending: HashMap<u64, oneshot::Sender<Answered>>,
+    pending: HashMap<u64, (&'static str, oneshot::Sender<Answered>)>,
     last_id: u64,
     last_answer: Option<Instant>,
     is_over: bool,
@@ -106,7 +127,7 @@ impl Pool {
         node: usize,
         launch: Launch,
         (processes, in_flight): (u32, u32),
-        start_timeout: Duration,
+        custom: &Custom,
         options: &ClientOptions,
         defect: Defect,
     ) -> Self {
@@ -119,7 +140,9 @@ impl Pool {
             room,
             processes: Mutex::default(),
             in_flight: in_flight as usize,
-            start_timeout,
+            violations: Arc::new(Violations::new(&options.folder, node, custom.secrets())),
+            start_timeout: custom.client.timeouts.setup,
+            assertions: custom.collects_assertions.then(|| folder_of(&options.folder, node)),
             start_time: OnceLock::new(),
             warm_up: OnceLock::new(),
         };
@@ -179,10 +202,16 @@ impl Pool {
             wake: Notify::new(),
             dismiss: Notify::new(),
             started: Instant::now(),
+            violations: self.violations.clone(),
         });
         let log = log_of(&self.options.folder, self.node);
         let child = File::options().create(true).append(true).open(&log).and_then(|log| {
-            self.launch.spawn(&self.options.program, [Stdio::piped(), Stdio::piped(), log.into()])
+            let mut launch = self.launch.clone();
+            if let Some(folder) = &self.assertions {
+                std::fs::create_dir_all(folder)?;
+                launch.env.extend(sdk::env(folder, &format!("sdk-{id}.jsonl")));
+            }
+            launch.spawn(&self.options.program, [Stdio::piped(), Stdio::piped(), log.into()])
         });
         tokio::spawn(process.clone().serve(child, log, self.defect.clone(), !self.options.is_for_load));
         process
@@ -294,7 +323,7 @@ impl Process {
                 self.wake.notify_one();
             }
             write_line(&mut state.input, id, op);
-            state.pending.insert(id, sender);
+            state.pending.insert(id, (op.f, sender));
         }
         Sent { process: self.clone(), id, at: Instant::now(), answer }
     }
@@ -328,7 +357,7 @@ impl Process {
         };
         let mut state = self.state.lock();
         state.is_over = true;
-        for (_, waiting) in state.pending.drain() {
+        for (_, (_, waiting)) in state.pending.drain() {
             // Its operation may have been given up.
             let _ = waiting.send(last.clone());
         }
@@ -372,27 +401,38 @@ impl Process {
     }
 
     fn take(&self, line: &str, keeps_lines: bool) -> Result<(), String> {
-        if line.is_empty() {
+        if line.is_empty() || sdk::is_notice(line) {
             return Ok(());
         }
-        let Response { id, r#type, value, error } =
+        let Response { id, r#type, message, value, error } =
             serde_json::from_str(line).map_err(|error| error.to_string())?;
-        let error = match error {
+        let is_violation = r#type == Type::Violation;
+        let error = match if is_violation && !message.is_null() { message } else { error } {
             // Typed languages write the zero value of a field that is not set.
             Value::Null | Value::Bool(false) => None,
             Value::String(text) => Some(text).filter(|text| !text.trim().is_empty()),
             zero if ["0", "[]", "{}"].contains(&zero.to_string().as_str()) => None,
             other => Some(other.to_string()),
         };
-        let mut answered = Answered::new(r#type, value, error);
+        let (answer, error) = match r#type {
+            Type::Ok => (Answer::Ok, error),
+            Type::Fail => (Answer::Fail, error),
+            Type::Info => (Answer::Info, error),
+            Type::Violation => (Answer::Info, error.or_else(|| Some(line.to_owned()))),
+        };
+        let mut answered = Answered::new(answer, value, error);
         answered.transcript.extend(keeps_lines.then(|| format!("← {}", shown(line))));
         let mut state = self.state.lock();
         if !(1..=state.last_id).contains(&id) {
             return Err(format!("no operation has the id {id}"));
         }
         state.last_answer = Some(Instant::now());
+        if let Some(message) = answered.error.as_ref().filter(|_| is_violation) {
+            let f = state.pending.get(&id).map_or("an operation that timed out", |(f, _)| f);
+            self.violations.report(f, message).map_err(|error| format!("it cannot be recorded: {error}"))?;
+        }
         // Its operation may have been given up.
-        let _ = state.pending.remove(&id).map(|waiting| waiting.send(answered));
+        let _ = state.pending.remove(&id).map(|(_, waiting)| waiting.send(answered));
         Ok(())
     }
 }

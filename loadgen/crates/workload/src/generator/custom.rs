@@ -8,12 +8,12 @@ use std::{
 };
 
 use loadgen_record::{
-    Call, HistoryRecord, NamedCall, Outcome, RecordError, file,
+    Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file,
     statuses::{self, StatusCount},
 };
 use loadgen_scenario::{
     Load, OperationId,
-    custom::{Custom, ModelSpec, NamedRequests, Route, Workload},
+    custom::{Answer, Custom, ModelSpec, NamedRequests, Route, Workload},
 };
 use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op, Turn};
 use parking_lot::Mutex;
@@ -41,6 +41,8 @@ pub(super) struct Clients {
     steering: Option<Mutex<Steering>>,
     /// Whether the workload is a set with its default mix. Any other mix is followed exactly.
     thins_reads: bool,
+    /// See [`Custom::keeps_results`].
+    keeps_results: bool,
     /// The run directory.
     run: PathBuf,
     /// The number of each operation, with the client process that got it.
@@ -140,6 +142,7 @@ impl Clients {
             named: custom.client.named.clone().unwrap_or_default(),
             steering,
             thins_reads,
+            keeps_results: custom.keeps_results(),
             client,
             workload: custom.workload,
             route,
@@ -195,7 +198,12 @@ impl Clients {
         if let Some(client) = answered.client.filter(|_| ModelSpec::of(self.workload.model).is_checked()) {
             self.assigned.lock().push([turn.number, client]);
         }
-        let outcome = answered.outcome(op);
+        let outcome = match answered.answer {
+            Answer::Ok if self.keeps_results => {
+                Outcome::Ok(Reply::Value(self.client.redacted(&answered.value)))
+            }
+            _ => answered.outcome(op),
+        };
         if let Some(steering) = &self.steering {
             steering.lock().learn(op, &outcome);
         }

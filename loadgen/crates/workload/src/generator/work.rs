@@ -53,9 +53,12 @@ pub(super) async fn generate(
     counters: Arc<Counters>,
     signals: Signals,
 ) -> Result<Counted, GenerateError> {
-    let Signals { start, stop, reporter } = signals;
     let (part, latencies) = (task.part, task.latencies);
     let scenario = Scenario::parse(&task.scenario, "scenario")?;
+    if scenario.runs_commands() {
+        return idle(&scenario.load, &out, latencies, signals).await;
+    }
+    let Signals { start, stop, reporter } = signals;
     let load = scenario.load.clone();
     let names = scenario.operation_names();
     let max_operations = scenario.max_operations();
@@ -121,6 +124,24 @@ pub(super) async fn generate(
     }
     let defect = defect.borrow().clone();
     defect.map_or(Ok(counted), |what| Err(GenerateError::Defect(what)))
+}
+
+/// Records an empty history, and waits until the load is over. The run itself executes the workload `commands`.
+async fn idle(
+    load: &Load,
+    out: &Path,
+    latencies: bool,
+    mut signals: Signals,
+) -> Result<Counted, GenerateError> {
+    let counted = loadgen_record::HistoryWriter::create(&out.join(file::HISTORY))?.finish()?;
+    if latencies {
+        latency_log(out, Instant::now())?.finish()?;
+    }
+    signals.reporter.send(Report::Ready).map_err(|_| GenerateError::Orphaned)?;
+    let (start, _) = instant_of(signals.start.await.map_err(|_| GenerateError::Orphaned)?)?;
+    let end = Instant::from_std(start) + load.length();
+    drop(tokio::time::timeout_at(end, signals.stop.wait_for(|stop| *stop)).await);
+    Ok(counted)
 }
 
 /// Connects to Veil, or to a system that keeps its directory, and sets up the users of this part.

@@ -63,7 +63,7 @@ impl CustomSystem {
     /// are awaited for the convergence timeout.
     pub(super) async fn drain(&self, client: &CustomClient) -> Vec<Read> {
         let Timeouts { final_read, convergence, .. } = self.custom.client.timeouts;
-        let Backlog { messages, unknown } = Backlog::of(self.records());
+        let Backlog { messages, unknown } = Backlog::of(crate::rules::records(&self.folder));
         let missing = RefCell::new(messages);
         let consume = async |node: usize| {
             let mut reads = Vec::new();

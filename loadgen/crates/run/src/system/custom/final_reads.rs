@@ -3,14 +3,13 @@
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    fs,
     time::Duration,
 };
 
 use futures_util::{StreamExt as _, future::join_all, stream};
 use loadgen_cluster::DriverError;
 use loadgen_record::{
-    Call, HistoryReader, HistoryRecord, HistoryWriter, RecordError, file,
+    Call, HistoryRecord, HistoryWriter, RecordError, file,
     problems::{NodeProblem, Symptom},
 };
 use loadgen_scenario::{
@@ -321,17 +320,9 @@ impl CustomSystem {
         answers.chain(failures.into_values().filter(|read| read.op.f != "status")).collect()
     }
 
-    /// The records of all generators. A damaged history is reported when they are merged.
-    pub(super) fn records(&self) -> impl Iterator<Item = HistoryRecord> {
-        let parts = fs::read_dir(self.folder.join(file::PARTS)).into_iter().flatten().flatten();
-        let folders = parts.map(|part| part.path()).chain([self.folder.clone()]);
-        let histories = folders.filter_map(|folder| HistoryReader::open(&folder.join(file::HISTORY)).ok());
-        histories.flat_map(|history| history.map_while(Result::ok))
-    }
-
     /// The keys that the load may have changed.
     fn written_keys(&self) -> BTreeSet<u32> {
-        let written = self.records().flat_map(|record| match record {
+        let written = crate::rules::records(&self.folder).flat_map(|record| match record {
             HistoryRecord::Invoke { call: Call::Standard { kind, key, value, .. }, .. } => {
                 standard::written_keys(kind, key, &value)
             }

@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep};
 use veil_client::ClientError;
 
 use super::{NodeIds, Nodes, SystemUnderTest};
-use crate::{RunError, RunOptions, observe::Observer};
+use crate::{RunError, RunOptions, observe::Observer, rules::Rules};
 
 /// How long a step of the set-up may take before the user is told why.
 const NOTICE_DELAY: Duration = Duration::from_secs(10);
@@ -46,6 +46,7 @@ pub(crate) type Witness<'a> = &'a mut dyn FnMut((usize, &Answered));
 pub(crate) struct CustomSystem {
     nodes: Nodes,
     custom: Custom,
+    pub(crate) rules: Rules,
     /// The run directory.
     folder: PathBuf,
     client: CustomClient,
@@ -80,6 +81,7 @@ impl CustomSystem {
             let has_leader = |_: &Value| leaders.leader().is_some();
             self.until(&all, &Op::plain("status"), witness, has_leader).await?;
         }
+        self.rules.set_up().await?;
         let Some(read) = standard::probe(workload.model) else { return Ok(()) };
         for node in self.asked() {
             // The accounts may still be on their way to this node.
@@ -232,6 +234,10 @@ impl SystemUnderTest for CustomSystem {
             self.probe_nodes().await;
             Ok(())
         })
+    }
+
+    fn rules(&self) -> Option<&Rules> {
+        Some(&self.rules)
     }
 
     fn users(&self, _: &Load) -> u32 {

@@ -45,6 +45,9 @@ pub(super) async fn record(
         words
             .extend(custom.launch(command, env, &context).iter().flat_map(|client| client.commands.concat()));
     }
+    let tests = custom.commands.iter().flat_map(|commands| commands.command.iter().chain(&commands.setup));
+    let own = custom.checks.iter().map(|check| &check.command).chain(tests).flatten();
+    words.extend(own.map(|word| word.source().to_owned()));
     if let Ok((Some(prepare), _)) = custom.preparation() {
         words.extend(prepare.commands.concat());
     }

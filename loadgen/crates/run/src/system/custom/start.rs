@@ -29,6 +29,7 @@ use super::{
 use crate::{
     RunError, RunOptions,
     progress::Step,
+    rules::{Rules, Site},
     start::{driver_options, launch},
 };
 
@@ -143,6 +144,9 @@ async fn launch_nodes(
 /// is none, or no fault from which a node would have to come back.
 fn probe(custom: &Custom, scenario: &Scenario) -> Op {
     let (Some(named), Driving::Http(requests)) = (&custom.client.named, &custom.client.driving) else {
+        if custom.client.named.is_some() || custom.commands.is_some() {
+            return Op::plain("");
+        }
         return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
     };
     let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
@@ -163,6 +167,7 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
     let attached = Arc::new(Attached::default());
     let (cluster, nodes) = launch_nodes(custom, options, run, attached.clone()).await?;
     let probe = probe(custom, &options.scenario);
+    let seed = options.scenario.seed;
     let options = ClientOptions {
         program: options.program.clone(),
         folder: run.join("nodes"),
@@ -185,11 +190,22 @@ pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSyst
         effects: Mutex::default(),
         background: Mutex::default(),
     };
+    let site = Site {
+        custom: custom.clone(),
+        cluster: cluster.clone(),
+        nodes: operator.nodes.clone(),
+        leaders: operator.leaders.clone(),
+        namespace: operator.namespace.clone(),
+        program: options.program.clone(),
+        folder: run.to_owned(),
+    };
+    let rules = Rules::start(site, seed).await?;
     attached.operator.get_or_init(|| Arc::new(operator)).check()?;
     let client = connect()?;
     client.warnings().for_each(|warning| loadgen_console::aside(format_args!("warning: {warning}")));
     Ok(CustomSystem {
         nodes: Nodes::of(cluster),
+        rules,
         custom: custom.clone(),
         folder: run.to_owned(),
         client,

@@ -2,6 +2,7 @@
 
 mod bank;
 mod cas_register;
+mod commands;
 mod counter;
 mod key_value;
 mod list_append;
@@ -68,6 +69,9 @@ models! {
     /// A lock.
     #[doc(hidden)]
     Mutex mutex,
+    /// The user's own programs.
+    #[doc(hidden)]
+    Commands commands,
 }
 
 impl Model {

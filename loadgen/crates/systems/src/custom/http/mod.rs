@@ -18,7 +18,8 @@ use std::{
 
 use hyper::header::SET_COOKIE;
 use loadgen_scenario::custom::{
-    Answer, Custom, Endpoint, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError, is_secret_name,
+    Answer, Custom, Endpoint, ModelSpec, Request, Response, RowOrder, Secrets, Template, TemplateError,
+    is_secret_name,
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
@@ -31,12 +32,14 @@ use self::{
     rows::Rows,
     transport::{Reply, Transport, location},
 };
-use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, shown};
+use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, shown, violations::Violations};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The maximum size of a CSV file or a body, bytes.
 const MAX_FILE: u64 = 1 << 30;
+/// The maximum size of a body that is recorded for a check of the user's, bytes.
+const MAX_KEPT_BODY: usize = 16 << 10;
 /// The placeholders that each request has of its own, beside rows and saved values.
 const OF_THE_REQUEST: [&str; 3] = ["key", "value", "client"];
 
@@ -54,6 +57,8 @@ pub(super) struct Http {
     transport: Transport,
     /// Whether a checker examines the answers. Otherwise an error is a failure, whatever effect it may have had.
     is_checked: bool,
+    /// Whether a check of the user's does.
+    keeps_results: bool,
     keeps_transcript: bool,
     secrets: Secrets,
     defect: Defect,
@@ -63,6 +68,7 @@ struct Node {
     /// The placeholders that all its requests have.
     context: Value,
     prefix: String,
+    violations: Violations,
     /// By the name of their port.
     origins: BTreeMap<String, Arc<Origin>>,
     /// The requests that are always the same.
@@ -105,10 +111,11 @@ impl Http {
                 && !plan.request.templates().any(Template::varies)
                 && !varying.any(|name| uses(&plan.request, name))
         };
-        let node = |(endpoint, context): (&Endpoint, Value)| {
+        let node = |(index, (endpoint, context)): (usize, (&Endpoint, Value))| {
             let mut node = Node {
                 context,
                 prefix: endpoint.prefix.clone(),
+                violations: Violations::new(&options.folder, index, custom.secrets()),
                 origins: BTreeMap::new(),
                 constant: BTreeMap::new(),
             };
@@ -132,7 +139,7 @@ impl Http {
             Ok(node)
         };
         Ok(Self {
-            nodes: nodes.into_iter().map(node).collect::<Result<_, ClientError>>()?,
+            nodes: nodes.into_iter().enumerate().map(node).collect::<Result<_, ClientError>>()?,
             plans,
             logins,
             sessions: Mutex::default(),
@@ -140,6 +147,7 @@ impl Http {
             generators: options.generator.1.into(),
             transport,
             is_checked: ModelSpec::of(custom.workload.model).is_checked(),
+            keeps_results: custom.keeps_results(),
             keeps_transcript: !options.is_for_load,
             secrets: custom.secrets(),
             defect,
@@ -231,6 +239,7 @@ impl Http {
             }
         };
         let reads_body = self.is_checked
+            || self.keeps_results
             || self.keeps_transcript
             || request.expressions().next().is_some()
             || op.f == "status";
@@ -259,12 +268,20 @@ impl Http {
                 let judged = match judged {
                     // One odd response does not end a load test.
                     Err(error) if !self.is_checked && !self.keeps_transcript => {
-                        let failed = Answered::error(Answer::Fail, secrets(&saved).redact(&error));
+                        let failed = Answered::error(self.after_error(true), secrets(&saved).redact(&error));
                         return Ok(Answered { status: Some(status.as_u16()), ..failed });
                     }
                     judged => judged?,
                 };
-                let (mut answer, value) = judged.unwrap_or((self.after_error(true), None));
+                let (rule, value) = judged;
+                let usual = if status.is_success() { Answer::Ok } else { self.after_error(true) };
+                let mut answer = rule.map_or(usual, |rule| rule.answer);
+                if let Some(meaning) = rule.and_then(|rule| rule.violation.as_ref()) {
+                    let colon = if meaning.is_empty() { "" } else { ": " };
+                    let Message { method, target, .. } = message;
+                    let text = format!("{meaning}{colon}{method} {target} got {}", describe(&saved));
+                    node.violations.report(op.f, &secrets(&saved).redact(&text))?;
+                }
                 let mut lacking = None;
                 for (name, expression) in request.save.iter().filter(|_| answer == Answer::Ok) {
                     match evaluate(expression) {
@@ -286,7 +303,8 @@ impl Http {
                 };
                 received = self.keeps_transcript.then(|| format!("← {}", describe(&saved)));
                 // Nothing needs the bodies of a load test, which would fill the history.
-                let is_result = self.is_checked || op.f == "status";
+                let is_small = value.is_some() || reply.body.len() <= MAX_KEPT_BODY;
+                let is_result = self.is_checked || (self.keeps_results && is_small) || op.f == "status";
                 let value = is_result.then(|| value.unwrap_or_else(|| response["body"].clone()));
                 Answered {
                     status: Some(status.as_u16()),
@@ -309,7 +327,7 @@ impl Http {
 
     /// The outcome of a request that has ended with an error.
     fn after_error(&self, is_sent: bool) -> Answer {
-        if is_sent && self.is_checked { Answer::Info } else { Answer::Fail }
+        if is_sent && (self.is_checked || self.keeps_results) { Answer::Info } else { Answer::Fail }
     }
 
     /// The placeholders that a request has of its own. Sequences advance by `step` rows.
@@ -401,12 +419,12 @@ fn describe(reply: &Reply, secrets: &Secrets) -> String {
     shown(&[head.trim(), &text].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": "))
 }
 
-/// The outcome and the value of the first rule that fits. Without one, 2xx is a success, and anything else is `None`.
-fn judge(
-    request: &Request,
+/// The first rule that fits, and its value.
+fn judge<'a>(
+    request: &'a Request,
     reply: &Reply,
     mut evaluate: impl FnMut(&Template) -> Result<Value, Error>,
-) -> Result<Option<(Answer, Option<Value>)>, Error> {
+) -> Result<(Option<&'a Response>, Option<Value>), Error> {
     let status = reply.head.status;
     for rule in &request.responses {
         let has_status = match rule.status[..] {
@@ -415,8 +433,8 @@ fn judge(
         };
         if has_status && rule.when.as_ref().map(&mut evaluate).transpose()?.is_none_or(|holds| holds == true)
         {
-            return Ok(Some((rule.answer, rule.value.as_ref().map(evaluate).transpose()?)));
+            return Ok((Some(rule), rule.value.as_ref().map(evaluate).transpose()?));
         }
     }
-    Ok(status.is_success().then_some((Answer::Ok, None)))
+    Ok((None, None))
 }

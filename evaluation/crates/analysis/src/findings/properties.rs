@@ -1,0 +1,67 @@
+//! The findings of the user's own rules.
+
+use evaluation_run::RunDirectory;
+use loadgen_record::properties::{Modality, Property, Source, Status};
+
+use super::{Finding, Kind, Member, Rule, Variant};
+use crate::failover::Failover;
+
+/// How much of a counter-example the text of a finding has, characters.
+const MAX_QUOTED: usize = 240;
+
+/// A finding for each property that is violated or undecided, the earliest first.
+pub(super) fn find(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(run.properties.all.iter().filter_map(|one| of(run, failovers, one)));
+    let onset = |finding: &Finding| finding.span_s.map_or(f64::INFINITY, |span| span.0);
+    findings.sort_by(|a, b| onset(a).total_cmp(&onset(b)));
+    let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
+    if has_rules && run.properties.all.is_empty() && run.manifest.complete {
+        let text = format!("the scenario has rules, but {} is missing", Property::FILE);
+        findings.push(Finding::new(Kind::Undecided, Rule::AsPlanned, text));
+    }
+    findings
+}
+
+fn of(run: &RunDirectory, failovers: &[Failover], property: &Property) -> Option<Finding> {
+    let Property { source, name, at_s, .. } = property;
+    let (title, is_eventual) = (property.title(), property.kind == Modality::Eventually);
+    let (kind, what) = match (property.status(), source) {
+        (Status::Pass | Status::NotReached, _) => return None,
+        (Status::Inconclusive, _) => (Kind::Undecided, format!("{title} could not be decided")),
+        // A fault may not have been healed.
+        _ if is_eventual && !run.manifest.complete => {
+            (Kind::Undecided, format!("{title} fails in a run that is not complete"))
+        }
+        (_, Source::Response) => (Kind::WrongAnswer, format!("wrong answer to {name}")),
+        (_, Source::Check | Source::Assertion) => (Kind::WrongAnswer, format!("{title} is violated")),
+        (_, Source::Command) if is_eventual => (Kind::NotRecovered, format!("{title} no longer succeeds")),
+        (_, Source::Command) => (Kind::CommandFailed, format!("{title} failed")),
+        (_, Source::Log) => (Kind::LogMatch, format!("the log pattern \"{name}\" matches")),
+    };
+    let place = property.origin.as_ref().map(|origin| format!(" in {origin}")).unwrap_or_default();
+    let time = at_s.map(|at_s| format!(" at {at_s:.1} s")).unwrap_or_default();
+    let text = format!("{what}{place}{time}: {}", quote(property));
+    let fault = failovers.iter().rfind(|fault| !is_eventual && Some(fault.asked_s) <= *at_s);
+    Some(Finding {
+        variant: Some(Variant::Property(name.clone())),
+        members: Vec::from_iter(
+            property.node.zip(property.origin.clone()).map(|(id, name)| Member { id, name }),
+        ),
+        span_s: at_s.zip(*at_s),
+        fault: fault.map(|fault| fault.index),
+        violations: property.failures,
+        evidence: Vec::from_iter(property.detail.clone()),
+        ..Finding::new(kind, Rule::Property(*source, property.kind), text)
+    })
+}
+
+/// The counter-example in one line. Its middle is left out, since a program says last why it has failed.
+fn quote(property: &Property) -> String {
+    let lines = property.detail.iter().flat_map(|detail| detail.lines());
+    let lines = lines.take(if property.source == Source::Log { 1 } else { usize::MAX });
+    let mut text = Vec::from_iter(Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" ").chars());
+    if text.len() > MAX_QUOTED {
+        text.splice(MAX_QUOTED / 2..text.len() - MAX_QUOTED / 2, " … ".chars());
+    }
+    String::from_iter(text)
+}

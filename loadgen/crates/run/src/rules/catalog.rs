@@ -1,0 +1,202 @@
+//! Finds the commands of the workload, and tells their roles by Antithesis's prefixes.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use loadgen_cluster::{DriverError, FIRST_SERVICE, exec::Host};
+use loadgen_record::properties::Source;
+use loadgen_scenario::custom::Commands;
+use rand::{
+    Rng, RngExt as _,
+    seq::{IteratorRandom as _, SliceRandom as _},
+};
+
+use super::runner::{Job, Program, Site};
+
+/// Where images have their templates.
+const IN_IMAGES: &str = "/opt/antithesis/test/v1";
+
+/// When a command runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// `workload.setup`.
+    Setup,
+    First,
+    Parallel,
+    Serial,
+    Singleton,
+    Anytime,
+    Finally,
+    Eventually,
+}
+
+impl Role {
+    fn of(name: &str) -> Option<Self> {
+        let prefixes = [
+            ("first_", Self::First),
+            ("parallel_driver_", Self::Parallel),
+            ("serial_driver_", Self::Serial),
+            ("singleton_driver_", Self::Singleton),
+            ("anytime_", Self::Anytime),
+            ("finally_", Self::Finally),
+            ("eventually_", Self::Eventually),
+        ];
+        prefixes.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, role)| role)
+    }
+
+    pub(super) fn is_driver(self) -> bool {
+        matches!(self, Self::Parallel | Self::Serial | Self::Singleton)
+    }
+
+    /// Whether it runs again and again.
+    pub(super) fn repeats(self) -> bool {
+        matches!(self, Self::Parallel | Self::Serial | Self::Anytime)
+    }
+}
+
+/// A command of the workload.
+#[derive(Debug, Clone)]
+pub(super) struct Command {
+    pub(super) job: Job,
+    pub(super) role: Role,
+    /// Whether a fault explains a non-zero exit.
+    pub(super) may_fail: bool,
+}
+
+impl Command {
+    fn new(settings: &Commands, name: String, program: Program, host: Option<Host>, role: Role) -> Self {
+        // A fault on a node also hits the commands in its container.
+        let is_exposed = host.as_ref().is_some_and(|host| host.id < FIRST_SERVICE);
+        let may_fail = is_exposed || settings.may_fail.unwrap_or(Role::of(&name).is_none());
+        Self {
+            job: Job { source: Source::Command, name, program, env: settings.env.clone(), host },
+            role,
+            may_fail,
+        }
+    }
+}
+
+/// The commands of each template. Those at the top of the folder are in the one without a name.
+type Templates = BTreeMap<String, Vec<Command>>;
+
+/// The commands of this run. The services that have any become exempt from faults.
+pub(super) async fn find(
+    settings: &Commands,
+    site: &Site,
+    rng: &mut impl Rng,
+) -> Result<Vec<Command>, DriverError> {
+    let host = site.host("workload.service", settings.service.as_ref())?;
+    let given = |name: String, words: &[_], role| {
+        Command::new(settings, name, Program::Words(words.to_vec()), host.clone(), role)
+    };
+    let mut templates = match &settings.command {
+        Some(words) => {
+            let name = words[0].source().rsplit('/').next().unwrap_or_default().to_owned();
+            Templates::from([(String::new(), vec![given(name, words, Role::Parallel)])])
+        }
+        None => search(settings, site, host.clone()).await?,
+    };
+    for host in templates.values().flatten().filter_map(|command| command.job.host.as_ref()) {
+        site.cluster.exec().iter().for_each(|exec| exec.exempt(host.id));
+    }
+    let mut commands = match &settings.template {
+        Some(name) => templates.remove(name).ok_or_else(|| {
+            DriverError::new(format!(
+                "workload.template: there is no template {name:?}; found {:?}",
+                templates.keys()
+            ))
+        })?,
+        None => templates.remove("").or_else(|| templates.into_values().choose(rng)).unwrap_or_default(),
+    };
+    select(&mut commands, rng);
+    commands
+        .extend(settings.setup.iter().map(|words| given("workload.setup".to_owned(), words, Role::Setup)));
+    Ok(commands)
+}
+
+/// Leaves one `first_` command, and either one singleton or the other drivers.
+fn select(commands: &mut Vec<Command>, rng: &mut impl Rng) {
+    commands.shuffle(rng);
+    let name_of = |role| commands.iter().find(|one| one.role == role).map(|one| one.job.name.clone());
+    let has_others = name_of(Role::Parallel).or(name_of(Role::Serial)).is_some();
+    let singleton = name_of(Role::Singleton).filter(|_| !has_others || rng.random());
+    let first = name_of(Role::First);
+    commands.retain(|Command { job, role, .. }| match role {
+        Role::First => first.as_ref() == Some(&job.name),
+        Role::Singleton => singleton.as_ref() == Some(&job.name),
+        Role::Parallel | Role::Serial => singleton.is_none(),
+        _ => true,
+    });
+}
+
+async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<Templates, DriverError> {
+    let mut folder = settings.folder.clone().unwrap_or_else(|| IN_IMAGES.into());
+    let mut files = BTreeMap::new();
+    if let Some(exec) = site.cluster.exec().filter(|_| host.is_some() || settings.folder.is_none()) {
+        let mut hosts = host.map_or_else(|| exec.hosts(), |host| vec![host]);
+        // Nodes may share their image with the tests.
+        hosts.sort_by_key(|host| host.id < FIRST_SERVICE);
+        for host in hosts {
+            for path in exec.executables(host.id, &folder.to_string_lossy()).await? {
+                files.entry(path).or_insert_with(|| Some(host.clone()));
+            }
+        }
+    } else {
+        folder = std::path::absolute(site.custom.folder.join(folder)).map_err(DriverError::new)?;
+        let paths = executables(&folder, true)
+            .map_err(|error| DriverError::new(format!("workload.folder: {}: {error}", folder.display())))?;
+        files.extend(paths.into_iter().map(|path| (path, None)));
+    }
+    Some(group(settings, &folder, files)).filter(|templates| !templates.is_empty()).ok_or_else(|| {
+        DriverError::new(format!(
+            "no test commands were found in {}; expected an executable such as parallel_driver_orders.py, or workload.command",
+            folder.display()
+        ))
+    })
+}
+
+/// Sorts executables into templates. Those without a prefix only count if no driver has one.
+fn group(settings: &Commands, folder: &Path, files: BTreeMap<PathBuf, Option<Host>>) -> Templates {
+    let runs_in_load = |role: Role| role.is_driver() || role.repeats();
+    let has_prefixes =
+        files.keys().filter_map(|path| Role::of(path.file_name()?.to_str()?)).any(Role::is_driver);
+    let mut templates = Templates::new();
+    for (path, host) in files {
+        let text = path.to_string_lossy();
+        let (template, name) = text.split_once('/').unwrap_or(("", &text));
+        let is_helper =
+            [template, name].iter().any(|part| part.starts_with("helper_") || part.starts_with('.'));
+        let role = Role::of(name).or((!has_prefixes).then_some(Role::Serial));
+        if let Some(role) = role.filter(|_| !is_helper && !name.contains('/')) {
+            let command =
+                Command::new(settings, name.to_owned(), Program::File(folder.join(&path)), host, role);
+            templates.entry(template.to_owned()).or_default().push(command);
+        }
+    }
+    templates.retain(|_, commands| commands.iter().any(|command| runs_in_load(command.role)));
+    templates
+}
+
+/// The executables in a folder, and in its subfolders if it is the top.
+fn executables(folder: &Path, is_top: bool) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let name = PathBuf::from(entry?.file_name());
+        let Ok(file) = folder.join(&name).metadata() else { continue };
+        if file.is_dir() && is_top {
+            paths.extend(executables(&folder.join(&name), false)?.into_iter().map(|inner| name.join(inner)));
+        } else if file.is_file() && file.permissions().mode() & 0o111 != 0 {
+            paths.push(name);
+        } else if file.is_file() && name.to_str().and_then(Role::of).is_some() {
+            loadgen_console::aside(format_args!(
+                "warning: {} is not executable, and will not run",
+                folder.join(name).display()
+            ));
+        }
+    }
+    Ok(paths)
+}

@@ -1,0 +1,134 @@
+//! Counts what is seen of each property, and keeps the first counter-example. All text is bounded and redacted here.
+
+use std::collections::BTreeMap;
+
+use loadgen_record::properties::{
+    Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
+};
+use loadgen_scenario::custom::Secrets;
+
+/// Longer lines are only searched for the scenario's secrets, since the search for others is slow.
+const MAX_SEARCHED_LINE: usize = 4096;
+
+/// What identifies a property.
+pub(super) type Key<'a> = (Source, &'a str, Modality);
+
+/// A member, a client or a command.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Origin {
+    pub(super) node: Option<u64>,
+    pub(super) name: Option<String>,
+}
+
+/// The properties and executions of a run.
+#[derive(Default)]
+pub(super) struct Ledger {
+    secrets: Secrets,
+    properties: BTreeMap<(Source, String, Modality), Property>,
+    pub(super) executions: Vec<Execution>,
+    /// How many of them were not ok.
+    unsuccessful: usize,
+    /// Whether `setup_complete` was reported.
+    pub(super) is_set_up: bool,
+}
+
+impl Ledger {
+    pub(super) fn new(secrets: Secrets) -> Self {
+        Self { secrets, ..Self::default() }
+    }
+
+    /// A property, which this declares.
+    pub(super) fn entry(&mut self, (source, name, kind): Key) -> &mut Property {
+        let mut key = (source, head(&self.secrets.redact(name), MAX_NAME), kind);
+        if source == Source::Assertion
+            && self.properties.len() >= MAX_ROWS / 2
+            && !self.properties.contains_key(&key)
+        {
+            key.1 = format!("all after the first {}", MAX_ROWS / 2);
+        }
+        self.properties.entry(key).or_insert_with_key(|key| Property::new(source, key.1.clone(), kind))
+    }
+
+    /// Records a violation.
+    pub(super) fn fail(&mut self, key: Key, at_s: Option<f64>, origin: &Origin, detail: &str) {
+        let property = self.entry(key);
+        property.failures += 1;
+        if property.failures == 1 || at_s.zip(property.at_s).is_some_and(|(new, first)| new < first) {
+            let detail = head(&redact(&self.secrets, detail), MAX_DETAIL);
+            let property = self.entry(key);
+            property.at_s = at_s;
+            property.node = origin.node;
+            property.origin = origin.name.as_ref().map(|name| head(name, MAX_NAME));
+            property.detail = Some(detail);
+        }
+    }
+
+    /// Records that a result is missing.
+    pub(super) fn doubt(&mut self, key: Key, why: &str) {
+        if self.entry(key).detail.is_none() {
+            self.entry(key).detail = Some(head(&redact(&self.secrets, why), MAX_DETAIL));
+        }
+        self.entry(key).undecided = true;
+    }
+
+    /// Records an execution, whose output is redacted already.
+    pub(super) fn add(&mut self, mut execution: Execution) {
+        self.unsuccessful += usize::from(execution.ending != Ending::Ok);
+        let earlier = if execution.ending == Ending::Ok { self.executions.len() } else { self.unsuccessful };
+        if earlier > MAX_ROWS {
+            execution.output = String::new();
+        }
+        self.executions.push(execution);
+    }
+
+    /// Whether any assertion has held.
+    pub(super) fn has_assertions(&self) -> bool {
+        self.properties.values().any(|property| property.source == Source::Assertion && property.passes > 0)
+    }
+
+    /// Makes all times relative to this one.
+    pub(super) fn shift(&mut self, zero_s: f64) {
+        let spans = self.executions.iter_mut().flat_map(|one| [&mut one.from_s, &mut one.to_s]);
+        for time in self.properties.values_mut().filter_map(|one| one.at_s.as_mut()).chain(spans) {
+            *time = ((*time - zero_s) * 1e3).round() / 1e3;
+        }
+    }
+
+    pub(super) fn finish(self) -> Properties {
+        let mut all = Vec::from_iter(self.properties.into_values());
+        all.sort_by_key(Property::status);
+        let mut executions = self.executions;
+        executions.sort_by_key(|execution| execution.ending == Ending::Ok);
+        executions.truncate(MAX_ROWS);
+        executions.sort_by(|a, b| a.from_s.total_cmp(&b.from_s));
+        for execution in &mut executions {
+            execution.name = head(&self.secrets.redact(&execution.name), MAX_NAME);
+        }
+        Properties { all, executions }
+    }
+}
+
+/// A text without the scenario's secrets, without what looks like one, and without control characters.
+pub(super) fn redact(secrets: &Secrets, text: &str) -> String {
+    let text = secrets.redact(text);
+    let lines = text.trim().lines().map(|line| {
+        let line = line.replace(veil_types::is_unprintable, " ");
+        if line.len() <= MAX_SEARCHED_LINE { Secrets::hide_embedded(&line) } else { line }
+    });
+    Vec::from_iter(lines).join("\n")
+}
+
+fn head(text: &str, most: usize) -> String {
+    match text.chars().nth(most) {
+        Some(_) => text.chars().take(most - 1).chain(['…']).collect(),
+        None => text.to_owned(),
+    }
+}
+
+/// The last `most` bytes of a text, or a few less.
+pub(super) fn tail(text: &str, most: usize) -> String {
+    match text.ceil_char_boundary(text.len().saturating_sub(most)) {
+        0 => text.to_owned(),
+        from => format!("…{}", &text[from..]),
+    }
+}

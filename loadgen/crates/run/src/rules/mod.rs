@@ -1,0 +1,197 @@
+//! The user's own rules and tests. Wrong answers, checks, assertions, exit codes and log patterns all become
+//! [properties](loadgen_record::properties).
+
+mod assertions;
+mod catalog;
+mod checks;
+mod collector;
+mod exits;
+mod history;
+mod ledger;
+mod logs;
+mod runner;
+mod schedule;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use futures_util::future::{OptionFuture, join_all};
+use loadgen_cluster::{DriverError, process_name, sdk};
+use loadgen_record::{
+    Event,
+    properties::{Modality, Properties, Source},
+};
+use loadgen_scenario::custom::Custom;
+use tokio::{sync::watch, time::Instant};
+
+use self::{
+    catalog::Command,
+    checks::Checker,
+    collector::Collector,
+    ledger::{Ledger, Origin},
+    runner::{Runner, Signal, blocking, pause},
+    schedule::Schedule,
+};
+pub(crate) use self::{history::records, runner::Site};
+use crate::progress::Step;
+
+/// How long `try` repeats a check.
+const TRIAL_CONVERGENCE: Duration = Duration::from_secs(10);
+/// Lines of a log get their times up to this much late.
+const LOG_DELAY: Duration = Duration::from_millis(50);
+
+/// The rules of a running system.
+pub(crate) struct Rules {
+    runner: Runner,
+    checks: Vec<Checker>,
+    schedule: Option<Schedule>,
+    /// Those that have a log.
+    members: Vec<Origin>,
+}
+
+impl Rules {
+    /// Begins to collect assertions, finds the test commands, and fills in all templates once.
+    pub(crate) async fn start(site: Site, seed: u64) -> Result<Self, DriverError> {
+        let secrets = site.custom.secrets();
+        let collector = Collector::start(site.folder.join(sdk::ROOT), Ledger::new(secrets.clone()))
+            .map_err(DriverError::new)?;
+        let mut names = Vec::from_iter(site.hosts().into_iter().map(|host| (host.id, host.label)));
+        if names.is_empty() && !site.custom.node.is_running() {
+            names.extend(site.cluster.members().iter().map(|member| (member.id, process_name(member.id))));
+        }
+        let mut members = Vec::new();
+        for (id, name) in names {
+            let origin = Origin { node: Some(id), name: Some(name.clone()) };
+            collector.watch(collector.root.join(name), origin.clone());
+            members.push(origin);
+        }
+        let checks = site
+            .custom
+            .checks
+            .iter()
+            .map(|check| Checker::new(check, &site))
+            .collect::<Result<Vec<_>, _>>()?;
+        let runner = Runner { site, collector, secrets, invocations: 0.into() };
+        for check in &checks {
+            runner.ledger().entry(check.key());
+        }
+        let schedule = match &runner.site.custom.commands {
+            Some(settings) => Some(Schedule::new(settings, &runner, seed).await?),
+            None => None,
+        };
+        Ok(Self { runner, checks, schedule, members })
+    }
+
+    /// Runs the commands that precede the load.
+    pub(crate) async fn set_up(&self) -> Result<(), DriverError> {
+        let Some(schedule) = &self.schedule else { return Ok(()) };
+        schedule.set_up(&self.runner).await
+    }
+
+    /// Runs invariants and test commands from `start` until `load` and its faults are over.
+    pub(crate) async fn beside<T>(&self, load: impl Future<Output = T>, start: Instant, stop: &Signal) -> T {
+        let ((end, over), (expire, kill)) = (watch::channel(false), watch::channel(false));
+        let (finish, finished) = watch::channel(false);
+        let loading = async {
+            let ended = load.await;
+            end.send_replace(true);
+            if let Some(schedule) = &self.schedule {
+                let _step = Step::begin("waiting for the test commands to end");
+                tokio::select! {
+                    _ = pause(schedule.settings.grace, stop) => { expire.send_replace(true); }
+                    () = runner::raised(&finished) => {}
+                }
+            }
+            ended
+        };
+        let running = async {
+            tokio::time::sleep_until(start).await;
+            tokio::join!(
+                join_all(self.checks.iter().map(|check| check.watch(&self.runner, &over))),
+                OptionFuture::from(self.schedule.as_ref().map(|schedule| schedule.drive(
+                    &self.runner,
+                    &over,
+                    &kill
+                ))),
+            );
+            finish.send_replace(true);
+        };
+        tokio::join!(loading, Box::pin(running)).0
+    }
+
+    /// Runs what follows the last heal.
+    pub(crate) async fn conclude(&self, had_faults: bool, stop: &Signal) {
+        if !*stop.borrow() {
+            self.conclude_within(self.runner.site.custom.client.timeouts.convergence, had_faults, stop).await;
+        }
+    }
+
+    async fn conclude_within(&self, limit: Duration, had_faults: bool, stop: &Signal) {
+        if let Some(schedule) = &self.schedule {
+            let _step = Step::begin("running the last test commands");
+            Box::pin(schedule.conclude(&self.runner, had_faults, stop)).await;
+        }
+        let _step = (!self.checks.is_empty()).then(|| Step::begin("waiting for the checks to hold"));
+        join_all(self.checks.iter().map(|check| check.conclude(&self.runner, limit, stop))).await;
+    }
+
+    /// Runs each command and each check, without a load.
+    pub(crate) async fn try_each(&self) {
+        if let Some(schedule) = &self.schedule {
+            schedule.try_each(&self.runner).await;
+        }
+        let limit = self.runner.site.custom.client.timeouts.convergence.min(TRIAL_CONVERGENCE);
+        self.conclude_within(limit, false, &watch::channel(false).1).await;
+    }
+
+    /// Takes what has been seen, before the members are ended. The load began at `start`.
+    pub(crate) async fn finish(&self, start: Instant) -> Seen {
+        tokio::time::sleep(LOG_DELAY).await;
+        let collector = self.runner.collector.clone();
+        blocking(move || collector.poll()).await;
+        let mut ledger = std::mem::take(&mut *self.runner.ledger());
+        ledger.shift((start.into_std() - self.runner.collector.epoch).as_secs_f64());
+        Seen {
+            ledger,
+            custom: self.runner.site.custom.clone(),
+            commands: self.schedule.as_ref().map(|schedule| schedule.commands.clone()).unwrap_or_default(),
+            members: self.members.clone(),
+            end_s: start.elapsed().as_secs_f64(),
+        }
+    }
+}
+
+/// What was seen while the system ran.
+pub(crate) struct Seen {
+    ledger: Ledger,
+    custom: Custom,
+    commands: Vec<Command>,
+    members: Vec<Origin>,
+    end_s: f64,
+}
+
+impl Seen {
+    /// Adds what takes the history, the logs and the times of faults. The load began at `started`.
+    pub(crate) fn judge(self, run: &Path, events: &[Event], started: SystemTime) -> Properties {
+        let Self { mut ledger, custom, commands, members, end_s } = self;
+        let faults = exits::windows(events);
+        if let Some(settings) = &custom.commands {
+            exits::judge(&mut ledger, &commands, &faults, settings.recovery.as_secs_f64());
+        }
+        logs::Search { settings: &custom.logs, faults: &faults, started, end_s }.run(
+            &mut ledger,
+            run,
+            &members,
+        );
+        let answers = std::cell::LazyCell::new(|| history::answers(records(run), custom.operation_names()));
+        for name in custom.judged_operations() {
+            ledger.entry((Source::Response, name, Modality::Always)).passes =
+                answers.get(name).copied().unwrap_or(0);
+        }
+        ledger.finish()
+    }
+}
