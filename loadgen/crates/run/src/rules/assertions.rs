@@ -43,6 +43,7 @@ impl Assertion {
             ledger.fail(key, Some(at_s), origin, &self.describe());
         } else {
             ledger.entry(key).passes += u64::from(self.hit && holds);
+            ledger.asserting.extend(origin.name.clone().filter(|_| self.hit && holds));
         }
     }
 

@@ -104,7 +104,7 @@ fn require_result(ledger: &mut Ledger, commands: &[Command]) {
         .filter(|command| if has_drivers { command.role.is_driver() } else { command.role.repeats() });
     let has_result = load.clone().any(|command| {
         let is_endless = |one: &Execution| {
-            one.ending == Ending::Stopped && command.role.repeats() && ledger.has_assertions()
+            one.ending == Ending::Stopped && command.role.repeats() && ledger.asserting.contains(&one.name)
         };
         executions_of(ledger, command).into_iter().any(|one| one.ending == Ending::Ok || is_endless(one))
     });

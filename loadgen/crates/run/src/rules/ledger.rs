@@ -1,6 +1,6 @@
 //! Counts what is seen of each property, and keeps the first counter-example. All text is bounded and redacted here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use loadgen_record::properties::{
     Ending, Execution, MAX_DETAIL, MAX_NAME, MAX_ROWS, Modality, Properties, Property, Source,
@@ -28,6 +28,8 @@ pub(super) struct Ledger {
     pub(super) executions: Vec<Execution>,
     /// How many of them were not ok.
     unsuccessful: usize,
+    /// The names of the origins in which an assertion has held.
+    pub(super) asserting: BTreeSet<String>,
     /// Whether `setup_complete` was reported.
     pub(super) is_set_up: bool,
 }
@@ -79,11 +81,6 @@ impl Ledger {
             execution.output = String::new();
         }
         self.executions.push(execution);
-    }
-
-    /// Whether any assertion has held.
-    pub(super) fn has_assertions(&self) -> bool {
-        self.properties.values().any(|property| property.source == Source::Assertion && property.passes > 0)
     }
 
     /// Makes all times relative to this one.
