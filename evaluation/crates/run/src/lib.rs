@@ -250,7 +250,7 @@ impl RunDirectory {
         let (mut history, history_flaw) = if is_finished {
             let (history, counted) =
                 reading::read(&path.join(file::HISTORY), manifest.clock_error_s.unwrap_or(0.0), keep, names)?;
-            (history, history::flaw(&counted, &manifest))
+            (history, history::flaw(&counted, &manifest).filter(|_| !scenario.runs_commands()))
         } else {
             (
                 reading::read_unfinished(path, manifest.generators, keep, names)?,

@@ -246,8 +246,9 @@ mod tests {
     #[test]
     fn try_performs_exactly_the_operations_of_each_workload() {
         for spec in SPECS {
+            let table = if spec.name == "commands" { "workload" } else { "client" };
             let text = format!(
-                "version = 1\nnode.command = ['a']\nclient.command = ['b']\nworkload.name = '{}'\n\
+                "version = 1\nnode.command = ['a']\n{table}.command = ['b']\nworkload.name = '{}'\n\
                  load.stages = [{{ for = '1s', rate = 1 }}]",
                 spec.name
             );
