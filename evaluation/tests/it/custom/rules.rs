@@ -182,7 +182,26 @@ fn a_command_that_never_ends_is_killed_and_proves_nothing() {
         return;
     };
     let run = project.run(&["--set=workload.grace=0s"]);
-    run.exits(3).shows("reasons", "never ran to its end").has_property("finally_a", "not_reached");
+    run.exits(3).shows("reasons", "never ran to its end").has_property("finally_a", "inconclusive");
+}
+
+#[test]
+fn a_singleton_that_ends_before_the_faults_proves_nothing() {
+    let Some(project) = folder(&[("singleton_driver_a", "true")]) else { return };
+    project
+        .run(&["--duration=6s", "--fault=pause:n1@5s+100ms"])
+        .exits(3)
+        .shows("reasons", "before the first fault");
+}
+
+#[test]
+fn a_secret_of_the_environment_or_in_a_long_line_is_removed() {
+    let script = r#"echo "sent $SHOP_API_TOKEN"; printf '%05000d {"password": "open-sesame"}' 0"#;
+    let Some(project) = folder(&[("singleton_driver_a", script)]) else { return };
+    project.command(&["run", "scenario.toml"]).env("SHOP_API_TOKEN", "inherited-1").output().unwrap();
+    let run = fs::read_dir(project.path().join("reports")).unwrap().next().unwrap().unwrap().path();
+    let text = fs::read_to_string(run.join("commands/output.txt")).unwrap();
+    assert!(text.contains("sent [redacted]") && text.contains("\"password\": \"[redacted]"), "{text}");
 }
 
 #[test]

@@ -108,7 +108,12 @@ impl Exec for ContainerCluster {
         Box::pin(async move {
             let words = ["/bin/sh", "-c", ABORT, "sh", &marker(invocation)].map(str::to_owned);
             let command = Invocation { id: u64::MAX, words: &words, env: &BTreeMap::new(), input: &[] };
-            self.run(host, command, &|_, _| {}).await.map(drop)
+            match self.run(host, command, &|_, _| {}).await? {
+                126 | 127 => {
+                    Err(DriverError::new("cannot kill the command, because its image has no /bin/sh"))
+                }
+                _ => Ok(()),
+            }
         })
     }
 

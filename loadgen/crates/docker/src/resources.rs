@@ -81,6 +81,10 @@ impl Resources {
                 && root.to_str().is_some()
                 && crate::sdk::shares_files(&engines[0]).await)
         {
+            loadgen_console::aside(
+                "warning: assertions in containers are not collected, because the engine does not share this machine's \
+                 files; workload.assertions = false silences this",
+            );
             options.assertions = None;
         }
         let swept: usize = try_join_all(engines.iter().map(owner::sweep)).await?.into_iter().sum();

@@ -153,6 +153,11 @@ fn examine(mut run: RunDirectory) -> Outcome {
             .find(|one| one.kind == Kind::IneffectiveFault && one.fault == Some(index))
         {
             Some(doubt) => outcome.doubtful.push((kind.name().to_owned(), doubt.text.clone())),
+            None if is_after_commands(&run, index) => {
+                outcome
+                    .doubtful
+                    .push((kind.name().to_owned(), "the test commands had already ended".to_owned()));
+            }
             None => {
                 let hit = events(&run, EventKind::Fault).filter(|event| event.fault == Some(index));
                 let members = match fault.target.members() {
@@ -188,6 +193,18 @@ fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
     let is_idle = !run.scenario.runs_commands() && acknowledged_s(run).next().is_none();
     // The scenario may have turned off the limit on missing history.
     doubt.or_else(|| run.history_flaw.clone()).or_else(|| is_idle.then(|| "no write succeeded".to_owned()))
+}
+
+/// Whether the workload is commands, and none ran during or soon after this fault.
+fn is_after_commands(run: &RunDirectory, fault: usize) -> bool {
+    let load = run
+        .properties
+        .executions
+        .iter()
+        .filter(|one| one.source == Source::Command && one.from_s < run.end_s());
+    let last_s = load.map(|one| one.to_s).fold(0.0, f64::max);
+    run.scenario.runs_commands()
+        && events(run, EventKind::Fault).any(|event| event.fault == Some(fault) && event.invoked_s > last_s)
 }
 
 fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {

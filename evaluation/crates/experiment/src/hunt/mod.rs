@@ -38,6 +38,7 @@ use loadgen_run::cli::RunArgs;
 use loadgen_scenario::{
     After, Fault, Implied, Metric, Scenario,
     custom::{Driving, Route},
+    fault::{FaultKind, Kill},
 };
 use serde_json::json;
 
@@ -176,6 +177,15 @@ async fn hunt(args: &HuntArgs, base: Scenario, pool: &Pool) -> anyhow::Result<Su
     not_tried.extend(
         kinds.iter().map(|kind| (kind.name().to_owned(), "in no decided run; raise --time-limit".to_owned())),
     );
+    // What keeps a member from being killed keeps every fault from it.
+    let kill = FaultKind::from(Kill);
+    for info in inventory.members().iter().filter(|info| info.member.service().is_some()) {
+        not_tried.extend(
+            inventory
+                .obstacle(&kill, info)
+                .map(|why| (format!("the service {}", info.label), why.to_string())),
+        );
+    }
     if !base.cluster.names_leader() && base.cluster.nodes > 1 {
         not_tried.insert("aiming at the leader".to_owned(), "the client has no `status`".to_owned());
     }

@@ -30,7 +30,15 @@ impl Totals {
 
     /// Whether a check, an assertion or a command has examined what the system answers or stores.
     pub(super) fn examine_data(&self) -> bool {
-        self.0.values().any(|one| one.source != Source::Response && one.passes > 0)
+        let can_fail = |one: &&Property| !matches!(one.kind, Modality::Sometimes | Modality::Reachable);
+        self.0.values().filter(can_fail).any(|one| one.source != Source::Response && one.passes > 0)
+    }
+
+    /// An operation with a rule for its answers, if none of them ever got one.
+    pub(super) fn unanswered(&self) -> Option<&str> {
+        let mut rules = self.0.values().filter(|one| one.source == Source::Response);
+        let first = rules.clone().next()?;
+        rules.all(|one| one.passes == 0).then_some(&first.name)
     }
 }
 

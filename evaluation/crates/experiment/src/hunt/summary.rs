@@ -98,7 +98,9 @@ impl Summary {
             runs if 2 * self.undecided > runs => {
                 Some(format!("{} of {runs} runs were undecided", self.undecided))
             }
-            _ if missed.is_empty() => None,
+            _ if missed.is_empty() => self.properties.unanswered().map(|name| {
+                format!("{name} never succeeded, so its rule was not tested; see `evaluation try`")
+            }),
             _ => Some(format!("no fault took effect on {missed}; raise --time-limit")),
         };
         (if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass }, doubt)

@@ -71,7 +71,8 @@ impl Command {
     fn new(settings: &Commands, name: String, program: Program, host: Option<Host>, role: Role) -> Self {
         // A fault on a node also hits the commands in its container.
         let is_exposed = host.as_ref().is_some_and(|host| host.id < FIRST_SERVICE);
-        let may_fail = is_exposed || settings.may_fail.unwrap_or(Role::of(&name).is_none());
+        let may_fail =
+            role != Role::Finally && (is_exposed || settings.may_fail.unwrap_or(Role::of(&name).is_none()));
         Self {
             job: Job { source: Source::Command, name, program, env: settings.env.clone(), host },
             role,
@@ -142,7 +143,16 @@ async fn search(settings: &Commands, site: &Site, host: Option<Host>) -> Result<
         hosts.sort_by_key(|host| host.id < FIRST_SERVICE);
         for host in hosts {
             for path in exec.executables(host.id, &folder.to_string_lossy()).await? {
-                files.entry(path).or_insert_with(|| Some(host.clone()));
+                // The choice would exempt one of them from faults.
+                if let Some(first) = files.entry(path).or_insert_with(|| Some(host.clone()))
+                    && host.id >= FIRST_SERVICE
+                    && first.service != host.service
+                {
+                    return Err(DriverError::new(format!(
+                        "{} and {} have the same test commands; name the one that runs them in workload.service",
+                        first.label, host.label
+                    )));
+                }
             }
         }
     } else {

@@ -54,9 +54,10 @@ impl Checker {
 
     /// Examines an invariant again and again.
     pub(super) async fn watch(&self, runner: &Runner, over: &Signal) {
-        while self.check.is_invariant && pause(self.check.every, over).await {
+        while self.check.is_invariant && !*over.borrow() {
             let (execution, detail) = self.execute(runner, over).await;
             self.record(runner, execution, &detail);
+            pause(self.check.every, over).await;
         }
     }
 

@@ -8,7 +8,7 @@ use loadgen_record::{
 };
 
 use super::{
-    catalog::Command,
+    catalog::{Command, Role},
     ledger::{Ledger, Origin},
 };
 
@@ -94,6 +94,13 @@ pub(super) fn judge(ledger: &mut Ledger, commands: &[Command], faults: &[Window]
         }
     }
     require_result(ledger, commands);
+    for command in commands.iter().filter(|command| command.role == Role::Singleton && !faults.is_empty()) {
+        let end_s = executions_of(ledger, command).last().map_or(0.0, |one| one.to_s);
+        if faults.iter().all(|fault| fault.injection.invoked_s > end_s) {
+            let key = (Source::Command, &*command.job.name, Modality::Always);
+            ledger.doubt(key, &format!("it ended at {end_s:.1} s, before the first fault"));
+        }
+    }
 }
 
 /// A load that has shown nothing is no pass. A driver that repeats may run forever, and speak through assertions.

@@ -7,7 +7,7 @@ use loadgen_record::properties::{
 };
 use loadgen_scenario::custom::Secrets;
 
-/// Longer lines are only searched for the scenario's secrets, since the search for others is slow.
+/// Longer lines are searched for secrets in overlapping parts, since that search is slow.
 const MAX_SEARCHED_LINE: usize = 4096;
 
 /// What identifies a property.
@@ -110,7 +110,16 @@ pub(super) fn redact(secrets: &Secrets, text: &str) -> String {
     let text = secrets.redact(text);
     let lines = text.trim().lines().map(|line| {
         let line = line.replace(veil_types::is_unprintable, " ");
-        if line.len() <= MAX_SEARCHED_LINE { Secrets::hide_embedded(&line) } else { line }
+        if line.len() <= MAX_SEARCHED_LINE {
+            return Secrets::hide_embedded(&line);
+        }
+        let mut found = Secrets::default();
+        for from in (0..line.len()).step_by(MAX_SEARCHED_LINE / 2) {
+            found.add_embedded(
+                &line[line.floor_char_boundary(from)..line.floor_char_boundary(from + MAX_SEARCHED_LINE)],
+            );
+        }
+        found.redact(&line)
     });
     Vec::from_iter(lines).join("\n")
 }

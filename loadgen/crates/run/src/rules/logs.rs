@@ -162,7 +162,8 @@ impl Search<'_> {
             .faults
             .iter()
             .filter(|fault| Some(fault.injection.node) == member.node && fault.injection.invoked_s <= at_s);
-        names(&CONNECTION_ERRORS)
+        let may_be_cut_off = at_s <= 0.0 || self.faults.iter().any(|fault| fault.injection.invoked_s <= at_s);
+        (may_be_cut_off && names(&CONNECTION_ERRORS))
             || earlier.any(|fault| {
                 FaultKind::named(&fault.injection.detail).is_some_and(|kind| match kind.process_state() {
                     ProcessState::Unstable => {

@@ -25,7 +25,7 @@ use loadgen_record::{
     Event,
     properties::{Modality, Properties, Source},
 };
-use loadgen_scenario::custom::Custom;
+use loadgen_scenario::custom::{Custom, is_secret_name};
 use tokio::{sync::watch, time::Instant};
 
 use self::{
@@ -41,6 +41,8 @@ use crate::progress::Step;
 
 /// How long `try` repeats a check.
 const TRIAL_CONVERGENCE: Duration = Duration::from_secs(10);
+/// Shorter values of environment variables are settings, such as `true`.
+const MIN_CREDENTIAL: usize = 8;
 /// Lines of a log get their times up to this much late.
 const LOG_DELAY: Duration = Duration::from_millis(50);
 
@@ -56,7 +58,16 @@ pub(crate) struct Rules {
 impl Rules {
     /// Begins to collect assertions, finds the test commands, and fills in all templates once.
     pub(crate) async fn start(site: Site, seed: u64) -> Result<Self, DriverError> {
-        let secrets = site.custom.secrets();
+        let mut secrets = site.custom.secrets();
+        // Commands inherit the environment, and may use what the scenario does not mention.
+        for (name, value) in std::env::vars_os() {
+            let is_credential = |value: &&str| value.len() >= MIN_CREDENTIAL && !Path::new(value).exists();
+            if let Some(value) =
+                value.to_str().filter(|_| is_secret_name(&name.to_string_lossy())).filter(is_credential)
+            {
+                secrets.add(value);
+            }
+        }
         let collector = Collector::start(site.folder.join(sdk::ROOT), Ledger::new(secrets.clone()))
             .map_err(DriverError::new)?;
         let mut names = Vec::from_iter(site.hosts().into_iter().map(|host| (host.id, host.label)));

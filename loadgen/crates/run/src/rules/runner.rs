@@ -300,8 +300,11 @@ async fn in_container(
         code = exec.run(host.id, invocation, sink) => return code.map(Ok),
         ending = cut => ending,
     };
-    // A container that is paused or down refuses this.
-    let _ = timeout(KILL_TIMEOUT, exec.abort(host.id, invocation.id)).await;
+    // A command that goes on may disturb what follows, so that is no clean end.
+    let aborted = timeout(KILL_TIMEOUT, exec.abort(host.id, invocation.id)).await;
+    aborted.unwrap_or_else(|_| {
+        Err(DriverError::new(format!("cannot kill the command in {} in time", host.label)))
+    })?;
     Ok(Err(ending))
 }
 

@@ -153,13 +153,32 @@ impl Schedule {
         for command in self.commands.iter().filter(|command| had_faults && command.role.repeats()) {
             self.recover(runner, command, stop).await;
         }
-        let was_killed = |one: &Execution| one.source == Source::Command && one.code.is_none();
-        let all_exited = !runner.ledger().executions.iter().any(was_killed);
-        for command in self.of(Role::Finally).filter(|_| all_exited).chain(self.of(Role::Eventually)) {
+        self.run_finally(runner, had_faults, stop).await;
+        for command in self.of(Role::Eventually) {
             execute(runner, command, self.settings.timeout, stop).await;
             if had_faults {
                 self.recover(runner, command, stop).await;
             }
+        }
+    }
+
+    /// These commands expect a healthy system, and that no driver has left its work half done.
+    async fn run_finally(&self, runner: &Runner, had_faults: bool, stop: &Signal) {
+        let killed = self.commands.iter().find(|command| {
+            command.role.is_driver()
+                && executions_of(&runner.ledger(), command).iter().any(|one| one.code.is_none())
+        });
+        for (index, command) in self.of(Role::Finally).enumerate() {
+            if let Some(driver) = killed {
+                let why =
+                    format!("it did not run, because {} was killed; raise workload.grace", driver.job.name);
+                runner.ledger().doubt((Source::Command, &command.job.name, Modality::Always), &why);
+                continue;
+            }
+            if had_faults && index == 0 {
+                pause(self.settings.recovery, stop).await;
+            }
+            execute(runner, command, self.settings.timeout, stop).await;
         }
     }
 
