@@ -33,6 +33,12 @@ struct Pair {
 }
 
 impl Pair {
+    /// A fault that chooses its own nodes counts for all.
+    fn matches(&self, fault: &Fault) -> bool {
+        self.kind.name() == fault.kind.name()
+            && (fault.target.members().contains(&self.member) || self.kind.own_targets(1).is_some())
+    }
+
     /// The lowest comes next. The types that find most come first, and most often.
     fn turn(&self) -> f64 {
         let weight = match self.kind.name() {
@@ -71,9 +77,8 @@ impl Application {
     /// Lets the faults of a run come again sooner if they proved nothing.
     pub(super) fn learn(&mut self, faults: &[Fault], outcome: &Outcome) {
         for (index, fault) in faults.iter().enumerate() {
-            let (kind, members) = (fault.kind.name(), fault.target.members());
-            let is_drawn = |pair: &&mut Pair| pair.kind.name() == kind && members.contains(&pair.member);
-            let Some(pair) = self.pairs.iter_mut().find(is_drawn) else { continue };
+            let kind = fault.kind.name();
+            let Some(pair) = self.pairs.iter_mut().find(|pair| pair.matches(fault)) else { continue };
             let name = pair.member.to_string();
             let is_hit = outcome.effective.iter().any(|hit| hit.kind == kind && hit.members.contains(&name));
             if index >= outcome.injected {
@@ -92,13 +97,14 @@ impl Application {
         let mut episodes: Vec<Vec<Fault>> = Vec::new();
         while episodes.is_empty() || (pace.end(&episodes.concat()) < length && episodes.len() < MAX_EPISODES)
         {
-            let Some(pair) = self.pairs.iter_mut().min_by(|a, b| a.turn().total_cmp(&b.turn())) else {
+            let Some(pair) = self.pairs.iter().min_by(|a, b| a.turn().total_cmp(&b.turn())) else {
                 break;
             };
-            let is_repeat = pair.draws >= 1.0;
-            pair.draws += 1.0;
-            let (kind, member) = (pair.kind.clone(), pair.member.clone());
-            episodes.push(self.episode(kind, &member, is_repeat, rng));
+            let episode = self.episode(pair.kind.clone(), &pair.member, pair.draws >= 1.0, rng);
+            for pair in self.pairs.iter_mut().filter(|pair| episode.iter().any(|fault| pair.matches(fault))) {
+                pair.draws += 1.0;
+            }
+            episodes.push(episode);
         }
         episodes.sort_by_key(|episode| episode.last().map(rank));
         episodes.concat()

@@ -170,7 +170,9 @@ impl Planner {
             if self.count % ROUND == 8 && may_soak {
                 return Vec::new();
             }
-            let length = self.settings.length.unwrap_or(APPLICATION_RUN).min(left / 2);
+            // Early findings come sooner in short runs, and longer ones spend less of the time on starts.
+            let usual = if self.count <= 3 { APPLICATION_RUN } else { 2 * APPLICATION_RUN };
+            let length = self.settings.length.unwrap_or(usual).min(left / 2);
             return application.schedule(length, &self.pace, &mut self.rng);
         }
         if kinds.is_empty() || destroys {
