@@ -1,6 +1,6 @@
 //! One run of a hunt, in a child process. It is judged, but gets no report.
 
-use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
+use std::{collections::BTreeSet, ops::Range, path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use evaluation_analysis::{
@@ -10,7 +10,7 @@ use evaluation_analysis::{
 };
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
-    Event, EventKind,
+    Event, EventKind, MachineMetric, MachineSample,
     properties::{Property, Source},
 };
 use loadgen_run::{Retention, RunOptions, cli::Reseed};
@@ -120,7 +120,9 @@ fn examine(mut run: RunDirectory) -> Outcome {
         [] => downtime.rows().iter().any(|one| gap_s(one) >= MIN_PATIENCE.as_secs_f64() / 2.0),
         _ => outage_s.min(end_s - healed_s) >= MIN_PATIENCE.as_secs_f64(),
     };
-    if !is_long {
+    let from_s = if run.scenario.faults.is_empty() { 0.0 } else { (end_s - outage_s).max(healed_s) };
+    let is_overloaded = is_long && is_starved(&run.machine, from_s..end_s);
+    if !is_long || is_overloaded {
         run.scenario.pass.implied.retain(|implied| *implied != Implied::Recovered);
     }
     let assessment = assess(&run);
@@ -172,7 +174,19 @@ fn examine(mut run: RunDirectory) -> Outcome {
     let is_untouched = outcome.effective.is_empty() && !run.scenario.faults.is_empty();
     outcome.undecided =
         undecided(&run, &assessment).or_else(|| is_untouched.then(|| "no fault took effect".to_owned()));
+    if is_overloaded {
+        outcome.undecided = Some("there was an outage, but this machine had no CPU time left".to_owned());
+    }
     outcome
+}
+
+/// Whether tasks waited for a CPU nearly all of this time. Any system may then miss its timeouts.
+pub(super) fn is_starved(machine: &[MachineSample], span_s: Range<f64>) -> bool {
+    const PERCENT: f64 = 95.0;
+    let samples = machine
+        .iter()
+        .filter(|one| one.metric == MachineMetric::CpuPressurePercent && span_s.contains(&one.from_s));
+    samples.map(|one| one.value - PERCENT).sum::<f64>() > 0.0
 }
 
 /// Unlike in a single run, one fault that came too late or touched nothing is no reason.

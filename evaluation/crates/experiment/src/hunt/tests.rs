@@ -145,3 +145,12 @@ fn every_service_of_an_application_gets_every_type_of_fault() {
     let table = summary.coverage.table();
     assert!(table.len() > 15 && table.iter().all(|row| !row.contains(" 0")), "{table:#?}");
 }
+
+#[test]
+fn only_lasting_cpu_pressure_explains_an_outage() {
+    let metric = loadgen_record::MachineMetric::CpuPressurePercent;
+    let machine = [(0.0, 60.0), (10.0, 99.0), (20.0, 94.0)]
+        .map(|(from_s, value)| loadgen_record::MachineSample { from_s, to_s: from_s + 10.0, metric, value });
+    let is_starved = [0.0..30.0, 10.0..30.0, 40.0..50.0].map(|span_s| attempt::is_starved(&machine, span_s));
+    assert_eq!(is_starved, [false, true, false]);
+}
