@@ -117,12 +117,18 @@ pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
 /// others were answered afterwards. But in any case a twentieth must be answered, or the run has shown almost nothing. If
 /// none was answered afterwards, the service was not seen to recover, and the run cannot pass.
 pub(super) fn half_answered(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Found {
+    let judge =
+        |needs_services| half_answered_without(run, nobody_left(run, failovers, needs_services), stalls);
+    // Nodes that answer enough in any case evidently do without the other services.
+    Some(judge(false)).filter(|found| found.holds).unwrap_or_else(|| judge(true))
+}
+
+fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &Stalls) -> Found {
     let last_answer_s = LazyCell::new(|| {
         let answered_s = run.rows_after_warmup().filter(is_ok).filter_map(|o| o.done_s());
         answered_s.fold(f64::NEG_INFINITY, f64::max)
     });
-    let (nobody, for_good): (Vec<_>, Vec<_>) =
-        nobody_left(run, failovers).into_iter().partition(|time| time.1 <= *last_answer_s);
+    let (nobody, for_good): (Vec<_>, Vec<_>) = times.into_iter().partition(|time| time.1 <= *last_answer_s);
     let timeout_s = run.scenario.load.timeout.as_secs_f64();
     let is_left_out = |o: &Operation| {
         let due_s = o.due_s();
@@ -309,16 +315,16 @@ fn should_serve_from(run: &RunDirectory, failovers: &[Failover]) -> f64 {
     failovers.iter().map(|fault| healed_s(fault).unwrap_or(fault.injected_s)).fold(0.0, f64::max)
 }
 
-/// The times during which faults affected every node, in seconds. They may all depend on any other service.
-fn nobody_left(run: &RunDirectory, failovers: &[Failover]) -> Vec<(f64, f64)> {
+/// The times during which faults affected every node, in seconds. With `needs_services`, each depends on all other services.
+fn nobody_left(run: &RunDirectory, failovers: &[Failover], needs_services: bool) -> Vec<(f64, f64)> {
     let nodes = run.node_ids();
-    let has_services = Inventory::new(&run.scenario.cluster).has_project();
+    let has_services = needs_services && Inventory::new(&run.scenario.cluster).has_project();
     // The changes in the number of affected nodes.
     let mut changes: Vec<(f64, u64, i64)> = Vec::new();
     for fault in failovers {
         let Some(kind) = FaultKind::named(&fault.kind).filter(|kind| !kind.is_tolerable()) else { continue };
         let affected = match &fault.nodes {
-            targets if targets.iter().any(|id| *id >= FIRST_SERVICE) => &nodes,
+            targets if needs_services && targets.iter().any(|id| *id >= FIRST_SERVICE) => &nodes,
             targets if kind.silences() || (has_services && kind.capability() == Capability::Network) => {
                 targets
             }
