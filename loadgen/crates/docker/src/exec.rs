@@ -78,7 +78,7 @@ impl Exec for ContainerCluster {
                     if !command.input.is_empty() && input.write_all(command.input).await.is_ok() {
                         let _ = input.shutdown().await;
                     }
-                    std::future::pending().await
+                    std::future::pending::<()>().await;
                 };
                 let reading = async {
                     while let Some(piece) = output.next().await {
@@ -91,7 +91,7 @@ impl Exec for ContainerCluster {
                 };
                 tokio::select! {
                     read = reading => read.map_err(what())?,
-                    never = writing => never,
+                    () = writing => {}
                 }
             }
             loop {

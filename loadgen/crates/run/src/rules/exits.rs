@@ -82,7 +82,7 @@ pub(super) fn judge(ledger: &mut Ledger, commands: &[Command], faults: &[Window]
             match one.ending {
                 _ if is_missing => ledger.doubt(key, &describe(&one)),
                 Ending::Failed | Ending::Error if is_disturbed && command.may_fail => {
-                    ledger.entry(key).ignored += 1
+                    ledger.entry(key).ignored += 1;
                 }
                 Ending::Failed => ledger.fail(key, Some(one.to_s), &Origin::default(), &describe(&one)),
                 Ending::Error => ledger.doubt(key, &describe(&one)),

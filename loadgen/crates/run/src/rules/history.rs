@@ -78,7 +78,7 @@ impl Line {
         self.to_s = Some(at_s);
         match outcome {
             Outcome::Ok(Reply::Value(result)) => {
-                (self.r#type, self.result) = ("ok", result.parse().unwrap_or_default())
+                (self.r#type, self.result) = ("ok", result.parse().unwrap_or_default());
             }
             Outcome::Ok(_) | Outcome::Refused(_) => self.r#type = "fail",
             Outcome::Failed(error) => (self.r#type, self.error) = ("fail", Some(error)),

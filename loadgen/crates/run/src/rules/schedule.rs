@@ -210,10 +210,10 @@ impl Schedule {
                 Ending::Ok => ledger.entry(key).passes += 1,
                 _ if began.elapsed() < convergence => continue,
                 Ending::TimedOut if longest_s.is_none() => {
-                    ledger.doubt(key, &format!("{detail}; raise workload.grace"))
+                    ledger.doubt(key, &format!("{detail}; raise workload.grace"));
                 }
                 Ending::Failed | Ending::TimedOut => {
-                    ledger.fail(key, Some(execution.to_s), &Origin::default(), &detail)
+                    ledger.fail(key, Some(execution.to_s), &Origin::default(), &detail);
                 }
                 Ending::Error | Ending::Stopped => ledger.doubt(key, &detail),
             }
