@@ -67,7 +67,9 @@ fn assert_passes(mut project: Project, scenario: &str) {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut kinds = applicable_faults(&project, scenario);
     shuffle(&mut kinds, &mut rng);
-    let faults = Vec::from_iter(kinds.iter().enumerate().map(|(index, kind)| fault(index, kind, &mut rng)));
+    let faults = Vec::from_iter(
+        kinds.iter().enumerate().map(|(index, kind)| fault(kinds[..index].last(), kind, &mut rng)),
+    );
     let options = [
         format!("--seed={seed}"),
         format!("--set=fault=[{}]", faults.join(", ")),
@@ -108,8 +110,13 @@ fn shuffle(kinds: &mut [String], rng: &mut StdRng) {
 }
 
 /// A `[[fault]]` as an inline table. It hits the leader, if there is one.
-fn fault(index: usize, kind: &str, rng: &mut StdRng) -> String {
-    let start = if index == 0 { "at = '3s'" } else { "at = '3s', after = 'all_healed', wait = '3s'" };
+fn fault(previous: Option<&String>, kind: &str, rng: &mut StdRng) -> String {
+    let start = match previous.map(String::as_str) {
+        None => "at = '3s'",
+        // A database may exit seconds after this heal, and a fault would find it down.
+        Some("disk_error" | "disk_full") => "at = '3s', after = 'all_healed', wait = '12s'",
+        Some(_) => "at = '3s', after = 'all_healed', wait = '3s'",
+    };
     let heal = match kind {
         "restart" | "move_leader" | "compact" => "",
         // A log of small records takes this long to need another block.
