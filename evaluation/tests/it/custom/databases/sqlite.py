@@ -13,6 +13,8 @@ database = sqlite3.connect(f"{sys.argv[1]}/set.db", isolation_level=None, check_
 database.executescript("""
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = FULL;
+    -- A log that is reused after a checkpoint would need no space on a full disk.
+    PRAGMA journal_size_limit = 0;
     CREATE TABLE IF NOT EXISTS elements (element int UNIQUE, added real);
 """)
 # SQLite has no checksums, but this compares the table with its index.
