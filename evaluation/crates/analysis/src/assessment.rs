@@ -62,6 +62,16 @@ impl Assessment {
         self.findings.iter().filter(|finding| finding.is_failure())
     }
 
+    /// Puts the first failure with this signature in front, if there is one.
+    pub fn lead_with(&mut self, signature: &str) {
+        if let Some(at) =
+            self.findings.iter().position(|one| one.is_failure() && one.signature() == signature)
+        {
+            self.findings[..=at].rotate_right(1);
+            self.judgement = verdict::judge(&self.findings);
+        }
+    }
+
     /// The first finding of a kind.
     pub fn finding(&self, kind: findings::Kind) -> Option<&Finding> {
         self.findings.iter().find(|finding| finding.kind == kind)

@@ -12,13 +12,50 @@ pub struct Located<'a> {
     pub anomaly: &'a Anomaly,
     /// What the checker knows about it.
     pub diagnosis: &'a Diagnosis,
-    /// The write that was lost, or else the last of the anomaly's operations during the load.
+    /// The write that was lost, or the wrong answer, or else the last of the anomaly's operations during the load.
     pub operation: &'a Operation,
     /// When that ended, s.
     pub at_s: f64,
 }
 
-impl Located<'_> {
+impl<'a> Located<'a> {
+    /// The node and the time of each wrong answer. If answers contradict each other, these are all their nodes, at the
+    /// time of the last one.
+    pub fn answers(&self) -> Vec<(&'a str, f64)> {
+        let wrong = &self.diagnosis.wrong_answers;
+        if !wrong.is_empty() {
+            return wrong.iter().filter_map(|one| Some((one.node.as_deref()?, end_s(one)))).collect();
+        }
+        let at_s = self.anomaly.operations.iter().map(end_s).fold(0.0, f64::max);
+        self.anomaly.operations.iter().filter_map(|one| Some((one.node.as_deref()?, at_s))).collect()
+    }
+
+    /// The name that all anomalies of one bug are likely to share. Whether a register shows a stale read, a lost write or
+    /// a repeated one depends on what happens to be read next.
+    pub fn class(&self) -> &'static str {
+        match self.diagnosis.variant {
+            Some("Failed write visible") => "failed write visible",
+            Some("Unexpected value") => "unexpected",
+            _ => self.anomaly.name,
+        }
+    }
+
+    /// What is counted.
+    pub fn noun(&self) -> &'static str {
+        match self.anomaly.name {
+            "lost" => "lost write",
+            "stale" => "stale read",
+            "back again" => "vanished write",
+            "duplicate" => "duplicate value",
+            "unexpected" => "unexpected value",
+            "too low" | "too high" => "wrong count",
+            "two holders" | "not held" => "lock violation",
+            "not linearizable" => "non-linearizable key",
+            name if name.starts_with('G') => "isolation violation",
+            _ => "violation",
+        }
+    }
+
     /// What it means, in a few words.
     pub fn symptom(&self) -> &'static str {
         consistency::symptom(self.anomaly.name)
@@ -53,7 +90,7 @@ pub fn anomalies(run: &RunDirectory) -> Vec<Located<'_>> {
         let lost = diagnosis.lost_write.as_ref();
         let lost = lost
             .and_then(|write| answered(anomaly).find(|operation| operation.start_index == write.start_index));
-        let operation = lost.or(last).or(anomaly.operations.first())?;
+        let operation = lost.or(diagnosis.wrong_answers.first()).or(last).or(anomaly.operations.first())?;
         Some(Located { anomaly, diagnosis, operation, at_s: end_s(operation) })
     });
     let mut located: Vec<_> = located.collect();

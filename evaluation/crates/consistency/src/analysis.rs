@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::{Diagnosis, History, Isolation, Model, Type, history::Op};
+use crate::{Diagnosis, History, Isolation, Model, Type, history::Op, object::Object};
 
 /// Maximum number of counter-examples with one name. The others are counted.
 const MAX_EXAMPLES: u64 = 3;
@@ -188,13 +188,24 @@ impl Findings {
 
     /// Counts an anomaly. The first ones are described, by an explanation and operations.
     pub fn add(&mut self, name: &'static str, describe: impl FnOnce() -> (String, Vec<Operation>)) {
-        self.add_diagnosed(name, Diagnosis::default(), describe);
+        self.add_diagnosed(name, Diagnosis::default, describe);
+    }
+
+    /// The same if the answer of one operation is known to be the wrong one.
+    pub fn add_wrong(
+        &mut self,
+        name: &'static str,
+        object: &Object,
+        answer: &Op,
+        describe: impl FnOnce() -> (String, Vec<Operation>),
+    ) {
+        self.add_diagnosed(name, || Diagnosis::new(object, [answer], None), describe);
     }
 
     pub fn add_diagnosed(
         &mut self,
         name: &'static str,
-        diagnosis: Diagnosis,
+        diagnosis: impl FnOnce() -> Diagnosis,
         describe: impl FnOnce() -> (String, Vec<Operation>),
     ) {
         self.record(name, diagnosis, || {
@@ -210,13 +221,13 @@ impl Findings {
         name: &'static str,
         describe: impl FnOnce() -> (String, Vec<Operation>, Vec<Edge>),
     ) {
-        self.record(name, Diagnosis::default(), describe);
+        self.record(name, Diagnosis::default, describe);
     }
 
     fn record(
         &mut self,
         name: &'static str,
-        diagnosis: Diagnosis,
+        diagnosis: impl FnOnce() -> Diagnosis,
         describe: impl FnOnce() -> (String, Vec<Operation>, Vec<Edge>),
     ) {
         let count = self.counts.entry(name).or_default();
@@ -228,7 +239,7 @@ impl Findings {
         };
         if *count <= most {
             let (explanation, operations, edges) = describe();
-            self.anomalies.push((Anomaly { name, explanation, operations, edges }, diagnosis));
+            self.anomalies.push((Anomaly { name, explanation, operations, edges }, diagnosis()));
         }
     }
 

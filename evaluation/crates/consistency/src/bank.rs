@@ -37,19 +37,19 @@ pub(crate) fn check(object: &Object, options: &Options, findings: &mut Findings)
         }
         findings.checked += 1;
         if let Some((account, balance)) = negative {
-            findings.add("negative balance", || {
+            findings.add_wrong("negative balance", object, op, || {
                 (format!("Account {} has a balance of {balance}.", brief(account)), vec![object.show(op)])
             });
         }
         if let Some(account) = missing {
-            findings.add("missing balance", || {
+            findings.add_wrong("missing balance", object, op, || {
                 (format!("Account {} has no balance.", brief(account)), vec![object.show(op)])
             });
             continue;
         }
         let (expected, first) = *expected.get_or_insert((total, Some(op)));
         if total != expected {
-            findings.add("wrong total", || {
+            findings.add_wrong("wrong total", object, op, || {
                 let source = if first.is_some() { " as in the first read" } else { "" };
                 let why = format!("The balances add up to {total}, not to {expected}{source}.");
                 (why, first.into_iter().chain([op]).map(|op| object.show(op)).collect())

@@ -61,7 +61,7 @@ pub(crate) fn check(object: &Object, _: &Options, findings: &mut Findings) -> Re
         if !(low..=high).contains(&value) {
             let (name, add) =
                 if value < low { ("too low", certain.last) } else { ("too high", possible.last) };
-            findings.add(name, || {
+            findings.add_wrong(name, object, read, || {
                 let bounds = if low == high { low.to_string() } else { format!("between {low} and {high}") };
                 let why = format!(
                     "A read{} returned {value}, but the sum of the adds so far was {bounds}.",

@@ -67,9 +67,11 @@ pub(crate) fn check<M: Load>(
                 findings.checked += operations.len() as u64;
                 if let Err(violation) = decision {
                     is_violated = true;
-                    findings.add_diagnosed("not linearizable", violation.diagnosis(object), || {
-                        violation.counter_example(object)
-                    });
+                    findings.add_diagnosed(
+                        "not linearizable",
+                        || violation.diagnosis(object),
+                        || violation.counter_example(object),
+                    );
                 }
                 continue;
             }
@@ -97,7 +99,9 @@ pub(crate) fn check<M: Load>(
             findings.checked += examined as u64;
             if let Some((problem, at)) = violation {
                 is_violated = true;
-                findings.add("not linearizable", || problem.counter_example(object, at));
+                let answer = recorded(object, &problem.operations[at]);
+                findings
+                    .add_wrong("not linearizable", object, answer, || problem.counter_example(object, at));
             }
         }
     }
@@ -140,16 +144,18 @@ impl<M: Model> Problem<M> {
             1 => ", with or without one other write that may overlap them".to_owned(),
             _ => format!(", with or without any of {optional} other writes that may overlap them"),
         };
-        let shown = example.answered.iter().map(|operation| {
-            let at = object.ops.partition_point(|op| i64::from(op.begin) < operation.begin_ns);
-            object.show(object.ops[at])
-        });
+        let shown = example.answered.iter().map(|operation| object.show(recorded(object, operation)));
         let why = format!(
             "No order of these operations{} explains their results, {start}{others}.",
             object.of_key()
         );
         (why, shown.collect())
     }
+}
+
+/// The inverse of [`operation`].
+fn recorded<'h, M: Model>(object: &Object<'h>, operation: &Operation<M>) -> &'h Op {
+    object.ops[object.ops.partition_point(|op| i64::from(op.begin) < operation.begin_ns)]
 }
 
 /// An operation for the search, whose clock is the position of an event. One that failed is of no concern.

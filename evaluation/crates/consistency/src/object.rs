@@ -146,11 +146,16 @@ fn tuple_key(history: &History, op: &Op) -> Option<Value> {
 }
 
 impl Diagnosis {
-    /// This write is gone. Only an acknowledged one counts as lost.
-    pub(crate) fn loss(object: &Object, write: Option<&Op>) -> Self {
+    /// These answers are wrong, and this write is gone. Only an acknowledged one counts as lost.
+    pub(crate) fn new<'h>(
+        object: &Object,
+        answers: impl IntoIterator<Item = &'h Op>,
+        write: Option<&Op>,
+    ) -> Self {
         let write = write.filter(|write| write.is_ok());
         let lost_write =
             write.map(|write| LostWrite { start_index: write.begin.into(), f: object.f(write).to_owned() });
-        Self { variant: None, lost_write }
+        let wrong_answers = answers.into_iter().filter(|op| op.is_ok()).map(|op| object.show(op)).collect();
+        Self { variant: None, lost_write, wrong_answers }
     }
 }

@@ -1,7 +1,7 @@
 //! What goes into a queue comes out, in any order, and nothing else does. Unlike in Jepsen's `total-queue`, a dequeue of
 //! unknown outcome may have taken a message.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use crate::{
     CheckError, Diagnosis, Options, Type,
@@ -52,12 +52,15 @@ pub(crate) fn check(object: &Object, options: &Options, findings: &mut Findings)
             };
             match sent.partition_point(|enqueue| enqueue.begin < op.end) {
                 0 if failed.is_some() => {
-                    findings.add("unexpected", || describe(", although its enqueue failed"));
+                    findings
+                        .add_wrong("unexpected", object, op, || describe(", although its enqueue failed"));
                 }
-                0 => findings.add("unexpected", || describe(", although nobody had enqueued it")),
+                0 => findings
+                    .add_wrong("unexpected", object, op, || describe(", although nobody had enqueued it")),
                 copies if copies > deliveries.len() => {}
                 _ if !options.no_duplicates => repeated += 1,
-                _ => findings.add("duplicate", || describe(" more often than it was enqueued")),
+                _ => findings
+                    .add_wrong("duplicate", object, op, || describe(" more often than it was enqueued")),
             }
             deliveries.push(op);
         }
@@ -99,21 +102,33 @@ fn judge_missing(object: &Object, mut missing: Vec<&Op>, options: &Options, find
     } else if missing.len() <= excused {
         findings.undecided = Some(undrained);
     }
+    // No node delivered them, so the one that was asked last is no more to blame than the others.
+    let mut ends = BTreeMap::from_iter(object.ops.iter().map(|op| (object.history.node(op), *op)));
+    ends.retain(|_, op| object.f(op) == "drain" || found_nothing(object, op));
+    ends.insert(object.history.node(drain), drain);
     for op in missing.iter().skip(excused) {
-        findings.add_diagnosed("lost", Diagnosis::loss(object, Some(op)), || {
-            let message = show(&object.argument(op)) + &object.of_key();
-            let why = format!(
-                "Message {message} was acknowledged and never delivered, and the queue is empty.{doubt}"
-            );
-            (why, vec![object.show(op), object.show(drain)])
-        });
+        let answers = ends.values().copied().filter(|end| op.end < end.begin);
+        findings.add_diagnosed(
+            "lost",
+            || Diagnosis::new(object, answers, Some(op)),
+            || {
+                let message = show(&object.argument(op)) + &object.of_key();
+                let why = format!(
+                    "Message {message} was acknowledged and never delivered, and the queue is empty.{doubt}"
+                );
+                (why, vec![object.show(op), object.show(drain)])
+            },
+        );
     }
 }
 
 /// The operation that shows that the queue ended empty. An empty dequeue before the end shows nothing, because a message
 /// may be delayed.
 fn final_drain<'h>(object: &Object<'h>) -> Option<&'h Op> {
-    let is_empty = |op: &&&Op| op.is_ok() && object.f(op) == "dequeue" && object.result(op).is_null();
     let drain = || object.ops.iter().rfind(|op| op.is_ok() && object.f(op) == "drain");
-    object.ops.last().filter(is_empty).or_else(drain).copied()
+    object.ops.last().filter(|op| found_nothing(object, op)).or_else(drain).copied()
+}
+
+fn found_nothing(object: &Object, op: &Op) -> bool {
+    op.is_ok() && object.f(op) == "dequeue" && object.result(op).is_null()
 }

@@ -42,8 +42,8 @@ struct Element<'h> {
     missed: Option<&'h Op>,
     /// The next read that had it.
     returned: Option<&'h Op>,
-    /// A final read that should have had it.
-    lost: Option<&'h Op>,
+    /// The final reads that should have had it, one of each node.
+    lost: Vec<&'h Op>,
     is_watched: bool,
     /// Whether it was reported as unexpected, and as a duplicate. Later reads would only repeat that.
     is_unexpected: bool,
@@ -90,7 +90,9 @@ pub(crate) fn check(object: &Object, rules: Rules, findings: &mut Findings) -> R
             last.begin == read.begin || (due == acknowledged.len() && last.begin < read.end)
         }) {
             for element in set.all.values_mut().filter(|element| element.missed_by(read, rules).is_some()) {
-                element.lost.get_or_insert(read);
+                if element.lost.iter().all(|other| object.history.node(other) != object.history.node(read)) {
+                    element.lost.push(read);
+                }
             }
         }
         findings.checked += 1;
@@ -159,7 +161,7 @@ impl<'h> Set<'_, 'h> {
             };
             if element.read_at.replace(read.begin) == Some(read.begin) {
                 if !replace(&mut element.is_duplicate, true) {
-                    findings.add("duplicate", || example(" more than once"));
+                    findings.add_wrong("duplicate", object, read, || example(" more than once"));
                 }
                 continue;
             }
@@ -172,7 +174,7 @@ impl<'h> Set<'_, 'h> {
                 Some(_) => continue,
             };
             if !replace(&mut element.is_unexpected, true) {
-                findings.add("unexpected", || example(why));
+                findings.add_wrong("unexpected", object, read, || example(why));
             }
         }
         Ok(())
@@ -197,8 +199,11 @@ impl<'h> Set<'_, 'h> {
     /// Reports each element that a read has missed. Returns remarks on those that the rules allow.
     fn report(&self, findings: &mut Findings) -> Vec<String> {
         let of_key = self.object.of_key();
-        let mut missing: Vec<_> =
-            self.all.iter().filter_map(|(atom, one)| Some((*atom, one, one.lost.or(one.missed)?))).collect();
+        let mut missing: Vec<_> = self
+            .all
+            .iter()
+            .filter_map(|(atom, one)| Some((*atom, one, one.lost.first().copied().or(one.missed)?)))
+            .collect();
         missing
             .sort_unstable_by_key(|(_, one, _)| (one.acknowledged.is_none(), one.add.map(|add| add.begin)));
         let mut shown = HashMap::new();
@@ -206,7 +211,7 @@ impl<'h> Set<'_, 'h> {
         let mut back = 0;
         for (atom, element, read) in missing {
             let is_back = element.was_seen_before(read) && element.returned.is_some();
-            let (name, what) = if element.lost.is_some() {
+            let (name, what) = if !element.lost.is_empty() {
                 ("lost", format!("the last read{of_key} lacks it"))
             } else if !self.rules.is_linearizable {
                 stale += 1;
@@ -219,21 +224,28 @@ impl<'h> Set<'_, 'h> {
             };
             let acknowledged =
                 element.acknowledged.filter(|add| add.end < read.begin && name != "back again");
-            let lost = element.lost.and(acknowledged.or(element.add));
-            findings.add_diagnosed(name, Diagnosis::loss(self.object, lost), || {
-                let value = self.atoms.show(atom);
-                let (known, why) = match acknowledged {
-                    Some(add) => ([Some(add), None], format!("Adding {value} was acknowledged, but {what}.")),
-                    None => ([element.add, element.first_read], format!("{value} was read, but {what}.")),
-                };
-                let returned = element.returned.filter(|_| element.lost.is_none());
-                let ops = known.into_iter().chain([Some(read), returned]).flatten();
-                (
-                    why,
-                    ops.map(|op| shown.entry(op.begin).or_insert_with(|| self.object.show(op)).clone())
-                        .collect(),
-                )
-            });
+            let lost = element.lost.first().and(acknowledged.or(element.add));
+            let reads = std::iter::once(read).chain(element.lost.iter().skip(1).copied());
+            findings.add_diagnosed(
+                name,
+                || Diagnosis::new(self.object, reads, lost),
+                || {
+                    let value = self.atoms.show(atom);
+                    let (known, why) = match acknowledged {
+                        Some(add) => {
+                            ([Some(add), None], format!("Adding {value} was acknowledged, but {what}."))
+                        }
+                        None => ([element.add, element.first_read], format!("{value} was read, but {what}.")),
+                    };
+                    let returned = element.returned.filter(|_| element.lost.is_empty());
+                    let ops = known.into_iter().chain([Some(read), returned]).flatten();
+                    (
+                        why,
+                        ops.map(|op| shown.entry(op.begin).or_insert_with(|| self.object.show(op)).clone())
+                            .collect(),
+                    )
+                },
+            );
         }
         let back = if back > 0 {
             format!(", of which {back} had been read before and came back")

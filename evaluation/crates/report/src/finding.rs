@@ -12,6 +12,9 @@ use loadgen_record::{Manifest, file};
 /// How many episodes a report describes. `anomalies.csv` has all.
 pub(crate) const MAX_EPISODES: usize = 8;
 
+/// The smallest scenario with which a hunt has reproduced its finding.
+pub(crate) const LEAST: &str = "least.toml";
+
 /// When each lost write was acknowledged, in order, s.
 pub(crate) fn lost_writes(run: &RunDirectory) -> Vec<f64> {
     evaluation_check::anomalies(run).iter().filter(|one| one.is_loss()).map(|one| one.at_s).collect()
@@ -32,12 +35,12 @@ pub(crate) fn incidents(assessment: &Assessment) -> Vec<(&Finding, [f64; 2])> {
 }
 
 /// The command that repeats a run, whose copy of the scenario is at this path.
-pub(crate) fn command(run: &RunDirectory, scenario: &str) -> String {
+pub(crate) fn command(run: &RunDirectory, verb: &str, scenario: &str) -> String {
     let text = run.scenario.to_toml();
     let names = text.split("env.VEIL_SECRET_").skip(1);
     let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
     let secrets: std::collections::BTreeSet<_> = names.map(|name| format!("VEIL_SECRET_{name}=… ")).collect();
-    let mut command = format!("{}evaluation run {}", String::from_iter(secrets), quoted(scenario));
+    let mut command = format!("{}evaluation {verb} {}", String::from_iter(secrets), quoted(scenario));
     if run.manifest.driver == Manifest::EXISTING && !run.scenario.cluster.is_running() {
         let nodes: Vec<_> = run.manifest.nodes.iter().map(|node| node.client_address.as_str()).collect();
         command += &format!(" --nodes {}", quoted(&nodes.join(",")));
@@ -61,12 +64,18 @@ pub(crate) fn data(run: &RunDirectory) -> Option<&'static str> {
 }
 
 /// What a bug report needs, with labels. Empty unless the run has failed.
-pub(crate) fn reproduction(run: &RunDirectory, assessment: &Assessment) -> Vec<(&'static str, String)> {
+pub(crate) fn reproduction(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    is_shrunk: bool,
+) -> Vec<(&'static str, String)> {
     if assessment.judgement.verdict != Verdict::Fail {
         return Vec::new();
     }
-    let repeat = command(run, file::SCENARIO);
-    let mut facts = vec![("to repeat, in this folder", repeat.clone())];
+    let repeat = command(run, "run", file::SCENARIO);
+    let replay = is_shrunk.then(|| ("until it fails or can be called fixed", command(run, "replay", LEAST)));
+    let mut facts = Vec::from_iter(replay);
+    facts.push(("to repeat this run once, in its folder", repeat.clone()));
     if run.kept.iter().any(|path| path == file::SOURCES) {
         facts.push(("with the saved client", format!("{repeat} --set node.folder={}", file::SOURCES)));
     }

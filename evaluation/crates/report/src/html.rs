@@ -41,7 +41,13 @@ const PROPERTIES: usize = 2000;
 const EXECUTIONS: usize = 300;
 
 /// Renders the report. `logs` are the lines around its anomalies.
-pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], logs: &[LogLine]) -> String {
+pub fn render(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    figures: &[Figure],
+    logs: &[LogLine],
+    repeat: &[(&str, String)],
+) -> String {
     let name = &run.manifest.name;
     let title = format!("{}: {name}", assessment.judgement.verdict.name());
     let (near, others): (Vec<&Figure>, _) =
@@ -79,7 +85,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment, figures: &[Figure], l
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
-        (finding::finding(run, assessment, logs))
+        (finding::finding(run, assessment, logs, repeat))
         @if has_requests { (tiles(assessment, run.scenario.operation_names())) }
         nav.contents aria-label="Contents" { ul {
             @for (title, _) in &sections { li { a href={ "#" (anchor(title)) } { (title) } } }
@@ -104,6 +110,7 @@ fn verdict(assessment: &Assessment) -> Markup {
             b { (name) }
             p { (words::headline(assessment)) "." }
             @if let [_, others @ ..] = &judgement.reasons[..] {
+                @if let Some(reason) = words::full_reason(assessment) { p { (reason) "." } }
                 @if !others.is_empty() { ul { @for reason in others { li { (reason) } } } }
                 p { (words::story(assessment)) "." }
             }

@@ -1,6 +1,7 @@
 //! The report: all files that are derived from a run directory, written next to the recordings. One file for each
 //! format.
 
+mod bug_report;
 pub mod ci;
 mod csv;
 mod deprecated;
@@ -141,7 +142,7 @@ pub struct Made {
 /// # Errors
 /// When the directory cannot be read or written, or a figure cannot be painted.
 pub fn make(path: &Path) -> Result<Made, ReportError> {
-    make_with(path, RunDirectory::open)
+    make_with(path, RunDirectory::open, None)
 }
 
 /// The same with [`RunDirectory::open_lean`], which needs little memory for a long run.
@@ -150,16 +151,28 @@ pub fn make(path: &Path) -> Result<Made, ReportError> {
 /// As for [`make`].
 #[doc(hidden)]
 pub fn make_lean(path: &Path) -> Result<Made, ReportError> {
-    make_with(path, RunDirectory::open_lean)
+    make_with(path, RunDirectory::open_lean, None)
+}
+
+/// Like [`make_lean`], but the reports lead with the failure of this signature, if the run has it.
+///
+/// # Errors
+/// As for [`make`].
+pub fn make_lean_about(folder: &Path, signature: &str) -> Result<Made, ReportError> {
+    make_with(folder, RunDirectory::open_lean, Some(signature))
 }
 
 fn make_with(
     path: &Path,
     open: fn(&Path) -> Result<RunDirectory, RunDirectoryError>,
+    signature: Option<&str>,
 ) -> Result<Made, ReportError> {
     check_writable(path)?;
     let run = open(path)?;
-    let assessment = assess(&run);
+    let mut assessment = assess(&run);
+    if let Some(signature) = signature {
+        assessment.lead_with(signature);
+    }
     write(path, &run, &assessment)?;
     Ok(Made { run, assessment, html: path.join(file::HTML) })
 }
@@ -188,7 +201,6 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     folder.put(file::WAITS, csv::waits(&assessment.waits, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::ERRORS, csv::errors(&assessment.errors, run.scenario.operation_names()).as_bytes())?;
     folder.put(file::SUMMARY, deprecated::summary_with(run, assessment, &gaps).as_bytes())?;
-    folder.put(file::MARKDOWN, markdown::render(run, assessment).as_bytes())?;
     let episodes = episodes(run, &assessment.failovers);
     if let Some(table) = csv::anomalies(&episodes, &assessment.checks) {
         folder.put(file::ANOMALIES, table.as_bytes())?;
@@ -196,12 +208,17 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
     let mut moments: Vec<f64> =
         episodes.iter().take(finding::MAX_EPISODES).flat_map(finding::moments).collect();
     moments.extend(finding::incidents(assessment).into_iter().flat_map(|(_, moments)| moments));
+    moments.extend(assessment.failures().next().and_then(|first| first.span_s).map(|span| span.0));
     let logs = if moments.is_empty() {
         Vec::new()
     } else {
         evaluation_run::logs_around(path, &run.manifest, moments)
     };
-    folder.put(file::HTML, html::render(run, assessment, &figures, &logs).as_bytes())
+    let repeat = finding::reproduction(run, assessment, path.join(finding::LEAST).is_file());
+    let text = bug_report::render(run, assessment, &logs, &repeat)
+        .unwrap_or_else(|| markdown::render(run, assessment));
+    folder.put(file::MARKDOWN, text.as_bytes())?;
+    folder.put(file::HTML, html::render(run, assessment, &figures, &logs, &repeat).as_bytes())
 }
 
 /// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.

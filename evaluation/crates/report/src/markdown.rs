@@ -2,34 +2,20 @@
 
 use std::fmt::Write;
 
-use evaluation_analysis::{anomalies::episodes, assessment::Assessment, verdict::Verdict};
+use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
 use evaluation_check::CheckResult;
 use evaluation_run::{RunDirectory, escape::line};
 use loadgen_record::{properties::Property, quantity::thousands};
 
 use crate::{
     environment::{self, LogCell, NodeColumns},
-    finding, stages,
+    stages,
     tables::{self, Table},
     words,
 };
 
 /// How many of the longest waits and of the most frequent errors are listed.
 const FEW: usize = 10;
-
-/// The episodes of anomalies, and how to repeat a failed run.
-fn describe_finding(out: &mut String, run: &RunDirectory, assessment: &Assessment) {
-    for episode in episodes(run, &assessment.failovers).iter().take(finding::MAX_EPISODES) {
-        let example = plain(&episode.anomalies[0].anomaly.explanation);
-        let _ =
-            writeln!(out, "**{}**: {}. The first: {example}\n", episode.name(), plain(&episode.describe()));
-    }
-    let facts = finding::reproduction(run, assessment);
-    for (name, value) in &facts {
-        let _ = writeln!(out, "- {name}: {}", code(value));
-    }
-    out.extend((!facts.is_empty()).then_some('\n'));
-}
 
 /// The report in short.
 pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
@@ -55,8 +41,12 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         let _ = writeln!(out, "Note: {}.\n", plain(&note));
     }
 
-    describe_finding(&mut out, run, assessment);
+    out + &measurements(run, assessment)
+}
 
+/// All tables.
+pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> String {
+    let mut out = String::new();
     list(&mut out, &crate::properties::table(&assessment.properties, 10 * FEW), Property::FILE);
     let kinds = words::kinds(&assessment.kinds);
     if !kinds.is_empty() {
@@ -275,6 +265,14 @@ pub fn code(text: &str) -> String {
     format!("`{text}`")
 }
 
+/// Lines as a block of code, which none of them can end.
+pub(crate) fn block(lines: &[String]) -> String {
+    let text = String::from_iter(lines.iter().map(|text| line(text) + "\n"));
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let fence = "`".repeat(longest.max(2) + 1);
+    format!("{fence}text\n{text}{fence}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -296,6 +294,7 @@ mod tests {
 
     #[test]
     fn code_ends_where_it_should() {
+        assert_eq!(block(&["```".into()]), "````text\n```\n````");
         assert_eq!(code("view.p99 < 50ms"), "`view.p99 < 50ms`");
         assert_eq!(code("a`b<i>"), "a\\`b&lt;i&gt;");
     }

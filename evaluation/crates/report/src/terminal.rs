@@ -41,7 +41,8 @@ pub fn render_run(run: &RunDirectory, assessment: &Assessment, html: &Path, deta
 
 fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, detail: Detail) -> String {
     let judgement = &assessment.judgement;
-    let reason = judgement.reasons.first().cloned().unwrap_or_else(|| words::outline(assessment));
+    let reason =
+        if judgement.reasons.is_empty() { words::outline(assessment) } else { words::headline(assessment) };
     // The first and the last line are never wrapped, because scripts read them.
     let mut out = format!("{}: {}\n\n", judgement.verdict.name(), line(&reason));
     let wrapped = |entry: &String| wrap(&line(entry), WIDTH - MARGIN);
@@ -60,7 +61,8 @@ fn summary(assessment: &Assessment, run: Option<&RunDirectory>, html: &Path, det
     if let Some(run) = run.filter(|_| judgement.verdict == Verdict::Fail) {
         let scenario = html.with_file_name(loadgen_record::file::SCENARIO);
         // Not wrapped, so that it can be pasted.
-        out += &format!("  repeat     {}\n", line(&finding::command(run, &scenario.to_string_lossy())));
+        out +=
+            &format!("  repeat     {}\n", line(&finding::command(run, "run", &scenario.to_string_lossy())));
     }
     out + &format!("\nreport: {}\n", line(&html.display().to_string()))
 }

@@ -247,7 +247,8 @@ fn a_counter_example_is_drawn_and_what_was_looked_at_is_told() {
     ] {
         assert!(page.contains(expected), "{expected}");
     }
-    let markdown = read(&folder, file::MARKDOWN);
+    assert!(read(&folder, file::MARKDOWN).contains("stuck at: "));
+    let markdown = markdown::measurements(&run, &assessment);
     let row = markdown.lines().find(|line| line.starts_with("| `linearizable` |")).unwrap();
     assert!(row.contains("no order explains") && !row.contains("stuck at"), "{row}");
     assert!(markdown.contains("`linearizable` examined "), "{markdown}");
@@ -516,4 +517,29 @@ fn a_row_of_overlapping_waits_says_when_they_began_and_ended() {
     let cells = format!("| {:.3} s | {:.3} s |", wait.from_s, wait.to_s);
     let report = read(&folder, file::MARKDOWN);
     assert!(report.contains(&cells), "{cells} is not in\n{report}");
+}
+
+#[test]
+fn a_bug_report_is_short_and_about_the_chosen_finding() {
+    let mut run = SyntheticRun::leader_kill().run();
+    let nodes = &mut run.readback.as_mut().unwrap().nodes;
+    nodes[2].images.remove(3);
+    nodes[2].hash = [9; 32];
+    let line = |text: String| LogLine { at_s: 23.0, node: 3, text };
+    run.quotes = vec![line("skipping a damaged segment".into())];
+    run.quotes.extend(('a'..='z').map(|name| line(format!("loading {name}"))));
+    let mut assessment = assess(&run);
+    assessment.lead_with("diverged/converged");
+    let repeat = finding::reproduction(&run, &assessment, true);
+    let text = bug_report::render(&run, &assessment, &[], &repeat).unwrap();
+    assert!(text.lines().next().unwrap().contains(" of converged: ") && text.lines().count() < 90, "{text}");
+    for part in [
+        "**Expected:** ",
+        "At 15.00 s, kill of the leader",
+        "n3  skipping a",
+        "`evaluation replay least.toml`",
+        "no_lost_ack",
+    ] {
+        assert!(text.contains(part), "{part} is not in {text}");
+    }
 }

@@ -24,7 +24,15 @@ pub const MANY_FAULTS: usize = 12;
 
 /// The first thing to say after the verdict's name: why the run does not pass or, if it does, what happened.
 pub fn headline(assessment: &Assessment) -> String {
-    assessment.judgement.reasons.first().cloned().unwrap_or_else(|| story(assessment))
+    match assessment.failures().next() {
+        Some(failure) => failure.headline(),
+        None => assessment.judgement.reasons.first().cloned().unwrap_or_else(|| story(assessment)),
+    }
+}
+
+/// The first reason, unless the headline is just that.
+pub(crate) fn full_reason(assessment: &Assessment) -> Option<&String> {
+    assessment.judgement.reasons.first().filter(|reason| **reason != headline(assessment))
 }
 
 /// The verdict in one sentence, without the verdict's name.
@@ -277,7 +285,11 @@ mod tests {
         let reason = &assessment.judgement.reasons[0];
         let terminal = crate::terminal::render(&assessment, std::path::Path::new("report.html"));
         assert!(reason.contains("check no_lost_ack"), "{reason}");
-        assert_eq!(terminal.lines().next(), Some(format!("fail: {reason}").as_str()));
+        assert!(
+            terminal.lines().next().unwrap().contains(" violations of no_lost_ack: n1 does not hold image"),
+            "{terminal}"
+        );
+        assert!(terminal.contains(reason), "{terminal}");
         assert!(crate::summary::Summary::of(&run, &assessment).sentence.starts_with(reason));
     }
 }

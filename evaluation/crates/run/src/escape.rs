@@ -16,6 +16,19 @@ pub fn line(text: &str) -> String {
     text.chars().map(shown).collect()
 }
 
+/// The same in at most `width` characters.
+pub fn short_line(text: &str, width: usize) -> String {
+    let text = line(text);
+    if text.chars().count() <= width {
+        return text;
+    }
+    let kept = String::from_iter(text.chars().take(width.saturating_sub(1)));
+    match kept.rsplit_once(' ').filter(|(words, _)| 4 * words.len() > 3 * kept.len()) {
+        Some((words, _)) => format!("{words} …"),
+        None => kept + "…",
+    }
+}
+
 /// On as many lines as it has, in which everything is shown.
 pub fn lines(text: &str) -> String {
     let shown = |c: char| if is_unprintable(c) && !matches!(c, '\n' | '\t') { LEFT_OUT } else { c };

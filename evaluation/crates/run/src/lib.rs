@@ -10,6 +10,7 @@ mod errors;
 pub mod escape;
 #[doc(hidden)]
 mod exchange;
+pub mod exits;
 
 /// Tables with a faster hash function than the standard one. The checks look up every operation many times.
 #[doc(hidden)]
@@ -21,6 +22,7 @@ mod history;
 mod listings;
 mod log;
 mod long;
+pub mod message;
 #[doc(hidden)]
 pub mod parallel;
 mod phases;
@@ -161,6 +163,8 @@ pub struct RunDirectory {
     pub has_earlier_rules: bool,
     /// The nodes that crashed, or were not back after the last heal.
     pub problems: Vec<NodeProblem>,
+    /// Why members exited, as far as their logs say.
+    pub exits: BTreeMap<u64, exits::Exit>,
     /// What `run.json` has of [`Self::interruptions`].
     pub recorded_interruptions: Vec<Interruption>,
     /// The HTTP responses by operation and status.
@@ -230,6 +234,7 @@ impl RunDirectory {
         let keep = keep(&scenario, &manifest);
         let mut run = Self::read_records(path, scenario, &keep)?;
         run.scenario_text = scenario_text;
+        run.exits = exits::read(path, &run);
         Ok(run)
     }
 
@@ -314,6 +319,7 @@ impl RunDirectory {
             resources: Vec::new(),
             has_earlier_rules: false,
             problems: Vec::new(),
+            exits: BTreeMap::new(),
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
             properties: Properties::default(),
@@ -363,6 +369,12 @@ impl RunDirectory {
             Some(_) if !self.recorded_interruptions.is_empty() => self.recorded_interruptions.clone(),
             _ => legacy::interruptions(&self.manifest),
         }
+    }
+
+    /// `n1`, or the name of a service.
+    pub fn member_name(&self, id: u64) -> String {
+        let mut own = self.recorded_interruptions.iter().filter(|one| one.member == Some(id));
+        own.find_map(|one| one.service.clone()).unwrap_or_else(|| self.evidence.name(id))
     }
 
     /// The times in which the machine itself stalled.

@@ -176,6 +176,23 @@ fn the_library_gives_the_recorded_summaries() {
     recorded.assert_same();
 }
 
+#[test]
+fn headlines_name_the_member_that_failed_and_signatures_the_cause() {
+    let recorded = Recorded::unpack(ARCHIVE);
+    for (case, headline, signature) in [
+        ("fail-diverged", "26 lost writes: n", "wrong_answer/consistency/lost"),
+        ("fail-crash", "n1 crashed at ", "crash/no_crash/exit code 7"),
+        ("fail-crash-before-fault", "n1 crashed at ", "crash/no_crash/exit code 7"),
+        ("fail-no-restart", "n1 did not start again at ", "crash/no_crash/the data folder is locked"),
+    ] {
+        let run = RunDirectory::open(&recorded.at(case)).unwrap();
+        let summary: Value = summary_json(&run, &assess(&run)).parse().unwrap();
+        let first = &summary["findings"][0];
+        assert!(first["headline"].as_str().unwrap().starts_with(headline), "{first}");
+        assert_eq!(first["signature"], signature);
+    }
+}
+
 fn assert_reports_as_recorded(archive: &str, cases: &[&str]) {
     let mut recorded = Recorded::unpack(archive);
     for summary in Vec::from_iter(cases.iter().flat_map(|case| find(&recorded.at(case), "summary.json"))) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use evaluation_check::{CheckReport, CheckResult, diagnosed};
+use evaluation_check::{CheckReport, CheckResult, Located, diagnosed};
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     Readback, process_name,
@@ -10,7 +10,7 @@ use loadgen_record::{
 };
 use loadgen_scenario::HistoryCheck;
 
-use super::{Finding, Kind, Member, Rule, Variant};
+use super::{Finding, Kind, Member, Rule, Variant, finding::HEADLINE_WIDTH};
 use crate::{
     anomalies::{Episode, episodes},
     failover::Failover,
@@ -25,13 +25,21 @@ pub fn violations(run: &RunDirectory, failovers: &[Failover], checks: &[CheckRep
     for report in checks {
         let CheckResult::Fail { violations, examples } = &report.result else { continue };
         let check = report.check;
-        let mut found =
-            if check == HistoryCheck::Consistency { anomalies(run, failovers) } else { Vec::new() };
+        let mut found = if check == HistoryCheck::Consistency {
+            anomalies(run, failovers, *violations)
+        } else {
+            Vec::new()
+        };
         if found.is_empty() {
             let kind = if check == HistoryCheck::Converged { Kind::Diverged } else { Kind::WrongAnswer };
             let text = report.symptom().to_owned();
-            found
-                .push(Finding { evidence: examples.clone(), ..Finding::new(kind, Rule::Check(check), text) });
+            let first = examples.first().and_then(|example| example.lines().next()).unwrap_or(&text);
+            let title = Some(format!("{} of {}: {first}", counted(*violations, "violation"), check.name()));
+            found.push(Finding {
+                title,
+                evidence: examples.clone(),
+                ..Finding::new(kind, Rule::Check(check), text)
+            });
         }
         for mut finding in found {
             finding.violations = *violations;
@@ -43,17 +51,70 @@ pub fn violations(run: &RunDirectory, failovers: &[Failover], checks: &[CheckRep
 }
 
 /// In the order of their largest episodes.
-fn anomalies(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
+fn anomalies(run: &RunDirectory, failovers: &[Failover], violations: u64) -> Vec<Finding> {
     if diagnosed(run).is_empty() {
         return Vec::new();
     }
     let episodes = episodes(run, failovers);
     let mut names = BTreeSet::new();
-    let largest = episodes.iter().filter(|episode| names.insert(episode.anomalies[0].anomaly.name));
-    largest.map(|largest| anomaly(run, largest, &episodes, !failovers.is_empty())).collect()
+    let largest = episodes.iter().filter(|episode| names.insert(episode.anomalies[0].class()));
+    let findings = largest.map(|largest| {
+        let alike = Vec::from_iter(
+            episodes.iter().filter(|one| one.anomalies[0].class() == largest.anomalies[0].class()),
+        );
+        // Not all that were counted are listed.
+        let listed: usize = alike.iter().map(|episode| episode.anomalies.len()).sum();
+        let total = if alike.len() == episodes.len() { violations } else { listed as u64 };
+        let mut finding = anomaly(largest, &episodes, !failovers.is_empty());
+        attribute(run, &mut finding, &alike, total);
+        finding
+    });
+    findings.collect()
 }
 
-fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Finding {
+/// Says who gave the wrong answers of these episodes, and when.
+fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>], total: u64) {
+    let all = episodes.iter().flat_map(|episode| episode.anomalies.iter().map(move |one| (one, *episode)));
+    let is_certain = |one: &Located<'_>| !one.diagnosis.wrong_answers.is_empty();
+    let has_culprit = all.clone().any(|(one, _)| is_certain(one));
+    let mut answers = Vec::new();
+    for (one, episode) in all.filter(|(one, _)| is_certain(one) == has_culprit) {
+        answers.extend(one.answers().into_iter().map(|(node, at_s)| (at_s, node, one, episode)));
+    }
+    answers.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let Some(&(at_s, node, first, episode)) = answers.first() else { return };
+    let nodes = BTreeSet::from_iter(answers.iter().map(|answer| answer.1));
+    let others = Vec::from_iter(nodes.iter().copied().filter(|other| *other != node)).join(", ");
+    let fails_over = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.client.fails_over);
+    let who = if fails_over {
+        format!("a client saw the first at {at_s:.1} s")
+    } else if has_culprit || others.is_empty() {
+        let ids = run.node_ids().into_iter().filter(|id| nodes.contains(&*process_name(*id)));
+        finding.members = ids.map(|id| Member::of(run, id)).collect();
+        let then = if others.is_empty() { "" } else { ", then " };
+        format!("{node} answered wrongly at {at_s:.1} s{then}{others}")
+    } else {
+        let involved = BTreeSet::from_iter(first.answers().into_iter().map(|answer| answer.0));
+        format!("answers of {} conflict at {at_s:.1} s", Vec::from_iter(involved).join(", "))
+    };
+    let name = if first.noun().contains(&first.kind()) || first.kind() == "not linearizable" {
+        String::new()
+    } else {
+        format!(" ({})", first.kind())
+    };
+    let title = format!("{}{name}: {who}", counted(total, first.noun()));
+    // The fault of a loss is the one near the write, not near the answer.
+    let longer =
+        episode.fault.filter(|_| !first.is_loss()).map(|_| format!("{title}, {}", episode.context()));
+    finding.title = longer.filter(|text| text.chars().count() <= HEADLINE_WIDTH).or(Some(title));
+    finding.span_s = answers.last().map(|last| (at_s, last.0));
+    let example = first.anomaly.to_string();
+    finding.evidence.retain(|other| *other != example);
+    finding.evidence.insert(0, example);
+    finding.evidence.truncate(MAX_EXAMPLES);
+}
+
+fn anomaly(largest: &Episode<'_>, all: &[Episode<'_>], has_faults: bool) -> Finding {
     let name = largest.name();
     let alike = all.iter().filter(|episode| episode.name() == name);
     // A wrong value is read again and again, so its onset points to the cause.
@@ -68,11 +129,8 @@ fn anomaly(run: &RunDirectory, largest: &Episode<'_>, all: &[Episode<'_>], has_f
     let symptom = first.anomalies[0].symptom();
     let name = if symptom.contains(&name) { String::new() } else { format!(" ({name})") };
     let text = format!("{symptom}{name}: {}{onset}{more}", first.describe());
-    let nodes = first.nodes();
-    let members = run.node_ids().into_iter().map(|id| Member::of(run, id));
     Finding {
-        variant: Some(Variant::Anomaly(first.anomalies[0].anomaly.name)),
-        members: members.filter(|member| nodes.contains(&*process_name(member.id))).collect(),
+        variant: Some(Variant::Anomaly(first.anomalies[0].class())),
         span_s: Some(first.span_s()),
         fault: first.fault.map(|(_, fault)| fault.index),
         evidence: first.anomalies.iter().take(MAX_EXAMPLES).map(|one| one.anomaly.to_string()).collect(),

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use evaluation_run::RunDirectory;
+use evaluation_run::{RunDirectory, escape};
 use loadgen_record::{
     FIRST_DATABASE, FIRST_PEER, FIRST_SERVICE,
     interruption::Cause,
     properties::{Modality, Source},
 };
 use loadgen_scenario::{HistoryCheck, Implied};
+
+/// What `fail: ` leaves of 100 columns.
+pub(super) const HEADLINE_WIDTH: usize = 94;
 
 /// What was found. The failures come first, by their seriousness. The others make a run inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -169,8 +172,7 @@ pub struct Member {
 
 impl Member {
     pub(super) fn of(run: &RunDirectory, id: u64) -> Self {
-        let mut own = run.recorded_interruptions.iter().filter(|one| one.member == Some(id));
-        Self { id, name: own.find_map(|one| one.service.clone()).unwrap_or_else(|| run.evidence.name(id)) }
+        Self { id, name: run.member_name(id) }
     }
 
     /// What it shares with the members that run the same program; `None` for a node.
@@ -193,7 +195,9 @@ pub struct Finding {
     pub rule: Rule,
     /// In which way, if there are several.
     pub variant: Option<Variant>,
-    /// The members that it concerns, as far as they are known.
+    /// The gist of what a member logged when it exited or panicked.
+    pub cause: Option<String>,
+    /// The members that it concerns, as far as they are known. Of a wrong answer, those that gave it.
     pub members: Vec<Member>,
     /// When it began and ended, s, if that is known.
     pub span_s: Option<(f64, f64)>,
@@ -207,6 +211,8 @@ pub struct Finding {
     pub excuse: Option<String>,
     /// The finding in a sentence. It is only for people: no decision depends on it.
     pub text: String,
+    /// What the headline says instead of the text.
+    pub(super) title: Option<String>,
 }
 
 impl Finding {
@@ -215,6 +221,8 @@ impl Finding {
             kind,
             rule,
             variant: None,
+            cause: None,
+            title: None,
             members: Vec::new(),
             span_s: None,
             fault: None,
@@ -235,11 +243,22 @@ impl Finding {
         self.excuse.as_ref().map_or_else(|| self.text.clone(), |why| format!("{}, but {why}", self.text))
     }
 
+    /// The finding in one line: how often, at which member, and when.
+    pub fn headline(&self) -> String {
+        escape::short_line(self.title.as_ref().unwrap_or(&self.text), HEADLINE_WIDTH)
+    }
+
     /// Equal for two occurrences of the same failure, whatever their times, faults, values and nodes:
-    /// `wrong_answer/consistency/lost`, `crash/no_crash@db`.
+    /// `wrong_answer/consistency/lost`, `crash/no_crash/KeyError@db`.
     pub fn signature(&self) -> String {
-        let mut signature = format!("{}/{}", self.kind.name(), self.rule.name());
+        let (kind, rule) = match &self.rule {
+            // Timing decides whether a member exits before or after it counts as started.
+            Rule::Restarts if self.cause.is_some() => (Kind::Crash, &Rule::NoCrash),
+            rule => (self.kind, rule),
+        };
+        let mut signature = format!("{}/{}", kind.name(), rule.name());
         signature.extend(self.variant.iter().map(|variant| format!("/{}", variant.name())));
+        signature.extend(self.cause.iter().map(|cause| format!("/{cause}")));
         let roles: BTreeSet<_> = self.members.iter().filter_map(Member::role).collect();
         signature.extend(roles.into_iter().flat_map(|role| ["@", role]));
         signature

@@ -4,7 +4,7 @@ use evaluation_run::RunDirectory;
 use loadgen_record::{FIRST_DATABASE, FIRST_PEER, Manifest, interruption::Cause, problems::Symptom};
 
 use super::{Finding, Kind, Member, Rule};
-use crate::growth;
+use crate::{failover::Failover, growth};
 
 /// The members that did not start again. Peers only leave the run incomplete.
 pub(super) fn not_started(run: &RunDirectory) -> Vec<Finding> {
@@ -61,6 +61,30 @@ pub(super) fn not_back(run: &RunDirectory) -> Vec<Finding> {
         })
     });
     findings.collect()
+}
+
+/// Adds what the log of a member says about its exit. No verdict depends on that.
+pub(super) fn add_cause(run: &RunDirectory, failovers: &[Failover], finding: &mut Finding) {
+    let what = match finding.rule {
+        Rule::NoCrash => "crashed",
+        Rule::Restarts => "did not start again",
+        _ => return,
+    };
+    let Some(member) = finding.members.first() else { return };
+    let Some(exit) = run.exits.get(&member.id) else { return };
+    // Folders would leave no room for the rest.
+    let words = exit.cause.text.split(' ').map(|word| match word.rsplit_once('/') {
+        Some((folder, file)) if folder.contains('/') => format!("…/{file}"),
+        _ => word.to_owned(),
+    });
+    finding.title =
+        Some(format!("{} {what} at {:.1} s: {}", member.name, exit.at_s, Vec::from_iter(words).join(" ")));
+    finding.cause = Some(exit.cause.gist.clone());
+    finding.span_s = Some((exit.at_s, exit.at_s));
+    // The fault that found the member dead came too late to be the cause.
+    if finding.rule == Rule::NoCrash {
+        finding.fault = failovers.iter().rfind(|fault| fault.asked_s <= exit.at_s).map(|fault| fault.index);
+    }
 }
 
 pub(super) fn leaks(run: &RunDirectory) -> impl Iterator<Item = Finding> {

@@ -8,6 +8,7 @@
 //! 6. The run has carried out its scenario, and has seen enough to decide all that.
 
 pub mod checks;
+mod consequence;
 mod finding;
 mod limits;
 mod members;
@@ -89,6 +90,7 @@ pub(crate) fn find_by(
                 side_effect(run, failovers, finding).or_else(|| dead_connections(run, failovers, finding));
         }
     }
+    findings.iter_mut().for_each(|finding| members::add_cause(run, failovers, finding));
     // A crash explains why the run is not complete.
     if !findings.iter().any(|finding| finding.kind == Kind::Crash && finding.is_failure()) {
         findings.extend(plan::incomplete(run));

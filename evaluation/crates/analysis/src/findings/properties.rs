@@ -1,7 +1,13 @@
 //! The findings of the user's own rules.
 
-use evaluation_run::RunDirectory;
-use loadgen_record::properties::{Modality, Property, Source, Status};
+use evaluation_run::{
+    RunDirectory,
+    message::{Message, Severity},
+};
+use loadgen_record::{
+    properties::{Modality, Property, Source, Status},
+    quantity::thousands,
+};
 
 use super::{Finding, Kind, Member, Rule, Variant};
 use crate::failover::Failover;
@@ -43,6 +49,9 @@ fn of(run: &RunDirectory, failovers: &[Failover], property: &Property) -> Option
     let text = format!("{what}{place}{time}: {}", quote(property));
     let fault = failovers.iter().rfind(|fault| !is_eventual && Some(fault.asked_s) <= *at_s);
     Some(Finding {
+        title: (property.failures > 1 && !is_eventual)
+            .then(|| format!("{} × {text}", thousands(property.failures))),
+        cause: logged_panic(property),
         variant: Some(Variant::Property(name.clone())),
         members: Vec::from_iter(
             property.node.zip(property.origin.clone()).map(|(id, name)| Member { id, name }),
@@ -53,6 +62,13 @@ fn of(run: &RunDirectory, failovers: &[Failover], property: &Property) -> Option
         evidence: Vec::from_iter(property.detail.clone()),
         ..Finding::new(kind, Rule::Property(*source, property.kind), text)
     })
+}
+
+/// What tells the panics apart that one log pattern matches.
+fn logged_panic(property: &Property) -> Option<String> {
+    let excerpt = property.detail.as_ref().filter(|_| property.source == Source::Log)?;
+    let (at, message) = Message::worst(&Vec::from_iter(excerpt.lines().take(2)))?;
+    (at == 0 && message.severity >= Severity::Fatal).then_some(message.gist)
 }
 
 /// The counter-example in one line. Its middle is left out, since a program says last why it has failed.

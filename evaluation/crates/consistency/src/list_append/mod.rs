@@ -9,7 +9,7 @@ mod lists;
 use std::collections::{HashMap, HashSet};
 
 use self::lists::{Lists, Read, Version};
-use crate::{CheckError, Level, Type, analysis::Findings, history::NONE, object::Object};
+use crate::{CheckError, Diagnosis, Level, Type, analysis::Findings, history::NONE, object::Object};
 
 pub(crate) fn check(object: &Object, level: Level, findings: &mut Findings) -> Result<(), CheckError> {
     let lists = Lists::of(object)?;
@@ -58,11 +58,18 @@ impl Check<'_> {
         explain: impl FnOnce(String, String) -> String,
     ) {
         let Self { object, lists, .. } = *self;
-        self.findings.add(name, || {
-            let ops = transactions.iter().filter_map(|transaction| object.ops.get(*transaction as usize));
-            let why = explain(lists.show_key(version.key), lists.atoms.show(version.element));
-            (why, ops.map(|op| object.show(op)).collect())
-        });
+        // The reader comes last. Of two readers that contradict each other, either may be wrong.
+        let reader = transactions.last().filter(|_| !matches!(name, "incompatible-order" | "lost-update"));
+        let answer = reader.and_then(|reader| object.ops.get(*reader as usize)).copied();
+        self.findings.add_diagnosed(
+            name,
+            || Diagnosis::new(object, answer, None),
+            || {
+                let ops = transactions.iter().filter_map(|transaction| object.ops.get(*transaction as usize));
+                let why = explain(lists.show_key(version.key), lists.atoms.show(version.element));
+                (why, ops.map(|op| object.show(op)).collect())
+            },
+        );
     }
 
     /// Examines the last element of each version.

@@ -139,7 +139,7 @@ impl Registers {
         findings: &mut Findings,
     ) -> Result<(), String> {
         let mut report = |registers: &Self, name, version, other, what: &str| {
-            findings.add(name, || {
+            findings.add_wrong(name, object, object.ops[transaction as usize], || {
                 let ops = [transaction, other].into_iter().filter_map(|at| object.ops.get(at as usize));
                 (
                     format!("A transaction read {}{what}.", registers.show(version)),

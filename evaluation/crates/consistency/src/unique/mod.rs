@@ -20,6 +20,8 @@ pub(crate) struct Violation<'h> {
     ops: Vec<&'h Op>,
     /// The write that a later operation missed.
     missed: Option<&'h Op>,
+    /// The operation whose answer is wrong, if that is known.
+    answer: Option<&'h Op>,
 }
 
 /// Whether an object is linearizable.
@@ -27,12 +29,12 @@ pub(crate) type Decision<'h> = Result<(), Violation<'h>>;
 
 impl<'h> Violation<'h> {
     fn new(kind: &'static str, why: String, ops: impl IntoIterator<Item = Option<&'h Op>>) -> Self {
-        Self { kind, why, ops: ops.into_iter().flatten().collect(), missed: None }
+        Self { kind, why, ops: ops.into_iter().flatten().collect(), missed: None, answer: None }
     }
 
     pub fn diagnosis(&self, object: &Object) -> Diagnosis {
         let lost = self.missed.filter(|_| self.kind == LOST_WRITE);
-        Diagnosis { variant: Some(self.kind), ..Diagnosis::loss(object, lost) }
+        Diagnosis { variant: Some(self.kind), ..Diagnosis::new(object, self.answer, lost) }
     }
 
     pub fn counter_example(&self, object: &Object) -> (String, Vec<crate::Operation>) {

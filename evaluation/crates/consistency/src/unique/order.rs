@@ -158,7 +158,12 @@ impl<'h> Versions<'h> {
         let why =
             format!("{} was {how}, but a later operation found an older value", self.show(done.version));
         let missed = self.is_write(done).then_some(done.op);
-        Violation { missed, ..Violation::new(kind, why, [self.evidence(done), self.evidence(late)].concat()) }
+        let [found, witness] = self.evidence(late);
+        Violation {
+            missed,
+            answer: witness.or(found),
+            ..Violation::new(kind, why, [self.evidence(done), self.evidence(late)].concat())
+        }
     }
 
     /// `new`, whose first completion is `done`, took effect in the midst of `old`.
@@ -169,6 +174,7 @@ impl<'h> Versions<'h> {
         if done.op.begin < deadline(first.op) {
             violation.ops.extend(self.evidence(new.last).into_iter().flatten());
             violation.kind = "Conflicting orders";
+            violation.answer = None;
             violation.why =
                 format!("{} took effect both before and after {}", self.show(old.head), self.show(new.head));
         } else if let Some(write) = self.0[old.head].write.filter(|write| deadline(write) > done.op.begin) {

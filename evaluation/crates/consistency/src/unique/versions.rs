@@ -134,7 +134,10 @@ pub(crate) fn text<'h>(object: &Object<'h>) -> Option<Decision<'h>> {
             rest = rest.strip_prefix(piece.as_str()).ok_or_else(unexpected)?;
             if last_read[next].replace(read.begin) == Some(read.begin) {
                 let why = format!("{} was written once, but a read has it twice", versions.show(next));
-                return Err(Violation::new("Applied twice", why, [Some(write), Some(read)]));
+                return Err(Violation {
+                    answer: Some(read),
+                    ..Violation::new("Applied twice", why, [Some(write), Some(read)])
+                });
             }
             if object.f(write) == "append" {
                 versions.link(version, next, read)?;

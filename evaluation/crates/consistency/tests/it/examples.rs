@@ -36,6 +36,26 @@ pub fn judged(model: Model, operations: &[&str]) -> Analysis {
 }
 
 #[test]
+fn a_diagnosis_names_the_wrong_answer_unless_either_of_two_may_be_wrong() {
+    let cases: [(Model, &[&str], &[&str]); 9] = [
+        (Model::CasRegister, &["write 1", "write 2", "read 1", "read 2"], &["n2"]),
+        (Model::CasRegister, &["write 1", "write 1", "write 2", "read 1", "read 2"], &["n3"]),
+        (Model::Set, &["add 1", "add 2", "read nil => [1]"], &["n2"]),
+        (Model::Set, &["read nil => [1]", "add 1", "read nil => [1]"], &["n0"]),
+        (Model::Queue, &["enqueue 1", "dequeue nil", "dequeue nil"], &["n1", "n2"]),
+        (Model::Counter, &["add 1", "read 0", "read 1"], &["n1"]),
+        (Model::ListAppend, &["fail txn [[:append 1 1]]", "txn [[:r 1 [1]]]"], &["n1"]),
+        (Model::RwRegister, &["fail txn [[:w 1 1]]", "txn [[:r 1 1]]"], &["n1"]),
+        (Model::UniqueIds, &["generate 1", "generate 1"], &[]),
+    ];
+    for (model, operations, nodes) in cases {
+        let found = diagnose(&serial_history(operations), model, &Options::default()).unwrap().1.remove(0);
+        let found = Vec::from_iter(found.wrong_answers.into_iter().filter_map(|answer| answer.node));
+        assert_eq!(found, nodes, "{operations:?}");
+    }
+}
+
+#[test]
 fn a_diagnosis_names_the_write_that_was_lost() {
     let cases: [(Model, &[&str], _, _); 4] = [
         (Model::CasRegister, &["write 1", "write 2", "read 1"], Some("Lost write"), Some(2)),

@@ -128,7 +128,7 @@ fn cover_lost(drawing: &mut Drawing, plot: &Plot, columns: &[Column], lost: &[f6
     }
 }
 
-/// A lane for each node, with a mark for each anomaly. Nothing if there are none.
+/// A lane for each node, with a mark for each wrong answer. Nothing if there are none.
 fn anomaly_lanes(
     drawing: &mut Drawing,
     run: &RunDirectory,
@@ -142,10 +142,11 @@ fn anomaly_lanes(
     }
     let names: BTreeSet<_> = anomalies.iter().map(|one| one.anomaly.name).collect();
     plot::heading(drawing, y + 36.0, &format!("Anomalies: {}", Vec::from_iter(names).join(", ")), &[]);
+    let answers = Vec::from_iter(anomalies.iter().flat_map(|one| one.answers()));
     let mut top = y + 48.0;
     for node in run.node_ids().into_iter().map(|id| format!("n{id}")) {
-        let own = anomalies.iter().filter(|one| one.operation.node.as_ref() == Some(&node));
-        let pixels: BTreeSet<u32> = own.map(|one| x.at(one.at_s).min(RIGHT - 2.0) as u32).collect();
+        let own = answers.iter().filter(|answer| answer.0 == node);
+        let pixels: BTreeSet<u32> = own.map(|answer| x.at(answer.1).min(RIGHT - 2.0) as u32).collect();
         let plot = Plot { x, y: Scale::linear((0.0, 1.0), (top + LANE, top)) };
         plot::shade(drawing, &plot, &[], &assessment.failovers);
         drawing.say(&node, (LEFT - 8.0, top + LANE / 2.0 + 4.0), Anchor::End, palette::QUIET);

@@ -8,12 +8,17 @@ use super::{checks::counter_example, logs};
 use crate::{file, finding, page::heading};
 
 /// `lines` are what the nodes logged around the anomalies.
-pub(super) fn finding(run: &RunDirectory, assessment: &Assessment, lines: &[LogLine]) -> Markup {
+pub(super) fn finding(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    lines: &[LogLine],
+    facts: &[(&str, String)],
+) -> Markup {
     let episodes = episodes(run, &assessment.failovers);
-    let example = episodes.first().map(|first| first.anomalies[0].anomaly.to_string()).or_else(|| {
-        assessment.failures().find(|one| matches!(one.rule, Rule::Check(_)))?.evidence.first().cloned()
-    });
-    let facts = finding::reproduction(run, assessment);
+    let example = assessment
+        .failures()
+        .find(|one| matches!(one.rule, Rule::Check(_)))
+        .and_then(|one| one.evidence.first());
     let quote = |moments: [f64; 2]| {
         let near = lines.iter().filter(|line| moments.iter().any(|at_s| is_around(line.at_s, *at_s)));
         logs::quote(run, &near.collect::<Vec<_>>(), logs::MAX_LINES, false)
@@ -21,7 +26,7 @@ pub(super) fn finding(run: &RunDirectory, assessment: &Assessment, lines: &[LogL
     html! {
         @if let Some(example) = example {
             (heading("Finding"))
-            div { (counter_example(&example)) }
+            div { (counter_example(example)) }
             @if !episodes.is_empty() { ul { @for episode in episodes.iter().take(finding::MAX_EPISODES) { li {
                 b { (episode.name()) } ": " (episode.describe()) "."
                 (quote(finding::moments(episode)))
@@ -35,6 +40,6 @@ pub(super) fn finding(run: &RunDirectory, assessment: &Assessment, lines: &[LogL
             p { b { (incident.kind.label()) } (format!(" at {:.1} s", moments[0])) }
             (quote(moments))
         }
-        @if !facts.is_empty() { dl { @for (name, value) in &facts { dt { (name) } dd { code { (value) } } } } }
+        @if !facts.is_empty() { dl { @for (name, value) in facts { dt { (name) } dd { code { (value) } } } } }
     }
 }

@@ -32,6 +32,8 @@ pub(crate) struct Finding {
     excuse: Option<String>,
     /// The finding in a sentence, whose wording may change.
     text: String,
+    /// The same in one short line, with the total, the member and the time.
+    headline: String,
 }
 
 impl Finding {
@@ -49,6 +51,7 @@ impl Finding {
             evidence: finding.evidence.clone(),
             excuse: finding.excuse.clone(),
             text: finding.reason(),
+            headline: finding.headline(),
         }
     }
 }
@@ -68,7 +71,7 @@ mod tests {
         let expected = json!([{
             "kind": "crash", "verdict": "fail", "rule": "no_crash", "variant": null, "signature": "crash/no_crash",
             "members": ["n2"], "from_s": null, "to_s": null, "fault": null, "evidence": ["bad checksum"],
-            "excuse": null, "text": "n2 crashed: bad checksum",
+            "excuse": null, "text": "n2 crashed: bad checksum", "headline": "n2 crashed: bad checksum",
         }]);
         assert_eq!(summary["findings"], expected);
     }

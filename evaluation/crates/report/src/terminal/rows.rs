@@ -30,6 +30,7 @@ pub(super) fn all(
     let hit_leader = assessment.failovers.iter().all(|fault| fault.elect != Elect::NotLeader);
     let commands = words::commands(&assessment.properties);
     let mut rows = vec![
+        ("reason", Vec::from_iter(words::full_reason(assessment).cloned())),
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
         ("requests", vec![requests(&assessment.total, run.and_then(request_rate))]),
         ("commands", Vec::from_iter(commands.clone())),

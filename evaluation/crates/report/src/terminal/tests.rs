@@ -31,8 +31,12 @@ fn a_failure_says_what_went_wrong_and_gives_an_example() {
     run.scenario.pass.limits[0].value = 1.0;
     assert_summary(
         &run,
-        "fail: stored data differs from acknowledged writes (check no_lost_ack: ",
-        &["  violation  n1 does not hold image", ", 1 not met\n"],
+        &format!("fail: {} violations of no_lost_ack: n1 ", assess(&run).findings[0].violations),
+        &[
+            "  reason     stored data differs from acknowledged writes (check no_lost_ack: ",
+            "  violation  n1 does not hold image",
+            ", 1 not met\n",
+        ],
     );
 }
 

@@ -1,0 +1,107 @@
+//! Which failures of a run only follow from others.
+
+use loadgen_record::properties::Source;
+use loadgen_scenario::HistoryCheck;
+
+use super::{Finding, Kind, Rule, Variant};
+
+/// Anomalies that one bug tends to cause together, by the beginnings of their names. Each explains the later ones.
+const FAMILIES: [&[&str]; 2] = [
+    &["lost", "back again", "stale"],
+    &["incompatible-order", "G0", "G1c", "G-single", "lost-update", "G-nonadjacent", "G2"],
+];
+
+impl Finding {
+    /// Whether another failure among all findings of its run explains this one. At least one failure is no consequence.
+    pub fn is_consequence(&self, all: &[Self]) -> bool {
+        all.iter().any(|other| other.is_failure() && other.explains(self))
+    }
+
+    fn explains(&self, other: &Self) -> bool {
+        let is_down = self.unavailability() == Some(0);
+        match (other.kind, &other.rule) {
+            (_, Rule::NoCrash | Rule::Restarts) => {
+                is_down && other.members.is_empty() && !self.members.is_empty()
+            }
+            (_, Rule::Property(Source::Log, _)) => {
+                is_down && self.cause.is_some() && self.cause == other.cause
+            }
+            (Kind::Diverged, _) => self.kind == Kind::WrongAnswer && matches!(self.rule, Rule::Check(_)),
+            (Kind::WrongAnswer, Rule::Check(HistoryCheck::Consistency)) => FAMILIES.iter().any(|family| {
+                self.rank(family).zip(other.rank(family)).is_some_and(|(own, others)| own < others)
+            }),
+            // It covers what these two check.
+            (Kind::WrongAnswer, Rule::Check(HistoryCheck::Linearizable)) => {
+                matches!(self.rule, Rule::Check(HistoryCheck::NoLostAck | HistoryCheck::Quota))
+            }
+            _ => self.unavailability().zip(other.unavailability()).is_some_and(|(own, others)| {
+                // An outage that was over before a member failed has another cause.
+                let was_over = other.kind == Kind::Outage
+                    && self.span_s.zip(other.span_s).is_some_and(|(own, outage)| outage.1 < own.0);
+                own < others && !was_over
+            }),
+        }
+    }
+
+    /// For a lack of service, how far it is from naming a cause.
+    fn unavailability(&self) -> Option<u8> {
+        match (self.kind, &self.rule) {
+            (_, Rule::NoCrash | Rule::Restarts) => Some(0),
+            (_, Rule::Serves) => Some(1),
+            (Kind::NotRecovered, _) => Some(2),
+            (Kind::Outage, _) => Some(3),
+            (Kind::Unavailable | Kind::CommandFailed, _) => Some(4),
+            _ => None,
+        }
+    }
+
+    /// The place of its anomaly in a family. `G0` comes before `G0-realtime`.
+    fn rank(&self, family: &[&str]) -> Option<(usize, usize)> {
+        let Some(Variant::Anomaly(name)) = self.variant else { return None };
+        Some((family.iter().position(|start| name.starts_with(start))?, name.len()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::findings::Member;
+
+    fn of(kind: Kind, rule: Rule, cause: Option<&str>) -> Finding {
+        let members = vec![Member { id: 1, name: "n1".into() }];
+        Finding { members, cause: cause.map(str::to_owned), ..Finding::new(kind, rule, String::new()) }
+    }
+
+    fn anomaly(name: &'static str) -> Finding {
+        Finding {
+            variant: Some(Variant::Anomaly(name)),
+            ..of(Kind::WrongAnswer, Rule::Check(HistoryCheck::Consistency), None)
+        }
+    }
+
+    #[test]
+    fn only_causes_are_left() {
+        let all = [
+            anomaly("lost"),
+            anomaly("duplicate"),
+            of(Kind::Crash, Rule::NoCrash, Some("KeyError")),
+            of(Kind::NotRecovered, Rule::Restarts, Some("bad log")),
+            of(Kind::Leak, Rule::NoLeak, None),
+            anomaly("stale"),
+            of(Kind::Diverged, Rule::ReplicasAgree, None),
+            of(Kind::NotRecovered, Rule::Serves, None),
+            of(Kind::Outage, Rule::NoOutage, None),
+        ];
+        for (at, one) in all.iter().enumerate() {
+            assert_eq!(one.is_consequence(&all), at >= 5, "{one:?}");
+            assert!(!one.is_consequence(std::slice::from_ref(one)), "{one:?}");
+        }
+    }
+
+    #[test]
+    fn an_exit_has_the_signature_of_its_cause_whenever_it_is_noticed() {
+        for (kind, rule) in [(Kind::Crash, Rule::NoCrash), (Kind::NotRecovered, Rule::Restarts)] {
+            assert_eq!(of(kind, rule, Some("bad log")).signature(), "crash/no_crash/bad log");
+        }
+    }
+}

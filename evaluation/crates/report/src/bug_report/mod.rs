@@ -1,0 +1,147 @@
+//! `report.md` of a failed run: what a maintainer of the system needs to act on its first finding.
+
+mod logs;
+mod promise;
+mod setup;
+
+use evaluation_analysis::{
+    assessment::Assessment,
+    findings::{Finding, Kind},
+};
+use evaluation_run::{LogLine, RunDirectory, escape::short_line};
+use loadgen_record::quantity::{counted, thousands};
+
+use self::setup::Setup;
+use crate::{
+    markdown::{self, code, plain},
+    words,
+};
+
+/// How many faults, and how many other findings, are listed.
+const MAX_LISTED: usize = 10;
+/// The most lines of a block, and the most characters of each.
+const MAX_BLOCK: (usize, usize) = (30, 1000);
+
+/// `None` unless the run has failed. `logs` are the lines around its findings, and `repeat` says how to repeat it.
+pub(crate) fn render(
+    run: &RunDirectory,
+    assessment: &Assessment,
+    logs: &[LogLine],
+    repeat: &[(&str, String)],
+) -> Option<String> {
+    let finding = assessment.failures().next()?;
+    let setup = Setup::of(
+        &run.scenario.to_redacted_toml(),
+        run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default(),
+    );
+    let text = |text: &str| plain(&setup.redact(text));
+    let list = |mark: &str, items: Vec<String>| {
+        Vec::from_iter(items.iter().map(|item| format!("{mark} {}", text(item)))).join("\n")
+    };
+    let evidence = finding.evidence.first().filter(|_| logs::exit(run, finding).is_none());
+    let evidence = evidence.filter(|evidence| evidence.contains('\n') || !finding.text.contains(*evidence));
+    let observed = match logs::exit(run, finding) {
+        Some(exit) => format!("{} exited or gave up: {}", finding.members[0].name, exit.cause.text),
+        None => finding.text.clone(),
+    };
+    let mut parts = vec![
+        format!("# ❌ {}", text(&finding.headline())),
+        format!("**Expected:** {}.", text(&promise::of(run, finding))),
+        format!("**Observed:** {}.", text(observed.trim_end_matches('.'))),
+        block(&setup, evidence.into_iter().flat_map(|evidence| evidence.lines())),
+    ];
+    let repeat = repeat.iter().map(|(name, value)| format!("- {name}: {}\n", code(value)));
+    for (title, content) in [
+        (
+            "System",
+            format!("{}\n\n{}", list("-", versions(run, assessment)), block(&setup, setup.settings())),
+        ),
+        ("Steps", list("1.", steps(run, assessment, finding, &setup))),
+        ("Logs", block(&setup, logs::excerpt(run, finding, logs))),
+        (
+            "To repeat",
+            format!(
+                "{}- signature: {}",
+                String::from_iter(repeat),
+                code(&setup.redact(&finding.signature()))
+            ),
+        ),
+        ("Also in this run", list("-", others(assessment, finding))),
+    ] {
+        parts.extend((!content.is_empty()).then(|| format!("## {title}\n\n{}", content.trim_end())));
+    }
+    parts.push(format!("Times count from the start of the load. The run directory {} has `report.html`, the history and the whole logs.", plain(&run.manifest.name)));
+    // The evidence for a limit is the measurements.
+    if finding.kind == Kind::Unavailable || assessment.finding(Kind::Limit).is_some() {
+        parts.extend(["## Measurements".to_owned(), markdown::measurements(run, assessment)]);
+    }
+    parts.retain(|part| !part.is_empty());
+    Some(parts.join("\n\n") + "\n")
+}
+
+/// Empty without lines.
+fn block(setup: &Setup, lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut lines = lines.into_iter().map(|line| short_line(&setup.redact(line.as_ref()), MAX_BLOCK.1));
+    let mut shown = Vec::from_iter(lines.by_ref().take(MAX_BLOCK.0));
+    shown.extend(lines.next().map(|_| "…".to_owned()));
+    if shown.is_empty() { String::new() } else { markdown::block(&shown) }
+}
+
+fn versions(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
+    let manifest = &run.manifest;
+    let subject = words::subject(run);
+    let image = manifest.containers.as_ref().map(|containers| &containers.image);
+    let programs = manifest.server_version.iter().chain(image).filter(|program| !subject.contains(*program));
+    let mut facts = Vec::from_iter(programs.cloned());
+    facts.insert(0, subject);
+    let machine = &manifest.machine;
+    facts.push(format!(
+        "tested by Veil {} with seed {}, on {}, kernel {}",
+        manifest.version, manifest.seed, machine.os, machine.kernel
+    ));
+    facts.extend(manifest.commit.iter().map(|commit| format!("commit {commit}")));
+    facts.extend([words::earlier_rules(run, assessment), words::stalls(assessment)].into_iter().flatten());
+    facts
+}
+
+/// The load, and the faults up to the finding.
+fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: &Setup) -> Vec<String> {
+    let each = crate::tables::busiest(assessment).into_iter().filter_map(|kind| {
+        Some(format!(
+            "{} {}",
+            thousands(assessment.by_operation.get(&kind)?.offered),
+            run.scenario.operation_name(kind)
+        ))
+    });
+    let load = words::commands(&assessment.properties).unwrap_or_else(|| Vec::from_iter(each).join(", "));
+    let mut steps = vec![format!("Load for {:.1} s: {load}.", run.end_s())];
+    let onset_s = finding.span_s.map_or(f64::INFINITY, |span| span.0);
+    let faults = Vec::from_iter(assessment.failovers.iter().filter(|fault| fault.asked_s <= onset_s));
+    // A write may have been lost long before the read that shows it.
+    let nearest = faults.iter().position(|fault| Some(fault.index) == finding.fault);
+    let skipped = faults.len().saturating_sub(MAX_LISTED).min(nearest.unwrap_or(usize::MAX));
+    let omitted = |count: usize| {
+        (count > 0).then(|| format!("{}; see events.csv.", counted(count as u64, "other fault")))
+    };
+    steps.extend(omitted(skipped));
+    for fault in faults.iter().skip(skipped).take(MAX_LISTED) {
+        let effect = run.evidence.descriptions().find(|(index, ..)| *index == fault.index);
+        let effect = effect.map(|(.., effect)| format!(": {effect}")).unwrap_or_default();
+        let healed = fault.healed_s.map(|at_s| format!(" Healed at {at_s:.2} s.")).unwrap_or_default();
+        let (name, settings) = (words::fault_name(fault), setup.of_fault(fault.index));
+        steps.push(format!("At {:.2} s, {name}{settings}{effect}.{healed}", fault.injected_s));
+    }
+    steps.extend(omitted(faults.len().saturating_sub(skipped + MAX_LISTED)));
+    steps.push(format!("Result: {}", finding.headline()));
+    steps
+}
+
+/// The failures that nothing else explains.
+fn others(assessment: &Assessment, first: &Finding) -> Vec<String> {
+    let others =
+        assessment.failures().filter(|one| *one != first && !one.is_consequence(&assessment.findings));
+    others
+        .take(MAX_LISTED)
+        .map(|one| if one.cause.is_some() { one.headline() } else { one.reason() })
+        .collect()
+}

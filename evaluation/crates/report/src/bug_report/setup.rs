@@ -1,0 +1,110 @@
+//! How the scenario starts its nodes, and sets its faults.
+
+use loadgen_scenario::custom::{Secrets, is_secret_name};
+use toml::{Table, Value};
+
+/// The keys of a fault that its recorded time and members replace.
+const SCHEDULING: [&str; 8] = ["at", "after", "wait", "when", "spread", "do", "target", "heal"];
+
+/// A scenario as it is written.
+pub(super) struct Setup {
+    scenario: Table,
+    settings: Vec<String>,
+    /// Unlike `scenario.toml`, a text for the public also hides the passwords of nodes that the run has started.
+    secrets: Secrets,
+}
+
+impl Setup {
+    pub(super) fn of(scenario: &str, secrets: Secrets) -> Self {
+        let scenario: Table = scenario.parse().unwrap_or_default();
+        let mut setup = Self { scenario: Table::new(), settings: Vec::new(), secrets };
+        let names: &[&str] = if scenario.contains_key("node") { &["node", "vars"] } else { &["cluster"] };
+        for (name, value) in names.iter().filter_map(|name| scenario.get_key_value(*name)) {
+            setup.add(name, value);
+        }
+        setup.settings.sort_by_key(|line| !line.starts_with("node.command"));
+        Self { scenario, ..setup }
+    }
+
+    fn add(&mut self, key: &str, value: &Value) {
+        let name = key.rsplit('.').next().unwrap_or(key);
+        let text = match value {
+            _ if key == "node.folder" => return,
+            Value::Table(table) => {
+                return table.iter().for_each(|(name, one)| self.add(&format!("{key}.{name}"), one));
+            }
+            Value::Array(list) if list.iter().all(Value::is_str) => {
+                Vec::from_iter(list.iter().filter_map(Value::as_str).map(quoted)).join(" ")
+            }
+            Value::Array(list) => return list.iter().for_each(|one| self.add(key, one)),
+            _ => bare(value),
+        };
+        if is_secret_name(name) {
+            self.secrets.add(&text);
+            return self.settings.push(format!("{key}: [redacted]"));
+        }
+        self.secrets.add_embedded(&text);
+        for line in text.lines() {
+            self.add_passwords(&Vec::from_iter(line.split_whitespace()));
+        }
+        self.add_passwords(&Vec::from_iter(value.as_array().into_iter().flatten().filter_map(Value::as_str)));
+        self.settings.push(format!("{key}: {}", text.trim().replace('\n', "; ")));
+    }
+
+    /// Notes what follows an option such as `--password`, or a directive such as `requirepass`.
+    fn add_passwords(&mut self, words: &[&str]) {
+        for (at, pair) in words.windows(2).enumerate() {
+            let is_name = (at == 0 || pair[0].starts_with('-')) && !pair[0].contains(['=', '/']);
+            let is_secret = is_secret_name(pair[0]) || pair[0].ends_with("pass") || pair[0].ends_with("auth");
+            if is_name && is_secret && !pair[1].starts_with(['-', '{']) {
+                self.secrets.add(pair[1].trim_matches(['\'', '"']));
+            }
+        }
+    }
+
+    /// The nodes' command line, and their other settings. They still have to be redacted.
+    pub(super) fn settings(&self) -> &[String] {
+        &self.settings
+    }
+
+    /// `, cut = reset`; empty for a fault without settings.
+    pub(super) fn of_fault(&self, index: usize) -> String {
+        let fault = self.scenario.get("fault").and_then(|faults| faults.get(index)?.as_table());
+        let own = fault.into_iter().flatten().filter(|(key, _)| !SCHEDULING.contains(&key.as_str()));
+        String::from_iter(own.map(|(key, value)| format!(", {key} = {}", bare(value))))
+    }
+
+    pub(super) fn redact(&self, text: &str) -> String {
+        Secrets::hide_embedded(&self.secrets.redact(text))
+    }
+}
+
+fn bare(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// A word of a command, in quotes if it has spaces other than those of its placeholders.
+fn quoted(word: &str) -> String {
+    let word = word.replace("{{ ", "{{").replace(" }}", "}}");
+    if word.is_empty() || word.contains(char::is_whitespace) { format!("'{word}'") } else { word }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_shown_without_passwords() {
+        let scenario = r#"
+            node.command = ["db", "{{ data }}", "--requirepass", "open sesame", "--token=abcdef", "--sync", "always"]
+            node.env.DB_PASSWORD = "hunter2"
+            fault = [{ do = "partition", cut = "reset" }]"#;
+        let setup = Setup::of(scenario, Secrets::default());
+        assert_eq!(
+            setup.redact(&setup.settings()[0]),
+            "node.command: db {{data}} --requirepass '[redacted]' --token=[redacted] --sync always"
+        );
+        assert_eq!(setup.redact("got hunter2"), "got [redacted]");
+        assert_eq!(setup.of_fault(0), ", cut = reset");
+    }
+}
