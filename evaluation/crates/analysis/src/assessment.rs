@@ -62,6 +62,24 @@ impl Assessment {
         self.findings.iter().filter(|finding| finding.is_failure())
     }
 
+    /// Whether the service was overloaded or down before a fault, so that the downtime after it says little about it.
+    pub fn was_overloaded(&self, fault: &Failover) -> bool {
+        const WINDOW_S: f64 = 2.0;
+        // Later, an earlier fault may be the reason.
+        let to_s =
+            fault.baseline.map_or(self.failovers.first().unwrap_or(fault).asked_s, |before| before.to_s);
+        let from_s = fault.baseline.map_or(0.0, |before| before.from_s).max(to_s - WINDOW_S);
+        let first = self.series.partition_point(|bucket| bucket.from_s < from_s);
+        let before =
+            self.series[first..].iter().take_while(|bucket| bucket.from_s + series::BUCKET_S <= to_s);
+        let sum = |count: fn(&Bucket) -> u64| before.clone().map(count).sum::<u64>() as f64;
+        let (offered, ok) = (sum(|bucket| bucket.offered), sum(|bucket| bucket.ok));
+        // Some refusals may be normal, as from followers.
+        let backlog = offered - ok - if ok > offered / 10.0 { sum(|bucket| bucket.failed) } else { 0.0 };
+        // At the start of the load, the requests in flight would look like a backlog.
+        from_s > 0.0 && backlog > (offered / 4.0).max(3.0 * offered.sqrt())
+    }
+
     /// Puts the first failure with this signature in front, if there is one.
     pub fn lead_with(&mut self, signature: &str) {
         if let Some(at) =

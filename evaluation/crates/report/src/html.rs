@@ -172,7 +172,8 @@ fn tiles(assessment: &Assessment, names: OperationNames) -> Markup {
         0 => "–".to_owned(),
         offered => format!("{:.3} %", (n as f64 / offered as f64 * 1e5).floor() / 1e3),
     };
-    let held = assessment.limits.iter().filter(|l| l.holds).count();
+    let own = Vec::from_iter(assessment.limits.iter().filter(|limit| limit.implied.is_none()));
+    let held = own.iter().filter(|l| l.holds).count();
     let mut tiles = vec![
         (part(total.ok), format!("of {} requests succeeded", thousands(total.offered))),
         (
@@ -181,13 +182,17 @@ fn tiles(assessment: &Assessment, names: OperationNames) -> Markup {
         ),
         (thousands(total.failed + total.unknown + total.shed), "failed, unknown or shed".to_owned()),
     ];
-    if !assessment.limits.is_empty() {
-        tiles.push((format!("{held} of {}", assessment.limits.len()), "limits met".to_owned()));
+    if !own.is_empty() {
+        tiles.push((format!("{held} of {}", own.len()), "limits met".to_owned()));
     }
     if let Some(worst) = words::longest_outage(&assessment.failovers) {
         let operation = worst.operation.map(|kind| format!(" ({})", names.of(kind))).unwrap_or_default();
-        let noise = if worst.is_distinguishable() == Some(false) { ", within noise" } else { "" };
-        tiles.insert(0, (words::unavailable(worst), format!("failover downtime{operation}{noise}")));
+        let noise = words::insignificance(worst).map(|why| format!(", {why}")).unwrap_or_default();
+        let what = match words::follows_overload(assessment, worst) {
+            true => format!("downtime{operation}; {}", words::OVERLOADED),
+            false => format!("failover downtime{operation}{noise}"),
+        };
+        tiles.insert(0, (words::unavailable(worst), what));
     }
     html! {
         div.tiles { @for (value, what) in &tiles { div.tile { b { (value) } span { (what) } } } }
@@ -215,7 +220,7 @@ fn limits(assessment: &Assessment) -> Markup {
                     th scope="row" {
                         @match limit.implied {
                             None => code { (limit.text) },
-                            Some(_) => { (limit.text) br; span.quiet { "implied" } }
+                            Some(_) => { (limit.text) br; span.quiet { "implied in every run" } }
                         }
                     }
                     td { (limit.shown) }

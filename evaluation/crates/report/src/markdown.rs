@@ -98,7 +98,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
             };
             let text = match limit.implied {
                 None => code(&limit.text),
-                Some(_) => format!("{} (implied)", plain(&limit.text)),
+                Some(_) => format!("{} (implied in every run)", plain(&limit.text)),
             };
             row(&mut out, &[text, plain(&limit.shown), holds]);
         }
@@ -111,7 +111,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
     }
     for check in &assessment.checks {
         let result = match &check.result {
-            CheckResult::Pass => check.status().to_owned(),
+            CheckResult::Pass => words::status(check).to_owned(),
             CheckResult::Fail { violations, examples } => {
                 // A drawing does not fit into a cell.
                 let first = examples.first().and_then(|example| example.lines().next()).unwrap_or("");

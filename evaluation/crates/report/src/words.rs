@@ -1,7 +1,7 @@
 //! Describes the figures in words; the same in every format.
 
 pub use evaluation_analysis::failover::words::{
-    caught_up, elect, fault_name, healed, noise, or_noise, recover, unavailable, with_name,
+    caught_up, elect, fault_name, healed, insignificance, noise, or_noise, recover, unavailable, with_name,
 };
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
@@ -69,7 +69,7 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
     let stalls = &assessment.stalls;
     let length = time(stalls.excluded_s() * 1e3);
     let share = percent(stalls.share());
-    let excluded = if assessment.excludes_stalls { "; \"@ unstalled\" limits exclude that" } else { "" };
+    let excluded = if assessment.excludes_stalls { "; some limits leave that time out" } else { "" };
     (stalls.excluded_s() > 0.0)
         .then(|| format!("the machine stalled for {length} in total ({share} of the run){excluded}"))
 }
@@ -113,7 +113,13 @@ pub(crate) fn outline(assessment: &Assessment) -> String {
             Some(_) => unavailable(outage),
             None => format!("more than {}", time(outage.at_least_ms())),
         };
-        if faults.len() == 1 { format!("{length} of downtime") } else { format!("longest downtime {length}") }
+        if follows_overload(assessment, outage) {
+            format!("{OVERLOADED} ({length} of downtime)")
+        } else if faults.len() == 1 {
+            format!("{length} of downtime")
+        } else {
+            format!("longest downtime {length}")
+        }
     }));
     let exercised = assessment.checks.iter().filter(|check| !check.is_idle());
     let findings = exercised.filter_map(|check| match (check.check, &check.result) {
@@ -153,6 +159,22 @@ pub(crate) fn longest_outage(faults: &[Failover]) -> Option<&Unavailable> {
     outages.filter(|outage| !outage.nobody_waited()).max_by(|a, b| a.figure_ms().total_cmp(&b.figure_ms()))
 }
 
+/// What is said in the place of a fault's downtime if the trouble began earlier.
+pub(crate) const OVERLOADED: &str = "overloaded or down before the fault";
+
+/// Whether that applies to the fault of this outage.
+pub(crate) fn follows_overload(assessment: &Assessment, outage: &Unavailable) -> bool {
+    assessment
+        .failovers
+        .iter()
+        .any(|fault| fault.stretches().any(|one| one == outage) && assessment.was_overloaded(fault))
+}
+
+/// The result of a check.
+pub(crate) fn status(check: &CheckReport) -> &'static str {
+    if check.is_idle() { "nothing to check" } else { check.result.name() }
+}
+
 /// The outage during the healing of a fault, unless it is within noise.
 pub(crate) fn healing_outage(fault: &Failover) -> Option<&Unavailable> {
     fault
@@ -167,7 +189,7 @@ pub const OVER_FAULTS: [(&str, f64); 4] = [("median", 0.5), ("p90", 0.9), ("p99"
 /// A quantile over faults in words.
 pub fn spread(values: &Distribution, q: f64) -> String {
     match values.quantile(q) {
-        Some(value) if value.is_infinite() => "no end".to_owned(),
+        Some(value) if value.is_infinite() => "never ended".to_owned(),
         None => "–".to_owned(),
         Some(value) => time(value),
     }
@@ -266,6 +288,24 @@ mod tests {
         assert!(summary(&assessment).contains("within noise"));
         assessment.failovers[0].unavailable.noise = None;
         assert!(!summary(&assessment).contains("within noise"));
+    }
+
+    #[test]
+    fn a_downtime_above_the_baseline_is_not_called_within_noise() {
+        let mut outage = assess(&SyntheticRun::leader_kill().run()).failovers[0].unavailable;
+        let baseline_ms = outage.noise.unwrap().worst.at_most_ms().unwrap();
+        for (factor, start) in [(0.9, "within noise"), (1.1, "may be chance")] {
+            outage.stretch.to_s = outage.stretch.from_s + factor * baseline_ms / 1e3;
+            assert!(insignificance(&outage).unwrap().starts_with(start) && noise(&outage).starts_with(start));
+        }
+    }
+
+    #[test]
+    fn an_outage_that_began_earlier_is_not_charged_to_the_fault() {
+        let mut plan = SyntheticRun::leader_kill();
+        plan.outages = vec![(13.5, 16.0)];
+        let text = outline(&assess(&plan.run()));
+        assert!(text.starts_with("leader killed, overloaded or down before the fault"), "{text}");
     }
 
     #[test]

@@ -66,6 +66,7 @@ pub fn noise(stretch: &Unavailable) -> String {
     let Some(noise) = stretch.noise else { return "no baseline".to_owned() };
     let finding = match stretch.is_distinguishable() {
         _ if stretch.nobody_waited() => "",
+        Some(false) if exceeded_baseline_ms(stretch).is_some() => "may be chance; ",
         Some(false) => "within noise; ",
         Some(true) => "above noise; ",
         None if noise.ongoing => "began before the fault; ",
@@ -82,9 +83,30 @@ pub fn longest_noise(noise: &Noise) -> String {
 /// *unavailable* in words, and whether it is no more than noise.
 #[doc(hidden)]
 pub fn or_noise(stretch: &Unavailable, names: OperationNames) -> String {
-    match stretch.is_distinguishable() {
-        Some(false) if !stretch.nobody_waited() => format!("{}, within noise", with_name(stretch, names)),
-        _ => with_name(stretch, names),
+    with_name(stretch, names) + &insignificance(stretch).map(|why| format!(", {why}")).unwrap_or_default()
+}
+
+/// The longest outage without a fault, if this one is longer.
+fn exceeded_baseline_ms(stretch: &Unavailable) -> Option<f64> {
+    stretch.noise?.worst.at_most_ms().filter(|ms| stretch.at_least_ms() > *ms)
+}
+
+/// Why an outage need not be due to its fault; `None` if it is above noise, or that is unknown.
+pub fn insignificance(stretch: &Unavailable) -> Option<String> {
+    (stretch.is_distinguishable() == Some(false) && !stretch.nobody_waited()).then(|| {
+        match exceeded_baseline_ms(stretch) {
+            Some(ms) => format!("may be chance: {} without a fault", time(ms)),
+            None => "within noise".to_owned(),
+        }
+    })
+}
+
+/// The label of an outage in a figure: `352 to 354 ms downtime`.
+pub fn label(stretch: &Unavailable) -> String {
+    match stretch.at_most_ms() {
+        _ if stretch.nobody_waited() => unavailable(stretch),
+        Some(_) => format!("{} downtime", unavailable(stretch)),
+        None => format!("still down after {}", time(stretch.at_least_ms())),
     }
 }
 

@@ -5,7 +5,7 @@ use loadgen_scenario::{Implied, Metric};
 
 use super::{Finding, Kind, Rule, Variant};
 use crate::{
-    failover::Failover,
+    failover::{Again, Failover, Recover, words::fault_name},
     limit::{LimitReport, Windows},
 };
 
@@ -24,6 +24,27 @@ pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &Limit
     let rule = Rule::Limit { text: text.clone(), implied: *implied };
     let mut finding =
         Finding { evidence: vec![shown.clone()], ..Finding::new(kind, rule, format!("{what}: {shown}")) };
+    // The user has set no such limit.
+    finding.title = match (kind, implied) {
+        (Kind::Unavailable, Some(Implied::HalfAnswered)) => {
+            Some(format!("fewer than half of the requests succeeded: {shown}"))
+        }
+        (Kind::Unavailable, _) => Some(format!("requests never succeeded in a stage of the load: {shown}")),
+        (Kind::NotRecovered, _) => Some(
+            match failovers
+                .iter()
+                .find(|fault| fault.settle == Recover::Never && fault.again == Again::NotSeen)
+            {
+                Some(fault) => format!(
+                    "the service did not recover from the {} at {:.1} s",
+                    fault_name(fault),
+                    fault.injected_s
+                ),
+                None => format!("the service did not keep answering: {shown}"),
+            },
+        ),
+        _ => None,
+    };
     if let Some(limit) =
         run.scenario.pass.limits.iter().find(|limit| implied.is_none() && limit.text == *text)
     {

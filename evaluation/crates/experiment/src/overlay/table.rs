@@ -65,10 +65,7 @@ impl Figure {
     }
 
     fn unavailable(stretch: &Unavailable) -> Self {
-        let as_without = match stretch.is_distinguishable() {
-            Some(false) if !stretch.nobody_waited() => ", within noise",
-            _ => "",
-        };
+        let as_without = words::insignificance(stretch).map(|why| format!(", {why}")).unwrap_or_default();
         let words = format!("{}{as_without}", words::unavailable(stretch));
         Self { comparable: !stretch.stretch.open_ended, ..Self::new(Some(stretch.at_least_ms()), words) }
     }

@@ -159,7 +159,7 @@
     const low = used.reduce((a, b) => Math.min(a, b));
     const high = Math.max(used.reduce((a, b) => Math.max(a, b)) + 1, low + data.rows_a_decade);
     const bottom = canvas.height - FOOT;
-    const yOfRow = (row) => bottom - ((row - low) / (high - low)) * (bottom - 4);
+    const yOfRow = (row) => bottom - ((row - low) / (high - low)) * (bottom - 16);
     const yOf = (ms) => yOfRow(Math.log10(ms / data.lowest_ms) * data.rows_a_decade);
     const merged = bars(width).map((bar) => {
       const rows = new Map();
@@ -188,6 +188,24 @@
       polyline(canvas, points, "paper", 4);
       polyline(canvas, points, name, 2);
     }
+    colourScale(canvas, most);
+  }
+
+  /** The colours of a heat map, from one request in a cell to the most. */
+  function colourScale({ pen, width }, most) {
+    const label = `${number(most)} requests`;
+    const right = width - pen.measureText(label).width - 8;
+    const left = right - 12 * LEVELS;
+    pen.fillStyle = colour("paper");
+    pen.fillRect(left - 16, 0, width, 14);
+    for (let level = 0; level < LEVELS; level += 1) {
+      pen.fillStyle = colour(`heat-${level}`);
+      pen.fillRect(left + 12 * level, 2, 12, 10);
+    }
+    pen.fillStyle = colour("label");
+    pen.textAlign = "right";
+    pen.fillText("1", left - 4, 11);
+    pen.fillText(label, width - 4, 11);
   }
 
   function drawNodes(canvas, field, unit) {

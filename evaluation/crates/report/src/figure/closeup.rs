@@ -190,11 +190,7 @@ fn title(fault: &Failover, which: &str) -> String {
 /// The effect of the fault on waiting users.
 fn effect(fault: &Failover) -> String {
     let main = fault.main_stretch();
-    match main.is_distinguishable() {
-        _ if main.nobody_waited() => "no request was waiting".to_owned(),
-        Some(false) => "within noise".to_owned(),
-        _ => format!("{} downtime", words::unavailable(main)),
-    }
+    words::insignificance(main).unwrap_or_else(|| words::label(main))
 }
 
 /// Points are small, so the pale colour of answered operations would be invisible.

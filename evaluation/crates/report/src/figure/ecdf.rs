@@ -169,7 +169,7 @@ fn notes(curve: &Curve<'_>) -> Vec<Note> {
 fn at(values: &Distribution, q: f64) -> String {
     match values.quantile(q) {
         None => "–".to_owned(),
-        Some(value) if value.is_infinite() => "no end".to_owned(),
+        Some(value) if value.is_infinite() => "never ended".to_owned(),
         // Nobody can see anything finer than a tenth of a millisecond.
         Some(value) => duration((value * 10.0).round() / 10.0),
     }

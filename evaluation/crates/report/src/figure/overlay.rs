@@ -318,9 +318,6 @@ fn wordings(fault: &Failover, trace: &Trace<'_>) -> Vec<String> {
     let what = format!("{} {}", fault.kind, fault.node_names());
     let length = lane::lasted(fault).unwrap_or_else(|| "never healed".to_owned());
     let main = fault.main_stretch();
-    let gap = match main.is_distinguishable() {
-        Some(false) => "within noise".to_owned(),
-        _ => timeline::unavailable_note(main).text,
-    };
+    let gap = crate::words::insignificance(main).unwrap_or_else(|| timeline::unavailable_note(main).text);
     vec![format!("{what} · {length} · {gap}"), format!("{what} · {length}"), what]
 }

@@ -195,7 +195,7 @@ fn faults_that_did_not_end_hold_their_curve_down() {
     let labels: Vec<&str> = texts(&figures[0]).iter().map(|t| t.text.as_str()).collect();
     assert!(labels.contains(&"downtime (n = 20; 1 did not end)"), "{labels:?}");
     assert!(labels.contains(&"election (n = 20; 1 did not end)"), "{labels:?}");
-    assert!(figures[0].caption.contains("worst no end"), "{}", figures[0].caption);
+    assert!(figures[0].caption.contains("worst never ended"), "{}", figures[0].caption);
     assert!(!labels.iter().any(|text| text.starts_with("worst")), "it has no place: {labels:?}");
     assert_legible(&figures);
 }
@@ -311,6 +311,14 @@ fn the_goodput_legend_names_the_sampling_interval() {
         let figures = paint_all(goodput::sketch(&run, &assess(&run))).unwrap();
         assert!(says(&figures[0], label), "{label}");
     }
+}
+
+#[test]
+fn a_system_without_a_leader_has_no_lane_for_one() {
+    let mut run = SyntheticRun::leader_kill().run();
+    run.events.retain(|event| event.event != EventKind::Leader);
+    let timeline = &figures(&run)[0];
+    assert!(says(timeline, "Faults") && !says(timeline, "leader"));
 }
 
 #[test]

@@ -142,7 +142,7 @@ fn anomaly_lanes(
     }
     let names: BTreeSet<_> = anomalies.iter().map(|one| one.anomaly.name).collect();
     plot::heading(drawing, y + 36.0, &format!("Anomalies: {}", Vec::from_iter(names).join(", ")), &[]);
-    let answers = Vec::from_iter(anomalies.iter().flat_map(|one| one.answers()));
+    let answers = Vec::from_iter(anomalies.iter().flat_map(evaluation_check::Located::answers));
     let mut top = y + 48.0;
     for node in run.node_ids().into_iter().map(|id| format!("n{id}")) {
         let own = answers.iter().filter(|answer| answer.0 == node);
@@ -204,7 +204,7 @@ pub fn unavailable_note(unavailable: &Unavailable) -> Note {
     Note {
         from: unavailable.stretch.from_s,
         to: unavailable.stretch.to_s,
-        text: format!("{} downtime", words::unavailable(unavailable)),
+        text: words::label(unavailable),
         bracket: true,
         ink: palette::FAULT_TEXT,
     }
@@ -268,7 +268,8 @@ pub fn bursts(drawing: &mut Drawing, plot: &Plot, rates: impl Iterator<Item = (f
 fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers: &[Failover]) -> f64 {
     let is_led = run.events.iter().any(|event| event.event == EventKind::Leader);
     let title = match (failovers.is_empty(), is_led) {
-        (false, _) => "Faults and leader",
+        (false, true) => "Faults and leader",
+        (false, false) => "Faults",
         (true, true) => "Leader",
         (true, false) => return y,
     };
@@ -285,7 +286,7 @@ fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers:
         rows.extend(lane::stack(own).into_iter().map(|faults| (place, *id, faults)));
     }
     let top = y + 12.0;
-    let bottom = top + (rows.len() + 1) as f64 * LANE;
+    let bottom = top + (rows.len() + usize::from(is_led)) as f64 * LANE;
     let plot = Plot { x, y: Scale::linear((0.0, 1.0), (bottom, top)) };
     plot::shade(drawing, &plot, &run.phases().warmups(), failovers);
     for (row, (place, id, faults)) in rows.into_iter().enumerate() {
@@ -302,7 +303,9 @@ fn lanes(drawing: &mut Drawing, run: &RunDirectory, x: Scale, y: f64, failovers:
         let look = Look { line: palette::node(place), bar: palette::FAULT, beside: palette::FAULT_TEXT };
         lane::draw(drawing, top, &lane::short_name(&run.evidence.name(id)), look, &x, &bars);
     }
-    tenures(drawing, run, &ids, &plot, bottom - LANE);
+    if is_led {
+        tenures(drawing, run, &ids, &plot, bottom - LANE);
+    }
     drawing.line(vec![(LEFT, bottom), (RIGHT, bottom)], 1.0, palette::FRAME);
     bottom
 }

@@ -28,7 +28,7 @@ pub(super) fn checks(run: &RunDirectory, assessment: &Assessment) -> Markup {
             } }
             tbody { @for report in &assessment.checks { tr {
                 th scope="row" { code { (report.check.name()) } @if !report.required { br; span.quiet { "not required" } } }
-                td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, report.status())) }
+                td { (mark(if report.is_idle() { "idle" } else { report.result.name() }, words::status(report))) }
                 td.n { (thousands(report.operations)) }
                 td.text {
                     (evaluation_check::promise(report.check))

@@ -51,7 +51,7 @@ const DEFINITIONS: [(&str, &str); 6] = [
     ),
     (
         "baseline",
-        "The same measurement in windows of equal length and load before the fault. Downtime is within noise unless \
+        "The same measurement in windows of equal length and load before the fault. Downtime may be chance unless \
          it clearly exceeds the worst window: by a factor of 1.5 with 300 windows, or 4.6 with nine.",
     ),
     (

@@ -44,14 +44,14 @@ pub(super) fn all(
         ("checks", checks(&assessment.checks, detail)),
         ("properties", properties(&assessment.properties, detail)),
         ("violation", violations(&assessment.checks, detail)),
-        ("limits", limits(assessment, detail)),
+        ("limits", limits(assessment, false, detail)),
+        ("implied", limits(assessment, true, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
         ("note", notes(assessment, failed)),
     ];
     let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log);
     rows.retain(|(label, _)| match *label {
         "requests" | "latency" | "slowest" => commands.is_none(),
-        "limits" => commands.is_none() || !assessment.limits.is_empty(),
         "checks" => !has_own_checks || !assessment.checks.is_empty(),
         _ => true,
     });
@@ -167,15 +167,29 @@ fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
         return shorten(assessment.failovers.iter().map(injection), detail);
     }
     if detail == Detail::Full || assessment.failovers.len() <= FEW {
-        return assessment.failovers.iter().map(|one| fault(one, names)).collect();
+        return assessment.failovers.iter().map(|one| fault(assessment, one, names)).collect();
     }
     let longest = |kind: &KindFigures| kind.unavailable.quantile(1.0).unwrap_or(0.0);
     let mut kinds: Vec<&KindFigures> = assessment.kinds.iter().collect();
     kinds.sort_by(|a, b| longest(b).total_cmp(&longest(a)));
     let entries = kinds.into_iter().map(|kind| {
-        let [median, max] = [0.5, 1.0].map(|q| words::spread(&kind.unavailable, q));
-        let noise = if kind.distinguishable + kind.unknown == 0 { " (within noise)" } else { "" };
-        format!("{} × {}: downtime median {median}, max {max}{noise}", kind.faults, kind.kind)
+        let own = assessment.failovers.iter().filter(|fault| fault.kind == kind.kind);
+        let (endless, ended): (Vec<_>, Vec<_>) =
+            own.clone().map(|fault| fault.unavailable.figure_ms()).partition(|ms| ms.is_infinite());
+        let mut parts = Vec::new();
+        if !ended.is_empty() {
+            let finite = ended.into_iter().collect();
+            let [median, max] = [0.5, 1.0]
+                .map(|q| words::spread(if endless.is_empty() { &kind.unavailable } else { &finite }, q));
+            let noise = if kind.distinguishable + kind.unknown == 0 { " (may be chance)" } else { "" };
+            parts.push(format!("downtime median {median}, max {max}{noise}"));
+        }
+        let overloaded = own.filter(|fault| assessment.was_overloaded(fault)).count();
+        parts.extend(nonzero(&[
+            (endless.len() as u64, "still down at the end"),
+            (overloaded as u64, words::OVERLOADED),
+        ]));
+        format!("{} × {}: {}", kind.faults, kind.kind, parts.join("; "))
     });
     shorten(entries, detail)
 }
@@ -184,12 +198,16 @@ fn injection(fault: &Failover) -> String {
     format!("{} {} at {:.1} s", fault.node_names(), participle(fault), fault.injected_s)
 }
 
-fn fault(fault: &Failover, names: OperationNames) -> String {
+fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> String {
     let mut parts = vec![injection(fault)];
     match fault.elect {
         Elect::After { ms, node, .. } => parts.push(format!("n{node} elected after {}", time(ms))),
         Elect::Never => parts.push("no new leader".to_owned()),
         Elect::NotLeader => {}
+    }
+    if assessment.was_overloaded(fault) {
+        parts.push(format!("{}, so its own downtime is unknown", words::OVERLOADED));
+        return parts.join("; ");
     }
     parts.push(downtime(&fault.unavailable, names));
     parts.extend(
@@ -215,13 +233,18 @@ fn evidence(run: &RunDirectory, detail: Detail) -> Vec<String> {
 fn growth(run: &RunDirectory, detail: Detail) -> Vec<String> {
     let mut all = evaluation_analysis::growth::steady(run);
     all.retain(|growth| detail != Detail::Brief || growth.resource != loadgen_scenario::NodeResource::Disk);
-    all.iter().map(ToString::to_string).collect()
+    let leaks = evaluation_analysis::growth::leaks(run);
+    let entries = all.iter().map(|growth| match leaks.iter().any(|leak| leak.resource == growth.resource) {
+        true => growth.to_string(),
+        false => format!("{growth}; this need not be a leak: stored data and caches grow too"),
+    });
+    entries.collect()
 }
 
 fn downtime(outage: &Unavailable, names: OperationNames) -> String {
-    match outage.is_distinguishable() {
+    match words::insignificance(outage) {
         _ if outage.nobody_waited() => words::unavailable(outage),
-        Some(false) => format!("downtime {} (within noise)", words::unavailable(outage)),
+        Some(why) => format!("downtime {} ({why})", words::unavailable(outage)),
         _ => format!("downtime {}", words::with_name(outage, names)),
     }
 }
@@ -235,7 +258,7 @@ fn checks(checks: &[CheckReport], detail: Detail) -> Vec<String> {
         (count("fail"), "failed"),
         (count("inconclusive"), "inconclusive"),
         (count("pass"), "passed"),
-        (count("not exercised"), "not exercised"),
+        (checks.iter().filter(|check| check.is_idle()).count() as u64, "had nothing to check in this load"),
     ]);
     let entries = checks.iter().filter_map(|check| match detail {
         Detail::Full => Some(statistics(check)),
@@ -254,7 +277,7 @@ fn statistics(check: &CheckReport) -> String {
         CheckResult::Inconclusive { reason } => format!(" ({reason})"),
         _ => String::new(),
     };
-    format!("{}: {}{why}; examined {examined}", check.check.name(), check.status())
+    format!("{}: {}{why}; examined {examined}", check.check.name(), words::status(check))
 }
 
 /// The first counter-example of each failed check, without its drawing.
@@ -266,15 +289,22 @@ fn violations(checks: &[CheckReport], detail: Detail) -> Vec<String> {
     examples.take(if detail == Detail::Full { checks.len() } else { 1 }).collect()
 }
 
-fn limits(assessment: &Assessment, detail: Detail) -> Vec<String> {
-    let limits = &assessment.limits;
-    if limits.is_empty() {
+/// The limits that the scenario sets, or those that every run has.
+fn limits(assessment: &Assessment, are_implied: bool, detail: Detail) -> Vec<String> {
+    let limits =
+        Vec::from_iter(assessment.limits.iter().filter(|limit| limit.implied.is_some() == are_implied));
+    if limits.is_empty() || (are_implied && detail == Detail::Brief && limits.iter().all(|limit| limit.holds))
+    {
         return Vec::new();
     }
     let count = |result: &str| limits.iter().filter(|limit| words::holds(limit).0 == result).count() as u64;
     let mut counts = vec![format!("{} of {} met", count("pass"), limits.len())];
     counts.extend(nonzero(&[(count("fail"), "not met"), (count("inconclusive"), "undecided")]));
-    let mut entries = vec![counts.join(", ")];
+    let mut entries = vec![if are_implied {
+        format!("limits that every run has: {}", counts.join(", "))
+    } else {
+        counts.join(", ")
+    }];
     if detail == Detail::Full {
         entries.extend(
             limits.iter().map(|limit| format!("{}: {}: {}", words::holds(limit).1, limit.text, limit.shown)),

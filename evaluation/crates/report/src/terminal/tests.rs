@@ -20,7 +20,11 @@ fn a_pass_names_the_fault_and_its_downtime() {
     assert_summary(
         &SyntheticRun::leader_kill().run(),
         "pass: leader killed, 353 to 354 ms of downtime, no data lost\n\n  requests   ",
-        &["  failover   n2 killed at 15.0 s; ", "elected after 298 ms", " not exercised\n"],
+        &[
+            "  failover   n2 killed at 15.0 s; ",
+            "elected after 298 ms",
+            " had nothing to check in this load\n",
+        ],
     );
 }
 
@@ -31,7 +35,7 @@ fn a_failure_says_what_went_wrong_and_gives_an_example() {
     run.scenario.pass.limits[0].value = 1.0;
     assert_summary(
         &run,
-        &format!("fail: {} violations of no_lost_ack: n1 ", assess(&run).findings[0].violations),
+        "fail: 3,420 violations of no_lost_ack: n1 ",
         &[
             "  reason     stored data differs from acknowledged writes (check no_lost_ack: ",
             "  violation  n1 does not hold image",
