@@ -161,7 +161,7 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
     let whole = tempfile::tempdir().unwrap();
     let output = start(whole.path(), INSIDE).wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
-    let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let summary = crate::printed::summary(&output);
     let text = summary.to_string();
     for part in ["sha256:", "API 1.", "10.213.", "536870912", "-g1", "-g2"] {
         assert!(text.contains(part), "{part} is not in {summary:#}");

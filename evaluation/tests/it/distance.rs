@@ -20,8 +20,7 @@ fn assert_operations_take_both_round_trips(driver: &str) {
         .current_dir(folder.path())
         .output()
         .unwrap();
-    let summary: serde_json::Value = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
+    let summary = crate::printed::summary(&output);
     assert_eq!(summary["operations"]["ok"], summary["operations"]["offered"], "{summary:#}");
     for kind in ["discover", "register"] {
         let median = summary["latency_ms"][kind]["p50"].as_f64().unwrap();

@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Child, Command, Stdio},
 };
 
 use loadgen::{
@@ -43,10 +43,10 @@ fn start(folder: &Path, scenario: &str, generators: u32) -> Child {
 
 /// Waits for the end, and checks the exit code.
 fn summary(child: Child, code: i32) -> Value {
-    let Output { status, stdout, stderr } = child.wait_with_output().unwrap();
-    let (stdout, stderr) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
-    assert_eq!(status.code(), Some(code), "{stdout}\n{stderr}");
-    serde_json::from_str(&stdout).unwrap_or_else(|e| panic!("{e}: {stderr}"))
+    let output = child.wait_with_output().unwrap();
+    let summary = crate::printed::summary(&output);
+    assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
+    summary
 }
 
 fn run_folder(folder: &Path) -> Option<PathBuf> {

@@ -15,6 +15,7 @@ mod generators;
 mod hosts;
 mod manual;
 mod names;
+mod printed;
 mod regress;
 mod released;
 mod run;

@@ -10,6 +10,8 @@ use std::{
 use loadgen::record::STAGES;
 use serde_json::Value;
 
+use crate::printed::summary;
+
 /// All implied limits but `in_time`: a busy machine may stall for more than a second.
 const DESPITE_STALLS: &str = r#"implied = ["every_stage", "recovered", "half_answered", "whole_history"]"#;
 
@@ -47,11 +49,6 @@ fn run_with(folder: &Path, scenario: &str, options: &[&str]) -> Output {
         .args(options)
         .output()
         .unwrap()
-}
-
-fn summary(output: &Output) -> Value {
-    serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|e| panic!("{e}: {}", String::from_utf8_lossy(&output.stderr)))
 }
 
 fn check<'a>(summary: &'a Value, name: &str) -> &'a Value {

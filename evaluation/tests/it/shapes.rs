@@ -3,7 +3,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::Command,
 };
 
 use loadgen::record::{Event, EventKind, HistoryReader, HistoryRecord, Manifest, file, read_events};
@@ -29,12 +29,10 @@ impl Ran {
             .args((!scenario.contains("simulated")).then_some(crate::SMALL_PHOTO))
             .output()
             .unwrap();
-        let Output { status, stdout, stderr } = output;
-        let summary = serde_json::from_slice(&stdout)
-            .unwrap_or_else(|e| panic!("{e}: {}", String::from_utf8_lossy(&stderr)));
+        let summary = crate::printed::summary(&output);
         let mut runs = std::fs::read_dir(folder.path().join("reports")).unwrap();
         let directory = runs.next().unwrap().unwrap().path();
-        Self { code: status.code().unwrap(), directory, summary, _folder: folder }
+        Self { code: output.status.code().unwrap(), directory, summary, _folder: folder }
     }
 
     /// Without the implied limit `in_time`: a busy machine may stall for more than a second.

@@ -64,8 +64,8 @@ fn summary(run: &Path) -> Value {
 /// What is to be there after a run that was ended in order, and what not.
 fn check(folder: &Path, run: &Path) {
     let summary = summary(run);
-    assert_eq!(summary["verdict"], "inconclusive", "{summary:#}");
-    assert!(summary["reasons"].to_string().contains("stopped by the user"), "{summary:#}");
+    assert_eq!(summary["verdict"], "inconclusive", "{}", summary["reasons"]);
+    assert!(summary["reasons"].to_string().contains("stopped by the user"), "{}", summary["reasons"]);
     assert!(run.join("report.html").exists());
     let rows = std::fs::read_to_string(run.join("timeseries.csv")).unwrap().lines().count();
     assert!(

@@ -51,8 +51,7 @@ fn run(folder: &Path, cluster: &str, load: &str, faults: &str) -> (Output, Value
         .arg(crate::SMALL_PHOTO)
         .output()
         .unwrap();
-    let summary = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
+    let summary = crate::printed::summary(&output);
     (output, summary)
 }
 

@@ -26,9 +26,8 @@ fn run(folder: &Path, options: &[&str]) -> (Option<i32>, Value, String) {
         .args(options)
         .output()
         .unwrap();
-    let printed = String::from_utf8(output.stderr).unwrap();
-    let summary = serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {printed}"));
-    (output.status.code(), summary, printed)
+    let summary = crate::printed::summary(&output);
+    (output.status.code(), summary, String::from_utf8(output.stderr).unwrap())
 }
 
 #[test]

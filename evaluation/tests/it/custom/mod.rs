@@ -108,8 +108,7 @@ impl Project {
         let out = TempDir::new_in(self.path()).unwrap().keep();
         let output =
             self.command(&["run", file, "--json"]).args(options).arg("--output").arg(&out).output().unwrap();
-        let summary = serde_json::from_slice(&output.stdout)
-            .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
+        let summary = crate::printed::summary(&output);
         self.wait_until_nothing_is_left();
         let folder = fs::read_dir(out).unwrap().next().unwrap().unwrap().path();
         Run { code: output.status.code().unwrap(), summary, folder }
@@ -131,7 +130,7 @@ impl Run {
 
     #[track_caller]
     fn exits(&self, code: i32) -> &Self {
-        let shown = ["reasons", "checks", "errors"].map(|key| self.summary[key].to_string());
+        let shown = ["checks", "errors"].map(|key| self.summary[key].to_string());
         assert_eq!(self.code, code, "{shown:#?}");
         self
     }

@@ -85,8 +85,7 @@ fn run_without_root(project: &Project, options: &[&str]) -> Run {
         .gid(fs::metadata("/var/run/docker.sock").unwrap().gid())
         .output()
         .unwrap();
-    let summary = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));
+    let summary = crate::printed::summary(&output);
     let folder = fs::read_dir(home.join("out")).unwrap().next().unwrap().unwrap().path();
     Run { code: output.status.code().unwrap(), summary, folder }
 }

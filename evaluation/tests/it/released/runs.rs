@@ -146,7 +146,7 @@ fn the_released_scenario_of_a_custom_system_runs_again() {
     let run = copy_of("23ee089/runs/custom");
     let arguments = ["run", "scenario.toml", "--json"];
     let output = Command::new(EVALUATION).args(arguments).current_dir(&run).output().unwrap();
-    let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let now = crate::printed::summary(&output);
     // Not the verdict, which a busy machine makes inconclusive.
     let fields = ["name", "result"];
     assert_eq!(checks(&now, &fields), checks(&read(run.path().join("summary.json")), &fields), "{now}");

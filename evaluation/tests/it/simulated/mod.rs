@@ -12,6 +12,8 @@ use std::{
 
 use serde_json::Value;
 
+use crate::printed::summary as json;
+
 /// A few seconds of everything that users do, with these faults.
 fn scenario(faults: &str) -> String {
     format!(
@@ -40,11 +42,6 @@ fn evaluation(folder: &Path, scenario: &str, command: &str, arguments: &[&str]) 
     let mut evaluation = Command::new(env!("CARGO_BIN_EXE_evaluation"));
     evaluation.args([command, path.to_str().unwrap(), "--json", "--output"]).arg(folder.join("reports"));
     evaluation.args(arguments).output().unwrap()
-}
-
-fn json(output: &Output) -> Value {
-    let printed = String::from_utf8_lossy(&output.stderr);
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {printed}"))
 }
 
 /// What is told of a seed, with the hash of its history.
