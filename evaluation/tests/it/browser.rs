@@ -2,12 +2,13 @@
 //! them when it is zoomed. People who read it in other ways than most can read it, too.
 #![cfg(target_os = "linux")]
 
-use std::process::Command;
+use std::{process::Command, time::Duration};
 
 use fantoccini::{
     Locator,
     actions::{InputSource, MOUSE_BUTTON_LEFT, MouseActions, PointerAction},
     elements::Element,
+    wd::TimeoutConfiguration,
 };
 use loadgen::record::{Call, HistoryRecord, Outcome, Reply};
 use serde_json::{Value, json};
@@ -103,6 +104,9 @@ async fn nothing_keeps_people_from_reading_a_report_bright_or_dark_wide_or_narro
     let (_small, page) = report();
     for (is_dark, arguments) in [(false, vec![]), (true, vec!["--force-dark-mode"])] {
         let browser = driver.browser(&arguments).await;
+        // On a busy machine, axe-core can take longer than the 30 s that a script gets.
+        let timeouts = TimeoutConfiguration::new(Some(Duration::from_secs(300)), None, None);
+        browser.update_timeouts(timeouts).await.unwrap();
         for width in [1280, 390] {
             browser.set_window_size(width, 900).await.unwrap();
             browser.goto(&page).await.unwrap();

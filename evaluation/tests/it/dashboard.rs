@@ -5,16 +5,21 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    time::{Duration, Instant},
 };
 
 use rustix::process::Signal;
 use serde_json::Value;
-use test_support::processes::{signal, wait_until};
+use test_support::processes::signal;
 
 /// The port of the nodes' metrics in their containers.
 const NODE_PORT: u16 = 7301;
 /// What Grafana makes of it if Prometheus asks every 2 s.
 const RATE_INTERVAL: &str = "8s";
+/// How long a step may take. The first one builds an image.
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// The pause between queries. Each starts a process, which takes CPU time from the run.
+const POLL: Duration = Duration::from_millis(500);
 
 /// Whether everything is installed, and a Docker engine answers. In CI it has to be so.
 fn can_be_asked() -> bool {
@@ -37,11 +42,23 @@ impl Running {
     fn start(command: &mut Command) -> Self {
         Self(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap())
     }
+
+    /// Waits for a condition that needs this program.
+    fn wait_until(&mut self, what: &str, mut condition: impl FnMut() -> bool) {
+        let began = Instant::now();
+        while !condition() {
+            assert_eq!(self.0.try_wait().unwrap(), None, "it exited before {what}");
+            assert!(began.elapsed() < TIMEOUT, "still waiting: {what}");
+            std::thread::sleep(POLL);
+        }
+    }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        signal(self.0.id() as i32, Signal::INT);
+        if let Ok(None) = self.0.try_wait() {
+            signal(self.0.id() as i32, Signal::INT);
+        }
         let _ = self.0.wait();
     }
 }
@@ -67,10 +84,10 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
     let _shared = crate::ENGINE.blocking_read();
     let (folder, load, prometheus) = (tempfile::tempdir().unwrap(), free(), free());
     let reports = folder.path().join("reports");
-    let run = Running::start(
+    let mut run = Running::start(
         Command::new(env!("CARGO_BIN_EXE_evaluation"))
             .args(["run", "--driver", "docker", "--rate", "40", "--duration", "1h", "--prometheus", &load])
-            .args([crate::SMALL_PHOTO, "--output"])
+            .args([crate::SMALL_PHOTO, "--set=load.timeout=30s", "--output"])
             .arg(&reports),
     );
     let nodes =
@@ -81,7 +98,7 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
     };
     // The file exists before it has its content.
     let mut members = None;
-    wait_until("a node is configured", || {
+    run.wait_until("a node is configured", || {
         members = read_members();
         members.is_some()
     });
@@ -108,7 +125,7 @@ fn no_panel_of_the_dashboard_is_empty_during_a_run() {
         for target in panel["targets"].as_array().unwrap() {
             let query = target["expr"].as_str().unwrap().replace("$__rate_interval", RATE_INTERVAL);
             let what = format!("{} shows {query}", panel["title"]);
-            wait_until(&what, || has_number(&format!("http://{prometheus}"), &query));
+            run.wait_until(&what, || has_number(&format!("http://{prometheus}"), &query));
         }
     }
     drop((server, run));

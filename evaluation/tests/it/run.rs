@@ -93,7 +93,7 @@ at = "500ms"
 when = "healthy"
 do = "partition"
 target = "leader"
-heal = "2s"
+heal = "4s"
 [[fault]]
 at = "3s"
 when = "healthy"
@@ -101,13 +101,15 @@ do = "ignore"
 target = "random"
 heal = "2s"
 "#;
-    let output = run(folder.path(), &scenario(faults, ""));
+    // On a busy machine, the election and each wait take seconds, and recovery must still be seen afterwards.
+    let options = [crate::SMALL_PHOTO, "--duration=18s", "--rate=30"];
+    let output = run_with(folder.path(), &scenario(faults, ""), &options);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(0), "{summary:#}");
     let faults = summary["faults"].as_array().unwrap();
     assert_eq!(faults.len(), 2, "{summary:#}");
     // The majority went on without the leader that was cut off.
-    assert!(faults[0]["elect_ms"].as_f64().is_some(), "{summary:#}");
+    assert!(faults[0]["elect_ms"].as_f64().is_some(), "{}", faults[0]);
     assert_eq!(check(&summary, "converged")["result"], "pass");
 }
 

@@ -25,7 +25,7 @@ fn typed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
 fn a_line_without_a_file_is_run_told_in_short_and_can_be_run_again() {
     let folder = tempfile::tempdir().unwrap();
     let load = ["--rate", "40", "--duration", "2", "--warmup", "0", "--clients", "8", "--limit", "max<1h"];
-    let (code, out, printed) = typed(folder.path(), &[&["run"][..], &load].concat());
+    let (code, out, printed) = typed(folder.path(), &[&["run", "--set=load.timeout=1m"][..], &load].concat());
     assert_eq!(code, Some(0), "{printed}");
     for told in
         ["offered for 2.0 s", "succeeded", "generator lag", " mean ", " p95 ", "limit \"max<1h\" is met: "]

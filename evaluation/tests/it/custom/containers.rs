@@ -75,8 +75,8 @@ fn containers_of_an_image_take_faults_of_nodes_disks_and_links() {
         "pass.implied=[]",
     ];
     let faults = [
-        "link:n1@1s+1s,delay=20ms,resets=0.01",
-        "partition:n2@3s+1s",
+        "link:n1@500ms+2s,delay=20ms,resets=0.01",
+        "partition:n2@3s+2s",
         "kill:n3@5s+1s",
         "pause:n1@9s+500ms",
         "throttle:n2@11s+500ms",

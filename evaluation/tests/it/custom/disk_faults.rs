@@ -15,6 +15,14 @@ fn run(scenario: &str, faults: &[&str]) -> Option<(Run, String)> {
     Some((run, evidence))
 }
 
+/// One node of the store that writes its journal with this statement, if this machine has FUSE.
+fn writing(statement: &str) -> Option<Project> {
+    let project = Project::with(&STORE.replace("nodes = 2", "nodes = 1")).filter(|_| super::has_fuse())?;
+    let store = include_str!("store.py").replace("journal.write(line)", statement);
+    fs::write(project.path().join("store.py"), format!("import os\n{store}")).unwrap();
+    Some(project)
+}
+
 #[test]
 fn a_node_that_refuses_damaged_files_gets_them_back() {
     let rot = "[[fault]]\nat = '1s'\ndo = 'bit_rot'\nfiles = 'jour*'\ntruncate = '5B'\nheal = '500ms'";
@@ -27,7 +35,10 @@ fn a_node_that_refuses_damaged_files_gets_them_back() {
 
 #[test]
 fn a_node_that_survives_a_full_disk_is_left_running() {
-    let Some((_, evidence)) = run(STORE, &["disk_full:n1@200ms+2500ms"]) else { return };
+    // A full disk only refuses a write that needs another block.
+    let Some(project) = writing("journal.write(line.rjust(4096))") else { return };
+    let run = project.run(&["--fault=disk_full:n1@200ms+2500ms"]);
+    let evidence = fs::read_to_string(run.folder.join("evidence.csv")).unwrap();
     assert!(evidence.contains("refused_writes") && !evidence.contains("exited"), "{evidence}");
 }
 
@@ -40,7 +51,7 @@ fn data_outside_the_data_folder_makes_a_power_cut_inconclusive() {
 
 #[test]
 fn the_power_is_cut_while_the_disk_hangs() {
-    let Some((_, evidence)) = run(STORE, &["disk_hang:n1@500ms+1500ms", "power_cut:n1@1500ms+200ms"]) else {
+    let Some((_, evidence)) = run(STORE, &["disk_hang:n1@500ms+2400ms", "power_cut:n1@2200ms+200ms"]) else {
         return;
     };
     for row in ["disk_hang,1,n1,hung_operations", "power_cut,1,n1,lost_"] {
@@ -50,13 +61,10 @@ fn the_power_is_cut_while_the_disk_hangs() {
 
 #[test]
 fn a_node_that_exits_long_after_a_disk_error_is_started_again() {
-    let scenario = STORE.replace("nodes = 2", "nodes = 1");
-    let Some(project) = Project::with(&scenario).filter(|_| super::has_fuse()) else { return };
     // It keeps the lock, so it answers nothing while it shuts down.
-    let write = "try: journal.write(line.rjust(4096))\n                    except OSError: time.sleep(4); os._exit(1)";
-    let store = include_str!("store.py").replace("journal.write(line)", write);
-    fs::write(project.path().join("store.py"), format!("import os\n{store}")).unwrap();
-    let run = project.run(&["--fault=disk_full:n1@1500ms+1s"]);
+    let write = "try: journal.write(line.rjust(4096))\n                    except OSError: time.sleep(5); os._exit(1)";
+    let Some(project) = writing(write) else { return };
+    let run = project.run(&["--duration=4s", "--fault=disk_full:n1@1500ms+2s"]);
     run.is_consistent("no element is lost").has_evidence("restarted_processes");
 }
 

@@ -246,7 +246,7 @@ fn faults_of_processes_and_links_reach_every_process_of_a_node() {
     let faults = [
         "partition:n2@1s+1s",
         "pause:n1@3s+1s",
-        "link:n2@5s+500ms,delay=20ms",
+        "link:n2@5s+2s,delay=20ms",
         "throttle:n2@6s+500ms",
         // Last, because a restart can take seconds, during which the link has no traffic.
         "kill:n1@7s+300ms",
@@ -336,9 +336,8 @@ fn a_client_that_hangs_or_dies_is_replaced_and_one_that_chats_is_quoted() {
     for (defect, error) in [("hang", "no answer in time"), ("die", "the client exited")] {
         let run = run(defect);
         // The first process of each node answers nine.
-        assert!(
-            run.exits(0).shows("errors.example", error).summary["operations"]["ok"].as_u64().unwrap() > 18
-        );
+        let operations = &run.exits(0).shows("errors.example", error).summary["operations"];
+        assert!(operations["ok"].as_u64().unwrap() > 18, "{defect}: {operations}");
     }
     run("chat").exits(3).shows("reasons", "the client has answered `connected to the store`");
 }

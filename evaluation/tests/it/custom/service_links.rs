@@ -103,12 +103,15 @@ fn queries(run: &Run) -> Vec<Option<u32>> {
 fn a_database_is_delayed_partitioned_and_disconnected_without_root() {
     let Some(project) = project(1, false, 0) else { return };
     let _shared = crate::ENGINE.blocking_read();
-    let faults = [
-        "--fault=link:db@500ms+1500ms,delay=50ms,with=app",
-        "--fault=partition:db@2s+1s,after=heal",
+    // Each fault needs queries, although the time that its injection takes counts as part of it.
+    let options = [
+        "--duration=14s",
+        "--arrival=constant",
+        "--fault=link:db@500ms+3s,delay=50ms,with=app",
+        "--fault=partition:db@2s+2s,after=heal",
         "--fault=drop_connections:db@3s+100ms,reset=true,after=heal",
     ];
-    let run = run_without_root(&project, &faults);
+    let run = run_without_root(&project, &options);
     run.exits(0).has_evidence("delayed_bytes").has_evidence("dropped_packets");
     assert_eq!(run.evidence("dropped_connections"), [1.0]);
     let queries = queries(&run);

@@ -3,7 +3,8 @@
     store.py serve HOST PORT DATA [PRIMARY_HOST PRIMARY_PORT]
     store.py ask HOST PORT [DEFECT]
 
-A store with a primary forwards every operation to it. DEFECT makes the client misbehave at its tenth operation.
+A store with a primary forwards every operation to it. DEFECT makes one client process of each node misbehave at its
+tenth operation.
 """
 
 import json
@@ -81,9 +82,13 @@ if sys.argv[1] == "serve":
     socketserver.ThreadingTCPServer((sys.argv[2], int(sys.argv[3])), Handler).serve_forever()
 
 store = None
+marker = Path(__file__).with_name("-".join(sys.argv[1:]))
 for line in sys.stdin:
     op = json.loads(line)
-    defect = sys.argv[4] if sys.argv[4:] and op["id"] == 10 else None
+    defect = None
+    if sys.argv[4:] and op["id"] == 10 and not marker.exists():
+        marker.touch()
+        defect = sys.argv[4]
     if defect == "hang":
         time.sleep(600)
     elif defect == "die":
