@@ -71,13 +71,18 @@ heal = "2s"
     assert!(sources.iter().any(|sources| *sources > 1), "{sources:?}");
 }
 
+/// A cut that no transfer meets makes the run inconclusive. Stories fetch about once a second, from a peer that depends
+/// on timing. So users also ask for some fifty thumbnails during the cut, whose owners are at all three peers.
+/// The load goes on long after it: a story has a dozen steps in a row, and on a busy machine each can take a second.
 #[test]
 fn stories_come_to_their_end_although_peers_stand_still_or_are_cut_off() {
     let folder = tempfile::tempdir().unwrap();
-    let faults = [("3s", "pause"), ("7s", "ignore")]
-        .map(|(at, fault)| format!("[[fault]]\nat = '{at}'\ndo = '{fault}'\ntarget = 'peer'\nheal = '2s'\n"));
-    let mix = "story = 80, seal = 4, fetch = 4, thumbnail = 4, request = 3, approve = 3, revoke = 2";
-    let output = run_with(folder.path(), &scenario(mix, &faults.concat()), &[]);
+    let faults = [("2s", "pause", "2s"), ("5s", "ignore", "5s")].map(|(at, fault, heal)| {
+        format!("[[fault]]\nat = '{at}'\ndo = '{fault}'\ntarget = 'peer'\nheal = '{heal}'\n")
+    });
+    let mix = "story = 80, seal = 4, fetch = 4, thumbnail = 104, request = 3, approve = 3, revoke = 2";
+    let output =
+        run_with(folder.path(), &scenario(mix, &faults.concat()), &[crate::SMALL_PHOTO, "--duration=28s"]);
     let summary = summary(&output);
     assert_eq!(output.status.code(), Some(0), "{summary:#}");
     let stories = check(&summary, "stories");
