@@ -69,6 +69,9 @@ fn a_power_cut_loses_what_a_container_or_a_service_has_not_synced() {
         run.is_consistent("cas-register: linearizable");
         let log = fs::read_to_string(run.folder.join("nodes/n1/log.txt")).unwrap();
         assert_eq!(log, "version 1\nversion 1\nversion 2\n");
+        let run = project
+            .run(&["--fault=kill:n1@1s+200ms,before=sync", "--fault=power_cut:n1@4s+200ms,before=sync"]);
+        run.is_consistent("cas-register: linearizable").shows("faults.evidence.what", "crash_point");
     }
 
     write("compose.override.yaml", "services: { app: { volumes: ['./root/store:/store'] } }");

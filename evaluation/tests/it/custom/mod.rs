@@ -6,6 +6,7 @@ mod clocks;
 mod compose;
 mod container_disks;
 mod containers;
+mod crash_points;
 mod databases;
 mod disk_faults;
 mod evidence;

@@ -1,6 +1,6 @@
 //! The faulty file system under the data folders of real nodes.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use rustix::process::Pid;
 use veil_types::NodeId;
@@ -27,6 +27,26 @@ pub enum Corruption {
     Flip(u32),
     /// It loses this many bytes at its end, or as many as the seed decides.
     Truncate(Option<u64>),
+}
+
+/// An operation that changes or syncs a file or folder.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FileOperation {
+    /// One of [`Self::KINDS`].
+    pub kind: String,
+    /// A path relative to the data folder, or a glob for several. A rename has the new one.
+    pub path: String,
+}
+
+impl FileOperation {
+    /// The operations that the disk tells apart.
+    pub const KINDS: [&'static str; 6] = ["create", "write", "truncate", "sync", "rename", "unlink"];
+}
+
+impl fmt::Display for FileOperation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, self.path)
+    }
 }
 
 /// An action on a disk, which returns what it has done.
@@ -57,6 +77,18 @@ pub trait FaultyDisks: Sync {
 
     /// Looks for data that these processes of a node write where no fault reaches it.
     fn find_bypass(&self, node: NodeId, pids: Vec<Pid>) -> Observed<'_>;
+
+    /// Stops or resumes counting the operations of a member, if it has a disk. Counting begins with the load.
+    fn set_counting(&self, node: NodeId, is_on: bool) -> DriverFuture<'_>;
+
+    /// How often it has requested each operation.
+    fn operations(&self, node: NodeId) -> DriverFuture<'_, Vec<(FileOperation, u64)>>;
+
+    /// Holds the caller of the next such operation, or of the one `skip` operations later. `None` releases it.
+    fn set_breakpoint(&self, node: NodeId, at: Option<FileOperation>, skip: u32) -> DriverFuture<'_>;
+
+    /// The operation in which the breakpoint holds its caller, or has held it until it was killed.
+    fn hit(&self, node: NodeId) -> DriverFuture<'_, Option<FileOperation>>;
 
     /// Says that a fault begins, or ceases, to explain an exit of the node.
     fn excuse(&self, node: NodeId, is_excused: bool);

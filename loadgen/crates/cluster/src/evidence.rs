@@ -12,6 +12,8 @@ pub mod finding {
     pub const CONTRADICTED: &str = "contradicted";
     /// The fault may have had no effect, and that cannot be seen. The run is inconclusive.
     pub const UNVERIFIED: &str = "unverified";
+    /// A crash was injected, but not at the file operation for which it had waited. The run is inconclusive.
+    pub const MISSED: &str = "missed";
     /// The driver confirmed the fault, but counts nothing for it.
     pub const NOT_MEASURED: &str = "not_measured";
     /// The node runs with damaged files, which may explain its later failure.

@@ -28,11 +28,12 @@ const MAX_AMOUNT: f64 = 1e18;
 const MAX_DESCRIBED: usize = 8;
 
 /// The findings that make a run inconclusive, the most specific first, each with its words.
-const DOUBTS: [(&str, &str); 4] = [
+const DOUBTS: [(&str, &str); 5] = [
     (finding::BYPASSED, "was bypassed"),
     (finding::CONTRADICTED, "is contradicted by the history"),
     (finding::UNVERIFIED, "could not be verified"),
     (finding::NO_EFFECT, "touched nothing"),
+    (finding::MISSED, "missed its crash point"),
 ];
 
 /// A row of the file.

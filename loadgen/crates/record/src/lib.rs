@@ -12,6 +12,7 @@ mod count;
 mod events;
 #[doc(hidden)]
 pub mod evidence;
+pub mod file_operations;
 pub mod formats;
 mod history;
 pub mod interruption;
@@ -93,6 +94,9 @@ pub mod file {
     /// What each fault did: [`super::evidence::EvidenceRow`].
     #[doc(hidden)]
     pub const EVIDENCE: &str = "evidence.csv";
+    /// What members did on a faulty disk: [`super::file_operations::FileOperationCount`].
+    #[doc(hidden)]
+    pub const FILE_OPERATIONS: &str = "file-operations.csv";
     /// Measurements of each node per second: [`super::NodeSample`].
     pub const NODES: &str = "nodes.csv";
     /// The open files and disk use of each node per second: [`super::resources::ResourceSample`].

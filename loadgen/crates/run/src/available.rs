@@ -46,7 +46,7 @@ pub(crate) async fn on_this_machine(cluster: &Cluster, program: &Path) -> Invent
     let mut inventory = Inventory::new(cluster);
     let mut checked = Vec::new();
     for kind in cluster.fault_types() {
-        let capability = kind.capability();
+        let capability = kind.requirement();
         if checked.contains(&capability) || inventory.common_obstacle(&kind).is_some() {
             continue;
         }
@@ -132,7 +132,7 @@ pub(crate) fn check_members(scenario: &Scenario, inventory: &Inventory) -> Resul
 pub(crate) fn check(scenario: &Scenario) -> Result<(), DriverError> {
     let mut checked = Vec::new();
     for kind in scenario.faults.iter().map(|fault| &fault.kind) {
-        let capability = kind.capability();
+        let capability = kind.requirement();
         if checked.contains(&capability) {
             continue;
         }

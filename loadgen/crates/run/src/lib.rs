@@ -203,6 +203,10 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     ended.failures.splice(..0, supervisor.report(&mut ended.events, &mut ended.evidence));
     drop(supervisor);
     let services = cluster.as_ref().map(|cluster| cluster.services()).unwrap_or_default();
+    let mut file_operations = match &cluster {
+        Some(cluster) => injection::crash_point::count(&**cluster).await,
+        None => Vec::new(),
+    };
     // Its other tables are written again below, in order of time.
     if let Err(error) = journal.finish() {
         veil_env::warn!(%error, "the measurements of the machine are not complete");
@@ -241,6 +245,10 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         *text = redaction.secrets.redact(text);
     }
     NodeProblem::write(&folder, &problems)?;
+    for row in &mut file_operations {
+        row.files = redaction.secrets.redact(&row.files);
+    }
+    loadgen_record::file_operations::write(&folder, &file_operations)?;
 
     readback.write(&folder.join(file::READBACK))?;
     write_stage_samples(&folder.join(file::STAGES), &stages)?;

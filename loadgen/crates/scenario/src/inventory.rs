@@ -157,7 +157,7 @@ impl Inventory {
 
     /// Why a fault can hit no member, whatever that has.
     pub fn common_obstacle(&self, kind: &FaultKind) -> Option<Obstacle> {
-        let (cluster, capability) = (&self.cluster, kind.capability());
+        let (cluster, capability) = (&self.cluster, kind.requirement());
         let denied = self.denied.iter().find(|(denied, _)| *denied == capability);
         (capability.missing_for(cluster.node_kind()).map(|reason| format!("it {reason}")))
             .or_else(|| kind.driver_obstacle(cluster).map(str::to_owned))
@@ -171,7 +171,7 @@ impl Inventory {
 
     /// Why a fault cannot hit this member.
     pub fn obstacle(&self, kind: &FaultKind, info: &MemberInfo) -> Option<Obstacle> {
-        let missing = info.missing.iter().find(|missing| kind.capability().needs(missing.part));
+        let missing = info.missing.iter().find(|missing| kind.requirement().needs(missing.part));
         let is_chosen = kind.own_targets(self.cluster.nodes).is_none_or(|own| own.contains(&info.member));
         let needs_node = info.member.service().is_some() && !(kind.suits_services() && is_chosen);
         self.common_obstacle(kind)

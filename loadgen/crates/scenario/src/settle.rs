@@ -98,7 +98,7 @@ impl Scenario {
     pub fn faulty_disks(&self) -> (bool, Vec<String>) {
         let mut hits_nodes = false;
         let mut services = BTreeSet::new();
-        for fault in self.faults.iter().filter(|fault| fault.kind.capability().needs_mount(&self.cluster)) {
+        for fault in self.faults.iter().filter(|fault| fault.kind.requirement().needs_mount(&self.cluster)) {
             hits_nodes |= fault.target.is_nodes();
             services.extend(fault.target.members().iter().filter_map(Member::service).map(str::to_owned));
         }

@@ -45,6 +45,7 @@ pub fn run_fields(root: &Path) -> String {
         ("run.json", "StoredManifest"),
         ("events.csv", "Event"),
         ("evidence.csv", "EvidenceRow"),
+        ("file-operations.csv", "FileOperationCount"),
         ("problems.csv", "NodeProblem"),
         ("properties.csv", "Property"),
         ("commands.csv", "Execution"),

@@ -13,13 +13,13 @@ use std::{
 
 use loadgen_cluster::{
     DriverError, DriverFuture,
-    disk::{Corruption, DiskFault, FaultyDisks, Observed},
+    disk::{Corruption, DiskFault, FaultyDisks, FileOperation, Observed},
     error::{LocalError, at_path},
     evidence::{Observation, finding},
     spec::DriverOptions,
 };
 use loadgen_sandbox::{
-    disk::{self, Counters, Damage, Disk, Entry, Fault, Loss, Rot},
+    disk::{self, Counters, Damage, Disk, Entry, Fault, Loss, Operation, Rot},
     intercept,
 };
 use parking_lot::Mutex;
@@ -275,7 +275,7 @@ impl FaultyDisks for Disks {
                 self.watch(node, pids).await;
                 self.with(node, |disk| disk.each(Disk::sync).and_then(|_| disk.take_full_syncs())).await?;
             }
-            Ok(())
+            self.set_counting(node, true).await
         })
     }
 
@@ -364,6 +364,34 @@ impl FaultyDisks for Disks {
             }
             let logs = files.iter().filter(|file| file.is_new);
             Ok(logs.map(|file| Observation::text("unaffected_file", file.path.to_string_lossy())).collect())
+        })
+    }
+
+    fn set_counting(&self, node: NodeId, is_on: bool) -> DriverFuture<'_> {
+        if !self.0.contains_key(&node) {
+            return Box::pin(async { Ok(()) });
+        }
+        self.with(node, move |disk| disk.each(|mount| mount.set_counting(is_on)).map(drop))
+    }
+
+    fn operations(&self, node: NodeId) -> DriverFuture<'_, Vec<(FileOperation, u64)>> {
+        self.with(node, |disk| {
+            let counts = disk.each(Disk::operations)?.into_iter().flatten();
+            Ok(counts
+                .map(|(Operation { kind, path }, count)| (FileOperation { kind, path }, count))
+                .collect())
+        })
+    }
+
+    fn set_breakpoint(&self, node: NodeId, at: Option<FileOperation>, skip: u32) -> DriverFuture<'_> {
+        let at = at.map(|FileOperation { kind, path }| Operation { kind, path });
+        self.with(node, move |disk| disk.each(|mount| mount.set_breakpoint(at.clone(), skip)).map(drop))
+    }
+
+    fn hit(&self, node: NodeId) -> DriverFuture<'_, Option<FileOperation>> {
+        self.with(node, |disk| {
+            let hit = disk.each(Disk::hit)?.into_iter().flatten().next();
+            Ok(hit.map(|Operation { kind, path }| FileOperation { kind, path }))
         })
     }
 

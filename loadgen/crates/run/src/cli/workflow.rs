@@ -52,7 +52,7 @@ impl Needs {
             needs.namespaces |= cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated());
             let drawn = scenario.chaos.iter().flat_map(|chaos| chaos.faults.iter().flatten());
             for kind in scenario.faults.iter().map(|fault| &fault.kind).chain(drawn) {
-                let capability = kind.capability();
+                let capability = kind.requirement();
                 let mounts = capability.needs_mount(cluster);
                 if cluster.driver == Driver::Docker {
                     needs.root |= mounts || matches!(capability, Capability::Clock | Capability::Membership);

@@ -139,6 +139,10 @@ impl Meter {
         }
     }
 
+    pub(crate) fn note(&self, observed: Option<Observation>) {
+        self.state.lock().observations.extend(observed);
+    }
+
     /// Records the evidence, once the fault is healed.
     pub(crate) async fn finish(&self, observed: Vec<Observation>) {
         self.state.lock().observations.extend(observed);

@@ -17,9 +17,10 @@ use tokio::{
 use veil_types::NodeId;
 
 use super::{
-    Injected, Injector,
+    Injected, Injector, Progress,
     choice::Choice,
     claims::Claim,
+    crash_point,
     evidence::{Meter, Site},
 };
 
@@ -38,6 +39,8 @@ pub(super) struct Injection<'a> {
     pub(super) asked: Instant,
     /// How long after that it is healed; `None` at the end of the load.
     pub(super) length: Option<Duration>,
+    /// The member that has reached the crash point first.
+    pub(super) held: Option<NodeId>,
     pub(super) log: Mutex<Injected>,
 }
 
@@ -49,7 +52,18 @@ struct NodeFault {
 }
 
 impl Injection<'_> {
-    pub(super) async fn run(self, claims: Vec<Claim>) -> Injected {
+    pub(super) async fn run(mut self, claims: Vec<Claim>) -> Injected {
+        // The supervisor is not told yet: this fault explains no exit during the wait.
+        if self.kind.crash_point().before.is_some() {
+            join_all(claims.iter().map(Claim::before_injection)).await;
+            let members = Vec::from_iter(claims.iter().map(|claim| claim.node));
+            let is_loading = || *self.injector.load.borrow() == Progress::Running;
+            match crash_point::reach(&*self.cluster, self.kind.crash_point(), &members, is_loading).await {
+                Ok(held) => self.held = held,
+                Err(error) => self.check(Err(error.into())),
+            }
+            self.asked = Instant::now();
+        }
         if self.kind.process_state() == ProcessState::Untouched {
             self.run_together(claims, None).await;
         } else {
@@ -87,11 +101,22 @@ impl Injection<'_> {
         let site =
             Site { fault: self.number, node, offset, cluster: self.cluster.clone(), links: effect.links() };
         let meter = self.injector.recorder.meter(site, &*self.kind).await;
+        self.set_counting(node, false).await;
         NodeFault { claim, effect, meter }
     }
 
+    /// Leaves the file operations of a shutdown and a start uncounted. A crash would wait for them in vain.
+    async fn set_counting(&self, node: NodeId, is_on: bool) {
+        use ProcessState::{Killed, Stopped, Unstable};
+        if let (Some(disks), Killed | Stopped | Unstable) =
+            (self.cluster.faulty_disks(), self.kind.process_state())
+        {
+            self.check(disks.set_counting(node, is_on).await.map_err(FaultError::from));
+        }
+    }
+
     /// The barrier is that of all nodes that the fault hits at one instant.
-    async fn inject(&self, NodeFault { claim, effect, .. }: &NodeFault, barrier: Option<&Barrier>) {
+    async fn inject(&self, NodeFault { claim, effect, meter }: &NodeFault, barrier: Option<&Barrier>) {
         if let Some(barrier) = barrier {
             barrier.wait().await;
         }
@@ -104,6 +129,8 @@ impl Injection<'_> {
         };
         self.step(EventKind::Fault, claim.node, || Box::pin(inject)).await;
         self.check(effect.complete(&*self.cluster).await);
+        let left = crash_point::leave(&*self.cluster, self.kind.crash_point(), claim.node, self.held).await;
+        self.check(left.map(|observed| meter.note(observed)).map_err(FaultError::from));
         claim.injected();
     }
 
@@ -157,6 +184,7 @@ impl Injection<'_> {
         if let Some(supervisor) = &self.injector.supervisor {
             supervisor.after_fault(self.number, claim.node, is_healed).await;
         }
+        self.set_counting(claim.node - self.choice.offset, true).await;
         meter.finish(effect.take_observations()).await;
         if is_healed {
             claim.healed();

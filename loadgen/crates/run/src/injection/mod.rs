@@ -3,6 +3,7 @@
 mod choice;
 mod claims;
 mod coordinator;
+pub(crate) mod crash_point;
 pub(crate) mod evidence;
 mod healthy;
 mod lifecycle;
@@ -185,7 +186,7 @@ impl Injector {
         };
         let rng = ChaCha8Rng::seed_from_u64(seed.wrapping_add(number as u64));
         let missing =
-            cluster.missing_parts().iter().filter(|missing| fault.kind.capability().needs(missing.part));
+            cluster.missing_parts().iter().filter(|missing| fault.kind.requirement().needs(missing.part));
         let unable = missing.map(|missing| missing.member).collect();
         let mut choice = Choice {
             target,
@@ -207,9 +208,19 @@ impl Injector {
         self.triggers.claimed(number, claims.iter().map(|claim| claim.node).collect());
         let kind = fault.kind.clone();
         let length = if kind.heals_by_itself() { Some(Duration::ZERO) } else { fault.heal };
-        Injection { injector: &self, number, kind, cluster, choice, asked, length, log: Default::default() }
-            .run(claims)
-            .await
+        Injection {
+            injector: &self,
+            number,
+            kind,
+            cluster,
+            choice,
+            asked,
+            length,
+            held: None,
+            log: Default::default(),
+        }
+        .run(claims)
+        .await
     }
 
     /// What a fault has just run into.

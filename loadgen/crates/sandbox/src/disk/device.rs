@@ -6,6 +6,7 @@ use std::{
     io, mem,
     ops::Range,
     os::unix::fs::MetadataExt as _,
+    path::PathBuf,
     sync::{Arc, mpsc::Sender},
     time::{Duration, Instant},
 };
@@ -14,7 +15,8 @@ use rustix::io::Errno;
 
 use super::{
     model::{Inode, PAGE, WRITEBACK},
-    protocol::{Counters, Fault, Loss},
+    operations::Operations,
+    protocol::{Counters, Fault, Loss, Operation},
     tree::{Name, SENTINEL},
     volume::Volume,
 };
@@ -23,6 +25,8 @@ use super::{
 const TICK: Duration = Duration::from_millis(50);
 /// Mapped pages that follow the sentinel without a pause of this length belong to the same `syncfs`.
 const WRITEBACK_PAUSE: Duration = Duration::from_millis(100);
+/// How long a breakpoint holds a caller that is not killed.
+const MAX_HOLD: Duration = Duration::from_secs(10);
 
 /// Carries out and answers a request, or answers it with the error.
 type Resume = Box<dyn FnOnce(io::Result<&mut Device>) + Send>;
@@ -32,6 +36,15 @@ struct Blocked {
     since: Instant,
     is_sync: bool,
     resume: Resume,
+}
+
+/// A request that is counted, and can hit the breakpoint.
+pub(super) struct Call {
+    pub(super) thread: u32,
+    pub(super) kind: &'static str,
+    pub(super) path: Option<PathBuf>,
+    /// An overwrite is in the page cache before it gets here. Others may have read it, so a kill must not undo it.
+    pub(super) is_visible: bool,
 }
 
 pub(super) struct Handle {
@@ -57,6 +70,10 @@ enum Power {
 pub(super) struct Device {
     pub(super) volume: Volume,
     pub(super) counters: Counters,
+    pub(super) operations: Operations,
+    /// The request at the breakpoint, and when it is released.
+    held: Option<(Call, Instant, Resume)>,
+    pub(super) hit: Option<Operation>,
     power: Power,
     faults: Vec<Fault>,
     blocked: Vec<Blocked>,
@@ -75,6 +92,9 @@ impl Device {
         Self {
             volume,
             counters: Counters::default(),
+            operations: Operations::default(),
+            held: None,
+            hit: None,
             power: Power::On,
             faults: Vec::new(),
             blocked: Vec::new(),
@@ -125,6 +145,39 @@ impl Device {
         self.volume.crash(seed)
     }
 
+    pub(super) fn set_breakpoint(&mut self, at: Option<Operation>, skip: u32) {
+        self.release(true);
+        self.hit = None;
+        self.operations.set_breakpoint(at, skip);
+    }
+
+    /// Counts a request, and runs it unless it hits the breakpoint. Only its thread is held, as if that were preempted.
+    pub(super) fn admit(&mut self, call: Call, resume: Resume) {
+        // Removed files are not under `.`. The death of a thread in a foreign PID namespace, which is 0, cannot be seen.
+        if let Some(path) = call.path.as_ref().filter(|path| path.starts_with(".") && call.thread != 0) {
+            let path = path.to_string_lossy().trim_start_matches("./").to_owned();
+            if self.operations.note(call.kind, &path) {
+                self.hit = Some(Operation { kind: call.kind.to_owned(), path });
+                self.held = Some((call, Instant::now() + MAX_HOLD, resume));
+                return;
+            }
+        }
+        resume(Ok(self));
+    }
+
+    /// Answers the request at the breakpoint, if it is time. Only a thread that never returns from its call gets an error.
+    fn release(&mut self, is_forced: bool) {
+        let Some((call, until, resume)) = self.held.take() else { return };
+        if is_killed(call.thread) {
+            resume(if call.is_visible { Ok(self) } else { Err(Errno::IO.into()) });
+        } else if is_forced || Instant::now() >= until {
+            self.hit = None;
+            resume(Ok(self));
+        } else {
+            self.held = Some((call, until, resume));
+        }
+    }
+
     /// Runs a request of `thread` as soon as the faults allow it.
     pub(super) fn submit(&mut self, thread: u32, is_sync: bool, resume: Resume) {
         if self.delay(is_sync).is_zero() {
@@ -140,6 +193,7 @@ impl Device {
 
     /// Returns the time until the next tick.
     pub(super) fn tick(&mut self) -> Duration {
+        self.release(self.power == Power::Off);
         let can_write = self.delay(false) < WRITEBACK && !self.has(Fault::Error);
         if can_write {
             self.volume.model.advance(self.mounted.elapsed());

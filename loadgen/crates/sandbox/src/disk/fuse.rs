@@ -29,7 +29,7 @@ use rustix::{
 };
 
 use super::{
-    device::Device,
+    device::{Call, Device},
     model::Inode,
     protocol::Fault,
     tree::{HIDDEN, Name, ROOT, SENTINEL, TRASH},
@@ -69,14 +69,43 @@ impl Adapter {
         self.entry(reply, |device| device.reserve().and_then(|()| add(&mut device.volume)));
     }
 
-    fn create_file(&self, name: Name, mode: u32, owner: Owner, reply: ReplyCreate) {
-        let created = self.with(|device| {
-            device.reserve()?;
-            let make = |path: &Path| fs::File::create_new(path).map(drop);
-            let inode = device.volume.create(name, Some(mode), owner, make)?;
-            Ok((attributes(device, inode)?, FileHandle(device.open(inode)?)))
+    /// Describes an operation on an inode, or on a name in it.
+    fn call(&self, request: &Request, kind: &'static str, inode: Inode, name: Option<&OsStr>) -> Call {
+        let mut path = self.0.lock().volume.tree.path(inode).ok();
+        if let Some(path) = &mut path {
+            path.extend(name);
+        }
+        Call { thread: request.pid(), kind, path, is_visible: false }
+    }
+
+    fn admit(&self, call: Call, resume: impl FnOnce(io::Result<&mut Device>) + Send + 'static) {
+        self.0.lock().admit(call, Box::new(resume));
+    }
+
+    /// The same for writes and syncs, which faults also delay.
+    fn submit(
+        &self,
+        call: Call,
+        is_sync: bool,
+        resume: impl FnOnce(io::Result<&mut Device>) + Send + 'static,
+    ) {
+        let thread = call.thread;
+        self.admit(call, move |device| match device {
+            Ok(device) => device.submit(thread, is_sync, Box::new(resume)),
+            error => resume(error),
         });
-        answer!(reply, created, (found, handle) => reply.created(&TTL, &found, Generation(0), handle, CACHED));
+    }
+
+    fn create_file(&self, request: &Request, name: Name, mode: u32, owner: Owner, reply: ReplyCreate) {
+        self.admit(self.call(request, "create", name.0, Some(&name.1)), move |device| {
+            let created = device.and_then(|device| {
+                device.reserve()?;
+                let make = |path: &Path| fs::File::create_new(path).map(drop);
+                let inode = device.volume.create(name, Some(mode), owner, make)?;
+                Ok((attributes(device, inode)?, FileHandle(device.open(inode)?)))
+            });
+            answer!(reply, created, (found, handle) => reply.created(&TTL, &found, Generation(0), handle, CACHED));
+        });
     }
 
     fn at_path<T>(&self, inode: INodeNo, action: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
@@ -130,7 +159,7 @@ impl Filesystem for Adapter {
 
     fn setattr(
         &self,
-        _: &Request,
+        request: &Request,
         INodeNo(inode): INodeNo,
         mode: Option<u32>,
         uid: Option<u32>,
@@ -147,7 +176,7 @@ impl Filesystem for Adapter {
         _: bool,
         reply: ReplyAttr,
     ) {
-        let changed = self.with(|device| {
+        let change = move |device: &mut Device| {
             let path = device.volume.tree.path(inode)?;
             if uid.is_some() || gid.is_some() {
                 lchown(&path, uid, gid)?;
@@ -164,8 +193,13 @@ impl Filesystem for Adapter {
             let times = Timestamps { last_access: timespec(atime), last_modification: timespec(mtime) };
             utimensat(CWD, &path, &times, AtFlags::SYMLINK_NOFOLLOW)?;
             attributes(device, inode)
+        };
+        if size.is_none() {
+            return answer!(reply, self.with(change), found => reply.attr(&TTL, &found));
+        }
+        self.admit(self.call(request, "truncate", inode, None), move |device| {
+            answer!(reply, device.and_then(change), found => reply.attr(&TTL, &found));
         });
-        answer!(reply, changed, found => reply.attr(&TTL, &found));
     }
 
     fn readlink(&self, _: &Request, inode: INodeNo, reply: ReplyData) {
@@ -222,7 +256,7 @@ impl Filesystem for Adapter {
 
     fn create(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
@@ -232,12 +266,12 @@ impl Filesystem for Adapter {
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        self.create_file((parent.0, name.into()), mode, owner, reply);
+        self.create_file(request, (parent.0, name.into()), mode, owner, reply);
     }
 
     fn tmpfile(
         &self,
-        _: &Request,
+        request: &Request,
         _: INodeNo,
         mode: u32,
         _: u32,
@@ -247,7 +281,7 @@ impl Filesystem for Adapter {
         reply: ReplyCreate,
     ) {
         let name = self.0.lock().volume.tree.name_in_trash();
-        self.create_file(name, mode, owner, reply);
+        self.create_file(request, name, mode, owner, reply);
     }
 
     fn getxattr(&self, _: &Request, inode: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
@@ -279,8 +313,11 @@ impl Filesystem for Adapter {
         answer!(reply, self.at_path(inode, |path| Ok(lremovexattr(path, name)?)));
     }
 
-    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer!(reply, self.with(|device| device.volume.remove((parent.0, name.into()))));
+    fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        let removed: Name = (parent.0, name.into());
+        self.admit(self.call(request, "unlink", parent.0, Some(name)), move |device| {
+            answer!(reply, device.and_then(|device| device.volume.remove(removed)));
+        });
     }
 
     fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -289,7 +326,7 @@ impl Filesystem for Adapter {
 
     fn rename(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         new_parent: INodeNo,
@@ -300,13 +337,14 @@ impl Filesystem for Adapter {
     ) {
         let from = (parent.0, name.into());
         let to = (new_parent.0, new_name.into());
-        let renamed = self.with(|device| match flags.bits() {
+        let rename = move |device: &mut Device| match flags.bits() {
             // The kernel has checked that nothing is replaced.
             0 | libc::RENAME_NOREPLACE => device.volume.rename(from, to),
             libc::RENAME_EXCHANGE => device.volume.exchange(from, to),
             _ => Err(Errno::INVAL.into()),
-        });
-        answer!(reply, renamed);
+        };
+        let call = self.call(request, "rename", new_parent.0, Some(new_name));
+        self.admit(call, move |device| answer!(reply, device.and_then(rename)));
     }
 
     fn open(&self, _: &Request, inode: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
@@ -359,7 +397,10 @@ impl Filesystem for Adapter {
             }
             Ok(())
         };
-        self.0.lock().submit(thread, false, Box::new(move |device| finish(device.and_then(write))));
+        let size = self.with(|device| volume::size(&*device.volume.tree.file(inode)?));
+        let is_visible = !is_direct && size.is_ok_and(|size| offset < size);
+        let call = Call { is_visible, ..self.call(request, "write", inode, None) };
+        self.submit(call, false, move |device| finish(device.and_then(write)));
     }
 
     fn fallocate(
@@ -382,15 +423,12 @@ impl Filesystem for Adapter {
         answer!(reply, allocated);
     }
 
-    fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
+    fn fsync(&self, request: &Request, inode: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
         let range =
             self.0.lock().handle(handle.0).ok().and_then(|handle| handle.syncing.remove(&request.pid()));
         let sync = move |device: &mut Device| device.sync(handle.0, range);
-        self.0.lock().submit(
-            request.pid(),
-            true,
-            Box::new(move |device| answer!(reply, device.and_then(sync))),
-        );
+        let call = self.call(request, "sync", inode.0, None);
+        self.submit(call, true, move |device| answer!(reply, device.and_then(sync)));
     }
 
     fn release(

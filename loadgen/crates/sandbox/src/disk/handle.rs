@@ -16,7 +16,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     mount::check,
-    protocol::{Counters, Damage, Error, Fault, Loss, Request, Rot},
+    protocol::{Counters, Damage, Error, Fault, Loss, Operation, Request, Rot},
 };
 
 /// A mounted disk. Its methods block, and fail if the server has exited. Dropping it leaves the plain files.
@@ -79,6 +79,27 @@ impl Disk {
     /// What the disk has done since it was mounted.
     pub fn counters(&self) -> Result<Counters, Error> {
         self.request(&Request::Counters)
+    }
+
+    /// Starts or stops counting [`Self::operations`].
+    pub fn set_counting(&self, is_on: bool) -> Result<(), Error> {
+        self.request(&Request::SetCounting(is_on))
+    }
+
+    /// How often each operation was requested, by a glob that leaves out numbers and random parts of the path.
+    pub fn operations(&self) -> Result<Vec<(Operation, u64)>, Error> {
+        self.request(&Request::Operations)
+    }
+
+    /// Holds the caller of the next such operation, or of the one `skip` operations later, so that it can be killed there.
+    /// A caller that is still alive goes on at the next call of this method, or after ten seconds.
+    pub fn set_breakpoint(&self, at: Option<Operation>, skip: u32) -> Result<(), Error> {
+        self.request(&Request::SetBreakpoint { at, skip })
+    }
+
+    /// The operation in which the breakpoint holds its caller, or has held it until it was killed.
+    pub fn hit(&self) -> Result<Option<Operation>, Error> {
+        self.request(&Request::Hit)
     }
 
     fn request<T: DeserializeOwned>(&self, request: &impl Serialize) -> Result<T, Error> {

@@ -7,6 +7,7 @@ mod glob;
 mod handle;
 mod model;
 mod mount;
+mod operations;
 mod protocol;
 mod rot;
 mod sentinel;
@@ -17,6 +18,6 @@ mod xattr;
 
 pub use handle::Disk;
 pub use mount::check;
-pub use protocol::{Counters, Damage, Entry, Error, Fault, Loss, Rot};
+pub use protocol::{Counters, Damage, Entry, Error, Fault, Loss, Operation, Rot};
 pub use server::server_main;
 pub(crate) use xattr::write_out;

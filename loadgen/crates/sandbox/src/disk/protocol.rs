@@ -116,6 +116,15 @@ pub struct Counters {
     pub refused: u64,
 }
 
+/// An operation that changes or syncs a file or folder.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Operation {
+    /// `create`, `write`, `truncate`, `sync`, `rename` or `unlink`.
+    pub kind: String,
+    /// A path relative to the folder, or a glob for several. A rename has the new one.
+    pub path: String,
+}
+
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
     Freeze,
@@ -125,4 +134,8 @@ pub(super) enum Request {
     Repair,
     Sync,
     Counters,
+    SetCounting(bool),
+    Operations,
+    SetBreakpoint { at: Option<Operation>, skip: u32 },
+    Hit,
 }

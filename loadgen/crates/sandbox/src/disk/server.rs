@@ -96,6 +96,13 @@ impl Server {
             Request::Rot { glob, rot, seed } => return answer(self.rot(&glob, rot, seed)),
             Request::Repair => return answer(self.repair()),
             Request::Counters => return answer(io::Result::Ok(self.device.lock().counters)),
+            Request::Operations => {
+                let counts = Vec::from_iter(self.device.lock().operations.counts.clone());
+                return answer(io::Result::Ok(counts));
+            }
+            Request::Hit => return answer(io::Result::Ok(self.device.lock().hit.clone())),
+            Request::SetCounting(is_on) => self.device.lock().operations.is_counting = is_on,
+            Request::SetBreakpoint { at, skip } => self.device.lock().set_breakpoint(at, skip),
             Request::Freeze => self.device.lock().freeze(),
             Request::Set { fault, active } => self.device.lock().set(fault, active),
             Request::Sync => {

@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use loadgen_sandbox::disk::{self, Disk, Fault, Rot};
+use loadgen_sandbox::disk::{self, Disk, Fault, Operation, Rot};
 use tempfile::TempDir;
 use test_support::processes::{processes, wait_until};
 
@@ -101,6 +101,38 @@ fn a_cut_undoes_what_was_not_synced() {
         assert_eq!(on.read("old"), "before", "{code}");
         assert_eq!(names(&on.folder), ["old"]);
         assert!(!on.path("new").exists());
+    }
+}
+
+#[test]
+fn a_program_dies_at_a_breakpoint_or_goes_on_without_an_error() {
+    let code = "from os import *; f = open('new1', O_RDWR | O_CREAT); write(f, b'12'); ftruncate(f, 1); \
+                pwrite(f, b'3', 0); fsync(open('.', 0)); unlink('old'); rename('new1', 'old')";
+    for (kind, path, skip, is_killed, expected) in [
+        ("create", "new*", 0, true, [None, Some("before")]),
+        ("write", "new*", 0, true, [Some(""), Some("before")]),
+        ("truncate", "new*", 0, true, [Some("12"), Some("before")]),
+        // Others may have read the overwrite.
+        ("truncate", "new*", 1, true, [Some("3"), Some("before")]),
+        ("sync", ".", 0, true, [Some("3"), Some("before")]),
+        ("rename", "old", 0, true, [Some("3"), None]),
+        ("unlink", "old", 0, false, [None, Some("3")]),
+    ] {
+        let Some(on) = Mounted::new() else { return };
+        let operation = Operation { kind: kind.into(), path: path.into() };
+        on.disk.set_counting(true).unwrap();
+        on.disk.set_breakpoint(Some(operation.clone()), skip).unwrap();
+        let mut program = on.python(code).spawn().unwrap();
+        wait_until("the breakpoint is hit", || on.disk.hit().unwrap().is_some());
+        if is_killed {
+            program.kill().unwrap();
+        } else {
+            on.disk.set_breakpoint(None, 0).unwrap();
+        }
+        assert_eq!(program.wait().unwrap().code(), (!is_killed).then_some(0), "{kind}");
+        let files = ["new1", "old"].map(|name| fs::read_to_string(on.path(name)).ok());
+        assert_eq!(files.each_ref().map(Option::as_deref), expected, "{kind}");
+        assert!(on.disk.operations().unwrap().contains(&(operation, 1)), "{kind}");
     }
 }
 

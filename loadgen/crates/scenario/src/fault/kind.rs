@@ -8,7 +8,10 @@ use std::{
 
 use veil_types::NodeId;
 
-use super::{Capability, Definition, Effect, FaultKey, Settings, Topology, ends::Ends, on_request, usual};
+use super::{
+    Capability, CrashPoint, Definition, Effect, FaultKey, Kill, PowerCut, Settings, Topology, ends::Ends,
+    on_request, usual,
+};
 use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
 /// The faults whose keys come first in the reference and in messages. A new fault need not be listed.
@@ -33,10 +36,10 @@ impl<T: Definition + Any + Clone + PartialEq> Value for T {
 
 /// A type of fault with its settings. See [`Definition`].
 #[derive(Debug)]
-pub struct FaultKind(Box<dyn Value>, Ends);
+pub struct FaultKind(Box<dyn Value>, Ends, CrashPoint);
 
-/// The methods of [`Definition`] that the key `with` changes. Several faults share it, and their released types have no
-/// room for it.
+/// The methods of [`Definition`] that the keys `with` and `before` change. Several faults share these, and their released
+/// types have no room for them.
 impl FaultKind {
     /// See [`Definition::effect_in`].
     pub fn effect_in(&self, topology: &Topology, node: NodeId) -> Box<dyn Effect> {
@@ -56,22 +59,44 @@ impl FaultKind {
 
     /// See [`Definition::suits_peers`].
     pub fn suits_peers(&self) -> bool {
-        self.0.suits_peers() && self.1.members().next().is_none()
+        self.0.suits_peers() && self.1.members().next().is_none() && self.2.before.is_none()
+    }
+
+    /// The capability that its target must offer. A crash point takes the faulty disk, even for a `kill`.
+    pub fn requirement(&self) -> Capability {
+        if self.2.before.is_some() { Capability::Disk } else { self.capability() }
+    }
+
+    /// The file operation for which it waits, if any.
+    pub fn crash_point(&self) -> &CrashPoint {
+        &self.2
+    }
+
+    /// The same fault at this crash point; `None` if it takes none.
+    pub fn at_crash_point(&self, point: CrashPoint) -> Option<Self> {
+        self.takes_crash_point().then(|| Self(self.0.boxed(), self.1.clone(), point))
+    }
+
+    fn takes_crash_point(&self) -> bool {
+        self.downcast::<Kill>().is_some() || self.downcast::<PowerCut>().is_some()
     }
 
     pub(crate) fn resolve(&mut self, cluster: &Cluster) -> Result<(), (String, String)> {
-        self.0.resolve(cluster).and(self.1.resolve(cluster))
+        self.0.resolve(cluster).and(self.1.resolve(cluster)).and(self.2.check())
     }
 
     pub(crate) fn settings(&mut self) -> Settings<'_> {
-        let with =
-            self.takes_ends().then(|| self.1.key()).map(|FaultKey { key, setting }| (key.name, setting));
-        self.0.settings().into_iter().chain(with).collect()
+        self.keys().into_iter().map(|FaultKey { key, setting }| (key.name, setting)).collect()
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
-        let with = self.takes_ends().then(|| self.1.key());
-        self.0.keys().into_iter().chain(with).collect()
+        let (takes_ends, takes_crash_point) = (self.takes_ends(), self.takes_crash_point());
+        let mut keys = self.0.keys();
+        keys.extend(takes_ends.then(|| self.1.key()));
+        if takes_crash_point {
+            keys.extend(self.2.keys());
+        }
+        keys
     }
 
     fn takes_ends(&self) -> bool {
@@ -158,7 +183,10 @@ impl FaultKind {
 
     /// Why the cluster's driver cannot inject it. The driver may still change after a scenario is read.
     pub(crate) fn driver_obstacle(&self, cluster: &Cluster) -> Option<&'static str> {
-        let capability = self.capability();
+        let capability = self.requirement();
+        if self.2.before.is_some() && cluster.driver == Driver::Simulated {
+            return Some("the key before needs real nodes");
+        }
         if self.lacks(&cluster.limits).is_some() && !capability.needs_mount(cluster) {
             return Some(
                 "it fills a disk of limited size; set disk = \"64MiB\" or another size in [cluster]",
@@ -200,19 +228,19 @@ fn merged(declared: Vec<(String, Key)>) -> Option<Key> {
 
 impl<T: Definition + Any + Clone + PartialEq> From<T> for FaultKind {
     fn from(fault: T) -> Self {
-        Self(Box::new(fault), Ends::default())
+        Self(Box::new(fault), Ends::default(), CrashPoint::default())
     }
 }
 
 impl Clone for FaultKind {
     fn clone(&self) -> Self {
-        Self(self.0.boxed(), self.1.clone())
+        Self(self.0.boxed(), self.1.clone(), self.2.clone())
     }
 }
 
 impl PartialEq for FaultKind {
     fn eq(&self, other: &Self) -> bool {
-        self.0.equals(&*other.0) && self.1 == other.1
+        self.0.equals(&*other.0) && self.1 == other.1 && self.2 == other.2
     }
 }
 

@@ -3,6 +3,7 @@
 //! To add one, write its file, like `links/ring.rs`, and list it in `on_request` below.
 
 mod capability;
+mod crash_point;
 mod definition;
 mod effect;
 mod ends;
@@ -17,9 +18,12 @@ pub mod table;
 mod tests;
 mod topology;
 
+pub use loadgen_cluster::disk::FileOperation;
+
 pub(crate) use self::capability::NodeKind;
 pub use self::{
     capability::Capability,
+    crash_point::CrashPoint,
     definition::{Definition, ProcessState},
     effect::{Effect, Healthy},
     error::{FaultError, FaultFuture},

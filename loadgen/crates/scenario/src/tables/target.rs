@@ -102,6 +102,9 @@ fn given(
         if suits(kind) {
             return Ok(());
         }
+        if kind.crash_point().before.is_some() {
+            return Err(item.invalid(format!("{what} cannot be combined with the key before"), "a node"));
+        }
         let suited = FaultKind::names(|kind| suits(kind) && kind.own_targets(cluster.nodes).is_none());
         let wrong = format!("{what} cannot be combined with {}", kind.name());
         Err(item.invalid(wrong, format!("a node, or one of {}", suited.join(", "))))
@@ -111,7 +114,7 @@ fn given(
     {
         // A single server has no links to others.
         require("a server of this database", &|kind| {
-            matches!(kind.capability(), Capability::Process | Capability::Cpu | Capability::Network)
+            matches!(kind.requirement(), Capability::Process | Capability::Cpu | Capability::Network)
                 && (servers > 1 || kind.suits_peers())
         })?;
         return Ok(server.into());

@@ -39,6 +39,29 @@ fn a_follower_is_a_target() {
 }
 
 #[test]
+fn a_crash_point_is_written_back_and_needs_the_faulty_disk() {
+    let fault = read("", "do = 'power_cut'\nbefore = 'sync'\nskip = 0\nwithin = '2s'");
+    assert_eq!(fault.kind.crash_point().before.as_ref().unwrap().to_string(), "sync *");
+    assert_eq!(fault.kind.crash_point().longest_wait().as_secs(), 2);
+    let kill = "do = 'kill'\nbefore = 'rename snap/*'\n";
+    assert_ne!(read("", kill).kind, Kill.into());
+    assert!(parse(&text("", kill)).faulty_disks().0);
+    assert_eq!(parse(&text(COMPOSE, &format!("{kill}target = 'db'"))).faulty_disks().1, ["db"]);
+    for (cluster, keys, expected) in [
+        ("", "do = 'kill'\nbefore = 'read log'", "\"read\" is not a file operation"),
+        ("", "do = 'kill'\nbefore = 'write /data/log'", "can match no file"),
+        ("", "do = 'kill'\nskip = 1", "without before"),
+        ("", "do = 'pause'\nbefore = 'sync'", "with kill, power_cut only"),
+        ("", "do = 'kill'\nbefore = 'sync'\ntarget = 'peer'", "with the key before"),
+        ("[cluster]\ndriver = 'simulated'\n", kill, "needs real nodes"),
+    ] {
+        let settled = Scenario::parse_changed(&text(cluster, keys), "a.toml", &[]).and_then(Scenario::settle);
+        let error = settled.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn groups_separate_those_that_share_none() {
     let groups = |value: &str| read(FIVE, &format!("do = 'groups'\ngroups = {value}"));
     let split = groups("[['n1', 'n4']]");
