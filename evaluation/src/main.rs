@@ -20,7 +20,7 @@ use evaluation_experiment::{
     capacity,
     experiment::{self, ResumeArgs},
     history,
-    hunt::{self, AttemptArgs, HuntArgs},
+    hunt::{self, AttemptArgs, HuntArgs, ReplayArgs},
     overlay::{self, MAX_RUNS, MIN_RUNS},
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
@@ -63,7 +63,14 @@ Exit codes:
   0  nothing was found
   1  a wrong answer, a crash, a leak or a failure to recover was found
   2  bad usage, scenario or environment
-  3  inconclusive: the hunt was interrupted, or most of its runs were undecided";
+  3  inconclusive: the hunt was interrupted or too short, or most of its runs were undecided";
+
+const REPLAY_EXIT_CODES: &str = "\
+Exit codes:
+  0  enough runs passed to call the finding fixed
+  1  a run failed
+  2  bad usage, scenario or environment
+  3  inconclusive: too few runs were made or decided";
 
 const OVERLAY_EXIT_CODES: &str = "\
 Exit codes:
@@ -126,6 +133,9 @@ enum Command {
     /// faults, and writes the report and the smallest failing scenario.
     #[command(after_help = HUNT_EXIT_CODES)]
     Hunt(Box<HuntArgs>),
+    /// Repeat a finding of a hunt until it fails, or can be called fixed.
+    #[command(after_help = REPLAY_EXIT_CODES)]
+    Replay(Box<ReplayArgs>),
     /// Make one run of `hunt`, and print the result.
     #[command(hide = true)]
     Attempt(AttemptArgs),
@@ -280,6 +290,7 @@ impl Command {
         match self {
             Self::Run { junit, .. } | Self::Report { junit, .. } => junit.as_deref(),
             Self::Hunt(args) => args.junit(),
+            Self::Replay(args) => args.junit(),
             Self::Resume(args) => args.junit(),
             Self::Compare { judging, .. } => judging.junit(),
             Self::Regress(args) => args.junit(),
@@ -331,6 +342,7 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),
         Command::Regress(args) => regress::main(*args),
         Command::Hunt(args) => hunt::main(&args, detail),
+        Command::Replay(args) => hunt::replay(*args, detail),
         Command::Attempt(args) => hunt::attempt(&args, RESEED),
         Command::Simulate(args) => simulate::main(&args),
         Command::Seed(args) => simulate::run_seed(&args, RESEED),

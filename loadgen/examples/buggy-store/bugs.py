@@ -1,4 +1,4 @@
-"""The bugs that the environment variable BUG switches on, one at a time. Each needs a fault to show."""
+"""The bugs that the environment variable BUG switches on, separated by commas. Each needs a fault to show."""
 
 import os
 import sys
@@ -29,12 +29,12 @@ BUGS = {
     "negative-duration": "A node crashes when the time of day goes back",
 }
 
-ACTIVE = os.environ.get("BUG", "none")
-if ACTIVE != "none" and ACTIVE not in BUGS:
-    sys.exit(f"there is no bug {ACTIVE!r}; choose none, {', '.join(BUGS)}")
+ACTIVE = {name.strip() for name in os.environ.get("BUG", "none").split(",")} - {"none"}
+if unknown := ACTIVE - BUGS.keys():
+    sys.exit(f"there is no bug {min(unknown)!r}; choose none, {', '.join(BUGS)}")
 
 
 def bug(name: str) -> bool:
     """Whether this bug is switched on."""
     assert name in BUGS
-    return name == ACTIVE
+    return name in ACTIVE

@@ -41,6 +41,30 @@ fn a_finding_is_shrunk_and_can_be_replayed() {
     assert!(code == 1 && smallest["faults"] == serde_json::json!([]), "{summary:#}");
     assert!(smallest["reproduction"]["failed"].as_u64() > Some(0), "{smallest:#}");
     assert_eq!(project.run_file(smallest["scenario"].as_str().unwrap(), &[]).code, 1);
+    for (defect, expected, words) in [("forget", 1, "1 failed"), ("none", 0, "did not occur in 2 runs")] {
+        let option = format!("--set=vars.defect={defect}");
+        let (code, text) =
+            project.output(&["replay", smallest["scenario"].as_str().unwrap(), "--runs=2", &option]);
+        assert!(code == expected && text.contains(words), "{code}: {text}");
+    }
+}
+
+#[test]
+#[ignore = "slow: two hunts"]
+fn a_hunt_that_keeps_going_counts_a_finding_and_one_that_accepts_it_passes() {
+    let Some(project) = project() else { return };
+    let options = ["--set=vars.defect=forget", "--time-limit=25s", "--shrink-limit=0s"];
+    let (code, summary) = hunt(&project, &[&options[..], &["--keep-going"]].concat());
+    let findings = summary["hunt"]["findings"].as_array().unwrap();
+    assert!(code == 1 && findings[0]["runs"].as_u64() > Some(1), "{:#}", summary["hunt"]);
+    let page = fs::read_to_string(project.path().join(summary["hunt"]["page"].as_str().unwrap())).unwrap();
+    assert_eq!(page.matches("/report.md\"").count(), findings.len());
+
+    let known =
+        findings.iter().map(|one| format!("{{ signature = {}, reason = 'known' }},", one["signature"]));
+    let accept = format!("--set=hunt.accept=[{}]", String::from_iter(known));
+    let (code, summary) = hunt(&project, &[&options[..], &[&accept]].concat());
+    assert!(code == 0 && summary["hunt"]["findings"][0]["accepted"] == "known", "{:#}", summary["hunt"]);
 }
 
 #[test]

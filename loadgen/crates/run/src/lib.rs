@@ -169,7 +169,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let supervisor = Arc::new(Supervisor::new(cluster.clone(), scenario, start));
     let supervised = async {
         let loading = Box::pin(load(
-            scenario,
+            &options,
             targets,
             pool,
             (&observer, &journal, &supervisor),

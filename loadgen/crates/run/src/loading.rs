@@ -7,13 +7,13 @@ use loadgen_record::{
     evidence::EvidenceRow,
     interruption::{Cause, Interruption},
 };
-use loadgen_scenario::Scenario;
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
 };
 
 use crate::{
+    RunOptions,
     injection::{Injected, Injector, Progress, Targets, evidence::Recorder},
     journal::Journal,
     observe::Observer,
@@ -38,7 +38,7 @@ pub(crate) struct Ended {
 
 /// Lets the generators load the cluster while faults are injected, until both are over.
 pub(crate) async fn load(
-    scenario: &Scenario,
+    options: &RunOptions,
     targets: Option<Targets>,
     pool: Pool,
     (observer, journal, supervisor): (&Observer, &Journal, &Arc<Supervisor>),
@@ -46,6 +46,7 @@ pub(crate) async fn load(
     start: Instant,
     stop: &watch::Receiver<bool>,
 ) -> Ended {
+    let scenario = &options.scenario;
     let (halt, stop) = halted(stop.clone(), watching.broken());
     let (told, mut happened) = mpsc::unbounded_channel::<Event>();
     let (forward, injected) = mpsc::unbounded_channel();
@@ -58,7 +59,15 @@ pub(crate) async fn load(
     };
     let (progress, seen) = watch::channel(Progress::Running);
     let recorder = Recorder::default();
+    let tally = pool.tally();
     let faults = async {
+        let awaits_writes = options.awaits_writes && !scenario.runs_commands();
+        while awaits_writes
+            && *seen.borrow() == Progress::Running
+            && !tally.has_succeeded(scenario.load.writes())
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
         match targets {
             Some(targets) => {
                 let leadership = observer.leadership();

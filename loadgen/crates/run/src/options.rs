@@ -25,6 +25,8 @@ pub struct RunOptions {
     pub retention: Retention,
     /// Wait for an idle disk before the load. A run whose latencies nobody judges need not.
     pub flush: bool,
+    /// Hold all faults back until a write has succeeded.
+    pub awaits_writes: bool,
     /// Also record latencies in a separate file, for other tools. The history contains them anyway.
     pub latencies: bool,
     /// How the load is watched.
@@ -42,6 +44,7 @@ impl RunOptions {
             program,
             retention: Retention::Remove,
             flush: true,
+            awaits_writes: false,
             latencies: true,
             watch: WatchOptions::default(),
         }

@@ -1,6 +1,7 @@
 //! All load generators of a run. They are prepared together, and begin and end at the same time.
 
 use std::{
+    collections::BTreeSet,
     path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
@@ -9,6 +10,7 @@ use std::{
 use futures_util::{StreamExt, future::try_join_all, stream::FuturesUnordered};
 use loadgen_cluster::pool::{Handle, Launched, Launcher};
 use loadgen_record::{Counted, interval::Interval};
+use loadgen_scenario::{OperationId, OutcomeKind};
 use loadgen_workload::generator::{
     Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task, clock,
 };
@@ -85,6 +87,8 @@ pub struct Tally {
     counts: Arc<[Mutex<Counts>]>,
     /// The operations that have ended since this was last taken.
     recent: Arc<Mutex<Interval>>,
+    /// The operations that have succeeded at least once.
+    succeeded: Arc<Mutex<BTreeSet<OperationId>>>,
 }
 
 impl Tally {
@@ -96,6 +100,17 @@ impl Tally {
     /// The operations that have ended since the last call.
     pub fn take_interval(&self) -> Interval {
         std::mem::take(&mut *self.recent.lock())
+    }
+
+    /// Whether one of these operations has succeeded.
+    pub(crate) fn has_succeeded(&self, which: impl Fn(OperationId) -> bool) -> bool {
+        self.succeeded.lock().iter().copied().any(which)
+    }
+
+    fn add(&self, interval: &Interval) {
+        self.recent.lock().merge(interval);
+        let ok = interval.ended.iter().filter(|ended| ended.outcome == OutcomeKind::Ok);
+        self.succeeded.lock().extend(ok.map(|ended| ended.kind));
     }
 
     fn set(&self, index: usize, counts: Counts) {
@@ -307,7 +322,7 @@ impl Listener {
             let generator = || self.name.clone();
             match tokio::time::timeout(HEARTBEAT_TIMEOUT, self.reports.next::<Report>()).await {
                 Ok(Ok(Some(Report::Counts(counts)))) => tally.set(self.index, counts),
-                Ok(Ok(Some(Report::Interval(interval)))) => tally.recent.lock().merge(&interval),
+                Ok(Ok(Some(Report::Interval(interval)))) => tally.add(&interval),
                 Ok(Ok(Some(Report::Failed { reason }))) => {
                     return Err(GeneratorError::Failed { generator: generator(), reason });
                 }

@@ -104,6 +104,15 @@ impl ScenarioText {
         &self.text
     }
 
+    /// Reads `[hunt]`, with some changes.
+    ///
+    /// # Errors
+    /// If the result of the changes is not a valid scenario.
+    pub fn hunt(&self, changes: &[ScenarioChange]) -> Result<crate::HuntSettings, ScenarioError> {
+        let (table, _) = crate::change::change(&self.text, &self.name, changes)?;
+        Ok(Scenario::parse_with_hunt(&table.to_string(), &self.name)?.1)
+    }
+
     /// Reads the scenario, with some changes.
     ///
     /// # Errors

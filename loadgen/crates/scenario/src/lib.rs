@@ -59,6 +59,7 @@ pub use system::{
     Database, EtcdRead, EtcdSettings, GaleraSettings, MariaDbFlush, MariaDbSettings, MariaDbUpdate, System,
 };
 pub use system_properties::SystemProperties;
+pub use tables::hunt::{Accepted, HuntSettings, Reproduces};
 pub use target::{After, Fault, Target, Trigger, When};
 use veil_config::CoordinatorConfig;
 use veil_election::balance::PolicyName;

@@ -83,6 +83,15 @@ impl Load {
         self.mix.get(&operation.into()).is_some_and(|weight| *weight > 0)
     }
 
+    /// The operations that show whether the system takes writes; all, if the load only reads.
+    pub fn writes(&self) -> impl Fn(OperationId) -> bool + use<> {
+        use OperationKind::{Discover, DiscoverStale, Get, Read};
+        let is_read =
+            |kind: OperationId| matches!(kind.built_in(), Some(Read | Get | Discover | DiscoverStale));
+        let only_reads = self.mix.iter().all(|(kind, weight)| *weight == 0 || is_read(*kind));
+        move |kind| only_reads || !is_read(kind)
+    }
+
     /// The operations whose downtime and recovery are judged one by one. Of many named requests, the rare ones only count
     /// together with all others: the time between two of their failures says little about the service.
     pub fn main_operations(&self) -> BTreeSet<OperationId> {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::{
     custom::{actions, checks, client, logs, node, request, timeouts, workload},
     keys::{Key, REQUIRED, Table},
-    tables::{self, chaos, cluster, fault, hosts, load, pass, system},
+    tables::{self, chaos, cluster, fault, hosts, hunt, load, pass, system},
 };
 
 /// A JSON Schema of scenarios, for editors. The parser checks more: ranges, units, and how keys combine.
@@ -73,6 +73,9 @@ pub fn tables() -> Vec<&'static Table> {
         workload::WorkloadKeys::table(),
         checks::CheckKeys::table(),
         logs::LogKeys::table(),
+        hunt::HuntKeys::table(),
+        hunt::AcceptKeys::table(),
+        hunt::FindingKeys::table(),
     ]
 }
 

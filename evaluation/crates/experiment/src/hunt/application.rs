@@ -1,6 +1,6 @@
 //! Draws schedules for an application, whose members run different programs. Each gets each type of fault in turn.
 
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use loadgen_scenario::{
     After, Fault, Inventory, Member, Target, Trigger,
@@ -81,7 +81,7 @@ impl Application {
             let Some(pair) = self.pairs.iter_mut().find(|pair| pair.matches(fault)) else { continue };
             let name = pair.member.to_string();
             let is_hit = outcome.effective.iter().any(|hit| hit.kind == kind && hit.members.contains(&name));
-            if index >= outcome.injected {
+            if !outcome.injected_s.contains_key(&index) {
                 pair.draws -= 0.95;
             } else if !is_hit || outcome.undecided.is_some() {
                 pair.draws -= 0.75;
@@ -89,15 +89,22 @@ impl Application {
         }
     }
 
-    /// Draws episodes until they last for `length`.
-    pub(super) fn schedule(&mut self, length: Duration, pace: &Pace, rng: &mut ChaCha8Rng) -> Vec<Fault> {
+    /// Draws episodes until they last for `length`, without the `avoided` types if there are others.
+    pub(super) fn schedule(
+        &mut self,
+        length: Duration,
+        avoided: &BTreeSet<String>,
+        pace: &Pace,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<Fault> {
         /// This keeps a schedule within the limits of a scenario.
         const MAX_EPISODES: usize = 300;
         self.pairs.shuffle(rng);
         let mut episodes: Vec<Vec<Fault>> = Vec::new();
         while episodes.is_empty() || (pace.end(&episodes.concat()) < length && episodes.len() < MAX_EPISODES)
         {
-            let Some(pair) = self.pairs.iter().min_by(|a, b| a.turn().total_cmp(&b.turn())) else {
+            let turn = |pair: &Pair| pair.turn() + if avoided.contains(pair.kind.name()) { 1e9 } else { 0.0 };
+            let Some(pair) = self.pairs.iter().min_by(|a, b| turn(a).total_cmp(&turn(b))) else {
                 break;
             };
             let episode = self.episode(pair.kind.clone(), &pair.member, pair.draws >= 1.0, rng);

@@ -1,6 +1,6 @@
 //! One run of a hunt, in a child process. It is judged, but gets no report.
 
-use std::{collections::BTreeSet, ops::Range, path::PathBuf, process::ExitCode};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use evaluation_analysis::{
@@ -11,15 +11,16 @@ use evaluation_analysis::{
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::{
     Event, EventKind, MachineMetric, MachineSample,
-    properties::{Property, Source},
+    properties::{Modality, Property, Source},
 };
 use loadgen_run::{Retention, RunOptions, cli::Reseed};
-use loadgen_scenario::{
-    Implied, Inventory, OperationId, OperationKind, OutcomeKind, Target, fault::ProcessState,
-};
+use loadgen_scenario::{Implied, Inventory, NodeResource, OutcomeKind, Target, fault::ProcessState};
 use serde::{Deserialize, Serialize};
 
-use super::pace::{MIN_PATIENCE, Pace};
+use super::{
+    leak::Growth,
+    pace::{MIN_PATIENCE, Pace},
+};
 use crate::child;
 
 /// An operation with a lower latency has not waited in a queue.
@@ -36,14 +37,23 @@ pub struct AttemptArgs {
     /// Keep the data folders of the nodes, however large they are.
     #[arg(long)]
     keep_data: bool,
+    /// The signature of a finding whose data is already kept.
+    #[arg(long)]
+    known: Vec<String>,
 }
 
 /// Something that a correct system never does.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Finding {
     pub(super) signature: String,
     /// Whether it only shows in a long run.
     pub(super) takes_time: bool,
+    /// Whether a correct system may show it while it has a backlog of work.
+    pub(super) depends_on_load: bool,
+    /// Whether a node did not come back or catch up in time.
+    pub(super) is_late: bool,
+    /// Whether a checker found it in the history.
+    pub(super) is_anomaly: bool,
     pub(super) text: String,
     /// The nearest fault, if its time is known.
     pub(super) fault: Option<usize>,
@@ -64,15 +74,23 @@ pub(super) struct Outcome {
     pub(super) folder: PathBuf,
     /// The most serious first.
     pub(super) findings: Vec<Finding>,
+    /// Further failures, which these explain.
+    pub(super) consequences: Vec<Finding>,
+    /// By how much the memory and the data of all nodes grew.
+    pub(super) added_bytes: f64,
     /// Why the lack of findings means nothing.
     pub(super) undecided: Option<String>,
     pub(super) operations: u64,
     /// The faults that took effect.
     pub(super) effective: Vec<Hit>,
-    /// How many faults were injected before the load ended.
-    pub(super) injected: usize,
     /// The type of each fault that may not have, and why.
     pub(super) doubtful: Vec<(String, String)>,
+    /// When each fault was injected, by its index.
+    pub(super) injected_s: BTreeMap<usize, f64>,
+    /// The share of operations in the second half of the warm-up that succeeded well within their timeout.
+    pub(super) sustained: f64,
+    /// A resource that may leak.
+    pub(super) growth: Option<Growth>,
     /// For how long no write had succeeded when the load ended.
     pub(super) outage_s: f64,
     /// How long the load went on after the last heal.
@@ -82,6 +100,13 @@ pub(super) struct Outcome {
     pub(super) pace: Pace,
     /// The user's own, without counter-examples.
     pub(super) properties: Vec<Property>,
+}
+
+impl Outcome {
+    /// The failure with this signature, even if another explains it.
+    pub(super) fn find(&self, signature: &str) -> Option<&Finding> {
+        self.findings.iter().chain(&self.consequences).find(|one| one.signature == signature)
+    }
 }
 
 /// Makes the run, and prints its outcome as JSON.
@@ -96,12 +121,13 @@ fn judge(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Outcome> 
     let mut options = RunOptions {
         retention: Retention::keep_if(args.keep_data),
         flush: false,
+        awaits_writes: true,
         ..child::options(&args.scenario, args.scenario.with_file_name(""), args.prepared)?
     };
     let held = options.retention.hold();
     let folder = child::record(options, reseed)?;
     let outcome = examine(RunDirectory::open_lean(&folder)?);
-    if !outcome.findings.is_empty() {
+    if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
         held.keep();
     }
     let folder = folder.file_name().unwrap_or_default().into();
@@ -126,27 +152,43 @@ fn examine(mut run: RunDirectory) -> Outcome {
         run.scenario.pass.implied.retain(|implied| *implied != Implied::Recovered);
     }
     let assessment = assess(&run);
-    let findings =
-        assessment.failures().filter(|found| found.kind != Kind::Unavailable).map(|found| Finding {
+    let failures = Vec::from_iter(assessment.failures().filter(|found| found.kind != Kind::Unavailable));
+    let [findings, consequences] = [false, true].map(|is_explained| {
+        let chosen =
+            failures.iter().filter(|found| found.is_consequence(&assessment.findings) == is_explained);
+        Vec::from_iter(chosen.map(|found| Finding {
             signature: found.signature(),
-            takes_time: found.kind == Kind::Leak,
-            text: found.text.clone(),
+            takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
+            depends_on_load: matches!(
+                found.rule,
+                Rule::Property(Source::Check | Source::Log, _) | Rule::Property(_, Modality::Eventually)
+            ),
+            is_anomaly: matches!(found.rule, Rule::Check(_)),
+            text: found.headline(),
+            is_late: matches!(found.kind, Kind::Diverged | Kind::NotRecovered) && found.cause.is_none(),
             fault: found.fault,
-        });
+        }))
+    });
     let fast = run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
     let commands = run.properties.executions.iter().filter(|one| one.source == Source::Command);
     let mut outcome = Outcome {
-        findings: findings.collect(),
+        findings,
+        consequences,
+        added_bytes: added_bytes(&run),
         operations: assessment.total.offered + commands.count() as u64,
         properties: run.properties.all.iter().map(|one| Property { detail: None, ..one.clone() }).collect(),
         outage_s,
         after_heal_s: end_s - healed_s,
         is_fast: 5 * fast.count() as u64 > assessment.total.offered,
         pace: pace(&run),
+        sustained: sustained(&run),
+        growth: Growth::of(&run),
         ..Outcome::default()
     };
-    let injected: BTreeSet<_> = events(&run, EventKind::Fault).filter_map(|event| event.fault).collect();
-    for (index, fault) in run.scenario.faults.iter().enumerate().filter(|(index, _)| injected.contains(index))
+    let injected: BTreeMap<_, _> =
+        events(&run, EventKind::Fault).filter_map(|event| Some((event.fault?, event.invoked_s))).collect();
+    for (index, fault) in
+        run.scenario.faults.iter().enumerate().filter(|(index, _)| injected.contains_key(index))
     {
         let kind = &fault.kind;
         match assessment
@@ -170,7 +212,7 @@ fn examine(mut run: RunDirectory) -> Outcome {
             }
         }
     }
-    outcome.injected = injected.len();
+    outcome.injected_s = injected;
     let is_untouched = outcome.effective.is_empty() && !run.scenario.faults.is_empty();
     outcome.undecided =
         undecided(&run, &assessment).or_else(|| is_untouched.then(|| "no fault took effect".to_owned()));
@@ -227,10 +269,28 @@ fn events(run: &RunDirectory, kind: EventKind) -> impl Iterator<Item = &Event> {
 
 /// The writes; or the reads, if the load only reads.
 fn writes(run: &RunDirectory) -> impl Iterator<Item = Operation> {
-    use OperationKind::{Discover, DiscoverStale, Get, Read};
-    let is_read = |kind: OperationId| matches!(kind.built_in(), Some(Read | Get | Discover | DiscoverStale));
-    let only_reads = run.rows().iter().all(|operation| is_read(operation.kind));
-    run.rows().iter().filter(move |operation| only_reads || !is_read(operation.kind))
+    let is_write = run.scenario.load.writes();
+    run.rows().iter().filter(move |operation| is_write(operation.kind))
+}
+
+fn added_bytes(run: &RunDirectory) -> f64 {
+    let resources = run.resources();
+    let series =
+        |node| [NodeResource::Memory, NodeResource::Disk].map(|resource| resources.series(node, resource));
+    let rise = |series: Vec<(f64, f64)>| series.iter().map(|point| point.1 - series[0].1).fold(0.0, f64::max);
+    resources.node_ids().into_iter().flat_map(series).map(rise).sum()
+}
+
+fn sustained(run: &RunDirectory) -> f64 {
+    let load = &run.scenario.load;
+    let end_s = super::pace::warmup(load).as_secs_f64();
+    let is_prompt = |operation: &Operation| {
+        operation.outcome == OutcomeKind::Ok
+            && operation.latency_ns() < Some(load.timeout.as_nanos() as u64 / 2)
+    };
+    // The first fault would delay the last ones.
+    let due = run.rows().due_between(0.45 * end_s, 0.9 * end_s);
+    due.iter().filter(is_prompt).count() as f64 / due.iter().count().max(1) as f64
 }
 
 /// When they succeeded.
@@ -245,6 +305,9 @@ fn gap_s(downtime: Stretch) -> f64 {
 
 fn pace(run: &RunDirectory) -> Pace {
     let mut pace = Pace::default();
+    if run.manifest.complete && !run.scenario.runs_commands() {
+        pace.first_write_s = acknowledged_s(run).fold(2.0 * run.end_s(), f64::min);
+    }
     let is_project = Inventory::new(&run.scenario.cluster).has_project();
     for (index, fault) in run.scenario.faults.iter().enumerate() {
         let last = |kind| events(run, kind).filter(|event| event.fault == Some(index)).last();

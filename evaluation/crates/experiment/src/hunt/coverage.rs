@@ -1,8 +1,9 @@
 //! Which types of faults took effect on which members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use loadgen_scenario::{Inventory, MemberInfo, fault::FaultKind};
+use maud::{Markup, html};
 use serde::Serialize;
 
 use super::attempt::Hit;
@@ -19,6 +20,13 @@ struct MemberCoverage {
     label: String,
     /// Each type that applies, and how often it took effect in a decided run.
     faults: BTreeMap<&'static str, u64>,
+}
+
+impl MemberCoverage {
+    /// `-` marks a type that does not apply.
+    fn cell(&self, kind: &str) -> String {
+        self.faults.get(kind).map_or("-".to_owned(), u64::to_string)
+    }
 }
 
 impl Coverage {
@@ -38,7 +46,7 @@ impl Coverage {
     }
 
     /// The members on which no fault took effect.
-    pub(super) fn missed(&self) -> Vec<&str> {
+    fn missed(&self) -> Vec<&str> {
         self.0
             .iter()
             .filter(|one| one.faults.values().all(|count| *count == 0))
@@ -46,18 +54,44 @@ impl Coverage {
             .collect()
     }
 
-    /// A table with a row for each type, and a column for each member. `-` marks a type that does not apply.
+    fn kinds(&self) -> BTreeSet<&'static str> {
+        self.0.iter().flat_map(|one| one.faults.keys().copied()).collect()
+    }
+
+    /// What is missing for a pass, and how many times as long a hunt would have to be for that.
+    pub(super) fn gap(&self) -> Option<(String, f64)> {
+        let (missed, kinds) = (self.missed(), self.kinds());
+        let tried =
+            kinds.iter().filter(|kind| self.0.iter().any(|one| one.faults.get(*kind) > Some(&0))).count();
+        let text = match missed[..] {
+            [] if 2 * tried >= kinds.len() => return None,
+            [] => format!("only {tried} of {} types of faults took effect", kinds.len()),
+            _ => format!("no fault took effect on {}", missed.join(", ")),
+        };
+        // Later draws repeat earlier ones, so each missing type or member takes about twice the mean so far.
+        let for_kinds = kinds.len() as f64 / tried.max(1) as f64;
+        let for_members = 2.0 * self.0.len() as f64 / (self.0.len() - missed.len()).max(1) as f64;
+        Some((text, for_kinds.max(for_members)))
+    }
+
+    pub(super) fn html(&self) -> Markup {
+        html! {
+            div.wide tabindex="0" role="group" aria-label="Faults by member" { table {
+                thead { tr { th scope="col" { "fault" } @for one in &self.0 { th.n scope="col" { (one.label) } } } }
+                tbody { @for kind in self.kinds() { tr { td { (kind) } @for one in &self.0 { td.n { (one.cell(kind)) } } } } }
+            } }
+        }
+    }
+
+    /// A table with a row for each type, and a column for each member.
     pub(super) fn table(&self) -> Vec<String> {
-        let mut kinds = Vec::from_iter(self.0.iter().flat_map(|one| one.faults.keys().copied()));
-        kinds.sort_unstable();
-        kinds.dedup();
+        let kinds = self.kinds();
         let width = kinds.iter().map(|kind| kind.len()).max().unwrap_or_default();
         let row = |head: &str, cell: &dyn Fn(&MemberCoverage) -> String| {
             let cells = self.0.iter().map(|one| format!("{:>1$}", cell(one), one.label.len().max(3)));
             format!("{head:width$}  {}", Vec::from_iter(cells).join("  "))
         };
-        let counts =
-            |kind: &str| row(kind, &|one| one.faults.get(kind).map_or("-".to_owned(), u64::to_string));
+        let counts = |kind: &str| row(kind, &|one| one.cell(kind));
         std::iter::once(row("", &|one| one.label.clone())).chain(kinds.into_iter().map(counts)).collect()
     }
 }

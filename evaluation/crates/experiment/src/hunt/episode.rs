@@ -283,3 +283,41 @@ fn crash_voters(episode: &mut Episode) -> Option<()> {
     episode.then((Election, AT_ONCE), CRASH, episode.follower(), 0.03..0.1)?;
     episode.then((Heal, 0.2..1.0), CRASH, Same, 0.03..0.1)
 }
+
+/// A node is cut off for so long that it needs a snapshot, which may then come over a slow link.
+pub(super) fn miss_snapshot(episode: &mut Episode) -> Option<()> {
+    let second = 1.0 / episode.election.as_secs_f64();
+    let length = (episode.rng.random_range(8.0..16.0) * second).max(LONG.start);
+    let target = if episode.rng.random_ratio(3, 4) { episode.leader() } else { episode.follower() };
+    episode.now(&["partition"], target, length..length + 0.01)?;
+    if episode.among(&["link"]).is_some() && episode.rng.random_ratio(2, 3) {
+        let mut link = Link { links: Reach::Nodes, ..Link::default() };
+        link.quality.jitter = Duration::from_millis(40);
+        link.quality.rate = Some(250_000);
+        episode.push(
+            (Injection, length - 0.5..length - 0.4),
+            &link.into(),
+            Same,
+            3.0 * second..3.0 * second + 1.0,
+        );
+    }
+    Some(())
+}
+
+/// Messages are late or lost for long enough that a node sends a request again, and the first one still arrives.
+pub(super) fn provoke_retries(episode: &mut Episode) -> Option<()> {
+    let target = if episode.rng.random() { episode.follower() } else { ALL };
+    if episode.among(&["link"]).is_none() || episode.rng.random_ratio(1, 4) {
+        let target = if episode.rng.random() { episode.follower() } else { episode.leader() };
+        return episode.now(&["one_way", "pause"], target, 0.4..episode.timeout);
+    }
+    let mut link = Link { links: Reach::Nodes, ..Link::default() };
+    // The timeout of a retry is unknown, but shorter than that of the clients.
+    let most = episode.timeout / episode.rng.random_range(1.0..4.0_f64).exp2();
+    link.quality.delay = episode.time(most / 2.0..most);
+    link.quality.jitter = link.quality.delay;
+    link.quality.loss = *[0.0, 0.1].choose(episode.rng)?;
+    link.quality.resets = *[0.0, 0.0, 0.05].choose(episode.rng)?;
+    episode.push((Injection, AT_ONCE), &link.into(), target, LONG);
+    Some(())
+}

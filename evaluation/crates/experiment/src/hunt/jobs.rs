@@ -77,7 +77,7 @@ fn cpu_ticks() -> Option<[u64; 2]> {
     Some([ticks.get(3)? + ticks.get(4)?, ticks.iter().sum()])
 }
 
-fn free_kib() -> Option<u64> {
+pub(super) fn free_kib() -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     text.split_once("MemAvailable:")?.1.split_whitespace().next()?.parse().ok()
 }

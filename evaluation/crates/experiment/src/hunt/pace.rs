@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loadgen_scenario::{
-    After, Fault,
+    After, Fault, Load,
     fault::{DropConnections, FaultKind, ProcessState},
 };
 
@@ -19,6 +19,8 @@ pub(super) const MIN_PATIENCE: Duration = Duration::from_secs(20);
 pub(super) struct Pace {
     pub(super) elections: Vec<f64>,
     pub(super) restarts: Vec<f64>,
+    /// From the start of the load to the first write that succeeds.
+    pub(super) first_write_s: f64,
     /// How much longer than planned faults lasted, by [`overhead_key`]. A service may take its whole grace period to stop,
     /// and a whole interval of its health check to be ready.
     overheads: BTreeMap<String, f64>,
@@ -32,7 +34,13 @@ impl Pace {
             own.extend(more);
             own.drain(..own.len().saturating_sub(KEPT));
         }
+        self.first_write_s = more.first_write_s.max(0.8 * self.first_write_s).min(120.0);
         self.add_overheads(more);
+    }
+
+    /// How much longer than usual the first fault will have to wait for a write.
+    pub(super) fn start_delay(&self) -> Duration {
+        Duration::from_millis((self.first_write_s * 10.0) as u64 * 100).saturating_sub(LEAD_IN)
     }
 
     pub(super) fn add_overheads(&mut self, more: &Self) {
@@ -91,15 +99,18 @@ impl Pace {
         let mut healed = LEAD_IN;
         let mut end = LEAD_IN;
         for fault in faults {
-            injected = fault.trigger.map_or(fault.at, |trigger| {
-                trigger.wait
-                    + match trigger.after {
-                        After::Injection => injected,
-                        After::Election => healed.min(injected + self.election()),
-                        After::Heal => healed,
-                        After::AllHealed => end,
-                    }
-            });
+            injected = fault
+                .trigger
+                .map_or(fault.at, |trigger| {
+                    trigger.wait
+                        + match trigger.after {
+                            After::Injection => injected,
+                            After::Election => healed.min(injected + self.election()),
+                            After::Heal => healed,
+                            After::AllHealed => end,
+                        }
+                })
+                .max(fault.at);
             healed = injected + fault.heal.unwrap_or_default() + self.overhead(fault);
             end = end.max(healed);
         }
@@ -110,6 +121,11 @@ impl Pace {
     pub(super) fn tail(&self, faults: &[Fault]) -> Duration {
         2 * self.election() + self.restart() + Duration::from_millis(150) * episodes(faults).count() as u32
     }
+}
+
+/// How long the warm-up lasts.
+pub(super) fn warmup(load: &Load) -> Duration {
+    load.stages.iter().filter(|stage| stage.warmup).map(|stage| stage.length).sum()
 }
 
 fn overhead_key(fault: &Fault) -> String {

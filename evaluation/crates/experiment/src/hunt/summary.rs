@@ -7,12 +7,20 @@ use evaluation_run::escape;
 use loadgen_record::{properties::Status, quantity::counted};
 use serde::Serialize;
 
-use super::{attempt::Outcome, coverage::Coverage, properties::Totals};
+use super::{
+    attempt::Outcome,
+    coverage::Coverage,
+    findings::{Findings, Reproduction, Smallest},
+    leak::Suspicion,
+    properties::Totals,
+};
 
 /// How many reasons for undecided runs are listed.
 const LISTED: usize = 3;
 /// How many properties that were not reached are.
 const UNREACHED: usize = 20;
+/// How many faults of a finding are.
+const FAULTS: usize = 10;
 const ONLY_LIMITS: &str = "the scenario's only checks are limits, which a hunt drops because faults break them; replace them \
                            with answers of type = \"violation\", or add a [check]";
 
@@ -32,7 +40,17 @@ pub(super) struct Summary {
     faults: BTreeMap<String, u64>,
     /// What was not tried, and why.
     pub(super) not_tried: BTreeMap<String, String>,
+    /// That of the first finding.
     pub(super) smallest: Option<Smallest>,
+    pub(super) findings: Findings,
+    /// The page that lists them.
+    pub(super) page: Option<PathBuf>,
+    /// The directory of the last undecided run.
+    pub(super) undecided_run: Option<PathBuf>,
+    /// The operations of the largest run that aged the system.
+    pub(super) aged_operations: u64,
+    /// Growth that no longer run has seen level off.
+    pub(super) growth: Option<Suspicion>,
     pub(super) coverage: Coverage,
     properties: Totals,
     /// Whether limits were dropped from a scenario whose workload checks nothing.
@@ -40,36 +58,23 @@ pub(super) struct Summary {
     pub(super) has_dropped_checks: bool,
 }
 
-/// The smallest scenario that failed.
-#[derive(Debug, Serialize)]
-pub(super) struct Smallest {
-    pub(super) scenario: PathBuf,
-    pub(super) faults: Vec<String>,
-    /// The number of faults before shrinking.
-    pub(super) shrunk_from: usize,
-    pub(super) reproduction: Reproduction,
-}
-
-/// How often a scenario was run, and failed in the same way.
-#[derive(Debug, Default, Serialize)]
-pub(super) struct Reproduction {
-    pub(super) failed: u64,
-    pub(super) runs: u64,
-}
-
 impl Summary {
     pub(super) fn new(seed: u64, not_tried: BTreeMap<String, String>) -> Self {
         Self { seed, not_tried, ..Self::default() }
     }
 
-    pub(super) fn add(&mut self, outcome: &Outcome) {
+    /// Counts a run, but not its findings. Returns whether it was decided.
+    pub(super) fn add(&mut self, outcome: &Outcome) -> bool {
         self.operations += outcome.operations;
         self.properties.add(&outcome.properties);
         for (kind, why) in outcome.doubtful.iter().filter(|(kind, _)| !self.faults.contains_key(kind)) {
             self.not_tried.insert(kind.clone(), why.clone());
         }
-        if let Some(why) = outcome.undecided.as_ref().filter(|_| outcome.findings.is_empty()) {
-            return self.add_undecided(why.clone());
+        // An accepted crash may have kept the checker from seeing another failure.
+        let fails = outcome.findings.iter().any(|finding| self.findings.reason(finding, outcome).is_none());
+        if let Some(why) = outcome.undecided.as_ref().filter(|_| !fails) {
+            self.add_undecided(why.clone());
+            return false;
         }
         self.runs += 1;
         for hit in &outcome.effective {
@@ -77,6 +82,7 @@ impl Summary {
             self.not_tried.remove(&hit.kind);
             self.coverage.add(hit);
         }
+        true
     }
 
     pub(super) fn add_undecided(&mut self, why: String) {
@@ -87,9 +93,20 @@ impl Summary {
         }
     }
 
-    /// The verdict of a hunt without a finding, and the reason if it is no pass.
+    /// The verdict, and the reason if it is no pass.
     pub(super) fn verdict(&self) -> (Verdict, Option<String>) {
-        let missed = self.coverage.missed().join(", ");
+        if let count @ 1.. = self.findings.failures().count() as u64 {
+            return (
+                Verdict::Fail,
+                Some(format!("{} in {}", counted(count, "finding"), counted(self.runs, "run"))),
+            );
+        }
+        let gap = self.coverage.gap().map(|(what, factor)| {
+            format!("{what}; raise --time-limit to about {}m", (self.seconds * factor / 60.0).ceil())
+        });
+        let untested = self.properties.unanswered();
+        let untested = untested
+            .map(|name| format!("{name} never succeeded, so its rule was not tested; see `evaluation try`"));
         let doubt = match self.runs {
             _ if self.interrupted.is_some() => self.interrupted.clone(),
             0 => Some("no run ended in time; raise --time-limit".to_owned()),
@@ -98,12 +115,53 @@ impl Summary {
             runs if 2 * self.undecided > runs => {
                 Some(format!("{} of {runs} runs were undecided", self.undecided))
             }
-            _ if missed.is_empty() => self.properties.unanswered().map(|name| {
-                format!("{name} never succeeded, so its rule was not tested; see `evaluation try`")
-            }),
-            _ => Some(format!("no fault took effect on {missed}; raise --time-limit")),
+            _ => gap.or(untested).or_else(|| self.growth.as_ref()?.doubt()),
         };
         (if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass }, doubt)
+    }
+
+    /// What a pass means.
+    pub(super) fn success(&self) -> String {
+        match self.findings.all.len() as u64 {
+            0 => "nothing was found".to_owned(),
+            count => format!("nothing was found but {}", counted(count, "accepted finding")),
+        }
+    }
+
+    pub(super) fn totals(&self) -> String {
+        format!("{:.0} s with seed {}: {}", self.seconds, self.seed, self.counts())
+    }
+
+    /// What else a reader needs to weigh the result, as labels and texts.
+    pub(super) fn remarks(&self) -> Vec<(&'static str, String)> {
+        let mut rows = Vec::new();
+        if self.aged_operations > 0 {
+            rows.push(("aged", format!("up to {} in one run", counted(self.aged_operations, "operation"))));
+        }
+        rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
+        let [passed, unreached] =
+            [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
+        if passed + unreached > 0 {
+            rows.push(("properties", format!("{passed} passed, {unreached} not reached")));
+        }
+        for property in self.properties.with(Status::NotReached).take(UNREACHED) {
+            rows.push(("not reached", format!("{} ({})", property.title(), property.kind.name())));
+        }
+        if unreached > UNREACHED {
+            rows.push(("", "--json lists the others".to_owned()));
+        }
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        self.not_tried.iter().for_each(|(what, why)| by_reason.entry(why).or_default().push(what));
+        rows.extend(by_reason.iter().map(|(why, what)| ("not tried", format!("{}: {why}", what.join(", ")))));
+        let Findings { all, accept } = &self.findings;
+        let unused = accept.iter().filter(|one| all.iter().all(|entry| entry.signature != one.signature));
+        rows.extend(unused.map(|one| ("not seen", format!("the accepted finding {}", one.signature))));
+        rows.extend(self.undecided_reasons.iter().map(|why| ("undecided", why.clone())));
+        rows.extend(
+            self.undecided_run.iter().map(|run| ("inspect", format!("evaluation report {}", run.display()))),
+        );
+        rows.extend(self.interrupted.iter().map(|why| ("ended early", why.clone())));
+        rows
     }
 
     pub(super) fn counts(&self) -> String {
@@ -115,36 +173,51 @@ impl Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut row = |label: &str, text: &str| writeln!(f, "{label:<11} {}", escape::line(text));
-        row("hunt", &format!("{:.0} s with seed {}: {}", self.seconds, self.seed, self.counts()))?;
-        if let Some(Smallest { scenario, faults, shrunk_from, reproduction }) = &self.smallest {
+        let mut row = |label: &str, text: &str| {
+            writeln!(f, "{}", format!("{label:<11} {}", escape::line(text)).trim_end())
+        };
+        row("hunt", &self.totals())?;
+        for entry in &self.findings.all {
+            let label = if entry.accepted.is_some() { "accepted" } else { "finding" };
+            row("", "")?;
+            row(label, &entry.text)?;
+            row("signature", &entry.signature)?;
+            row(
+                "occurred",
+                &format!("in {}, first after {:.0} s", counted(entry.runs, "run"), entry.seconds),
+            )?;
+            entry.accepted.iter().try_for_each(|reason| row("reason", reason))?;
+            let Some(Smallest { scenario, faults, shrunk_from, reproduction }) = &entry.smallest else {
+                continue;
+            };
             row("smallest", &format!("{} of {}", faults.len(), counted(*shrunk_from as u64, "fault")))?;
-            faults.iter().try_for_each(|fault| row("", fault))?;
-            match reproduction {
-                Reproduction { runs: 0, .. } => row("reproduces", "not measured; raise --shrink-limit")?,
-                Reproduction { failed, runs } => row("reproduces", &format!("in {failed} of {runs} runs"))?,
+            faults.iter().take(FAULTS).try_for_each(|fault| row("", fault))?;
+            faults.get(FAULTS).map_or(Ok(()), |_| row("", "…"))?;
+            row("reproduces", &reproduction.to_string())?;
+            row("scenario", &scenario.display().to_string())?;
+        }
+        if self.smallest.is_some() {
+            row("", "`evaluation replay SCENARIO` repeats a finding; report.md beside it is the bug report")?;
+            if self.page.is_none() {
+                return self.interrupted.iter().try_for_each(|why| row("ended early", why));
             }
-            return row("scenario", &scenario.display().to_string());
+        }
+        if !self.findings.all.is_empty() {
+            row("", "")?;
         }
         for (index, line) in self.coverage.table().iter().enumerate().filter(|_| !self.faults.is_empty()) {
             row(if index == 0 { "tried" } else { "" }, line)?;
         }
-        let [passed, unreached] =
-            [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
-        if passed + unreached > 0 {
-            row("properties", &format!("{passed} passed, {unreached} not reached"))?;
+        self.remarks().iter().try_for_each(|(label, text)| row(label, text))?;
+        self.page.iter().try_for_each(|page| row("page", &page.display().to_string()))
+    }
+}
+
+impl fmt::Display for Reproduction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.runs {
+            0 => f.write_str("not measured; raise --shrink-limit"),
+            runs => write!(f, "in {} of {}", self.failed, counted(runs.into(), "run")),
         }
-        for property in self.properties.with(Status::NotReached).take(UNREACHED) {
-            row("not reached", &format!("{} ({})", property.title(), property.kind.name()))?;
-        }
-        if unreached > UNREACHED {
-            row("", "--json lists the others")?;
-        }
-        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        self.not_tried.iter().for_each(|(what, why)| by_reason.entry(why).or_default().push(what));
-        by_reason
-            .iter()
-            .try_for_each(|(why, what)| row("not tried", &format!("{}: {why}", what.join(", "))))?;
-        self.undecided_reasons.iter().try_for_each(|why| row("undecided", why))
     }
 }

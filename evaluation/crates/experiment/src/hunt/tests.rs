@@ -1,10 +1,13 @@
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use loadgen_scenario::{Inventory, Target};
+use clap::Parser;
+use evaluation_analysis::verdict::Verdict;
+use loadgen_scenario::{Fault, Inventory, Scenario, Target};
 
 use super::{
-    attempt::{Hit, Outcome},
-    faults::is_survivable,
+    attempt::{Finding, Hit, Outcome},
+    faults::{FaultArgs, is_survivable},
+    plan::Settings,
     *,
 };
 
@@ -153,4 +156,198 @@ fn only_lasting_cpu_pressure_explains_an_outage() {
         .map(|(from_s, value)| loadgen_record::MachineSample { from_s, to_s: from_s + 10.0, metric, value });
     let is_starved = [0.0..30.0, 10.0..30.0, 40.0..50.0].map(|span_s| attempt::is_starved(&machine, span_s));
     assert_eq!(is_starved, [false, true, false]);
+}
+
+/// What a hunt of three nodes makes of these further tables and options.
+fn request(tables: &str, options: &str) -> Result<Request, String> {
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: HuntArgs,
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let system = "node = { command = ['n'], network = 'shared' }\nworkload.name = 'cas-register'\nclient.command = ['c']";
+    std::fs::write(&file, format!("version = 1\n{system}\n{tables}")).unwrap();
+    let line = Line::parse_from(
+        ["hunt", file.path().to_str().unwrap()].into_iter().chain(options.split_whitespace()),
+    );
+    line.args.request().map_err(|error| error.to_string())
+}
+
+/// The outcome of a run in which all these faults took effect.
+fn outcome(faults: &[Fault], signatures: &[&str]) -> Outcome {
+    let members = Vec::from(["n1", "n2", "n3"].map(str::to_owned));
+    let finding = |name: &&str| Finding {
+        signature: name.to_string(),
+        is_anomaly: *name == "lost",
+        ..Finding::default()
+    };
+    Outcome {
+        findings: signatures.iter().map(finding).collect(),
+        effective: faults
+            .iter()
+            .map(|fault| Hit { kind: fault.kind.name().to_owned(), members: members.clone() })
+            .collect(),
+        injected_s: (0..faults.len()).map(|index| (index, 1.0)).collect(),
+        is_fast: true,
+        ..Outcome::default()
+    }
+}
+
+fn faults(names: &str) -> Vec<Fault> {
+    names.split(' ').map(|name| Fault::new(FaultKind::named(name).unwrap(), Target::All)).collect()
+}
+
+/// The runs of a hunt of a system that sustains 1,000 operations per second. `system` completes each outcome.
+fn play(tables: &str, options: &str, system: impl Fn(&Scenario, &mut Outcome)) -> (Vec<Scenario>, Summary) {
+    let Request { base, settings, accept, .. } = request(tables, options).unwrap();
+    let mut left = settings.time_limit;
+    let mut planner = planner(base, Settings { free_bytes: 16 << 30, ..settings });
+    let (mut runs, mut summary) = (Vec::new(), Summary::default());
+    summary.findings = Findings::new(accept);
+    while !left.is_zero() {
+        planner.steer(&summary.findings);
+        let run = planner.next(left).unwrap().settle().unwrap();
+        assert!(is_survivable(&run.faults), "{}", run.to_toml());
+        let mut outcome = outcome(&run.faults, &[]);
+        outcome.sustained = (1000.0 / run.load.stages[0].rate_to).min(1.0);
+        outcome.operations = run.load.stages.iter().map(|stage| stage.operations() as u64).sum();
+        system(&run, &mut outcome);
+        planner.excuse(&run, &mut outcome);
+        planner.learn(&run, Some(&outcome));
+        summary.add(&outcome);
+        summary.findings.add(&outcome, &run.faults, 0.0);
+        left = left.saturating_sub(run.load.length());
+        runs.push(run);
+    }
+    summary.growth = planner.leak.suspicion;
+    (runs, summary)
+}
+
+#[test]
+fn aged_runs_approach_the_capacity_and_grow_with_the_time_limit() {
+    let [short, long] = ["--time-limit 3m", "--time-limit 30m"].map(|options| {
+        let (runs, _) = play("", options, |_, _| {});
+        assert!(runs.iter().all(|run| run.faults.iter().all(|fault| fault.at > pace::warmup(&run.load))));
+        Vec::from_iter(runs.iter().map(|run| run.load.stages[0]).filter(|stage| stage.warmup))
+    });
+    let [short_age, long_age] =
+        [&short, &long].map(|stages| stages.iter().map(|stage| stage.length).max().unwrap());
+    assert!(long_age > 5 * short_age, "{short:?} {long:?}");
+    assert!((900.0..1400.0).contains(&long.last().unwrap().rate_to), "{long:?}");
+}
+
+#[test]
+fn a_backlog_from_aging_is_no_finding() {
+    let (_, summary) = play("", "--time-limit 10m", |run, outcome| {
+        let late = Finding { depends_on_load: true, ..Finding::default() };
+        outcome.findings.extend((run.load.stages[0].rate_to > 300.0).then_some(late));
+    });
+    assert_eq!((summary.verdict().0, summary.undecided), (Verdict::Pass, 1));
+}
+
+#[test]
+fn growth_is_followed_until_it_levels_off_or_exceeds_a_limit() {
+    let verdict = |options, cache: f64| {
+        let (_, summary) = play("", options, |run, outcome| {
+            let operations = outcome.operations as f64;
+            let bytes = 65536.0 * operations;
+            let growth = leak::Growth { operations, bytes: Some((0.0, bytes)), text: String::new() };
+            outcome.growth = (run.faults.is_empty() && bytes < cache).then_some(growth);
+            let exceeds = bytes.min(cache) > 1.074e9 && run.faults.is_empty() && !run.pass.limits.is_empty();
+            outcome.findings.extend(exceeds.then(|| Finding { takes_time: true, ..Finding::default() }));
+        });
+        summary.verdict().0
+    };
+    assert_eq!(verdict("--time-limit 10m --limit memory<1GiB", f64::MAX), Verdict::Fail);
+    assert_eq!(verdict("--time-limit 10m", 5e8), Verdict::Pass);
+    assert_eq!(verdict("--time-limit 10m", 1.1e9), Verdict::Pass);
+    assert_eq!(verdict("--time-limit 10m", f64::MAX), Verdict::Inconclusive);
+}
+
+#[test]
+fn options_hold_in_every_run_and_listed_variables_are_drawn() {
+    let tables = "vars = { a = 0, b = 0 }\nhunt.vars = { a = [1, 2], b = [1, 2] }";
+    let options =
+        "--time-limit 10m --warmup 7s --rate 30 --mix read=1,write=3 --set workload.keys=5 --set vars.b=9";
+    let mut drawn = BTreeSet::new();
+    for Scenario { load, faults, cluster, .. } in play(tables, options, |_, _| {}).0 {
+        let custom = cluster.custom.unwrap();
+        assert!(load.stages[0].warmup && faults.iter().all(|fault| fault.at.as_secs() >= 7));
+        assert!(load.stages.iter().all(|stage| stage.rate_to == 30.0));
+        assert_eq!((load.mix.values().sum::<u32>(), custom.workload.keys), (4, 5));
+        drawn.insert(["a", "b"].map(|name| custom.vars()[name].as_integer().unwrap()));
+    }
+    assert_eq!(Vec::from_iter(drawn), [[0, 9], [1, 9], [2, 9]]);
+}
+
+#[test]
+fn what_a_hunt_cannot_honour_is_refused() {
+    for (tables, options, expected) in [
+        ("", "--fault kill:n1@1s+1s", "--fault kill:n1@1s+1s: a hunt draws its own faults"),
+        ("", "--limit failed==0", "--limit failed==0: a hunt only judges limits on resources"),
+        ("", "--prometheus 127.0.0.1:1", "--prometheus"),
+        ("hunt.vars.a = [1]", "", "hunt.vars.a: is not in [vars]"),
+        ("hunt.accept = [{ signature = 'a' }]", "", "reason: missing"),
+        ("hunt.accept = [{ signature = 'a', reason = 'b', faults = ['kil'] }]", "", "is unknown"),
+    ] {
+        let error = request(tables, options).err().unwrap();
+        assert!(error.contains(expected), "{error}");
+    }
+    assert!(request("", "--no-faults --limit memory<1GB").is_ok());
+}
+
+#[test]
+fn a_hunt_steers_away_from_what_it_has_found() {
+    let cuts_power = |run: &Scenario| run.faults.iter().any(|fault| fault.kind.name() == "power_cut");
+    let [usual, steered] = [false, true].map(|is_buggy| {
+        let (runs, _) = play("", "--time-limit 40m", |run, outcome| {
+            outcome.findings.extend((is_buggy && cuts_power(run)).then(Finding::default));
+        });
+        runs.iter().filter(|run| cuts_power(run)).count()
+    });
+    assert!(steered > 1 && 2 * steered < usual, "{steered} of {usual}");
+}
+
+#[test]
+fn findings_are_grouped_and_an_accepted_one_hides_no_other() {
+    let accept = "hunt.accept = [{ signature = 'torn', reason = 'by design', faults = ['power_cut'] }]";
+    let mut findings = Findings::new(request(accept, "").unwrap().accept);
+    let runs: [(_, &[_]); 5] = [
+        ("power_cut pause", &["torn", "torn", "lost"]),
+        ("kill", &["lost"]),
+        ("kill", &["torn"]),
+        ("partition", &["lost", "torn"]),
+        ("power_cut", &["torn"]),
+    ];
+    let new =
+        runs.map(|(names, found)| findings.add(&outcome(&faults(names), found), &faults(names), 0.0).len());
+    assert_eq!(new, [1, 0, 1, 1, 0]);
+    let listed = findings.all.iter().map(|entry| (&*entry.signature, entry.runs, entry.accepted.is_some()));
+    assert_eq!(
+        Vec::from_iter(listed),
+        [("torn", 2, true), ("lost", 2, false), ("torn", 2, false), ("lost", 1, false)]
+    );
+}
+
+#[test]
+fn a_hunt_that_missed_most_types_says_how_long_it_needs() {
+    let kinds = Vec::from_iter(faults("kill pause stop partition").into_iter().map(|fault| fault.kind));
+    let mut summary = Summary::default();
+    (summary.seconds, summary.coverage) =
+        (60.0, Coverage::new(&Inventory::new(&custom(3, "").cluster), &kinds));
+    summary.add(&outcome(&faults("kill"), &[]));
+    assert_eq!(
+        summary.verdict().1.unwrap(),
+        "only 1 of 4 types of faults took effect; raise --time-limit to about 4m"
+    );
+    summary.add(&outcome(&faults("pause"), &[]));
+    assert_eq!(summary.verdict().0, Verdict::Pass);
+}
+
+#[test]
+fn a_rarer_finding_takes_more_runs_to_be_called_fixed() {
+    let needed =
+        [(10, 10), (5, 10), (2, 10), (0, 0), (0, 10)].map(|(failed, runs)| replay::needed(failed, runs));
+    assert_eq!(needed, [5, 6, 18, 19, 209]);
 }

@@ -51,6 +51,11 @@ impl Progress {
         Self { spinner, period, last_line: Instant::now() }
     }
 
+    /// The same without a spinner, even on a terminal.
+    pub(crate) fn in_lines(period: Duration) -> Self {
+        Self { spinner: ProgressBar::hidden(), period, last_line: Instant::now() }
+    }
+
     pub(crate) fn show(&mut self, state: String) {
         if self.spinner.is_hidden() && self.last_line.elapsed() >= self.period {
             self.last_line = Instant::now();

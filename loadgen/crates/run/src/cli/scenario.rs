@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 use clap::Args;
 use loadgen_console as console;
 use loadgen_scenario::{
-    Arrival, Driver, Edit, Experiment, Load, Origin, Scenario, ScenarioChange, ScenarioError, ScenarioText,
-    Stage,
+    Arrival, Driver, Edit, Experiment, HuntSettings, Load, Origin, Scenario, ScenarioChange, ScenarioError,
+    ScenarioText, Stage,
     custom::{OperationNames, Secrets, is_secret_name},
 };
 use toml::{Table, Value};
@@ -123,6 +123,14 @@ impl ScenarioArgs {
         self.experiment_of(&self.text()?.with_default_stages())?.only()
     }
 
+    /// The same with its `[hunt]`, and the changes that the options make.
+    #[doc(hidden)]
+    pub fn scenario_for_hunt(&self) -> Result<(Scenario, HuntSettings, Vec<ScenarioChange>), ScenarioError> {
+        let text = self.text()?.with_default_stages();
+        let changes = self.all_changes(&text)?;
+        Ok((self.experiment_with(&text, &changes)?.only()?, text.hunt(&changes)?, changes))
+    }
+
     /// Takes out the options for stages, which then leave the scenario unchanged. Faults no longer need a time.
     #[doc(hidden)]
     pub fn take_stage_options(&mut self) -> Result<StageOptions, ScenarioError> {
@@ -153,6 +161,12 @@ impl ScenarioArgs {
         self.duration.is_some()
     }
 
+    /// Whether an option sets the rate.
+    #[doc(hidden)]
+    pub fn has_rate(&self) -> bool {
+        self.rate.is_some() || self.set.iter().any(|(key, _)| key.starts_with("load.stages"))
+    }
+
     fn text(&self) -> Result<ScenarioText, ScenarioError> {
         match (&self.file, &self.http.url) {
             (Some(file), Some(_)) => Ok(ScenarioText::open(file)?.with_default_node().with_default_stages()),
@@ -174,6 +188,10 @@ impl ScenarioArgs {
     }
 
     fn experiment_of(&self, text: &ScenarioText) -> Result<Experiment, ScenarioError> {
+        self.experiment_with(text, &self.all_changes(text)?)
+    }
+
+    fn all_changes(&self, text: &ScenarioText) -> Result<Vec<ScenarioChange>, ScenarioError> {
         if let Some((typed, _)) = self.faults.iter().find(|(_, fault)| !fault.contains_key("at")) {
             return Err(ScenarioError::Option {
                 option: format!("--fault {typed}"),
@@ -183,10 +201,17 @@ impl ScenarioArgs {
             });
         }
         let written = text.scenario(&[])?;
-        let changes = [self.http.changes(&written, self.file.is_some())?, self.changes(&written)].concat();
-        let experiment = text.experiment(&changes)?;
-        let mut warnings = self.overridden(&changes);
-        warnings.extend(text.overridden_axes(&changes));
+        Ok([self.http.changes(&written, self.file.is_some())?, self.changes(&written)].concat())
+    }
+
+    fn experiment_with(
+        &self,
+        text: &ScenarioText,
+        changes: &[ScenarioChange],
+    ) -> Result<Experiment, ScenarioError> {
+        let experiment = text.experiment(changes)?;
+        let mut warnings = self.overridden(changes);
+        warnings.extend(text.overridden_axes(changes));
         let scenarios = experiment.combinations.iter().map(|combination| combination.scenario.ignored_keys());
         // In a matrix, a key may be meant for some of the combinations.
         warnings.extend(scenarios.reduce(|all, one| &all & &one).unwrap_or_default());

@@ -4,6 +4,7 @@ pub(crate) mod chaos;
 pub(crate) mod cluster;
 pub(crate) mod fault;
 pub(crate) mod hosts;
+pub(crate) mod hunt;
 mod kind;
 pub(crate) mod load;
 mod matrix;
@@ -53,6 +54,8 @@ table! {
         check = map(subtable("check"));
         /// what its members must not log
         logs = subtable("logs");
+        /// settings for [`hunt`](../testing/hunt.md), which single runs ignore
+        hunt = subtable("hunt");
     }
 }
 
@@ -69,6 +72,13 @@ impl Scenario {
     /// # Errors
     /// If the text is not a valid scenario.
     pub fn parse(text: &str, file: &str) -> Result<Self, ScenarioError> {
+        Ok(Self::parse_with_hunt(text, file)?.0)
+    }
+
+    pub(crate) fn parse_with_hunt(
+        text: &str,
+        file: &str,
+    ) -> Result<(Self, hunt::HuntSettings), ScenarioError> {
         let source = Source { file, text };
         let table = source.parse()?;
         let root = RootKeys(Section::root(&source, &table, &RootKeys::table().names())?);
@@ -92,6 +102,7 @@ impl Scenario {
         let faults_known = if chaos.is_some() { None } else { Some(faults.len()) };
         let pass = pass::read(&PassKeys::within(&root, "pass")?, faults_known, &cluster)?;
         custom::check(&root, &cluster, &load)?;
+        let hunt = hunt::read(&root, text, &cluster)?;
         let scenario = Self { seed, cluster, load, faults, chaos, pass };
         let operations: f64 = scenario.load.stages.iter().map(Stage::operations).sum();
         if operations > scenario.max_operations() as f64 {
@@ -102,7 +113,7 @@ impl Scenario {
                 .invalid("stages", format!("together {operations:.0} operations"), expected)
                 .into());
         }
-        Ok(scenario)
+        Ok((scenario, hunt))
     }
 
     /// The scenario as a file that [`Scenario::parse`] reads back to an equal one. Repeated faults

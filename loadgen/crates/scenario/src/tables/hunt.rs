@@ -1,0 +1,141 @@
+//! `[hunt]`. Like `[matrix]`, it is about many runs, and so is no part of a [`Scenario`](crate::Scenario).
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use toml::{Table, Value};
+
+use crate::{
+    Cluster,
+    document::{Invalid, Item, Section},
+    keys::{format::*, table},
+};
+
+const SIGNATURE: &str = "the signature of a finding, as a hunt prints it";
+
+table! {
+    HuntKeys "hunt" "`[hunt]`" {
+        /// lists of values for `[vars]`, from which each run of a [hunt](../testing/hunt.md#what-else-varies) draws
+        vars = map(list(any()));
+        /// [known findings](../testing/hunt.md#known-findings), which do not fail a hunt
+        accept = list(subtable("accept"));
+        /// in `least.toml`, what [`replay`](../testing/hunt.md#from-finding-to-fix) looks for
+        finding = subtable("finding");
+    }
+}
+
+table! {
+    AcceptKeys "accept" "`[[hunt.accept]]`" {
+        /// the whole signature of the finding
+        signature: String = words(SIGNATURE);
+        /// why it is acceptable
+        reason: String = words("why the finding is acceptable, or a link to its issue");
+        /// it is accepted only in runs with one of these types of faults
+        faults = list(text()).by_default("in any run");
+    }
+}
+
+table! {
+    FindingKeys "finding" "`[hunt.finding]`" {
+        /// its signature
+        signature: String = words(SIGNATURE);
+        /// how often the scenario was repeated
+        runs: u32 = count(0..=10_000).or(0);
+        /// how many of those runs had the finding
+        failed: u32 = count(0..=10_000).or(0);
+    }
+}
+
+/// What a scenario file says about hunts.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct HuntSettings {
+    /// The values to draw for each variable.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub vars: BTreeMap<String, Vec<Value>>,
+    /// The finding that the scenario reproduces.
+    pub finding: Option<Reproduces>,
+    /// The findings that do not fail a hunt.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accept: Vec<Accepted>,
+}
+
+/// A finding that does not fail a hunt.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct Accepted {
+    /// Its signature.
+    pub signature: String,
+    /// Why it is acceptable.
+    pub reason: String,
+    /// Unless this is empty, a run must have had one of these types of faults.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<String>,
+}
+
+/// A finding, and how often a scenario has shown it.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct Reproduces {
+    /// Its signature.
+    pub signature: String,
+    /// The runs that had it.
+    pub failed: u32,
+    /// All runs.
+    pub runs: u32,
+}
+
+fn words(expected: &'static str) -> Format<String> {
+    let read = move |item: &Item| match item.string(expected)?.trim() {
+        "" => Err(item.invalid("is empty", expected)),
+        words => Ok(words.to_owned()),
+    };
+    text().read(read).required(expected)
+}
+
+/// Reads the table from the scenario with this `text`.
+pub(super) fn read(root: &Section, text: &str, cluster: &Cluster) -> Result<HuntSettings, Invalid> {
+    let keys = HuntKeys::within(root, "hunt")?;
+    let list = keys.accept().map(|list| list.array("[[hunt.accept]], in double brackets")).transpose()?;
+    Ok(HuntSettings {
+        vars: keys.vars().map(|table| vars(&table, text)).transpose()?.unwrap_or_default(),
+        finding: keys.finding().as_ref().map(finding).transpose()?,
+        accept: list.iter().flatten().map(|item| accepted(item, cluster)).collect::<Result<_, _>>()?,
+    })
+}
+
+fn vars(table: &Item, text: &str) -> Result<BTreeMap<String, Vec<Value>>, Invalid> {
+    const EXPECTED: &str = "a list of values, such as [100, 5000]";
+    let all: Table = text.parse().unwrap_or_default();
+    let mut vars = BTreeMap::new();
+    for item in table.entries("a table with a list of values for each variable")? {
+        let name = item.name_in(table);
+        if all.get("vars").and_then(|vars| vars.get(name)).is_none() {
+            return Err(item.invalid("is not in [vars]", "a variable that has its usual value there"));
+        }
+        if item.array(EXPECTED)?.is_empty() {
+            return Err(item.invalid("is empty", EXPECTED));
+        }
+        let values = all.get("hunt").and_then(|hunt| hunt.get("vars")?.get(name)?.as_array());
+        vars.extend(values.map(|values| (name.to_owned(), values.clone())));
+    }
+    Ok(vars)
+}
+
+fn finding(item: &Item) -> Result<Reproduces, Invalid> {
+    let keys = FindingKeys::of(item)?;
+    let (failed, runs) = (keys.failed()?, keys.runs()?);
+    if failed > runs {
+        return Err(keys.invalid("failed", "is more than runs", format!("at most {runs}")));
+    }
+    Ok(Reproduces { signature: keys.signature()?, failed, runs })
+}
+
+fn accepted(item: &Item, cluster: &Cluster) -> Result<Accepted, Invalid> {
+    let keys = AcceptKeys::of(item)?;
+    let known = Vec::from_iter(cluster.fault_types().iter().map(|kind| (kind.name(), kind.name())));
+    let list = keys.faults().map(|list| list.array("a list such as [\"power_cut\"]")).transpose()?;
+    let faults = list.iter().flatten().map(|name| name.choice(&known).map(str::to_owned));
+    Ok(Accepted {
+        signature: keys.signature()?,
+        reason: keys.reason()?,
+        faults: faults.collect::<Result<_, _>>()?,
+    })
+}
