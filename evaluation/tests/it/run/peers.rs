@@ -88,3 +88,17 @@ fn stories_come_to_their_end_although_peers_stand_still_or_are_cut_off() {
     let stories = check(&summary, "stories");
     assert!(stories["operations"].as_u64().unwrap() >= 3, "{stories:#}");
 }
+
+/// The timeout leaves room for the round trip of a registration, but not for the login that follows it.
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_login_that_times_out_ends_its_story_and_accuses_nobody() {
+    let folder = tempfile::tempdir().unwrap();
+    let options =
+        [crate::SMALL_PHOTO, "--set=cluster.distance.clients=400ms", "--set=load.timeout=750ms", "--rate=5"];
+    let output = run_with(folder.path(), &scenario("story = 1", ""), &options);
+    let summary = summary(&output);
+    assert!(summary["operations"]["register"]["ok"].as_u64().unwrap() > 4, "{}", summary["operations"]);
+    assert_eq!(check(&summary, "refusals")["result"], "pass");
+    assert_eq!(output.status.code(), Some(3));
+}

@@ -14,7 +14,7 @@ use loadgen_photos::Photo;
 use loadgen_record::{Call, Outcome, Reply};
 use rand::{Rng, RngExt};
 use tokio::time::Instant;
-use veil_client::Client;
+use veil_client::{Client, ClientError};
 use veil_crypto::seal::SealedFile;
 use veil_directory::{Refusal, SetGrant};
 use veil_types::{ImageId, UserName};
@@ -53,6 +53,8 @@ struct Tale {
     photo: Photo,
     published: Option<Arc<Published>>,
     step: Step,
+    /// Whether a login got no verdict, for instance because it timed out.
+    is_abandoned: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +83,16 @@ impl Tale {
     fn begin(planned: Planned, state: &WorkloadState, rng: &mut impl Rng) -> Self {
         let [owner, viewer] = state.names.pair(planned.op);
         let (views, photo) = (rng.random_range(VIEWS), state.photos.pick(rng.next_u64()).clone());
-        Self { turn: planned.op, owner, viewer, views, photo, published: None, step: Step::OwnerJoins }
+        Self {
+            turn: planned.op,
+            owner,
+            viewer,
+            views,
+            photo,
+            published: None,
+            step: Step::OwnerJoins,
+            is_abandoned: false,
+        }
     }
 
     fn image(&self) -> ImageId {
@@ -110,6 +121,7 @@ impl Tale {
     /// The step after this one, given its outcome. `None` if the story cannot continue.
     fn next(&self, outcome: &Outcome) -> Option<Step> {
         Some(match (self.step, outcome) {
+            _ if self.is_abandoned => return None,
             (Step::OwnerJoins, Outcome::Ok(_)) => Step::ViewerJoins,
             (Step::ViewerJoins, Outcome::Ok(_)) => Step::Seal,
             (Step::Seal, Outcome::Ok(_)) => Step::Send,
@@ -208,14 +220,16 @@ impl Tale {
         }
     }
 
-    async fn join(&self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
+    async fn join(&mut self, client: &Client, state: &WorkloadState, deadline: Instant) -> Done {
         let register = self.register();
         let user = register.user().clone();
         let done = register.perform(client, state, deadline).await;
         if let Outcome::Ok(_) = done.outcome {
-            // The history does not contain logins. Without a session, the next steps are refused, and show the reason.
+            // The history does not contain logins. If one is refused, so are the next steps, and a check reports that.
+            // After any other error, they would be refused rightly, and the check would accuse a correct system.
             if let Err(error) = state.log_in(&user, client, deadline).await {
                 veil_env::warn!(%user, %error, "not logged in");
+                self.is_abandoned = !matches!(error, ClientError::Refused(_) | ClientError::NotProven);
             }
         }
         done
