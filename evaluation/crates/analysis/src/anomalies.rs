@@ -72,8 +72,9 @@ fn nearest(anomaly: &Located<'_>, faults: &[Failover]) -> Option<(&'static str, 
     if let Some(at) = active.max_by_key(|at| node.is_some_and(|node| faults[*at].nodes.contains(&node))) {
         return Some(("during", at));
     }
+    let seen_s = anomaly.answers().into_iter().map(|(_, at_s)| at_s).fold(f64::INFINITY, f64::min);
     match faults.iter().position(|fault| fault.injected_s > anomaly.at_s) {
-        Some(next) if anomaly.is_loss() => Some(("before", next)),
+        Some(next) if anomaly.is_loss() && faults[next].asked_s < seen_s => Some(("before", next)),
         _ => begun.max_by(|a, b| healed_s(a).total_cmp(&healed_s(b))).map(|last| ("after", last)),
     }
 }

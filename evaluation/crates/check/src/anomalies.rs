@@ -5,6 +5,8 @@ use evaluation_run::RunDirectory;
 
 use crate::consistency;
 
+const DIRTY_READ: &str = "dirty read";
+
 /// An anomaly on the run's clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Located<'a> {
@@ -34,6 +36,7 @@ impl<'a> Located<'a> {
     /// a repeated one depends on what happens to be read next.
     pub fn class(&self) -> &'static str {
         match self.diagnosis.variant {
+            _ if self.is_dirty_read() => DIRTY_READ,
             Some("Failed write visible") => "failed write visible",
             Some("Unexpected value") => "unexpected",
             _ => self.anomaly.name,
@@ -43,6 +46,7 @@ impl<'a> Located<'a> {
     /// What is counted.
     pub fn noun(&self) -> &'static str {
         match self.anomaly.name {
+            "lost" if self.is_dirty_read() => DIRTY_READ,
             "lost" => "lost write",
             "stale" => "stale read",
             "back again" => "vanished write",
@@ -58,17 +62,27 @@ impl<'a> Located<'a> {
 
     /// What it means, in a few words.
     pub fn symptom(&self) -> &'static str {
-        consistency::symptom(self.anomaly.name)
+        if self.is_dirty_read() {
+            "writes were read, and then rolled back"
+        } else {
+            consistency::symptom(self.anomaly.name)
+        }
+    }
+
+    /// Whether a write is gone that was read, but never acknowledged.
+    fn is_dirty_read(&self) -> bool {
+        self.anomaly.name == "lost"
+            && self.diagnosis.lost_write.as_ref().is_some_and(|write| write.outcome != Type::Ok)
     }
 
     /// Whether an acknowledged write is gone.
     pub fn is_loss(&self) -> bool {
-        self.diagnosis.lost_write.is_some()
+        self.diagnosis.lost_write.is_some() && !self.is_dirty_read()
     }
 
     /// The name of the anomaly, or the more exact one of a register's: `stale read`.
     pub fn kind(&self) -> String {
-        self.diagnosis.variant.map_or_else(|| self.anomaly.name.to_owned(), str::to_lowercase)
+        self.diagnosis.variant.map_or_else(|| self.class().to_owned(), str::to_lowercase)
     }
 }
 

@@ -104,8 +104,10 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
     };
     let title = format!("{}{name}: {who}", counted(total, first.noun()));
     // The fault of a loss is the one near the write, not near the answer.
-    let longer =
-        episode.fault.filter(|_| !first.is_loss()).map(|_| format!("{title}, {}", episode.context()));
+    let longer = match episode.fault {
+        _ if first.is_loss() => Some(format!("{title}; acknowledged from {:.1} s on", episode.span_s().0)),
+        fault => fault.map(|_| format!("{title}, {}", episode.context())),
+    };
     finding.title = longer.filter(|text| text.chars().count() <= HEADLINE_WIDTH).or(Some(title));
     finding.span_s = answers.last().map(|last| (at_s, last.0));
     let example = first.anomaly.to_string();

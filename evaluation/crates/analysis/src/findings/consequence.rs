@@ -7,7 +7,7 @@ use super::{Finding, Kind, Rule, Variant};
 
 /// Anomalies that one bug tends to cause together, by the beginnings of their names. Each explains the later ones.
 const FAMILIES: [&[&str]; 2] = [
-    &["lost", "back again", "stale"],
+    &["lost", "dirty read", "back again", "stale"],
     &["incompatible-order", "G0", "G1c", "G-single", "lost-update", "G-nonadjacent", "G2"],
 ];
 

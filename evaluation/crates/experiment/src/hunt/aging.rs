@@ -111,7 +111,7 @@ impl Aging {
         let is_sustained =
             outcome.sustained >= 0.9 && (outcome.undecided.is_none() || !outcome.findings.is_empty());
         if !is_sustained {
-            self.factor = 1.25;
+            self.factor = 1.35;
         }
         let factor = if is_sustained { self.factor } else { outcome.sustained.clamp(0.5, 0.8) };
         self.rate = (self.rate * factor).round().clamp(self.usual, self.ceiling);

@@ -7,7 +7,7 @@ use loadgen_scenario::{
     Cluster, Fault,
     Target::{self, Others, Same},
     Trigger,
-    fault::{Clock, FaultKind, Link, Reach},
+    fault::{Clock, Cut, FaultKind, Link, Partition, Reach},
 };
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -289,8 +289,11 @@ pub(super) fn miss_snapshot(episode: &mut Episode) -> Option<()> {
     let second = 1.0 / episode.election.as_secs_f64();
     let length = (episode.rng.random_range(8.0..16.0) * second).max(LONG.start);
     let target = if episode.rng.random_ratio(3, 4) { episode.leader() } else { episode.follower() };
-    episode.now(&["partition"], target, length..length + 0.01)?;
-    if episode.among(&["link"]).is_some() && episode.rng.random_ratio(2, 3) {
+    episode.among(&["partition"])?;
+    // After a silent cut, TCP may still deliver what the node has missed.
+    let cut = if episode.rng.random_ratio(4, 5) { Cut::Reset } else { Cut::Silent };
+    episode.push((Injection, AT_ONCE), &Partition { cut }.into(), target, length..length + 0.01);
+    if episode.among(&["link"]).is_some() && episode.rng.random_ratio(1, 3) {
         let mut link = Link { links: Reach::Nodes, ..Link::default() };
         link.quality.jitter = Duration::from_millis(40);
         link.quality.rate = Some(250_000);
@@ -320,4 +323,17 @@ pub(super) fn provoke_retries(episode: &mut Episode) -> Option<()> {
     link.quality.resets = *[0.0, 0.0, 0.05].choose(episode.rng)?;
     episode.push((Injection, AT_ONCE), &link.into(), target, LONG);
     Some(())
+}
+
+/// Nodes crash some writes after their disks were full, which may have left a hole in a log. Or their power fails after
+/// their clocks went back, which may have stopped periodic syncs.
+pub(super) fn crash_later(episode: &mut Episode) -> Option<()> {
+    if episode.among(&["clock"]).is_some() && episode.rng.random() {
+        let behind = Clock { behind: Duration::from_secs(10), ..Clock::default() };
+        episode.push((Injection, AT_ONCE), &behind.into(), ALL, LONG);
+        return episode.then((Injection, 2.0..3.0), &["power_cut"], Same, BRIEF);
+    }
+    episode.now(&["disk_full"], ALL, MEDIUM)?;
+    episode.then((Heal, 3.0..4.0), CRASH, Same, BRIEF)?;
+    episode.then((Heal, 2.0..3.0), CRASH, Same, BRIEF)
 }

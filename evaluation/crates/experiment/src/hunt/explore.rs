@@ -95,7 +95,7 @@ impl Hunt<'_> {
                 progress.show(format!("{seconds} of {} s: {counts}; {running} running", limit.as_secs()));
                 let left = limit.saturating_sub(elapsed);
                 let may_begin = match summary.runs {
-                    0 => running == 0 && !left.is_zero(),
+                    runs if runs == u64::from(errors) => running == 0 && !left.is_zero(),
                     _ if planner.isolation == Isolation::Testing => false,
                     _ => left > 8 * planner.pace.election() && jobs.has_room(running),
                 };
@@ -108,6 +108,9 @@ impl Hunt<'_> {
             };
             let next = runs.next(begin).await;
             summary.seconds = began.elapsed().as_secs_f64();
+            // An error in the first run is usually the scenario's, but a night is not to be lost to a race at the start.
+            let allowed_errors =
+                if summary.runs > u64::from(errors) { MAX_ERRORS } else { u32::from(self.args.keep_going) };
             match next {
                 None => break Ok(()),
                 Some(Err(error)) => break Err(error),
@@ -127,7 +130,7 @@ impl Hunt<'_> {
                         break added;
                     }
                 }
-                Some(Ok((Err(error), _))) if summary.runs == 0 || errors == MAX_ERRORS => break Err(error),
+                Some(Ok((Err(error), _))) if errors == allowed_errors => break Err(error),
                 Some(Ok((Err(error), scenario))) => {
                     errors += 1;
                     // Runs may be competing for a port or a file.

@@ -50,7 +50,7 @@ pub(super) struct Entry {
     /// Its run directory.
     pub(super) folder: Option<PathBuf>,
     pub(super) smallest: Option<Smallest>,
-    /// The families of faults that all its runs had.
+    /// The families of faults that all its runs had; of the first run, only that of the nearest fault, if it is known.
     #[serde(skip)]
     families: BTreeSet<Family>,
     /// The types of faults in each of its latest runs, with a weight for how suspect they are.
@@ -133,6 +133,7 @@ impl Findings {
                 (&entry.signature, &entry.accepted) == (&finding.signature, &accepted)
                     && (!finding.is_anomaly || is_related(&entry.families))
             });
+            let nearest = finding.fault.and_then(|index| faults.get(index));
             let index = known.unwrap_or(self.all.len());
             if known.is_none() && index < MAX_ENTRIES + self.accept.len() {
                 new.extend(accepted.is_none().then_some((index, finding)));
@@ -141,15 +142,16 @@ impl Findings {
                     text: finding.text.clone(),
                     seconds,
                     accepted,
-                    families: families.clone(),
+                    families: nearest
+                        .map_or_else(|| families.clone(), |fault| [Family::of(&fault.kind)].into()),
                     ..Entry::default()
                 });
             }
             let Some(entry) = self.all.get_mut(index) else { continue };
             entry.runs += 1;
             entry.families = &entry.families & &families;
-            let nearest = finding.fault.and_then(|index| faults.get(index)).map(|fault| (fault, 3));
-            let weighted = injected.clone().map(|fault| (fault, 2)).chain(nearest);
+
+            let weighted = injected.clone().map(|fault| (fault, 2)).chain(nearest.map(|fault| (fault, 3)));
             entry
                 .samples
                 .insert(0, weighted.map(|(fault, weight)| (fault.kind.name().to_owned(), weight)).collect());

@@ -61,10 +61,10 @@ fn finding(entry: &Entry, runs: u64, out: &Path) -> Markup {
             @if let Some(reason) = &entry.accepted { li { (mark("idle", "accepted")) " " (reason) } }
             @if let Some(smallest) = &entry.smallest {
                 li {
-                    "Its smallest run has " (counted(smallest.faults.len() as u64, "fault"))
+                    "The saved run has " (counted(smallest.faults.len() as u64, "fault"))
                     @if (1..=MAX_FAULTS).contains(&smallest.faults.len()) { ": " (smallest.faults.join("; ")) }
                 }
-                li { "Reproduces: " (smallest.reproduction) }
+                @if smallest.reproduction.runs > 0 { li { "It reproduces " (smallest.reproduction) } }
                 li { "Files:" @for (name, href) in files.iter().flatten() { " " a href=(href) { (name) } } }
             }
         }

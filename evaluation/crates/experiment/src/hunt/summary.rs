@@ -167,7 +167,15 @@ impl Summary {
     pub(super) fn counts(&self) -> String {
         let runs = counted(self.runs, "run");
         let faults = counted(self.faults.values().sum::<u64>(), "fault");
-        format!("{runs} ({} undecided), {faults}, {}", self.undecided, counted(self.operations, "operation"))
+        let found = match self.findings.all.len() as u64 {
+            0 => String::new(),
+            count => format!(", {}", counted(count, "finding")),
+        };
+        format!(
+            "{runs} ({} undecided), {faults}, {}{found}",
+            self.undecided,
+            counted(self.operations, "operation")
+        )
     }
 }
 

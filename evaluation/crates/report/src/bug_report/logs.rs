@@ -25,8 +25,25 @@ pub(super) fn excerpt(run: &RunDirectory, finding: &Finding, near: &[LogLine]) -
     };
     lines
         .iter()
-        .map(|line| format!("{:7.3} s  {}  {}", line.at_s, run.member_name(line.node), line.text))
+        .map(|line| {
+            format!(
+                "{:7.3} s  {}  {}",
+                line.at_s,
+                run.member_name(line.node),
+                relative(&line.text, &run.manifest.name)
+            )
+        })
         .collect()
+}
+
+/// Makes the paths in a line relative to the run directory of this name, which may have moved since.
+fn relative(line: &str, name: &str) -> String {
+    let folder = format!("/{name}/");
+    let mut parts = Vec::from_iter(line.split(&folder));
+    for part in parts.iter_mut().rev().skip(1) {
+        *part = part.trim_end_matches(|c: char| c.is_alphanumeric() || "/._-".contains(c));
+    }
+    parts.concat()
 }
 
 /// Each message of a node once: serious ones first, then those of the finding's members, then rare ones.
@@ -41,10 +58,22 @@ fn choose<'a>(lines: impl Iterator<Item = &'a LogLine>, finding: &Finding) -> Ve
     }
     let mut ranked = Vec::from_iter(places.into_iter().map(|((severity, node, _), places)| {
         let is_concerned = finding.members.iter().any(|member| member.id == node);
-        (severity, is_concerned, std::cmp::Reverse(places.len()), places[places.len() - 1])
+        // The first occurrence is nearest to the cause.
+        (severity, is_concerned, std::cmp::Reverse(places.len()), places[0])
     }));
     ranked.sort_unstable();
     let mut chosen = Vec::from_iter(ranked.iter().rev().take(MAX_LINES).map(|one| one.3));
     chosen.sort_unstable();
     chosen.into_iter().map(|place| lines[place]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn paths_are_relative_to_the_run() {
+        assert_eq!(
+            super::relative("corrupt path=/a/.hunt1/run-7/nodes/n1/wal at 5", "run-7"),
+            "corrupt path=nodes/n1/wal at 5"
+        );
+    }
 }

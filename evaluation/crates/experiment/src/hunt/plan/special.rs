@@ -83,10 +83,15 @@ impl Planner {
 
     /// Makes it a run in which nodes resend requests, if one is due. On few keys, a repeated write undoes a later one.
     pub(super) fn provoke_retries(&mut self, scenario: &mut Scenario, left: Duration) -> bool {
-        if self.base.cluster.nodes < 2 || self.next_retries.is_none_or(|count| self.count < count) {
+        if self.next_retries.is_none_or(|count| self.count < count) {
             return false;
         }
         self.next_retries = Some(self.count + 8);
+        // This long episode comes equally seldom, in the next ordinary run.
+        self.deck.extend((!self.settings.is_random).then_some(episode::crash_later as episode::Pattern));
+        if self.base.cluster.nodes < 2 {
+            return false;
+        }
         scenario.faults = self.repeat(episode::provoke_retries, &self.usual_kinds(), self.usual_length(left));
         if scenario.faults.is_empty() {
             return false;
