@@ -348,7 +348,6 @@ async fn whoever_is_blocked_can_neither_grant_nor_ask_however_often() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "slow: .ci/run --all runs it"]
 async fn users_online_with_all_that_they_may_have_leave_room_for_others() {
     Victim::withstands("60 users online with 1,920 devices and 1,920,000 offers", async |victim| {
         let (erin, _) = victim.user("erin").await;
