@@ -178,7 +178,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
 }
 
 /// A table, unless it is empty. All its rows are in `file`.
-fn list(out: &mut String, Table { columns, rows, more }: &Table, file: &str) {
+pub(crate) fn list(out: &mut String, Table { columns, rows, more }: &Table, file: &str) {
     if rows.is_empty() {
         return;
     }

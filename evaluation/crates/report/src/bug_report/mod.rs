@@ -6,10 +6,13 @@ mod setup;
 
 use evaluation_analysis::{
     assessment::Assessment,
-    findings::{Finding, Kind},
+    findings::{Finding, Kind, Rule},
 };
 use evaluation_run::{LogLine, RunDirectory, escape::short_line};
-use loadgen_record::quantity::{counted, thousands};
+use loadgen_record::{
+    properties::{Property, Status},
+    quantity::{counted, thousands},
+};
 
 use self::setup::Setup;
 use crate::{
@@ -67,6 +70,7 @@ pub(crate) fn render(
             ),
         ),
         ("Also in this run", list("-", others(assessment, finding))),
+        ("Violated rules", violated_rules(run, &setup)),
     ] {
         parts.extend((!content.is_empty()).then(|| format!("## {title}\n\n{}", content.trim_end())));
     }
@@ -136,10 +140,21 @@ fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: 
     steps
 }
 
-/// The failures that nothing else explains.
+/// A table of the user's own rules that do not hold; empty if all do.
+fn violated_rules(run: &RunDirectory, setup: &Setup) -> String {
+    let violated = run.properties.all.iter().filter(|one| one.status() == Status::Fail);
+    let mut table = crate::properties::table(&Vec::from_iter(violated.cloned()), MAX_LISTED);
+    table.rows.iter_mut().flatten().for_each(|cell| *cell = setup.redact(cell));
+    let mut text = String::new();
+    markdown::list(&mut text, &table, Property::FILE);
+    text
+}
+
+/// The remaining failures that nothing else explains.
 fn others(assessment: &Assessment, first: &Finding) -> Vec<String> {
-    let others =
-        assessment.failures().filter(|one| *one != first && !one.is_consequence(&assessment.findings));
+    let others = assessment.failures().filter(|one| {
+        *one != first && !matches!(one.rule, Rule::Property(..)) && !one.is_consequence(&assessment.findings)
+    });
     others
         .take(MAX_LISTED)
         .map(|one| if one.cause.is_some() { one.headline() } else { one.reason() })
