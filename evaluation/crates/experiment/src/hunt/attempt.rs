@@ -18,6 +18,7 @@ use loadgen_scenario::{Implied, Inventory, NodeResource, OutcomeKind, Target, fa
 use serde::{Deserialize, Serialize};
 
 use super::{
+    crash_points::FileActivity,
     leak::Growth,
     pace::{MIN_PATIENCE, Pace},
 };
@@ -98,6 +99,7 @@ pub(super) struct Outcome {
     /// Whether a fifth of the operations were answered at once.
     pub(super) is_fast: bool,
     pub(super) pace: Pace,
+    pub(super) files: FileActivity,
     /// The user's own, without counter-examples.
     pub(super) properties: Vec<Property>,
 }
@@ -126,12 +128,14 @@ fn judge(args: &AttemptArgs, reseed: Option<Reseed>) -> anyhow::Result<Outcome> 
     };
     let held = options.retention.hold();
     let folder = child::record(options, reseed)?;
-    let outcome = examine(RunDirectory::open_lean(&folder)?);
+    let run = RunDirectory::open_lean(&folder)?;
+    let files = FileActivity::read(&folder, &run)?;
+    let outcome = examine(run);
     if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
         held.keep();
     }
     let folder = folder.file_name().unwrap_or_default().into();
-    Ok(Outcome { folder, ..outcome })
+    Ok(Outcome { folder, files, ..outcome })
 }
 
 fn examine(mut run: RunDirectory) -> Outcome {

@@ -5,6 +5,7 @@ mod application;
 mod args;
 mod attempt;
 mod coverage;
+mod crash_points;
 mod episode;
 mod explore;
 mod faults;

@@ -111,6 +111,7 @@ impl Pace {
                         }
                 })
                 .max(fault.at);
+            injected += fault.kind.crash_point().longest_wait();
             healed = injected + fault.heal.unwrap_or_default() + self.overhead(fault);
             end = end.max(healed);
         }

@@ -169,6 +169,9 @@ impl Replay {
                 doubt.get_or_insert_with(|| "the load ended before the last fault".to_owned());
                 stage.length += Duration::from_secs(2 + stage.length.as_secs() / 4);
             }
+            if !outcome.files.missed.is_empty() {
+                doubt = Some("a fault missed its crash point".to_owned());
+            }
             if doubt.is_some() {
                 self.undecided += 1;
                 self.undecided_reason = doubt;

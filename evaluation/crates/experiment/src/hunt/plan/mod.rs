@@ -23,6 +23,7 @@ use super::{
     aging::Aging,
     application::Application,
     attempt::{Finding, Outcome},
+    crash_points::CrashPoints,
     episode::{self, AIMED, Episode, Pattern},
     faults::is_survivable,
     findings::Findings,
@@ -74,6 +75,7 @@ pub(super) struct Planner {
     base: Scenario,
     inventory: Inventory,
     application: Option<Application>,
+    crash_points: CrashPoints,
     /// The types that all nodes take.
     kinds: Vec<FaultKind>,
     settings: Settings,
@@ -105,6 +107,7 @@ impl Planner {
         settings: Settings,
     ) -> Self {
         let application = Application::new(&inventory, &kinds, settings.one_node);
+        let crash_points = CrashPoints::new(&inventory, &kinds);
         kinds.retain(|kind| {
             let nodes = inventory.targets(kind).into_iter().filter(|info| info.member.service().is_none());
             nodes.count() == base.cluster.nodes as usize
@@ -123,6 +126,7 @@ impl Planner {
             avoided: BTreeSet::new(),
             inventory,
             application,
+            crash_points,
             rng: ChaCha8Rng::seed_from_u64(base.seed),
             isolation: if is_set(&base, "node.network") || base.cluster.is_running() {
                 Isolation::Off
@@ -173,6 +177,7 @@ impl Planner {
             outcome.filter(|one| one.undecided.is_none()).map_or(0, |one| one.operations),
         );
         let Some(outcome) = outcome else { return };
+        self.crash_points.learn(&scenario.faults, &outcome.files);
         if let Some(application) = &mut self.application {
             application.learn(&scenario.faults, outcome);
         }
@@ -290,6 +295,11 @@ impl Planner {
     }
 
     fn schedule(&mut self, left: Duration) -> Vec<Fault> {
+        if self.count % 6 == 5
+            && let Some(faults) = self.aim_crashes(self.usual_length(left))
+        {
+            return faults;
+        }
         let destructive = Vec::from_iter(self.kinds.iter().filter(|kind| kind.destroys_data()).cloned());
         let mut kinds = self.usual_kinds();
         let destroys = self.count % ROUND == 7 && !destructive.is_empty();
@@ -334,6 +344,13 @@ impl Planner {
         kinds.shuffle(&mut self.rng);
         kinds.truncate(self.rng.random_range(kinds.len().div_ceil(2)..=kinds.len()));
         self.fill(&kinds, self.usual_length(left))
+    }
+
+    fn aim_crashes(&mut self, length: Duration) -> Option<Vec<Fault>> {
+        if self.settings.is_random {
+            return None;
+        }
+        self.crash_points.schedule(length, &self.avoided, &self.pace, &mut self.rng)
     }
 
     /// Adds episodes until there is one, and they last for `length`.

@@ -29,7 +29,9 @@ impl Planner {
         let length = self.settings.length.unwrap_or(whole / 4 * 3);
         self.aging.fit(whole / 4 + length);
         let kinds = self.usual_kinds();
-        if self.aging.runs % 3 != 1 && (self.application.is_none() || self.base.cluster.nodes > 1) {
+        if self.aging.runs % 6 == 4 {
+            scenario.faults = self.aim_crashes(length).unwrap_or_default();
+        } else if self.aging.runs % 3 != 1 && (self.application.is_none() || self.base.cluster.nodes > 1) {
             scenario.faults = self.repeat(episode::miss_snapshot, &kinds, length);
         }
         if scenario.faults.is_empty() {
