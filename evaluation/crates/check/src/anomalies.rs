@@ -71,13 +71,12 @@ impl<'a> Located<'a> {
 
     /// Whether a write is gone that was read, but never acknowledged.
     fn is_dirty_read(&self) -> bool {
-        self.anomaly.name == "lost"
-            && self.diagnosis.lost_write.as_ref().is_some_and(|write| write.outcome != Type::Ok)
+        self.anomaly.name == "lost" && !self.is_loss()
     }
 
     /// Whether an acknowledged write is gone.
     pub fn is_loss(&self) -> bool {
-        self.diagnosis.lost_write.is_some() && !self.is_dirty_read()
+        self.diagnosis.lost_write.is_some()
     }
 
     /// The name of the anomaly, or the more exact one of a register's: `stale read`.

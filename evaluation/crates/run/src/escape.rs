@@ -17,6 +17,7 @@ pub fn line(text: &str) -> String {
 }
 
 /// The same in at most `width` characters.
+#[doc(hidden)]
 pub fn short_line(text: &str, width: usize) -> String {
     let text = line(text);
     if text.chars().count() <= width {
