@@ -132,6 +132,7 @@ fn two_commits_are_built_once_each_outside_of_the_working_tree() {
     let result = project.json(&format!("regress --base main --head HEAD perf/load.toml {options}"));
     assert_eq!(project.builds(), ["1.0 DELAY = 0.020", "1.0 DELAY = 0.024"]);
     assert_eq!(state(), before);
+    assert!(!result.to_string().contains("the same code"), "{result:#}");
     assert!(!project.has_checkouts());
     assert_eq!(metric(&result, "list_orders.p50")["limit"], 0.07);
     assert_eq!(metric(&result, "health.p50")["limit"], 0.05);
@@ -196,6 +197,36 @@ fn two_values_that_are_built_in_one_folder_are_built_again_when_the_side_changes
     let compare = format!("compare {} {}", folder(&result, "base"), folder(&result, "head"));
     assert!(project.error(&compare).contains("add --vary vars.tag"));
     assert_eq!(project.json(&format!("{compare} --vary vars.tag"))["pairs"], 2);
+}
+
+#[test]
+fn a_base_that_runs_the_working_tree_is_refused() {
+    let project = Project::new();
+    let scenario = SCENARIO.replace("\"{{ scenario }}/../built.py\"", "'-m', 'service'");
+    let path = format!("env.PYTHONPATH = {:?}\n# prepare", project.path("shop"));
+    fs::write(project.path("shop/perf/load.toml"), scenario.replace("prepare", &path)).unwrap();
+    let refused = project.error("regress --base main --head HEAD perf/load.toml --at-most 1");
+    for expected in
+        ["the base does not run its own code", "shop/service.py", "--at-most 1 is too small", "at least 6"]
+    {
+        assert!(refused.contains(expected), "{refused}");
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn each_side_runs_its_own_build_from_a_shared_folder() {
+    let project = Project::new();
+    project.commit("0.3");
+    fs::write(project.path("shop/perf/load.toml"), SCENARIO.replace("{{ scenario }}/..", "{{ env.TMPDIR }}"))
+        .unwrap();
+    // As make would, it keeps a result that is newer than its source.
+    fs::write(project.path("shop/perf/build.sh"), "cp -u ../service.py \"$TMPDIR/built.py\"").unwrap();
+    let result = project.json("regress --base main --head HEAD perf/load.toml --at-most 1");
+    let [base, head] =
+        ["base", "head"].map(|side| metric(&result, "list_orders.p50")[side].as_f64().unwrap());
+    assert!(base < 300.0 && head >= 300.0, "{result:#}");
+    assert_eq!(result["pairs"], 2);
 }
 
 #[test]

@@ -38,6 +38,11 @@ impl Looks {
         // Two more: elections, and limits.
         (metrics + 2) * self.each.max(1) * self.scenarios.max(1)
     }
+
+    /// The fewest pairs in which the sign test can show a regression: the head is worse in each of them.
+    pub(crate) fn min_pairs(self, metrics: usize) -> usize {
+        (self.tests(metrics) as f64 / ALPHA).log2() as usize + 1
+    }
 }
 
 /// Pairs of complete runs, with the index of each among all pairs.

@@ -6,6 +6,7 @@ use std::{
     os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    time::{Duration, SystemTime},
 };
 
 use anyhow::Context as _;
@@ -127,6 +128,14 @@ pub(super) fn unignored(folder: &Path, path: &Path) -> Vec<PathBuf> {
     let listed = output(git(folder).args(list).arg(path)).unwrap_or_default();
     let names = listed.split(|byte| *byte == 0).filter(|name| !name.is_empty());
     names.map(|name| folder.join(OsStr::from_bytes(name))).collect()
+}
+
+/// Keeps `git status`, with which a run records its commit, from reading the files of a checkout. It reads those that are
+/// not older than the index.
+pub(super) fn refresh_index(checkout: &Path) -> anyhow::Result<()> {
+    output(git(checkout).args(["--git-dir=.git", "update-index", "-q", "--refresh"]))?;
+    let later = SystemTime::now() + Duration::from_secs(1);
+    Ok(fs::File::open(checkout.join(".git/index"))?.set_modified(later)?)
 }
 
 fn git(folder: &Path) -> Command {

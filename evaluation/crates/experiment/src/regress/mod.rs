@@ -2,6 +2,7 @@
 
 mod build;
 mod calibration;
+mod evidence;
 mod git;
 mod limits;
 mod machine;
@@ -12,6 +13,8 @@ mod series;
 mod session;
 mod source;
 mod stage;
+mod trees;
+mod watch;
 
 use std::{
     fs,
@@ -46,6 +49,8 @@ use crate::{
 const SIDES: [&str; 2] = ["base", "head"];
 /// How often the results are examined: after as many pairs as were asked for, and after twice as many.
 const LOOKS: usize = 2;
+/// The metrics beside the median of each request: `goodput`, `answered`, `p99`, `cpu` and `memory`.
+const COMMON_METRICS: usize = 5;
 const IF_UNDECIDED: &str = "no regression was shown. To get a decision, run more pairs with --at-most, or let \
     `evaluation regress calibrate` find the limits that this machine can resolve";
 
@@ -131,7 +136,7 @@ pub struct JudgingArgs {
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
-    /// Allow the same version on both sides, for an A/A run.
+    /// Allow the same version on both sides, for an A/A run, and sides that do not seem to run their own code.
     #[arg(long)]
     allow_same: bool,
 }
@@ -253,8 +258,16 @@ fn gate(args: &GateArgs) -> anyhow::Result<ExitCode> {
     });
     let limits = limits.collect::<anyhow::Result<Vec<_>>>()?;
     ci::ensure_writable(judging.junit.as_deref())?;
-    let session = Session::begin([base, head], judging.allow_same, &plans, runner_args)?;
     let looks = Looks { each: LOOKS, scenarios: plans.len() };
+    let requests = plans.iter().map(|plan| plan.names().own().count()).fold(1, usize::max);
+    let needed = looks.min_pairs(COMMON_METRICS + requests).div_ceil(LOOKS);
+    if usize::from(runner_args.at_most) < needed {
+        console::aside(format_args!(
+            "warning: --at-most {} is too small to show a regression of latency or throughput, however large; use at least {needed}",
+            runner_args.at_most
+        ));
+    }
+    let session = Session::begin([base, head], judging.allow_same, &plans, runner_args)?;
     let mut comparisons = Vec::new();
     for (index, limits) in limits.iter().enumerate() {
         let varied = [session.versions[index].varied(), judging.varied.clone()].concat();
@@ -305,6 +318,9 @@ fn run_until_clear(
     let decision = &mut comparison.decision;
     if let Built::Custom(stage) = &mut series.built {
         decision.notes.append(&mut stage.notes);
+        if let Some(doubt) = stage.doubt.take() {
+            decision.doubt(doubt);
+        }
     }
     decision.notes.extend(series.disturbance.in_words());
     let is_undecided = decision.rows.iter().any(|row| row.finding == Finding::Undecided);

@@ -13,7 +13,12 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::process::Command;
 
-use super::{SIDES, machine::Disturbance, plan::RepeatedScenario, stage::Stage};
+use super::{
+    SIDES,
+    machine::Disturbance,
+    plan::RepeatedScenario,
+    stage::{Review, Stage},
+};
 use crate::{
     child::{self, Interrupts},
     gate::{JudgedRun, run_folders},
@@ -71,7 +76,18 @@ impl Series<'_> {
                         self.plan.file.display()
                     )
                 })?;
+            if let Built::Custom(stage) = &mut self.built {
+                stage.end_run(side);
+            }
             self.runs[side].push(JudgedRun::read(&run)?);
+        }
+        if let Built::Custom(stage) = &mut self.built
+            && stage.review()? == Review::StartAgain
+        {
+            for run in self.runs.iter_mut().flat_map(std::mem::take) {
+                fs::remove_dir_all(&run.numbers.run)?;
+            }
+            return self.add_pair();
         }
         console::remark(format_args!("{}: pair {} is done", self.plan.name, number + 1));
         Ok(())

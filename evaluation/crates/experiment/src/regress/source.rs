@@ -113,6 +113,8 @@ pub(super) struct Versions {
     /// The scenario of each, if they are versions of the user's system and not of Veil. That of a commit still has its
     /// folder in the working tree.
     pub(super) scenarios: Option<[Scenario; 2]>,
+    /// Whether they may be the same.
+    pub(super) allow_same: bool,
 }
 
 impl Versions {
@@ -133,7 +135,7 @@ impl Versions {
         let label =
             |side: usize| label(names[side], &sources[side], scenarios.as_ref().map(|both| &both[side]));
         let labels = [label(0), label(1)];
-        let versions = Self { sources, labels, scenarios };
+        let versions = Self { sources, labels, scenarios, allow_same };
         if let Some(why) = versions.why_same().filter(|_| !allow_same) {
             anyhow::bail!("{why}; {}", same::ADVICE);
         }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    env, fs,
+    env, fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -15,16 +15,20 @@ use toml::Value;
 
 use super::{
     SIDES,
+    evidence::{self, Evidence, Gap, Reads, WATCHED_RUNS},
     git::{self, Repository},
     plan::RepeatedScenario,
     source::{Source, Versions},
+    trees::Trees,
+    watch::Watch,
 };
 use crate::child::{Interrupts, this_program};
 
 /// How many lines of a failed build are shown.
 const SHOWN_LINES: usize = 20;
-/// How many copied files are named.
+/// How many files are named.
 const SHOWN_FILES: usize = 8;
+const IF_INTENDED: &str = "to accept this, add --allow-same";
 
 /// Both versions, built. Dropping it removes the checkouts.
 pub(super) struct Stage {
@@ -39,6 +43,27 @@ pub(super) struct Stage {
     installed: Option<usize>,
     /// What readers of the result should know.
     pub(super) notes: Vec<String>,
+    /// Why the comparison cannot pass.
+    pub(super) doubt: Option<String>,
+    allow_same: bool,
+    /// The root of each side that is a commit. Other folders are the user's, and are not changed.
+    checkouts: [Option<PathBuf>; 2],
+    /// `None` if the sides do not differ in files.
+    trees: Option<Trees>,
+    /// What each side has read, until that is judged.
+    evidence: Option<[Evidence; 2]>,
+    /// That of the current build or run.
+    watch: Option<io::Result<Watch>>,
+    /// Whether the builds were seen to share a place outside of their trees.
+    installs_elsewhere: bool,
+}
+
+/// Whether the runs so far count.
+#[derive(PartialEq)]
+pub(super) enum Review {
+    Continue,
+    /// One side may have run the other's build, which will not happen again.
+    StartAgain,
 }
 
 impl Stage {
@@ -58,6 +83,13 @@ impl Stage {
             logs,
             installed: None,
             notes: Vec::new(),
+            doubt: None,
+            allow_same: versions.allow_same,
+            checkouts: [None, None],
+            trees: None,
+            evidence: None,
+            watch: None,
+            installs_elsewhere: false,
         };
         for (side, source) in versions.sources.iter().enumerate() {
             fs::create_dir(stage.scratch.path().join(SIDES[side]))?;
@@ -66,7 +98,10 @@ impl Stage {
                 checked_out.with_context(|| format!("{} cannot be checked out", stage.title(side)))?;
             }
         }
-        stage.write_scenarios(&plan.folder()?.context("there is no [node]")?)?;
+        let folder = plan.folder()?.context("there is no [node]")?;
+        stage.write_scenarios(&folder)?;
+        stage.trees = stage.compare_trees(&versions.sources, &folder)?;
+        stage.evidence = stage.trees.is_some().then(Default::default);
         stage.build(interrupts)?;
         Ok(stage)
     }
@@ -114,17 +149,107 @@ impl Stage {
         let copied = copy_missing(&files, &repository.root, &root)?;
         fs::create_dir_all(&folder)?;
         if !copied.is_empty() {
-            let more = if copied.len() > SHOWN_FILES { ", …" } else { "" };
-            let names = copied[..copied.len().min(SHOWN_FILES)].join(", ");
+            let names = listed(copied.into_iter());
             self.note(format!(
-                "the {} lacks these files, and gets those of the working tree: {names}{more}",
+                "the {} lacks these files, and gets those of the working tree: {names}",
                 SIDES[side]
             ));
         }
         if let Some(custom) = &mut self.scenarios[side].cluster.custom {
             custom.folder = folder;
         }
+        self.checkouts[side] = Some(root);
         Ok(())
+    }
+
+    /// `folder` is the scenario's own.
+    fn compare_trees(&self, sources: &[Source; 2], folder: &Path) -> anyhow::Result<Option<Trees>> {
+        let tops = sources.iter().zip(&self.checkouts).map(|(source, checkout)| match source {
+            Source::Folder(top) => Some(top.clone()),
+            _ => checkout.clone(),
+        });
+        let Some(tops) = tops.collect::<Option<Vec<_>>>() else { return Ok(None) };
+        let tables: toml::Table = self.scenarios[0].to_toml().parse()?;
+        let of_node = |key: &str| named_files(tables.get("node").and_then(|node| node.get(key)), folder);
+        let load: BTreeSet<_> = ["client", "workload", "check"]
+            .into_iter()
+            .flat_map(|key| named_files(tables.get(key), folder))
+            .collect();
+        let compose =
+            of_node("compose").into_iter().flat_map(|file| [file.with_file_name(".env"), file]).collect();
+        let folders = [self.custom(0)?.folder.as_path(), self.custom(1)?.folder.as_path(), folder];
+        let trees = Trees::new(folders, &tops, &(&load - &of_node("command")), &compose);
+        Ok((!trees.changed.is_empty()).then_some(trees))
+    }
+
+    fn start_watch(&mut self, side: usize) {
+        let Some(trees) = self.trees.as_ref().filter(|_| self.evidence.is_some()) else { return };
+        if let Some(checkout) = &self.checkouts[side] {
+            // A build may have removed the repository, and git then reads nothing.
+            let _ = git::refresh_index(checkout);
+        }
+        self.watch = Some(trees.watch(side));
+    }
+
+    /// What was read since the watch began, and the evidence to which that belongs.
+    fn end_watch(&mut self, side: usize) -> Option<(Reads, &mut Evidence)> {
+        match self.watch.take()?.and_then(Watch::finish) {
+            Ok(files) => {
+                Some((self.trees.as_ref()?.classify(side, files), &mut self.evidence.as_mut()?[side]))
+            }
+            Err(error) => {
+                self.evidence = None;
+                self.warn(format!("inotify cannot show whether each side runs its own code: {error}"), true);
+                None
+            }
+        }
+    }
+
+    fn warn(&mut self, text: String, prevents_pass: bool) {
+        console::aside(format_args!("warning: {text}"));
+        match prevents_pass && !self.allow_same {
+            true => self.doubt = Some(format!("{text}; {IF_INTENDED}")),
+            false => self.notes.push(text),
+        }
+    }
+
+    /// Takes note of what the run of [`Self::command`] has read.
+    pub(super) fn end_run(&mut self, side: usize) {
+        if let Some((reads, evidence)) = self.end_watch(side) {
+            evidence.runs.push(reads);
+        }
+    }
+
+    /// Judges after a pair of runs whether each side ran its own code. It is an error if one did not.
+    pub(super) fn review(&mut self) -> anyhow::Result<Review> {
+        if let Some(sides) = &mut self.evidence
+            && self.installed.is_none()
+            && sides.iter().any(Evidence::installs_elsewhere)
+        {
+            sides.iter_mut().for_each(|side| side.runs.clear());
+            self.installed = Some(1);
+            self.installs_elsewhere = true;
+            self.note(
+                "node.prepare runs whenever the side changes, because it may install outside of its checkout"
+                    .to_owned(),
+            );
+            return Ok(Review::StartAgain);
+        }
+        // Docker's cache goes by content, so it is right even if a build reads nothing.
+        let is_reinstalled =
+            self.installed.is_some() && self.custom(0)?.node.source == custom::Source::Commands;
+        let complete = self.evidence.take_if(|sides| sides[0].runs.len() == WATCHED_RUNS);
+        match complete.and_then(|sides| evidence::gap(&sides, is_reinstalled)) {
+            Some(gap @ Gap::Foreign { .. }) if !self.allow_same => anyhow::bail!("{gap}; {IF_INTENDED}"),
+            Some(gap @ Gap::Unchanged) => {
+                let changed = self.trees.iter().flat_map(|trees| &trees.changed);
+                let names = listed(changed.map(|name| name.display().to_string()));
+                self.warn(format!("{gap} ({names})"), false);
+            }
+            Some(gap) => self.warn(gap.to_string(), gap != Gap::Indirect),
+            None => {}
+        }
+        Ok(Review::Continue)
     }
 
     /// Writes the scenario of each side. Other rows would be another load, so a CSV file in which the sides differ is taken
@@ -185,20 +310,31 @@ impl Stage {
         Ok(())
     }
 
-    fn prepare(&self, side: usize, interrupts: &Interrupts) -> anyhow::Result<()> {
+    fn prepare(&mut self, side: usize, interrupts: &Interrupts) -> anyhow::Result<()> {
         let custom = self.custom(side)?;
         custom.check_vars()?;
         let Some(launch) = custom.preparation()?.0 else { return Ok(()) };
         if self.installed.is_none() {
             console::remark(format_args!("building the {}, {}", SIDES[side], self.labels[side]));
         }
+        let secrets = custom.secrets();
+        if let Some(trees) = &self.trees
+            && self.checkouts[side].is_some()
+            && (self.installed.is_none() || self.installs_elsewhere)
+        {
+            trees.touch(side)?;
+        }
+        self.start_watch(side);
         // It is kept only after its secrets are removed.
         let raw = self.scratch.path().join("prepare.txt");
         let output = fs::File::create(&raw)?;
         let streams = [Stdio::null(), output.try_clone()?.into(), output.into()];
         let program = env::current_exe().context("cannot find this executable")?;
         let status = interrupts.wait(|| launch.spawn(&program, streams), |supervisor| &mut supervisor.0)?;
-        let printed = custom.secrets().redact(&String::from_utf8_lossy(&fs::read(&raw)?));
+        if let Some((reads, evidence)) = self.end_watch(side) {
+            evidence.builds.push(reads);
+        }
+        let printed = secrets.redact(&String::from_utf8_lossy(&fs::read(&raw)?));
         let log = self.logs.join(format!("prepare-{}.txt", SIDES[side]));
         fs::create_dir_all(&self.logs)
             .and_then(|()| fs::write(&log, &printed))
@@ -224,6 +360,7 @@ impl Stage {
             self.prepare(side, interrupts)?;
             self.installed = Some(side);
         }
+        self.start_watch(side);
         let mut command = this_program();
         command.args(["--quiet", "regress", "prepared-run"]).arg(self.file(side));
         command.envs(self.scenarios[side].secret_variables());
@@ -255,16 +392,25 @@ fn images() -> Option<BTreeSet<String>> {
 /// The files in the working tree with which a scenario builds and loads the system. What the nodes run is never among them:
 /// the base would become a copy of the head.
 fn harness(scenario: &toml::Table, folder: &Path) -> BTreeSet<PathBuf> {
-    let named = |value: Option<&Value>| -> BTreeSet<PathBuf> {
-        let words = value.map(words).unwrap_or_default();
-        words.into_iter().map(|word| folder.join(word)).filter(|path| path.is_file()).collect()
-    };
-    let of_node = |key: &str| named(scenario.get("node").and_then(|node| node.get(key)));
-    let mut files = named(scenario.get("client"));
+    let of_node = |key: &str| named_files(scenario.get("node").and_then(|node| node.get(key)), folder);
+    let mut files = named_files(scenario.get("client"), folder);
     // An ignored file may be the result of an earlier build.
     files.extend(of_node("prepare").into_iter().filter(|file| !git::unignored(folder, file).is_empty()));
     files.extend(of_node("compose").into_iter().flat_map(|file| [file.with_file_name(".env"), file]));
     &files - &of_node("command")
+}
+
+/// The first names of files.
+fn listed(mut names: impl Iterator<Item = String>) -> String {
+    let shown = Vec::from_iter(names.by_ref().take(SHOWN_FILES)).join(", ");
+    if names.next().is_some() { shown + ", …" } else { shown }
+}
+
+/// The files that a value names, relative to `folder` or by their absolute paths.
+fn named_files(value: Option<&Value>, folder: &Path) -> BTreeSet<PathBuf> {
+    let words = value.map(words).unwrap_or_default();
+    let paths = words.into_iter().flat_map(|word| [folder.join(word), Path::new("/").join(word)]);
+    paths.filter(|path| path.is_file()).collect()
 }
 
 /// The words of all strings in a value that may be relative paths.
