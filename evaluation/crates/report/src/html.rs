@@ -334,9 +334,13 @@ fn events(run: &RunDirectory) -> Markup {
 }
 
 fn scenario(run: &RunDirectory) -> Markup {
+    let shown = loadgen_scenario::custom::outline(&run.scenario_text);
     html! {
-        p.quiet { "As it ran, with all defaults." }
-        pre.wrapped { (run.scenario_text) }
+        p.quiet {
+            "As it ran, with all defaults."
+            @if shown != run.scenario_text { " The values of headers and bodies are only in scenario.toml." }
+        }
+        pre.wrapped { (shown) }
     }
 }
 

@@ -287,6 +287,18 @@ fn secrets_are_sent_and_not_written_even_if_the_service_quotes_them() {
 }
 
 #[test]
+fn a_marked_secret_is_in_no_file_and_other_values_are_only_in_the_scenario() {
+    let server = Server::start(None);
+    let project = project("[client.http.a]\nrequest = 'POST /'\nbody = 'pin=hush-1&note=unmarked'");
+    let run = run(&project, &server, &["--secret=pin", "-H", "X-Tenant: unmarked"]);
+    assert!(format!("{:?}", server.take()[0]).contains("pin=hush-1"));
+    assert_eq!(files_with(&run.folder, "hush"), [""; 0]);
+    let files = files_with(&run.folder, "unmarked");
+    assert!(files.len() == 1 && files[0].ends_with("scenario.toml"), "{files:?}");
+    assert!(files_with(&run.folder, "x-tenant").iter().any(|file| file.ends_with("report.html")));
+}
+
+#[test]
 fn what_cannot_work_with_running_nodes_is_refused() {
     let project = Project::empty();
     let url = format!("--url=127.0.0.1:{}", test_support::ports::reserve());

@@ -7,7 +7,6 @@ use toml::{Table, Value};
 use crate::{
     Edit, Scenario, ScenarioChange, ScenarioError,
     change::{change, is_in},
-    custom::{Secrets, is_secret_name},
 };
 
 /// Everything that a scenario stands for: a single run, unless it has `[matrix]` or `repeat`.
@@ -65,14 +64,15 @@ impl Experiment {
             let only = Combination { settings: BTreeMap::new(), scenario };
             return Ok(Self { combinations: vec![only], repeat });
         }
+        let secrets = scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
         // Labels are in every report, so a secret is called by its position.
         let label = |key: &String, value: &Value| {
             let words = in_words(value);
             let is_secret = scenario.system().may_have_secrets
-                && (key.rsplit('.').next().is_some_and(is_secret_name)
+                && (key.rsplit('.').next().is_some_and(|name| secrets.is_name(name))
                     && words.len() >= 4
                     && !value.is_bool()
-                    || Secrets::hide_embedded(&words) != words);
+                    || secrets.has_embedded(&words));
             let values = axes.iter().filter(|axis| is_secret && axis.0 == *key).flat_map(|axis| &axis.1);
             values
                 .zip(1..)

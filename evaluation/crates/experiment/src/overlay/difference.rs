@@ -27,8 +27,13 @@ impl Differences {
         let mut differences = Self::default();
         if let Some((first, others)) = layers.split_first() {
             for other in others {
-                differences.scenarios.extend(listed(other, first, |layer| settings(&layer.run.scenario)));
-                differences.circumstances.extend(listed(other, first, circumstances));
+                differences.scenarios.extend(listed(
+                    other,
+                    first,
+                    |layer| settings(&layer.run.scenario),
+                    shown_settings,
+                ));
+                differences.circumstances.extend(listed(other, first, circumstances, circumstances));
             }
         }
         for layer in layers {
@@ -53,13 +58,20 @@ impl Differences {
 /// The names and values of a run's properties.
 pub type Facts = BTreeMap<String, String>;
 
-fn listed(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<String> {
+/// The `facts` that differ, with the values that may be `shown`.
+fn listed(
+    other: &Layer,
+    first: &Layer,
+    facts: fn(&Layer) -> Facts,
+    shown: fn(&Layer) -> Facts,
+) -> Vec<String> {
     let (a, b) = (facts(first), facts(other));
     let mut names: Vec<&String> = a.keys().chain(b.keys()).collect();
     // Less deeply nested keys matter more: the seed comes before the target of the third fault.
     names.sort_unstable_by_key(|name| (name.matches(['.', '[']).count(), *name));
     names.dedup();
     names.retain(|name| *name != FOLDER && a.get(*name) != b.get(*name));
+    let (a, b) = (shown(first), shown(other));
     let value = |facts: &Facts, name: &String| facts.get(name).map_or("absent".to_owned(), Clone::clone);
     let sentence = |name: &&String| {
         let (here, there) = (value(&b, name), value(&a, name));
@@ -75,8 +87,17 @@ fn listed(other: &Layer, first: &Layer, facts: fn(&Layer) -> Facts) -> Vec<Strin
 /// All settings of a scenario that influence the run, except how nodes are started and the criteria for a pass. They
 /// come from its text with all defaults, so that no key is forgotten.
 pub fn settings(scenario: &Scenario) -> Facts {
+    settings_in(&scenario.to_redacted_toml())
+}
+
+/// The same without the values of headers and bodies.
+fn shown_settings(layer: &Layer) -> Facts {
+    settings_in(&loadgen_scenario::custom::outline(&layer.run.scenario.to_redacted_toml()))
+}
+
+fn settings_in(text: &str) -> Facts {
     let mut facts = Facts::new();
-    let mut scenario: toml::Table = scenario.to_redacted_toml().parse().unwrap_or_default();
+    let mut scenario: toml::Table = text.parse().unwrap_or_default();
     scenario.remove("pass");
     if let Some(Value::Table(cluster)) = scenario.get_mut("cluster") {
         cluster.remove("driver");

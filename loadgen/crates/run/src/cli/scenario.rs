@@ -7,7 +7,7 @@ use loadgen_console as console;
 use loadgen_scenario::{
     Arrival, Driver, Edit, Experiment, HuntSettings, Load, Origin, Scenario, ScenarioChange, ScenarioError,
     ScenarioText, Stage,
-    custom::{OperationNames, Secrets, is_secret_name},
+    custom::{OperationNames, Secrets},
 };
 use toml::{Table, Value};
 use veil_types::text::folded;
@@ -64,6 +64,9 @@ pub struct ScenarioArgs {
     /// Set any key of the scenario, for instance load.timeout=1s. Can be given several times.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_set, help_heading = HEADING)]
     set: Vec<(String, String)>,
+    /// Keep the value of the variable, header or field with this name out of all results. Can be given several times.
+    #[arg(long = "secret", value_name = "NAME", help_heading = HEADING)]
+    secrets: Vec<String>,
     /// The seed of users, operations and arrival times.
     #[arg(
         long,
@@ -295,9 +298,12 @@ impl ScenarioArgs {
         for typed in &self.limits {
             change("limit", typed, "pass.limits", Edit::Add(typed.as_str().into()));
         }
+        let secrets = written.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
         for (key, typed) in others {
             // Errors and warnings name the option, and end up in the logs of CI.
-            let is_secret = key.rsplit('.').next().is_some_and(is_secret_name);
+            let is_secret = key.rsplit('.').next().is_some_and(|name| {
+                secrets.is_name(name) || self.secrets.iter().any(|marked| marked.eq_ignore_ascii_case(name))
+            });
             let shown = if is_secret { "…".to_owned() } else { Secrets::hide_embedded(typed) };
             let value = match value(typed) {
                 // A password such as 1234e5 is no number.
@@ -305,6 +311,9 @@ impl ScenarioArgs {
                 value => value,
             };
             change("set", &format!("{key}={shown}"), key, Edit::Set(value));
+        }
+        for name in &self.secrets {
+            change("secret", "", "client.secrets", Edit::Add(name.as_str().into()));
         }
         changes
     }

@@ -70,6 +70,8 @@ table! {
         failover: bool = flag().or(false);
         /// [time limits](time-limits.md) outside the load
         timeouts = subtable("timeouts");
+        /// further names of variables, headers and fields that hold [secrets](../testing/load-testing.md#secrets)
+        secrets = list(text());
     }
 }
 
@@ -134,6 +136,7 @@ impl Client {
         ports: &[(String, Option<u16>)],
         model: Model,
     ) -> Result<Self, Invalid> {
+        keys.secrets().iter().try_for_each(super::secrets::check_names)?;
         let settings = HttpSettings::read(keys)?;
         let mut named = keys.operations()?;
         if named.is_some() && model != Model::Load {

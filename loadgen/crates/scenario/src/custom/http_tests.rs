@@ -163,6 +163,49 @@ fn secrets_are_found_in_every_form() {
 }
 
 #[test]
+fn nested_multipart_xml_and_marked_fields_are_moved_and_nothing_else() {
+    for body in [
+        "user[name]=anna&user[password]=hush",
+        "user%5Bpwd%5D%5B0%5D=hush&user%5Bname%5D=anna",
+        "card[PIN]=hush&spin=1",
+        r#"{"pin": "hush"}"#,
+        "--x\r\nContent-Disposition: form-data; name=\"a[password]\"\r\nContent-Type: text/plain\r\n\r\nhush\r\n--x--",
+        "--x\nContent-Disposition: form-data; filename=\"é\"; name=pin\n\nhush\n--x--",
+        "<a><auth:user>é</auth:user><wsse:Password Type=\"text\"> hush </wsse:Password></a>",
+        "<token/><token><![CDATA[hush]]></token>",
+        "<auth><user>{{ run }}</user><pin>hush</pin></auth>",
+        "<field value='hush' name='password'/>",
+    ] {
+        let scenario = parse(&format!(
+            "client.secrets = ['pin']\nclient.http.a = {{ request = 'POST /', body = {body:?} }}"
+        ))
+        .unwrap();
+        assert_eq!(Vec::from_iter(scenario.secret_variables().into_values()), ["hush"], "{body}");
+        let copy = scenario.to_redacted_toml();
+        assert!(!copy.contains("hush"), "{copy}");
+        assert_eq!(Scenario::parse(&copy, "copy").unwrap().to_redacted_toml(), copy);
+        // A response may be cut anywhere.
+        for (end, _) in body.char_indices() {
+            assert!(body.starts_with(
+                super::Secrets::hide_embedded(&body[..end]).split("[redacted]").next().unwrap()
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_marked_name_is_a_secret_wherever_the_user_has_chosen_it() {
+    let tables = "vars.cvv = 123\n[client]\nsecrets = ['x-tenant', 'address', 'cvv']\nheaders.X-Tenant = 'hush1'\n\
+                  http.save.request = 'GET /?address=hush%402'";
+    let scenario = parse(tables).unwrap();
+    assert_eq!(Vec::from_iter(scenario.secret_variables().into_values()), ["hush%402", "123", "hush1"]);
+    let mut secrets = scenario.cluster.custom.unwrap().secrets();
+    secrets.add_fields(&json!({ "row": { "address": "hush3" } }));
+    assert_eq!(secrets.redact("hush1 hush@2 hush3"), "[redacted] [redacted] [redacted]");
+    assert!(parse(&tables.replace("'cvv'", "'vars.cvv'")).unwrap_err().contains("is not a single name"));
+}
+
+#[test]
 fn the_name_of_a_setting_is_not_that_of_a_secret() {
     for name in "auth_mode tokenizer max_tokens token_ttl passwordFile author signal passes key".split(' ') {
         assert!(!super::is_secret_name(name), "{name}");

@@ -37,7 +37,7 @@ pub use self::{
     named::{NamedRequests, OperationNames},
     request::{HttpSettings, HttpVersion, RowOrder},
     running::{AddressError, Endpoint, parse_url},
-    secrets::{Secrets, is_secret_name},
+    secrets::{Secrets, is_secret_name, outline},
     timeouts::Timeouts,
 };
 use self::{client::ClientKeys, workload::WorkloadKeys};

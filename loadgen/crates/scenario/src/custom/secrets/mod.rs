@@ -2,11 +2,16 @@
 //!
 //! A copy of the scenario takes each secret from an environment variable instead, so it can still be run.
 
+mod embedded;
+mod outline;
+
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use toml::{Table, Value};
 
+pub use self::outline::outline;
 use super::{Custom, Template, encoding::url_component};
+use crate::document::{Invalid, Item};
 
 /// What stands for a secret in logs and errors.
 const REDACTED: &str = "[redacted]";
@@ -20,6 +25,9 @@ const WORDS: &str = "auth bearer jwt pass pw pwd sig";
 /// A name that ends with one of these words is that of a setting, such as `token_url` or `auth_mode`.
 const SETTINGS: &str = "algorithm count dir enabled endpoint file length limit mechanism method mode name path plugin \
                         port provider rate scheme size timeout ttl type uri url user username";
+
+/// The tables whose keys are the user's names. Elsewhere, a marked name such as `key` is one of the scenario's own keys.
+const OWN_KEYS: [&str; 4] = ["headers", "env", "form", "values"];
 
 /// Whether a variable, header or field of this name holds a secret.
 #[doc(hidden)]
@@ -42,12 +50,41 @@ pub fn is_secret_name(name: &str) -> bool {
             || (1..=words.len()).any(|end| has_ending(&words[..end].concat())))
 }
 
+/// The names of secrets: the usual ones, and those that `client.secrets` marks.
+#[derive(Clone, Default)]
+struct Names {
+    marked: Vec<String>,
+}
+
+impl Names {
+    fn contains(&self, name: &str) -> bool {
+        let name = form_decoded(name.trim_start_matches('-'));
+        let mut parts = name.split(['[', ']', '.']).chain([name.as_str()]);
+        is_secret_name(&name)
+            || parts.any(|part| self.marked.iter().any(|marked| marked.eq_ignore_ascii_case(part)))
+    }
+}
+
+/// A name or value of a form, as the server reads it.
+fn form_decoded(text: &str) -> String {
+    let field = format!("={}", text.replace('&', "%26"));
+    url::form_urlencoded::parse(field.as_bytes()).map(|(_, value)| value).collect()
+}
+
 /// Values that must not be written anywhere.
 #[doc(hidden)]
 #[derive(Clone, Default)]
-pub struct Secrets(Vec<String>);
+pub struct Secrets {
+    values: Vec<String>,
+    names: Names,
+}
 
 impl Secrets {
+    /// Whether a variable, header or field of this name holds one.
+    pub fn is_name(&self, name: &str) -> bool {
+        self.names.contains(name)
+    }
+
     /// Adds one, in the forms in which a server may quote it.
     pub fn add(&mut self, secret: &str) {
         if secret.starts_with(['[', '{']) {
@@ -56,23 +93,31 @@ impl Secrets {
         let json = serde_json::Value::from(secret).to_string();
         // `Bearer abc` is quoted as `abc`, too.
         let credentials = secret.split_once(' ').map_or(secret, |(_, credentials)| credentials);
-        for form in [secret, credentials, &json[1..json.len() - 1], &url_component(secret)] {
-            if form.len() >= MIN_SEARCHED && !self.0.iter().any(|known| known == form) {
-                self.0.push(form.to_owned());
+        for form in
+            [secret, credentials, &json[1..json.len() - 1], &url_component(secret), &form_decoded(secret)]
+        {
+            if form.len() >= MIN_SEARCHED && !self.values.iter().any(|known| known == form) {
+                self.values.push(form.to_owned());
             }
         }
-        self.0.sort_by_key(|secret| Reverse(secret.len()));
+        self.values.sort_by_key(|secret| Reverse(secret.len()));
     }
 
     /// Adds those within a text, such as `token=abc` or `"token": "abc"`.
     pub fn add_embedded(&mut self, text: &str) {
-        embedded(text, false).into_iter().for_each(|(_, range)| self.add(&text[range]));
+        embedded::find(text, false, &self.names).into_iter().for_each(|(_, range)| self.add(&text[range]));
+    }
+
+    /// Whether a text has a field with the name of one.
+    pub(crate) fn has_embedded(&self, text: &str) -> bool {
+        !embedded::find(text, false, &self.names).is_empty()
     }
 
     /// A text without the secrets within it.
     pub fn hide_embedded(text: &str) -> String {
         let mut hidden = text.to_owned();
-        embedded(text, false).into_iter().rev().for_each(|(_, range)| hidden.replace_range(range, REDACTED));
+        let found = embedded::find(text, false, &Names::default());
+        found.into_iter().rev().for_each(|(_, range)| hidden.replace_range(range, REDACTED));
         hidden
     }
 
@@ -85,7 +130,7 @@ impl Secrets {
         use serde_json::Value as Json;
         match json {
             Json::Object(fields) => {
-                fields.iter().for_each(|(name, one)| self.add_json(one, is_secret || is_secret_name(name)));
+                fields.iter().for_each(|(name, one)| self.add_json(one, is_secret || self.is_name(name)));
             }
             Json::Array(list) => list.iter().for_each(|one| self.add_json(one, is_secret)),
             Json::String(text) if is_secret => self.add(text),
@@ -96,18 +141,31 @@ impl Secrets {
 
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.values.is_empty()
     }
 
     /// The text without them.
     pub fn redact(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED))
+        self.values.iter().fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED))
     }
+}
+
+/// Checks `client.secrets`. A path or a value would mark nothing.
+pub(super) fn check_names(list: &Item) -> Result<(), Invalid> {
+    const NAME: &str = "the name of a variable, header or field, such as \"pin\"";
+    for item in list.array("a list of names, such as [\"pin\"]")? {
+        let name = item.string(NAME)?;
+        if name.is_empty() || name.contains(['=', ':', ',', '.', ' ']) {
+            return Err(item.invalid("is not a single name", NAME));
+        }
+    }
+    Ok(())
 }
 
 /// Moves secrets from the tables of a scenario into environment variables.
 #[derive(Default)]
 struct Redactor {
+    names: Names,
     moved: BTreeMap<String, String>,
     /// The templates under the names of secrets. The variables that they use are secrets, whatever they are called.
     sensitive: String,
@@ -116,7 +174,10 @@ struct Redactor {
 impl Redactor {
     /// Returns the expression that stands for the secret.
     fn take(&mut self, name: &str, secret: String) -> String {
-        let name = name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let name = form_decoded(name)
+            .replace(']', "")
+            .to_ascii_uppercase()
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         let mut variable = format!("VEIL_SECRET_{name}");
         while self.moved.get(&variable).is_some_and(|other| *other != secret) {
             variable.push('_');
@@ -126,14 +187,22 @@ impl Redactor {
     }
 
     /// Redacts the templates in a table of `[client]` or `[node]`. Without `literals`, it only looks at them.
-    fn templates(&mut self, name: &str, value: &mut Value, literals: bool) {
+    /// With `is_own`, the user has chosen the name.
+    fn templates(&mut self, name: &str, is_own: bool, value: &mut Value, literals: bool) {
         match value {
-            // These hold expressions on responses, and names of files.
-            _ if matches!(name, "save" | "responses" | "data")
-                && !value.is_str()
-                && value.get("command").is_none() => {}
             Value::Table(table) => {
-                table.iter_mut().for_each(|(name, one)| self.templates(name, one, literals));
+                let is_request =
+                    table.get("request").and_then(Value::as_str).is_some_and(|line| line.contains(' '));
+                let are_own = is_own || (OWN_KEYS.contains(&name) && !is_request);
+                // These are no templates, but expressions on responses, and names of files or secrets.
+                let skipped: &[&str] = match name {
+                    _ if is_request => &["save", "responses", "expect", "files"],
+                    "client" => &["data", "secrets"],
+                    _ => &[],
+                };
+                for (key, one) in table.iter_mut().filter(|(key, _)| !skipped.contains(&key.as_str())) {
+                    self.templates(key, are_own, one, literals);
+                }
             }
             Value::Array(list) => {
                 // In a command, `--password` names the word that follows it.
@@ -142,19 +211,17 @@ impl Redactor {
                     let text = word.as_str().unwrap_or_default().to_owned();
                     let flag = std::mem::replace(&mut flag, text.starts_with('-').then(|| text.clone()));
                     let flag = flag.filter(|flag| !flag.contains('=') && !text.starts_with('-'));
-                    self.templates(
-                        flag.as_deref().filter(|flag| is_secret_name(flag)).unwrap_or(name),
-                        word,
-                        literals,
-                    );
+                    let flag = flag.filter(|flag| self.names.contains(flag));
+                    self.templates(flag.as_deref().unwrap_or(name), is_own || flag.is_some(), word, literals);
                 }
             }
             Value::String(text) => {
                 let source = text.clone();
-                let is_whole = is_secret_name(name) && !source.is_empty();
+                let is_named = if is_own { self.names.contains(name) } else { is_secret_name(name) };
+                let is_whole = is_named && !source.is_empty();
                 let found = match is_whole {
                     true => vec![(name.trim_start_matches('-'), 0..source.len())],
-                    false => embedded(&source, name == "body"),
+                    false => embedded::find(&source, name == "body", &self.names),
                 };
                 for (name, range) in found.into_iter().rev() {
                     match Template::unescape(&source[range.clone()]) {
@@ -176,7 +243,7 @@ impl Redactor {
     }
 
     fn vars(&mut self, name: &str, value: &mut Value, is_within_secret: bool) {
-        let is_secret = is_within_secret || is_secret_name(name) || mentions(&self.sensitive, name);
+        let is_secret = is_within_secret || self.names.contains(name) || mentions(&self.sensitive, name);
         let secret = match value {
             Value::Table(table) => {
                 return table.iter_mut().for_each(|(own, one)| self.vars(own, one, is_secret));
@@ -185,8 +252,14 @@ impl Redactor {
             Value::String(text) if uses_environment(text) => {
                 return self.sensitive.extend([text.as_str(), " "].into_iter().filter(|_| is_secret));
             }
-            Value::String(text) if !text.is_empty() && (is_secret || !embedded(text, false).is_empty()) => {
+            Value::String(text)
+                if !text.is_empty()
+                    && (is_secret || !embedded::find(text, false, &self.names).is_empty()) =>
+            {
                 text.clone()
+            }
+            Value::Integer(number) if self.names.marked.iter().any(|marked| marked == name) => {
+                number.to_string()
             }
             // Smaller numbers are settings, such as `auth_retries`.
             Value::Integer(number @ 1000..) if is_secret => number.to_string(),
@@ -210,81 +283,20 @@ fn mentions(template: &str, name: &str) -> bool {
     })
 }
 
-/// The secrets within a text, with their names: `name=value`, `"name": value` and `://user:password@`. In a form, a
-/// value may have spaces.
-fn embedded(text: &str, is_form: bool) -> Vec<(&str, std::ops::Range<usize>)> {
-    let is_name = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
-    let name_before =
-        |end: usize| text[text[..end].trim_end_matches(is_name).len()..end].trim_start_matches('-');
-    let mut found: Vec<(&str, std::ops::Range<usize>)> = Vec::new();
-    for (at, sign) in text.match_indices(['=', ':']) {
-        let (before, after) = text.split_at(at);
-        // Within a placeholder, these are Jinja's own signs.
-        if before.rfind("{{").max(before.rfind("{%")) > before.rfind("}}").max(before.rfind("%}"))
-            || found.last().is_some_and(|(_, range)| at < range.end)
-        {
-            continue;
-        }
-        let length_until = |start: usize, ends: &[char]| {
-            let mut length = 0;
-            while let Some(c) = text[start + length..].chars().next() {
-                let rest = &text[start + length..];
-                length += match c {
-                    '{' if rest.starts_with("{{") => rest.find("}}").map_or(rest.len(), |end| end + 2),
-                    '\\' => rest.chars().take(2).map(char::len_utf8).sum(),
-                    _ if ends.contains(&c) => break,
-                    _ => c.len_utf8(),
-                };
-            }
-            start..start + length
-        };
-        let rest = after[1..].trim_start();
-        let start = text.len() - rest.len();
-        // JSON, TOML, or GraphQL within a JSON string.
-        let quoted = match rest.strip_prefix("\\\"") {
-            Some(inner) => inner.find("\\\"").map(|end| start + 2..start + 2 + end),
-            None => rest
-                .chars()
-                .next()
-                .filter(|c| "\"'".contains(*c))
-                .map(|quote| length_until(start + 1, &[quote])),
-        };
-        let key = before.trim_end().trim_end_matches(['"', '\\']);
-        let candidate = if after.starts_with("://") {
-            let authority = length_until(at + 3, &['/', ' ', '"', '\n']);
-            let user = text[authority.clone()].rsplit_once('@').map(|(user, _)| user);
-            let password = user.and_then(|user| Some(user.find(':')? + 1..user.len()));
-            password.map(|range| ("password", authority.start + range.start..authority.start + range.end))
-        } else if let Some(value) = quoted {
-            Some((name_before(key.len()), value))
-        } else if sign == "=" {
-            let ends: &[char] = if is_form { &['&', '"', '\n'] } else { &['&', ';', ' ', '\n', '"', '\''] };
-            Some((name_before(at), length_until(at + 1, ends)))
-        } else if before.trim_end().ends_with('"') && is_secret_name(name_before(key.len())) {
-            let mut json = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
-            let value = match json.next() {
-                Some(Ok(value)) if value.is_null() || value.is_boolean() => None,
-                Some(Ok(_)) => Some(start..start + json.byte_offset()),
-                _ => rest.starts_with("{{").then(|| length_until(start, &[',', '}', ']'])),
-            };
-            value.map(|value| (name_before(key.len()), value))
-        } else {
-            None
-        };
-        found.extend(candidate.filter(|(name, range)| is_secret_name(name) && !range.is_empty()));
-    }
-    found
-}
-
 impl Custom {
     fn redact(&self) -> (Table, Redactor) {
         let mut tables = self.verbatim.clone();
-        let mut redactor = Redactor::default();
+        let marked = tables.get("client").and_then(|client| client.get("secrets")?.as_array());
+        let marked = marked.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
+        let mut redactor = Redactor { names: Names { marked }, ..Redactor::default() };
         // What `[node]` spells out belongs to nodes that only exist for this run.
         for (name, literals) in
             [("node", self.node.is_running()), ("client", true), ("workload", true), ("check", true)]
         {
-            tables.get_mut(name).into_iter().for_each(|table| redactor.templates(name, table, literals));
+            tables
+                .get_mut(name)
+                .into_iter()
+                .for_each(|table| redactor.templates(name, false, table, literals));
         }
         let nodes =
             tables.get_mut("node").and_then(Value::as_table_mut).into_iter().flat_map(Table::iter_mut);
@@ -308,9 +320,9 @@ impl Custom {
     /// Its secrets, and those that it takes from the environment.
     #[doc(hidden)]
     pub fn secrets(&self) -> Secrets {
-        let (tables, Redactor { moved, sensitive }) = self.redact();
+        let (tables, Redactor { names, moved, sensitive }) = self.redact();
         let text = tables.to_string();
-        let mut secrets = Secrets::default();
+        let mut secrets = Secrets { values: Vec::new(), names: names.clone() };
         let mut add = |value: &str| {
             secrets.add(value);
             secrets.add_embedded(value);
@@ -318,8 +330,9 @@ impl Custom {
         moved.values().for_each(|value| add(value));
         for (name, value) in std::env::vars_os() {
             let (Some(name), Some(value)) = (name.to_str(), value.to_str()) else { continue };
-            let is_secret =
-                is_secret_name(name) || mentions(&sensitive, name) || !embedded(value, false).is_empty();
+            let is_secret = names.contains(name)
+                || mentions(&sensitive, name)
+                || !embedded::find(value, false, &names).is_empty();
             if is_secret && mentions(&text, name) {
                 add(value);
             }
