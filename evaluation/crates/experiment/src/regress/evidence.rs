@@ -53,8 +53,8 @@ impl Evidence {
         !self.all().any(|reads| reads.has_own) && !self.builds.iter().any(|build| build.has_git)
     }
 
-    fn is_distinct(&self) -> bool {
-        self.builds.last().into_iter().chain(&self.runs).any(|reads| reads.has_distinct)
+    fn has_own_build(&self) -> bool {
+        self.builds.last().is_some_and(|build| build.has_distinct)
     }
 }
 
@@ -102,8 +102,8 @@ pub(super) fn gap(sides: &[Evidence; 2], is_reinstalled: bool) -> Option<Gap> {
             return Some(Gap::Unused(side));
         }
     }
-    if is_reinstalled && sides[0].is_distinct() != sides[1].is_distinct() {
-        return Some(Gap::Stale(SIDES[usize::from(sides[0].is_distinct())]));
+    if is_reinstalled && sides[0].has_own_build() != sides[1].has_own_build() {
+        return Some(Gap::Stale(SIDES[usize::from(sides[0].has_own_build())]));
     }
     if sides.iter().flat_map(Evidence::all).all(|reads| reads.changed.is_empty() && !reads.has_distinct) {
         return Some(Gap::Unchanged);

@@ -77,12 +77,16 @@ impl Trees {
     /// Classifies the files that were read while a side was built or run.
     pub(super) fn classify(&self, side: usize, files: BTreeSet<PathBuf>) -> Reads {
         let files: BTreeSet<_> = files.into_iter().map(|file| source_of(&file).unwrap_or(file)).collect();
+        let is_checkout = self.roots[side].join(".git").exists();
         let mut reads = Reads::default();
         for file in &files {
             // One tree may be inside another.
             let names = self.roots.iter().filter_map(|root| name_in(root, file));
             let Some(name) = names.min_by_key(|name| name.components().count()) else { continue };
             let [own, other] = [side, 1 - side].map(|side| self.roots[side].join(&name));
+            // Tools may read both versions, as git does with two folders of one repository. But a source of a checkout may
+            // have been read only for the copy in the run directory.
+            let is_excused = files.contains(&own) && !(is_checkout && self.sources[side].contains(&name));
             if name.starts_with(".git") || name.ends_with(".gitignore") || name.ends_with(".gitattributes") {
                 reads.has_git = true;
             } else if self.harness.contains(&name) {
@@ -92,7 +96,7 @@ impl Trees {
                 reads.has_built |= !self.sources[side].contains(&name);
                 reads.has_distinct = reads.has_distinct || (other.is_file() && !is_equal(&own, &other));
                 reads.changed.extend(self.changed.get(&name).cloned());
-            } else if own.is_file() && !files.contains(&own) && !is_equal(&own, file) {
+            } else if own.is_file() && !is_excused && !is_equal(&own, file) {
                 reads.has_other_side |= *file == other;
                 reads.foreign.insert(file.clone());
             }
