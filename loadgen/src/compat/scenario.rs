@@ -62,7 +62,10 @@ impl Released for Scenario {
         Self::Inner {
             seed: self.seed,
             cluster: self.cluster.clone(),
-            load: self.load.to_inner_with(self.names()),
+            load: loadgen_scenario::Load {
+                flows: self.cluster.custom.as_ref().map(|custom| custom.flow_loads()).unwrap_or_default(),
+                ..self.load.to_inner_with(self.names())
+            },
             faults: self.faults.to_inner(),
             chaos: self.chaos.to_inner(),
             pass: self.pass.to_inner_with(self.names()),
@@ -221,7 +224,7 @@ pub struct Load {
 
 convert!(Load = loadgen_scenario::Load {
     clients, generators, from, arrival, max_in_flight, timeout, stages, images, multicast; mix
-});
+} + { flows: BTreeMap::new() });
 
 impl Load {
     /// The maximum number of load generators.

@@ -28,7 +28,7 @@ use crate::{
     page::{anchor, heading, inline, mark, page},
     stages,
     tables::{self, Table},
-    words,
+    traffic, words,
 };
 
 /// Longer lists of events are folded.
@@ -69,6 +69,8 @@ pub fn render(
         ),
         ("Checks", checks(run, assessment)),
         ("Operations", operations(run, assessment)),
+        ("Flows", list(&traffic::flows(run), "Flows", loadgen_record::file::FLOWS)),
+        ("HTTP timings", list(&traffic::timings(run), "HTTP timings", loadgen_record::file::TIMINGS)),
         ("Write latency by stage", stages(run)),
         ("Plots", html! { @for figure in others { (inline(figure)) } }),
         ("Events", events(run)),
@@ -85,6 +87,7 @@ pub fn render(
         p.quiet { (words::subject(run)) ", seed " (run.manifest.seed) ", started " (run.manifest.started) }
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
+        @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
         (finding::finding(run, assessment, logs, repeat))
         @if has_requests { (tiles(assessment, run.scenario.operation_names())) }
         nav.contents aria-label="Contents" { ul {

@@ -21,6 +21,7 @@ mod stages;
 pub mod summary;
 mod tables;
 pub mod terminal;
+mod traffic;
 #[doc(hidden)]
 pub mod words;
 

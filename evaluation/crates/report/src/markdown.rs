@@ -104,6 +104,10 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         }
         out.push('\n');
     }
+    list(&mut out, &crate::traffic::flows(run), loadgen_record::file::FLOWS);
+    for warning in crate::traffic::warnings(run) {
+        out.push_str(&format!("Warning: {}.\n\n", plain(&warning)));
+    }
     list(&mut out, &tables::waits(assessment, FEW, run.scenario.operation_names()), crate::file::WAITS);
     list(&mut out, &tables::errors(assessment, FEW, run.scenario.operation_names()), crate::file::ERRORS);
     if !assessment.checks.is_empty() {

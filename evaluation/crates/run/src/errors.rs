@@ -5,8 +5,13 @@ use std::collections::BTreeMap;
 use loadgen_record::{Operation, Outcome, interval};
 use loadgen_scenario::{OperationId, OutcomeKind};
 
-/// The maximum number of different errors. Further ones are counted together, by operation and outcome.
+/// The maximum number of different errors. Further ones are counted together, by operation, outcome and HTTP
+/// status.
 const MAX_ERRORS: usize = 200;
+/// Beyond this number, not even statuses are told apart.
+const MAX_GROUPS: usize = 5000;
+/// Further messages of one operation and status probably differ in some ID, and are counted together.
+const MAX_OF_A_STATUS: usize = 10;
 /// The maximum length of an example, characters.
 const MAX_EXAMPLE: usize = 400;
 
@@ -60,8 +65,21 @@ impl Errors {
 
     fn add(&mut self, operation: &Operation, message: String, example: impl FnOnce() -> String) {
         let mut key = (operation.kind, operation.outcome as usize, message);
-        if self.0.len() >= MAX_ERRORS && !self.0.contains_key(&key) {
-            key.2 = "other errors".to_owned();
+        if !self.0.contains_key(&key) {
+            let is_full = self.0.len() >= MAX_ERRORS;
+            match interval::status_of(&key.2).filter(|_| self.0.len() < MAX_GROUPS) {
+                Some(status) => {
+                    let group = (key.0, key.1, status.to_owned());
+                    let alike = self.0.range(&group..).take_while(|((kind, outcome, message), _)| {
+                        (*kind, *outcome) == (key.0, key.1) && message.starts_with(status)
+                    });
+                    if is_full || alike.count() >= MAX_OF_A_STATUS {
+                        key = group;
+                    }
+                }
+                None if is_full => key.2 = "other errors".to_owned(),
+                None => {}
+            }
         }
         let at_s = operation.done_s().unwrap_or(operation.due_s());
         let error = self.0.entry(key).or_insert_with_key(|(_, _, message)| ErrorCount {
@@ -83,5 +101,25 @@ impl Errors {
         let mut errors: Vec<ErrorCount> = self.0.into_values().collect();
         errors.sort_by_key(|error| std::cmp::Reverse(error.count));
         errors
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_with_endless_variety_keep_their_status() {
+        let mut errors = Errors::default();
+        let operation = Operation::new(OperationId::own(0), OutcomeKind::Failed, 0, Some(0), Some(1));
+        for status in ["404 Not Found", "500 Internal Server Error"] {
+            for number in 0..400 {
+                let id = "x".repeat(number / 20) + &"y".repeat(number % 20);
+                errors.end(&operation, &Outcome::Failed(format!("{status}: no z{id}")));
+            }
+        }
+        let errors = errors.finish();
+        let largest = Vec::from_iter(errors[..2].iter().map(|error| (&error.example[..3], error.count)));
+        assert_eq!((largest, errors.len()), (vec![("404", 390), ("500", 390)], 22));
     }
 }

@@ -56,6 +56,7 @@ use loadgen_record::{
     resources::{self, ResourceSample, Resources},
     statuses::{self, StatusCount},
     table::Storage,
+    traffic::{self, Traffic},
     untrusted,
 };
 use loadgen_scenario::Scenario;
@@ -169,6 +170,10 @@ pub struct RunDirectory {
     pub recorded_interruptions: Vec<Interruption>,
     /// The HTTP responses by operation and status.
     pub statuses: Vec<StatusCount>,
+    /// The phases and bytes of HTTP requests.
+    pub traffic: Traffic,
+    /// Each flow as one operation. Its steps are in the history.
+    pub flows: Vec<Operation>,
     /// What became of the user's own rules and commands.
     pub properties: Properties,
 }
@@ -284,6 +289,8 @@ impl RunDirectory {
             kept: kept(path),
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
+            traffic: Traffic::read(path)?,
+            flows: traffic::read_flows(path, &scenario)?,
             properties: Properties::read(path)?,
             problems,
             recorded_interruptions,
@@ -322,6 +329,8 @@ impl RunDirectory {
             exits: BTreeMap::new(),
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
+            traffic: Traffic::default(),
+            flows: Vec::new(),
             properties: Properties::default(),
         }
     }

@@ -15,17 +15,17 @@ use super::{
 /// Fifty requests. How fast they are answered is not tested.
 const SHORT: [&str; 4] = ["--rate=50", "--duration=1s", "--arrival=constant", "--set=pass.implied=[]"];
 
-fn load(project: &Project, url: &str, options: &[&str]) -> Run {
+pub(super) fn load(project: &Project, url: &str, options: &[&str]) -> Run {
     project.run_file(&format!("--url={url}"), &[&SHORT, options].concat())
 }
 
-fn project(scenario: &str) -> Project {
+pub(super) fn project(scenario: &str) -> Project {
     let project = Project::empty();
     fs::write(project.path().join("scenario.toml"), format!("version = 1\n{scenario}")).unwrap();
     project
 }
 
-fn run(project: &Project, server: &Server, options: &[&str]) -> Run {
+pub(super) fn run(project: &Project, server: &Server, options: &[&str]) -> Run {
     project.run(&[&SHORT[..], &["--url", &server.url], options].concat())
 }
 
@@ -233,7 +233,7 @@ fn a_response_that_a_rule_cannot_read_is_an_error_and_the_verdict_names_it() {
     assert_eq!(server.take().len(), 50);
 }
 
-fn files_with(folder: &Path, text: &str) -> Vec<String> {
+pub(super) fn files_with(folder: &Path, text: &str) -> Vec<String> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let found = paths.flat_map(|path| match fs::read(&path) {
         Ok(bytes) => {

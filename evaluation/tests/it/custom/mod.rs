@@ -12,6 +12,7 @@ mod disk_faults;
 mod evidence;
 mod examples;
 mod findings;
+mod flows;
 mod hunt;
 mod isolated;
 mod load_testing;

@@ -147,6 +147,12 @@ async fn answer(request: Request<Incoming>, seen: Seen) -> Result<Response<Full<
         }
         "/flaky" if count % 5 == 0 => (response.status(if count % 10 == 0 { 503 } else { 500 }), Vec::new()),
         "/moved" => (response.status(303).header("location", "/"), Vec::new()),
+        "/enter" => {
+            let response = response.status(302).header("location", "/page");
+            (response.header("set-cookie", format!("user=u{count}")), Vec::new())
+        }
+        "/page" => (response, format!("<p><a href='/item?{count}'>new</a></p>{}", " ".repeat(20_000)).into()),
+        "/grpc" => (response.header("grpc-status", "5"), Vec::new()),
         "/echo" => (response.status(400), echo.into()),
         "/silent" if count % 5 == 0 => std::future::pending().await,
         _ => (response, b"null".to_vec()),

@@ -42,6 +42,7 @@ pub mod statistics;
 pub mod statuses;
 #[doc(hidden)]
 pub mod table;
+pub mod traffic;
 pub mod untrusted;
 
 use bounds::Bounds;
@@ -105,6 +106,15 @@ pub mod file {
     /// The HTTP responses by operation and status: [`super::statuses::StatusCount`].
     #[doc(hidden)]
     pub const STATUSES: &str = "statuses.csv";
+    /// The phases and bytes of HTTP requests: [`super::traffic::Timing`].
+    #[doc(hidden)]
+    pub const TIMINGS: &str = "timings.csv";
+    /// How often success rules applied: [`super::traffic::RuleMatches`].
+    #[doc(hidden)]
+    pub const MATCHES: &str = "matches.csv";
+    /// Each flow as one operation, in the format of [`HISTORY`].
+    #[doc(hidden)]
+    pub const FLOWS: &str = "flows.bin";
     /// How long writes spent in each stage: [`super::StageSample`].
     pub const STAGES: &str = "stages.csv";
     /// The directory of each node at the end: [`super::Readback`].

@@ -12,7 +12,8 @@ use std::{
 use loadgen_scenario::custom::OperationNames;
 
 use crate::{
-    Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses, untrusted,
+    Counted, HistoryReader, HistoryWriter, LatencyLines, LatencyLog, RecordError, file, statuses,
+    traffic::Traffic, untrusted,
 };
 
 /// The maximum size of a log of latencies, bytes: one line for each second and tag, for a day.
@@ -40,6 +41,11 @@ pub fn merge_named(
 ) -> Result<Counted, RecordError> {
     let counts = parts.iter().map(|part| statuses::read(part)).collect::<Result<Vec<_>, _>>()?;
     statuses::write(run, counts.concat())?;
+    Traffic::write(run, &parts.iter().map(|part| Traffic::read(part)).collect::<Result<Vec<_>, _>>()?)?;
+    let flows = there(parts, file::FLOWS)?;
+    if !flows.is_empty() {
+        merge_histories(&flows, &run.join(file::FLOWS))?;
+    }
     let whole = merge_histories(&there(parts, file::HISTORY)?, &run.join(file::HISTORY))?;
     merge_latencies(&there(parts, file::LATENCY)?, &run.join(file::LATENCY), started, names)?;
     Ok(whole)

@@ -33,6 +33,17 @@ pub struct Load {
     pub images: Images,
     /// Whether users ask all nodes at once, instead of only the leader.
     pub multicast: bool,
+    /// The operations of the mix that are flows.
+    pub flows: BTreeMap<OperationId, FlowLoad>,
+}
+
+/// What a flow adds to the load.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FlowLoad {
+    /// Its requests.
+    pub steps: Vec<OperationId>,
+    /// The sum of its mean think times.
+    pub think: Duration,
 }
 
 impl Load {
@@ -78,9 +89,39 @@ impl Load {
         peers.into_iter().any(|kind| self.sends(kind))
     }
 
-    /// Whether an operation has a weight above zero.
+    /// Whether an operation has a weight above zero, or is a step of a flow that has.
     pub fn sends(&self, operation: impl Into<OperationId>) -> bool {
-        self.mix.get(&operation.into()).is_some_and(|weight| *weight > 0)
+        self.weight(operation.into()) > 0.0
+    }
+
+    /// The weight of an operation, with those of the flows of which it is a step.
+    fn weight(&self, operation: OperationId) -> f64 {
+        let own = |id| self.mix.get(&id).copied().map_or(0.0, f64::from);
+        let times = |flow: &FlowLoad| flow.steps.iter().filter(|step| **step == operation).count() as f64;
+        own(operation) + self.flows.iter().map(|(id, flow)| own(*id) * times(flow)).sum::<f64>()
+    }
+
+    /// How often an operation occurs for each arrival, on average.
+    pub fn share(&self, operation: OperationId) -> f64 {
+        self.weight(operation) / self.mix.values().copied().map(f64::from).sum::<f64>()
+    }
+
+    /// The mean number of requests for each arrival. Only flows make it more than 1.
+    pub fn requests_per_arrival(&self) -> f64 {
+        1.0 + self
+            .flows
+            .iter()
+            .map(|(id, flow)| self.share(*id) * (flow.steps.len() as f64 - 1.0))
+            .sum::<f64>()
+    }
+
+    /// Whether flows would occupy half of the users at the highest rate, if each request took `latency_s`. Random arrivals
+    /// may then find none free.
+    pub fn is_short_of_users(&self, latency_s: f64) -> bool {
+        let peak = self.stages.iter().map(|stage| stage.rate_from.max(stage.rate_to)).fold(0.0, f64::max);
+        let length_s = |flow: &FlowLoad| flow.think.as_secs_f64() + latency_s * flow.steps.len() as f64;
+        let busy: f64 = self.flows.iter().map(|(id, flow)| peak * self.share(*id) * length_s(flow)).sum();
+        2.0 * busy >= f64::from(self.clients.min(self.max_in_flight))
     }
 
     /// The operations that show whether the system takes writes; all, if the load only reads.
@@ -101,10 +142,8 @@ impl Load {
         let rate = self.stages.iter().map(Stage::operations).sum::<f64>() / self.length().as_secs_f64();
         let min_share = MIN_SHARE.min(MIN_PER_SECOND / rate);
         let total: f64 = self.mix.values().copied().map(f64::from).sum();
-        let own = self
-            .mix
-            .iter()
-            .filter(|(_, weight)| self.mix.len() <= FEW || f64::from(**weight) >= min_share * total);
+        let own =
+            self.mix.iter().filter(|(id, _)| self.mix.len() <= FEW || self.weight(**id) >= min_share * total);
         own.map(|(id, _)| *id).chain(OperationKind::KNOWN.map(Into::into)).collect()
     }
 
@@ -130,7 +169,10 @@ impl Load {
     /// Operations in warm-up stages and during the set-up are not.
     pub fn is_measured(&self, due_ns: i64) -> bool {
         let due = u64::try_from(due_ns).ok().map(Duration::from_nanos);
-        due.and_then(|due| self.stage_at(due)).is_some_and(|(stage, _)| !stage.warmup)
+        // Flows go on after the last stage.
+        let last = || self.stages.last().filter(|_| !self.flows.is_empty());
+        due.and_then(|due| self.stage_at(due).map(|(stage, _)| stage).or_else(last))
+            .is_some_and(|stage| !stage.warmup)
     }
 
     /// The rate at the time `at` from the start of the first stage, operations per second; 0 after the last one.

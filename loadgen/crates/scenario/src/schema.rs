@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    custom::{actions, checks, client, logs, node, request, timeouts, workload},
+    custom::{actions, checks, client, flow, form, logs, node, request, timeouts, workload},
     keys::{Key, REQUIRED, Table},
     tables::{self, chaos, cluster, fault, hosts, hunt, load, pass, system},
 };
@@ -70,6 +70,8 @@ pub fn tables() -> Vec<&'static Table> {
         request::DataKeys::table(),
         request::RequestKeys::table(),
         request::ResponseKeys::table(),
+        form::UploadKeys::table(),
+        flow::FlowKeys::table(),
         workload::WorkloadKeys::table(),
         checks::CheckKeys::table(),
         logs::LogKeys::table(),

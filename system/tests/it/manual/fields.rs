@@ -52,6 +52,8 @@ pub fn run_fields(root: &Path) -> String {
         ("nodes.csv", "NodeSample"),
         ("resources.csv", "ResourceSample"),
         ("statuses.csv", "StatusCount"),
+        ("timings.csv", "Timing"),
+        ("matches.csv", "RuleMatches"),
         ("machine.csv", "MachineSample"),
         ("stages.csv", "StageSample"),
     ] {

@@ -52,7 +52,9 @@ pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &Limit
             Metric::Fault { index, .. } => finding.fault = index,
             Metric::OkRatio | Metric::Count(_) | Metric::Latency { .. } if report.samples == 0 => {
                 let windows = Windows::of(run, failovers);
-                let mut due = windows.select(run, limit.window);
+                let mut due = windows
+                    .select(run, limit.window)
+                    .chain(run.flows.iter().copied().filter(|flow| windows.contains(flow, limit.window)));
                 let was_due = due.any(|operation| limit.operation.is_none_or(|kind| kind == operation.kind));
                 finding.variant = (!was_due).then_some(Variant::NothingDue);
             }

@@ -10,7 +10,7 @@ use std::cell::OnceCell;
 use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::interruption::Cause;
 pub use loadgen_record::limit::LimitReport;
-use loadgen_record::limit::{Exclusions, LATEST_MS, Population, Stalls, unstalled_elections};
+use loadgen_record::limit::{Exclusions, LATEST_MS, Population, Stalls, flows, unstalled_elections};
 use loadgen_scenario::OutcomeKind;
 use loadgen_scenario::{Comparison, Implied, Limit, Metric, Window};
 
@@ -65,6 +65,10 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
     let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
     let lateness = OnceCell::new();
     let measure = |limit: &Limit, place: usize, stalls: &Stalls| {
+        let due = run.flows.iter().filter(|flow| windows.contains(flow, limit.window));
+        if let Some(measured) = flows::measure(limit, due, &run.scenario, stalls) {
+            return measured;
+        }
         let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };
         match limit.metric {
             Metric::Fault { index, figure } => fault_figure(limit, delays(), failovers, index, figure),
@@ -92,6 +96,7 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
 
 fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let mut reports = measure_all(run, failovers);
+    flows::excuse_lack_of_users(&mut reports, &run.flows, &run.scenario);
     // A count that is too low might have been reached later, unless the run was aborted because it could not.
     if run.interruptions().first().is_some_and(|first| first.cause != Cause::Aborted) {
         for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {

@@ -52,6 +52,9 @@ impl Evidence<'_> {
         let needed = self.figures.throughput * self.unloaded_ms? / 1e3;
         let is_full = |slots: u32| needed >= FULL_SHARE * f64::from(slots);
         let load = &scenario.load;
+        if self.figures.shed > 0 && load.is_short_of_users(self.unloaded_ms? / 1e3) {
+            return Some(format!("its {} users were all busy; raise load.clients", load.clients));
+        }
         if self.figures.shed > 0 && is_full(load.max_in_flight) {
             return Some(format!(
                 "it shed requests beyond {} in flight; raise load.max_in_flight",

@@ -14,12 +14,7 @@ use loadgen_record::quantity::{latency, percent};
 use loadgen_scenario::Metric;
 use maud::html;
 
-use super::{
-    figures::Figures,
-    search::Outcome,
-    step::Step,
-    summary::{Summary, number},
-};
+use super::{figures::Figures, plan::number, search::Outcome, step::Step, summary::Summary};
 
 const HTML: &str = "capacity.html";
 const CSV: &str = "capacity.csv";

@@ -36,7 +36,7 @@ use self::{
     plan::Plan,
     search::{Outcome, Search},
     step::Step,
-    summary::{End, Summary, per_second},
+    summary::{End, Summary},
 };
 
 /// The folder of the run directories.
@@ -131,7 +131,7 @@ impl Runner {
     fn search(&mut self) -> anyhow::Result<End> {
         console::remark(format_args!(
             "searching for the capacity from {}; Ctrl-C reports what is known",
-            per_second(self.plan.range.first)
+            self.plan.per_second(self.plan.range.first)
         ));
         while let Some(rate) = self.search.next(self.plan.range) {
             if self.steps.len() == MAX_STEPS {
@@ -152,16 +152,19 @@ impl Runner {
                 custom.node.skip_prepare();
             }
             let number = self.steps.len() + 1;
-            console::remark(escape::line(&format!("step {number}: {}", summary::describe(&step))));
+            console::remark(escape::line(&format!(
+                "step {number}: {}",
+                summary::describe(&step, &self.plan)
+            )));
             let reason = step.reason.clone().unwrap_or_default();
             let was_invalid = self.steps.last().is_some_and(|last| last.outcome == Outcome::Invalid);
             let end = match step.outcome {
                 Outcome::Violation => {
                     data.keep();
-                    Some(End::Violation(format!("at {}, {reason}", per_second(rate))))
+                    Some(End::Violation(format!("at {}, {reason}", self.plan.per_second(rate))))
                 }
                 Outcome::Invalid if was_invalid => {
-                    Some(End::Aborted(format!("at {}, {reason}", per_second(rate))))
+                    Some(End::Aborted(format!("at {}, {reason}", self.plan.per_second(rate))))
                 }
                 _ => None,
             };
@@ -238,7 +241,7 @@ impl Runner {
                 return Some(End::Violation(format!(
                     "the system had not recovered {} s after a step at {}: {state}",
                     DRAIN_TIMEOUT.as_secs(),
-                    per_second(last.rate)
+                    self.plan.per_second(last.rate)
                 )));
             }
             if attempt == 0 {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use loadgen_record::quantity::thousands;
 use loadgen_run::cli::StageOptions;
 use loadgen_scenario::{
     Arrival, Driver, Implied, Limit, Load, Metric, OutcomeKind, Scenario, Stage, When, Window,
@@ -71,13 +72,18 @@ impl Plan {
         Ok(plan)
     }
 
+    /// A rate with its unit.
+    pub(super) fn per_second(&self, rate: f64) -> String {
+        let load = &self.base.load;
+        let has_flows = load.flows.keys().any(|flow| load.sends(*flow));
+        format!("{} {}/s", number(rate), if has_flows { "flows" } else { "requests" })
+    }
+
     /// The length of the measured part of a step.
     pub(super) fn length(&self, rate: f64) -> Duration {
-        let mix = &self.base.load.mix;
-        let total: f64 = mix.values().copied().map(f64::from).sum();
-        let weights = self.base.pass.limits.iter().filter_map(|limit| mix.get(&limit.operation?));
-        let rarest = weights.filter(|weight| **weight > 0).min();
-        let requests = rarest.map_or(0.0, |weight| MIN_LIMITED_REQUESTS * total / f64::from(*weight));
+        let limited = self.base.pass.limits.iter().filter_map(|limit| limit.operation);
+        let shares = limited.map(|operation| self.base.load.share(operation)).filter(|share| *share > 0.0);
+        let requests = shares.reduce(f64::min).map_or(0.0, |rarest| (MIN_LIMITED_REQUESTS / rarest).round());
         self.duration.unwrap_or_else(|| STEP.max(time_for(requests.max(MIN_REQUESTS), rate)))
     }
 
@@ -87,7 +93,9 @@ impl Plan {
         scenario.seed ^= repetition as u64;
         // With a ramp, neither a cold start nor a failover leaves a backlog for the measured part.
         let warmup = Stage { length: self.warmup, rate_from: rate / 10.0, rate_to: rate, warmup: true };
-        let stages = [warmup, steady(rate, self.length(rate))];
+        // The last steps of flows only reach the rate after all think times.
+        let think = self.base.load.flows.values().map(|flow| flow.think).max().unwrap_or_default();
+        let stages = [warmup, Stage { warmup: true, ..steady(rate, think) }, steady(rate, self.length(rate))];
         scenario.load.stages = stages.into_iter().filter(|stage| !stage.length.is_zero()).collect();
         scenario
     }
@@ -112,6 +120,10 @@ fn meets_earlier_data(scenario: &Scenario) -> bool {
     let names_run =
         placeholders.any(|code| code.split(|c: char| !c.is_alphanumeric()).any(|word| word == "run"));
     ModelSpec::of(custom.workload.model).is_checked() && !custom.client.has_setup && !names_run
+}
+
+pub(super) fn number(rate: f64) -> String {
+    if rate >= 100.0 { thousands(rate.round() as u64) } else { ((rate * 1e3).round() / 1e3).to_string() }
 }
 
 fn steady(rate: f64, length: Duration) -> Stage {

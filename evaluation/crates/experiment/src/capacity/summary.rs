@@ -6,10 +6,10 @@ use evaluation_analysis::verdict::Verdict;
 use evaluation_report::{ci, terminal};
 use evaluation_run::escape;
 use humantime::format_duration;
-use loadgen_record::quantity::{counted, percent, thousands};
+use loadgen_record::quantity::{counted, percent};
 
 use super::{
-    plan::Plan,
+    plan::{Plan, number},
     search::{Bounds, Outcome},
     step::Step,
 };
@@ -70,7 +70,10 @@ impl Summary {
             }
             (End::Complete, None, Some(rate)) if rate <= self.plan.range.lowest => {
                 let why = self.reason(rate, Outcome::NotMet).unwrap_or_default();
-                return (Verdict::Fail, format!("even at the lowest rate, {}, {why}", per_second(rate)));
+                return (
+                    Verdict::Fail,
+                    format!("even at the lowest rate, {}, {why}", self.plan.per_second(rate)),
+                );
             }
             _ if generator.is_some() => "the load generator was the bottleneck",
             _ => "steps disagreed or were undecided",
@@ -87,11 +90,11 @@ impl Summary {
         Some(match self.bounds.not_met {
             Some(not_met) => format!(
                 "{} (upper bound {}, +{}){faults}",
-                per_second(met),
+                self.plan.per_second(met),
                 number(not_met),
                 percent(not_met / met - 1.0)
             ),
-            None => format!("at least {}{faults}", per_second(met)),
+            None => format!("at least {}{faults}", self.plan.per_second(met)),
         })
     }
 
@@ -124,7 +127,7 @@ impl Summary {
             let rate = rate?;
             let step = self.at(rate).rfind(|step| step.outcome == outcome)?;
             let what = step.reason.clone().unwrap_or_else(|| step.figures.describe());
-            Some(format!("{} in {}: {what}", per_second(rate), self.share(rate, outcome)))
+            Some(format!("{} in {}: {what}", self.plan.per_second(rate), self.share(rate, outcome)))
         };
         let shares = unsteady
             .iter()
@@ -136,7 +139,7 @@ impl Summary {
             let generator = step.figures.generator_cpu_percent?;
             Some(format!(
                 "at {}, this machine was {machine} % busy; the load generator used {generator} %",
-                per_second(step.rate)
+                self.plan.per_second(step.rate)
             ))
         });
         let has_faults = !self.plan.base.faults.is_empty();
@@ -219,15 +222,7 @@ impl Summary {
 }
 
 /// A step in one line.
-pub(super) fn describe(step: &Step) -> String {
+pub(super) fn describe(step: &Step, plan: &Plan) -> String {
     let what = step.reason.clone().unwrap_or_else(|| step.figures.describe());
-    format!("{}: {}: {what}", per_second(step.rate), step.outcome.name().replace('_', " "))
-}
-
-pub(super) fn number(rate: f64) -> String {
-    if rate >= 100.0 { thousands(rate.round() as u64) } else { ((rate * 1e3).round() / 1e3).to_string() }
-}
-
-pub(super) fn per_second(rate: f64) -> String {
-    format!("{} requests/s", number(rate))
+    format!("{}: {}: {what}", plan.per_second(step.rate), step.outcome.name().replace('_', " "))
 }

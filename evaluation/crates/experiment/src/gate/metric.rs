@@ -242,13 +242,7 @@ impl Profile {
         Self {
             names: scenario.operation_names().only_own(),
             has_unknown_noise: !scenario.system().has_known_noise,
-            sent: scenario
-                .load
-                .mix
-                .iter()
-                .filter(|(_, weight)| **weight > 0)
-                .map(|(kind, _)| *kind)
-                .collect(),
+            sent: scenario.load.mix.keys().copied().filter(|kind| scenario.load.sends(*kind)).collect(),
             coarse: BTreeSet::new(),
         }
     }

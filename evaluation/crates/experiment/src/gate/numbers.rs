@@ -144,9 +144,14 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
     }
     values.extend(measured.latencies.quantile_ms(0.99).map(|ms| (Metric::Tail, ms)));
     let min_answers = if run.scenario.system().has_known_noise { MIN_ANSWERS } else { MIN_CUSTOM_ANSWERS };
-    let mut each: BTreeMap<_, _> =
-        assessment.by_operation.keys().map(|kind| (kind, LatencyRecorder::new(run.precision()))).collect();
-    for operation in run.rows_after_warmup() {
+    let mut each: BTreeMap<_, _> = assessment
+        .by_operation
+        .keys()
+        .chain(run.scenario.load.flows.keys())
+        .map(|kind| (kind, LatencyRecorder::new(run.precision())))
+        .collect();
+    let flows = run.flows.iter().copied().filter(|flow| run.scenario.load.is_measured(flow.due_ns));
+    for operation in run.rows_after_warmup().chain(flows) {
         if let Some(latencies) = each.get_mut(&operation.kind) {
             latencies.add(operation.latency_ns());
         }

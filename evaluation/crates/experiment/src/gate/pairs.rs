@@ -51,10 +51,9 @@ impl JudgedRun {
             profile.coarse.extend((answers < TAIL_ANSWERS).then_some(Metric::Tail));
             let cpu_ms = value(Metric::Processor) * answers;
             profile.coarse.extend((cpu_ms < RESOLVED_CPU_MS).then_some(Metric::Processor));
-            let mix = &run.scenario.load.mix;
-            let total: f64 = mix.values().copied().map(f64::from).sum();
-            for (kind, weight) in mix {
-                let is_rare = answers * f64::from(*weight) / total < MIN_ANSWERS as f64;
+            let load = &run.scenario.load;
+            for kind in load.mix.keys() {
+                let is_rare = answers * load.share(*kind) / load.requests_per_arrival() < MIN_ANSWERS as f64;
                 let is_short = value(Metric::Median(*kind)) < RESOLVED_LATENCY_MS;
                 profile.coarse.extend((is_rare || is_short).then_some(Metric::Median(*kind)));
             }

@@ -317,6 +317,15 @@ pub(crate) struct AddedFields {
     /// The user's own rules, the worst first; only if there are any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     properties: Vec<PropertyResult>,
+    /// The figures of each flow; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    flows: Vec<crate::traffic::FlowFigures>,
+    /// The phases and bytes of each request; only with HTTP templates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    timings: Vec<loadgen_record::traffic::Timing>,
+    /// Where the scenario may not do what was meant; only if there are any.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 /// A row of `properties.csv` with its result.
@@ -334,6 +343,9 @@ impl AddedFields {
         Self {
             findings: assessment.findings.iter().map(Finding::of).collect(),
             statuses: run.statuses.clone(),
+            flows: crate::traffic::FlowFigures::all(run),
+            timings: run.traffic.timings.clone(),
+            warnings: crate::traffic::warnings(run),
             properties: (run.properties.all.iter().cloned())
                 .map(|property| PropertyResult { result: property.status(), property })
                 .collect(),

@@ -14,7 +14,10 @@ use loadgen_record::{
 use loadgen_scenario::{HistoryCheck, OutcomeKind, custom::OperationNames};
 
 use super::Detail;
-use crate::words;
+use crate::{
+    traffic::{self, FlowFigures},
+    words,
+};
 
 /// How many entries of a list a brief summary shows.
 const FEW: usize = 3;
@@ -37,6 +40,8 @@ pub(super) fn all(
         ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
         ("latency", latencies(assessment, names)),
+        ("flows", run.map(FlowFigures::all).iter().flatten().map(FlowFigures::line).collect()),
+        ("http", run.map(traffic::totals).unwrap_or_default()),
         ("slowest", slowest(assessment, detail, names)),
         (if hit_leader { "failover" } else { "faults" }, faults(assessment, detail, names)),
         ("evidence", run.map(|run| evidence(run, detail)).unwrap_or_default()),
@@ -47,6 +52,7 @@ pub(super) fn all(
         ("limits", limits(assessment, false, detail)),
         ("implied", limits(assessment, true, detail)),
         ("data", Vec::from_iter(failed.and_then(crate::finding::data).map(str::to_owned))),
+        ("warning", shorten(run.into_iter().flat_map(traffic::warnings), detail)),
         ("note", notes(assessment, failed)),
     ];
     let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log);

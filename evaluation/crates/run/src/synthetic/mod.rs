@@ -113,6 +113,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             distance: Default::default(),
         },
         load: Load {
+            flows: Default::default(),
             clients: 256,
             generators: 1,
             from: Origin::Outside,

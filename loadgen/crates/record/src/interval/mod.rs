@@ -7,7 +7,7 @@ mod times;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    reasons::{Reasons, reason},
+    reasons::{Reasons, reason, status_of},
     times::Times,
 };
 use loadgen_scenario::{OperationId, OutcomeKind};

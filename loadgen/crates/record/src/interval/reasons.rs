@@ -69,15 +69,34 @@ pub fn reason(outcome: &Outcome) -> Option<String> {
     {
         text = format!("{before}{after}");
     }
-    // An HTTP status at the start tells errors apart.
-    let is_status = |word: &str| word.len() == 3 && word.parse::<u16>().is_ok();
-    let word = |(index, word): (usize, &str)| match index == 0 && is_status(word.trim_end_matches(':')) {
+    let has_status = status_of(&text).is_some();
+    let text = without_ids(&text, has_status);
+    let word = |(index, word): (usize, &str)| match index == 0 && has_status {
         true => word.to_owned(),
         false => alike(word),
     };
     let words: Vec<String> = text.split_whitespace().enumerate().map(word).collect();
     let told = words.join(" ").replace("within some time", "in time").replace(" after some time", "");
     Some(told.chars().filter(|c| !veil_types::is_unprintable(*c)).take(200).collect())
+}
+
+/// The HTTP status with which a reason begins, such as `404 Not Found`. It tells errors apart.
+pub fn status_of(reason: &str) -> Option<&str> {
+    let head = reason.split(':').next()?;
+    head.split_whitespace().next().filter(|code| code.len() == 3 && code.parse::<u16>().is_ok()).map(|_| head)
+}
+
+/// Replaces UUIDs, and in an HTTP response any longer mix of letters and digits.
+fn without_ids(text: &str, is_response: bool) -> String {
+    let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_';
+    let parts = text.split_inclusive(is_separator).flat_map(|part| {
+        let (word, separator) = part.split_at(part.trim_end_matches(is_separator).len());
+        let is_hex = word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        let is_mixed = word.contains(char::is_numeric) && !is_time(word);
+        let is_id = (is_hex && word.len() == 36) || (is_response && word.len() >= 6 && (is_hex || is_mixed));
+        [if is_id { "N" } else { word }, separator]
+    });
+    parts.collect()
 }
 
 /// A word of a reason, or its replacement if it is a node, a time or a number.
@@ -137,6 +156,8 @@ mod tests {
                 "n2: busy: 1024 tasks are waiting, the limit is 1024",
                 "a node: busy: N tasks are waiting, the limit is N",
             ),
+            ("404 Not Found: no order \"ord_9fKx2\"", "404 Not Found: no order \"N\""),
+            ("lost 123e4567-e89b-42d3-a456-426614174000.", "lost N."),
             ("u0000007\u{1b}[1m has no views left", "uN[Nm has no views left"),
         ] {
             assert_eq!(reason(&Outcome::Unknown(why.to_owned())).as_deref(), Some(told));

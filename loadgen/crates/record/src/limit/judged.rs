@@ -4,7 +4,7 @@ use std::{cell::OnceCell, path::Path};
 
 use loadgen_scenario::{Implied, Limit, Metric, Scenario};
 
-use super::{Exclusions, LATEST_MS, LimitReport, Population, Recordings, Stalls, unstalled_elections};
+use super::{Exclusions, LATEST_MS, LimitReport, Population, Recordings, Stalls, flows, unstalled_elections};
 use crate::{
     Manifest, Operations, RecordError, file, read_events, read_machine_samples, read_node_samples,
     resources::{self, Resources},
@@ -77,8 +77,13 @@ impl Judged {
         let is_late = latest_ms > LATEST_MS
             && !stalls.locates(latest_ms)
             && scenario.pass.implied.contains(&Implied::InTime);
+        let ended = crate::traffic::read_flows(folder, scenario)?;
         let judge = |limit: &Limit| {
             let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
+                let due = ended.iter().filter(|flow| scenario.load.is_measured(flow.due_ns));
+                if let Some(measured) = flows::measure(limit, due, scenario, stalls) {
+                    return measured;
+                }
                 let count = || Population::of_scenario(measured(), scenario, stalls, storage.precision());
                 match limit.metric {
                     Metric::Elections => unstalled_elections(&events, stalls),
@@ -92,7 +97,9 @@ impl Judged {
             report
         };
         let limits = known.into_iter().map(|limit| resources.judge(limit).unwrap_or_else(|| judge(limit)));
-        Ok(Self { limits: limits.collect(), not_judged })
+        let mut limits = Vec::from_iter(limits);
+        flows::excuse_lack_of_users(&mut limits, &ended, scenario);
+        Ok(Self { limits, not_judged })
     }
 
     /// Those that certainly do not hold.

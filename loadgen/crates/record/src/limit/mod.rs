@@ -2,6 +2,7 @@
 //! faults.
 
 mod exclusions;
+pub mod flows;
 mod judged;
 mod measured;
 mod own_load;

@@ -41,6 +41,7 @@ fn tell(folder: &Path, json: bool) -> anyhow::Result<u8> {
             source.name()
         ));
     }
+    loadgen_record::traffic::Traffic::read(folder)?.warnings().for_each(console::aside);
     let code = exit_code(&judged, manifest.complete && doubts.is_empty() && open.is_empty());
     if json {
         let told = serde_json::json!({

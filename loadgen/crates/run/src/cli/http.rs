@@ -1,6 +1,6 @@
 //! `--url` and curl's options, as changes of a scenario.
 
-use std::{ffi::OsStr, fs::File, io, path::Path};
+use std::{collections::BTreeMap, ffi::OsStr, fs::File, io, path::Path};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::{
@@ -43,7 +43,8 @@ pub(super) struct HttpArgs {
     /// Use the method HEAD.
     #[arg(short = 'I', requires = "url", conflicts_with_all = ["file", "request"], help_heading = HEADING)]
     headers_only: bool,
-    /// A header, such as 'Accept: text/html', or @FILE with one on each line. Can be given several times.
+    /// A header, such as 'Accept: text/html', or @FILE with one on each line. 'Accept:' leaves it out. Can be given several
+    /// times.
     #[arg(short = 'H', long, value_name = "'NAME: VALUE'", help_heading = HEADING)]
     header: Vec<String>,
     /// The body, or @FILE without its line breaks. Several are joined by &. The default content type is JSON for a
@@ -56,13 +57,17 @@ pub(super) struct HttpArgs {
     /// The body, or @FILE byte for byte.
     #[arg(long, value_name = "DATA", allow_hyphen_values = true, requires = "url", conflicts_with_all = ["file", "data", "data_raw"], help_heading = HEADING)]
     data_binary: Option<String>,
+    /// A field of a multipart form: NAME=VALUE, NAME=<FILE for a file's text, or NAME=@FILE to upload it, optionally with
+    /// ;type=TYPE and ;filename=NAME. Can be given several times.
+    #[arg(short = 'F', long, value_name = "NAME=CONTENT", requires = "url", conflicts_with_all = ["file", "data", "data_raw", "data_binary"], help_heading = HEADING)]
+    form: Vec<String>,
     /// The credentials for basic authentication.
     #[arg(short, long, value_name = "USER:PASSWORD", help_heading = HEADING)]
     user: Option<String>,
     /// The header User-Agent.
     #[arg(short = 'A', long, value_name = "NAME", help_heading = HEADING)]
     user_agent: Option<String>,
-    /// The header Cookie.
+    /// The header Cookie; without =, a file that `curl -c` wrote, with the cookies that each user starts with.
     #[arg(short = 'b', long, value_name = "NAME=VALUE", help_heading = HEADING)]
     cookie: Option<String>,
     /// How long a request may take, for instance 500ms.
@@ -134,6 +139,7 @@ impl HttpArgs {
     pub(super) fn scenario(&self, url: &Url) -> Result<ScenarioText, ScenarioError> {
         let mut request = Table::new();
         request.extend(self.body()?.map(|(key, body)| (key.to_owned(), body.into())));
+        request.extend(self.form()?);
         let usual = if request.is_empty() { "GET" } else { "POST" };
         let method = self.request.as_deref().unwrap_or(if self.headers_only { "HEAD" } else { usual });
         if method.is_empty() || !method.chars().all(|c| c.is_ascii_alphabetic() || c == '-') {
@@ -146,7 +152,7 @@ impl HttpArgs {
         let is_json_file =
             request.get("body_file").and_then(Value::as_str).is_some_and(|file| file.ends_with(".json"));
         let has_type = self.headers()?.keys().any(|name| name == "content-type");
-        if !request.is_empty() && !is_json && !is_json_file && !has_type {
+        if !request.is_empty() && !is_json && !is_json_file && !has_type && self.form.is_empty() {
             request.insert("headers".to_owned(), table("content-type", "application/x-www-form-urlencoded"));
         }
         let target = Template::escape(&url[Position::BeforePath..Position::AfterQuery]);
@@ -157,6 +163,31 @@ impl HttpArgs {
             ("client".to_owned(), table("http", table(&method.to_lowercase(), request))),
         ]);
         Ok(ScenarioText::generated("--url", format!("{SCENARIO}{tables}")))
+    }
+
+    /// The keys of a request for `--form`.
+    fn form(&self) -> Result<Table, ScenarioError> {
+        let mut tables = BTreeMap::<_, BTreeMap<_, Vec<Value>>>::new();
+        for field in &self.form {
+            let (name, content) = field
+                .split_once('=')
+                .ok_or_else(|| invalid("--form", "has no =", "NAME=VALUE or NAME=@FILE"))?;
+            let (key, value) = match content.split_at_checked(1) {
+                Some(("@", file)) => ("files", upload(file)?),
+                Some(("<", file)) => ("form", Template::escape(&read(file)?).into()),
+                _ if content.contains(";type=") => {
+                    return Err(invalid("--form", "gives a type to a text", "NAME=@FILE;type=TYPE"));
+                }
+                _ => ("form", Template::escape(unquoted(content)).into()),
+            };
+            tables.entry(key).or_default().entry(name).or_default().push(value);
+        }
+        let multipart = (!tables.is_empty()).then(|| ("multipart".to_owned(), Value::from(true)));
+        Ok(tables
+            .into_iter()
+            .map(|(key, fields)| (key.to_owned(), Value::from(fields)))
+            .chain(multipart)
+            .collect())
     }
 
     /// The key of the body in a request, and its value.
@@ -208,6 +239,10 @@ impl HttpArgs {
                     invalid("--header", "has no colon", "NAME: VALUE, such as 'Accept: text/html'")
                 })?;
             let name = name.trim_start_matches('\u{feff}').trim().to_ascii_lowercase();
+            if value.trim().is_empty() && line.contains(':') {
+                headers.insert(name, false.into());
+                continue;
+            }
             let value = Template::escape(value.trim());
             let separator = if name == "cookie" { "; " } else { ", " };
             let earlier = headers.get(&name).and_then(Value::as_str);
@@ -215,9 +250,11 @@ impl HttpArgs {
                 earlier.map_or_else(|| value.clone(), |earlier| format!("{earlier}{separator}{value}"));
             headers.insert(name, value.into());
         }
-        for (name, value) in
-            [("authorization", &basic), ("user-agent", &self.user_agent), ("cookie", &self.cookie)]
-        {
+        for (name, value) in [
+            ("authorization", &basic),
+            ("user-agent", &self.user_agent),
+            ("cookie", &self.cookie.clone().filter(|cookie| cookie.contains('='))),
+        ] {
             if let Some(value) = value {
                 headers.entry(name).or_insert(Template::escape(value).into());
             }
@@ -251,6 +288,9 @@ impl HttpArgs {
             for (name, value) in custom.iter().flat_map(|custom| &custom.client.http.headers) {
                 headers.entry(name.to_ascii_lowercase()).or_insert(value.source().into());
             }
+            for name in custom.iter().flat_map(|custom| &custom.client.http.omitted_headers) {
+                headers.entry(name).or_insert(false.into());
+            }
             set("--header", "client.headers", headers.into());
         }
         for (option, key, is_given, value) in [
@@ -265,6 +305,11 @@ impl HttpArgs {
             }
         }
         for (option, key, file) in [
+            (
+                "--cookie",
+                "client.cookie_file",
+                &self.cookie.clone().filter(|cookie| !cookie.is_empty() && !cookie.contains('=')),
+            ),
             ("--cacert", "client.ca", &self.cacert),
             ("--cert", "client.cert", &self.cert),
             ("--key", "client.key", &self.key),
@@ -285,6 +330,24 @@ impl HttpArgs {
             None => Ok(changes),
         }
     }
+}
+
+/// The table for `FILE;type=TYPE;filename=NAME`.
+fn upload(typed: &str) -> Result<Value, ScenarioError> {
+    let mut parts = typed.split(';');
+    let mut upload = Table::new();
+    upload.insert("file".to_owned(), absolute(unquoted(parts.next().unwrap_or_default()))?.into());
+    for part in parts {
+        let Some((key @ ("type" | "filename"), value)) = part.trim().split_once('=') else {
+            return Err(invalid("--form", "has an unknown setting", ";type=TYPE or ;filename=NAME"));
+        };
+        upload.insert(key.to_owned(), Template::escape(unquoted(value)).into());
+    }
+    Ok(upload.into())
+}
+
+fn unquoted(text: &str) -> &str {
+    text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text)
 }
 
 fn table(key: &str, value: impl Into<Value>) -> Value {

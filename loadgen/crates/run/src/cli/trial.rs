@@ -13,7 +13,7 @@ use loadgen_scenario::{
     Inventory, Scenario, ScenarioText,
     custom::{Answer, Custom, Driving, ModelSpec, NamedRequests, TrialStep},
 };
-use loadgen_systems::custom::{Answered, Op, shown};
+use loadgen_systems::custom::{Answered, Op, Turn, shown};
 use loadgen_workload::standard;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -75,7 +75,10 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Some(Err(error)) => {
-            console::error(console::sentence(&error));
+            // It may quote a server.
+            console::error(
+                console::sentence(&error).replace(|c| c != '\n' && veil_types::is_unprintable(c), " "),
+            );
             drop(Redaction::new(&options.scenario, folder.path()));
             if !custom.node.is_running() || !matches!(custom.client.driving, Driving::Http(_)) {
                 console::aside(format_args!(
@@ -104,7 +107,7 @@ async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) ->
         }
         let node = system.asked().first().copied().unwrap_or_default();
         if let Some(named) = &custom.client.named {
-            return try_named(&system, node, named).await;
+            return try_named(&system, custom, node, named).await;
         }
         let model = custom.workload.model;
         let is_used = |op: &Op| {
@@ -191,15 +194,41 @@ fn show_properties(properties: &[Property]) -> anyhow::Result<()> {
     }
 }
 
-/// Sends each request of the load once, after those whose values it needs.
-async fn try_named(system: &CustomSystem, node: usize, named: &NamedRequests) -> anyhow::Result<()> {
-    for (f, _) in named.by_operation.values().flatten().filter(|(_, weight)| *weight > 0) {
-        let op = Op { f, key: Some(0), value: json!(0) };
-        let answered = system.ask(node, &op).await;
+/// Logs in, and goes through each request and flow of the load once, without think time.
+async fn try_named(
+    system: &CustomSystem,
+    custom: &Custom,
+    node: usize,
+    named: &NamedRequests,
+) -> anyhow::Result<()> {
+    let client = &system.client;
+    let check = |op: &Op, answered: Answered| {
         show((node, &answered));
         system.failure().map_or(Ok(()), |defect| Err(anyhow::anyhow!(defect)))?;
-        anyhow::ensure!(answered.answer == Answer::Ok, "{}", system.explain(node, &op, &answered));
+        anyhow::ensure!(answered.answer == Answer::Ok, "{}", system.explain(node, op, &answered));
+        Ok(())
+    };
+    if let Some(answered) = client.log_in_once(node).await {
+        check(&Op::plain("the login"), answered)?;
     }
+    for (number, (f, _)) in
+        named.by_operation.values().flatten().filter(|(_, weight)| *weight > 0).enumerate()
+    {
+        let mut op = Op { f, key: Some(0), value: json!(0) };
+        let Some(flow) = custom.client.flow(f) else {
+            check(&op, system.ask(node, &op).await)?;
+            continue;
+        };
+        op.value = number.into();
+        let mut values = client.begin(flow, Turn::default(), node, &op);
+        for (index, request) in flow.requests().enumerate() {
+            console::print(&format!("flow {f}, step {} of {}: {request}\n", index + 1, flow.steps.len()))?;
+            op.f = request;
+            let deadline = Instant::now() + custom.client.timeouts.setup;
+            check(&op, client.step(Turn::default(), node, &op, &mut values, deadline).await)?;
+        }
+    }
+    client.traffic().1.warnings().for_each(console::aside);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use super::Model;
 pub struct Outlook {
     /// The limits whose failure can be detected during the load.
     limits: Vec<Limit>,
-    /// How many operations of each kind are due outside warm-up stages. In a closed loop, that is not known.
+    /// How many operations of each kind are due outside warm-up stages. In a closed loop or with flows, that is not known.
     due: Option<BTreeMap<OperationId, u64>>,
 }
 
@@ -37,7 +37,7 @@ impl Outlook {
         };
         let limits = scenario.pass.limits.iter().filter(is_seen).cloned().collect();
         let load = &scenario.load;
-        let due = (load.arrival != Arrival::Closed).then(|| {
+        let due = (load.arrival != Arrival::Closed && load.flows.is_empty()).then(|| {
             let mut due = BTreeMap::new();
             for planned in Plan::draw(load, scenario.seed, Part::WHOLE).load {
                 if load.is_measured(planned.due_ns as i64) {

@@ -4,9 +4,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use super::{
     Function, HttpSettings, HttpVersion, Model, ModelSpec, NamedRequests, Request, Template, Timeouts,
+    flow::{self, Flow},
     named::check_name,
     node::env,
-    request::{DataFiles, data, headers, version},
+    request::{DataFiles, data, headers, omitted_headers, version},
     template::command,
     timeouts::TimeoutKeys,
 };
@@ -41,8 +42,17 @@ table! {
         /// instead of a program, a request for each operation, or [requests with your own
         /// names](../testing/load-testing.md#several-requests)
         http = map(subtable("request"));
-        /// the headers of all requests
-        headers: Vec<(String, Template)> = map(text()).read(headers).or_value(Vec::new()).only_for(Http);
+        /// [flows](../testing/flows.md) of these requests, by name
+        flows = map(subtable("flow")).only_for(Http);
+        /// each user has a [cookie jar](../testing/flows.md#cookies)
+        cookies: Option<bool> = flag().optional().by_default("in most load tests").only_for(Http);
+        /// the cookies with which each user starts, in curl's format
+        cookie_file: Option<PathBuf> = path("the path of a file").optional().only_for(Http);
+        /// whose [connections](../testing/flows.md#connections) a request uses
+        connections: Option<bool> = named([("per-user", false), ("shared", true)])
+            .optional().by_default("per user with flows or logins").only_for(Http);
+        /// the headers of all requests; `false` leaves one out
+        headers: Vec<(String, Template)> = map(either(text(), flag())).read(headers).or_value(Vec::new()).only_for(Http);
         /// [CSV files](../testing/load-testing.md#values), by the name of their placeholder
         data: DataFiles = map(either(text(), subtable("data"))).read(data).or_value(BTreeMap::new()).only_for(Http);
         /// 1.1 or 2
@@ -99,6 +109,9 @@ pub struct Client {
     /// The requests of the load, if they have the user's own names.
     #[doc(hidden)]
     pub named: Option<NamedRequests>,
+    /// The flows, by name.
+    #[doc(hidden)]
+    pub flows: BTreeMap<&'static str, Flow>,
 }
 
 /// What carries out operations.
@@ -143,21 +156,40 @@ impl Client {
             let wrong = format!("cannot be combined with the workload {}", model.name());
             return Err(keys.invalid("operations", wrong, "no workload.name"));
         }
+        if let Some(item) = keys.flows().filter(|_| model != Model::Load) {
+            return Err(item.invalid(
+                format!("cannot be combined with the workload {}", model.name()),
+                "no workload.name",
+            ));
+        }
         let has_commands = model == Model::Commands;
         let of_program = ClientKeys::table().keys.iter().filter(|key| key.scope == Some(ClientProgram));
         let of_program =
             of_program.filter(|key| !has_commands || key.name != "env").find_map(|key| keys.get(key.name));
+        let mut flows = BTreeMap::new();
         let (driving, has_setup, has_status) = match keys.http() {
             Some(http) => {
                 if let Some(item) = of_program {
                     return Err(item.invalid("cannot be combined with client.http", "no such key"));
                 }
-                let (requests, is_named) = requests(&http, ports, &settings, model)?;
+                let (mut requests, is_named) = requests(&http, ports, &settings, model)?;
+                flows =
+                    keys.flows().map(|table| flow::read(&table, &requests)).transpose()?.unwrap_or_default();
+                for (name, request) in &mut requests {
+                    request.weight =
+                        request.weight.or(flows.values().any(|flow| flow.has(name)).then_some(0));
+                }
                 let has = |name: &str| requests.get(name).is_some_and(|request| is_of_the_run(name, request));
                 let load = requests.iter().filter(|(name, _)| !has(name));
-                named = is_named.then(|| {
-                    NamedRequests::new(load.map(|(name, request)| (*name, request.weight.unwrap_or(1))))
-                });
+                let mut weights =
+                    Vec::from_iter(load.map(|(name, request)| (*name, request.weight.unwrap_or(1))));
+                weights.extend(
+                    flows.iter().filter(|(_, flow)| !flow.is_once).map(|(name, flow)| (*name, flow.weight)),
+                );
+                if model == Model::Load && weights.iter().all(|(_, weight)| *weight == 0) {
+                    return Err(http.invalid("has no request for the load", "one with a weight above 0"));
+                }
+                named = (is_named || !flows.is_empty()).then(|| NamedRequests::new(weights));
                 let [has_setup, has_status] = ["setup", "status"].map(has);
                 (Driving::Http(requests), has_setup, has_status)
             }
@@ -184,7 +216,13 @@ impl Client {
         }
         let timeouts = Timeouts::read(&TimeoutKeys::within(keys, "timeouts")?)?;
         let fails_over = keys.failover()?;
-        Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named })
+        Ok(Self { driving, route, has_setup, has_status, fails_over, timeouts, http: settings, named, flows })
+    }
+
+    /// The flow of the load that has this name.
+    #[doc(hidden)]
+    pub fn flow(&self, name: &str) -> Option<&Flow> {
+        self.flows.get(name).filter(|flow| !flow.is_once)
     }
 
     /// Whether a template of this name is an operation of the workload or of the run, and not only there for the values
@@ -270,10 +308,6 @@ fn requests(
     let is_standard =
         requests.iter().all(|(name, request)| functions().contains(name) && request.weight.is_none())
             && (requests.contains_key("read") || requests.contains_key("write"));
-    let mut load = requests.iter().filter(|(name, request)| !is_of_the_run(name, request));
-    if load.all(|(_, request)| request.weight == Some(0)) {
-        return Err(table.invalid("has no request for the load", "one with a weight above 0"));
-    }
     Ok((requests, !is_standard))
 }
 
@@ -285,6 +319,10 @@ impl HttpSettings {
         let needs_tls = ["ca", "cert", "insecure", "server_name"].iter().any(|key| client.get(key).is_some());
         Ok(Self {
             headers: client.headers()?,
+            omitted_headers: omitted_headers(client)?,
+            cookies: client.cookies()?,
+            cookie_file: client.cookie_file()?,
+            shares_connections: client.connections()?,
             version: client.http_version()?,
             redirects: client.redirects()?,
             compressed: client.compressed()?,

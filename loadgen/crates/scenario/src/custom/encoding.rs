@@ -126,7 +126,11 @@ impl io::Write for Encoder {
         let start = self.output.len();
         let output = &mut self.output;
         let quoted = || serde_json::to_vec(&String::from_utf8_lossy(bytes));
-        match (self.place, PIECE.get()) {
+        // A value before the path is a host or a link, which is encoded already.
+        let is_before_path = self.place == Place::Path
+            && !output.starts_with(b"/")
+            && output.split(|byte| *byte == b'/').count() <= 3;
+        match (self.place, if is_before_path { Piece::Literal } else { PIECE.get() }) {
             (Place::Path | Place::Query, Piece::Literal) => {
                 percent_encode(output, bytes, |byte| byte.is_ascii_graphic() && !b"\"<>`".contains(&byte));
             }

@@ -225,3 +225,42 @@ fn the_secrets_of_a_matrix_are_numbered() {
     let labels: Vec<_> = experiment.combinations.iter().map(|one| &one.settings["vars.token"]).collect();
     assert_eq!(labels, ["#1", "#2"]);
 }
+
+const STEPS: &str = "[client.http]\ncreate = { request = 'POST /', save.order = 'body.id' }\nread.request = 'GET /{{ order }}'\n";
+
+#[test]
+fn steps_are_only_sent_by_their_flows_and_can_have_limits() {
+    let flow = "home.request = 'GET /'\n[client.flows.buy]\nweight = 3\nthink = ['1s', '3s']\n\
+                steps = ['create', 'read', { think = '5s' }, 'read']\n[pass]\nlimits = ['buy.p99 < 1s', 'read.failed == 0']";
+    let scenario = parse(&format!("{STEPS}{flow}")).unwrap().settle().unwrap();
+    let (load, id) = (&scenario.load, |name| scenario.operation_names().exactly(name).unwrap());
+    assert_eq!(["buy", "create", "read", "home"].map(|name| load.share(id(name))), [0.75, 0.75, 1.5, 0.25]);
+    assert_eq!((load.requests_per_arrival(), load.flows[&id("buy")].think.as_secs()), (2.5, 7));
+    assert!(load.is_measured(10_000_000_000), "a step after the last stage");
+    assert!(!load.is_short_of_users(0.1) && load.is_short_of_users(10.0));
+}
+
+#[test]
+fn flows_and_expectations_that_cannot_work_are_refused() {
+    for (more, why) in [
+        ("[client.flows]\na.steps = ['read', 'create']", "read uses order before it is saved"),
+        ("[client.flows]\na.steps = ['craete']", "there is no [client.http.craete]"),
+        ("[client.flows]\na.steps = []", "has 0 steps"),
+        ("[client.flows]\na.steps = ['create', { think = '1s' }]", "is not between two requests"),
+        ("[client.flows]\nread.steps = ['create']", "there already is a request read"),
+        ("[client.flows]\na = { steps = ['create', 'read'], once = true }", "has no request for the load"),
+        ("read.expect = 'Welcome'", "uses none of status"),
+        ("read.body = ''\nread.form.a = ''", "cannot be combined with a body"),
+    ] {
+        let error = parse(&format!("{STEPS}{more}")).unwrap_err();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn a_host_or_a_link_is_not_encoded_again() {
+    let path = request("request = 'GET {{ base }}/{{ v }}'").path;
+    for base in ["http://h:1", "/a%20b/c"] {
+        assert_eq!(path.render(&json!({ "base": base, "v": "x/y" })).unwrap(), format!("{base}/x%2Fy"));
+    }
+}

@@ -70,6 +70,7 @@ pub(super) fn environment(place: Place) -> Result<Environment<'static>, Error> {
     });
     environment
         .add_filter("urlencode", |text: String| Value::from_safe_string(encoding::url_component(&text)));
+    super::extract::add_filters(&mut environment);
     environment.add_filter("random", random);
     environment.add_function("random", random);
     environment.add_function("uuid", uuid);

@@ -6,6 +6,9 @@ pub(crate) mod client;
 mod commands;
 mod compose;
 mod encoding;
+mod extract;
+pub(crate) mod flow;
+pub(crate) mod form;
 #[cfg(test)]
 mod http_tests;
 mod jinja;
@@ -24,7 +27,7 @@ mod tests;
 pub(crate) mod timeouts;
 pub(crate) mod workload;
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use toml::{Table, Value};
 
@@ -33,9 +36,11 @@ pub use self::{
     actions::ActionCommand,
     checks::Check,
     commands::Commands,
+    flow::{Flow, FlowStep},
+    form::{Form, Upload},
     logs::{LogRules, Pattern},
     named::{NamedRequests, OperationNames},
-    request::{HttpSettings, HttpVersion, RowOrder},
+    request::{Expectation, HttpSettings, HttpVersion, RowOrder},
     running::{AddressError, Endpoint, parse_url},
     secrets::{Secrets, is_secret_name, outline},
     timeouts::Timeouts,
@@ -50,7 +55,7 @@ pub use self::{
     template::{Template, TemplateError, render_command},
 };
 use crate::{
-    Cluster, HistoryCheck, Images, Load, Origin,
+    Cluster, FlowLoad, HistoryCheck, Images, Load, OperationId, Origin,
     document::{Invalid, Section},
 };
 
@@ -105,6 +110,19 @@ impl Custom {
     #[doc(hidden)]
     pub fn operation_names(&self) -> OperationNames {
         OperationNames::new(self.workload.model, self.client.named.as_ref())
+    }
+
+    /// The flows among its operations.
+    #[doc(hidden)]
+    pub fn flow_loads(&self) -> BTreeMap<OperationId, FlowLoad> {
+        let names = self.operation_names();
+        let flows = names.own().filter_map(|(id, name)| {
+            let flow = self.client.flow(name)?;
+            let steps = flow.requests().filter_map(|request| names.exactly(request)).collect();
+            let think = flow.steps.iter().map(|step| (step.think[0] + step.think[1]) / 2).sum();
+            Some((id, FlowLoad { steps, think }))
+        });
+        flows.collect()
     }
 
     /// Whether a check reads the results of named operations, which are otherwise not recorded.
@@ -215,7 +233,8 @@ pub(crate) fn read(root: &Section, text: &str) -> Result<Option<Box<Custom>>, In
         None
     };
     let mut client = Client::read(&client, &node.ports, workload.model)?;
-    if let Some((named, spared)) = client.named.as_mut().zip(beside_other) {
+    if let Some((named, spared)) = client.named.as_mut().zip(beside_other).filter(|_| client.flows.is_empty())
+    {
         legacy::group_rarest(named, &spared);
     }
     // Standard operations that nothing checks would look like a pass, so that has to be asked for.

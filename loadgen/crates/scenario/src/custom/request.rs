@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Template, encoding::Place, template::CONDITION};
+use super::{
+    Template,
+    encoding::Place,
+    form::{self, Form, Upload},
+    template::CONDITION,
+};
 use crate::{
     document::{Invalid, Item, Section, one_of},
     keys::{REQUIRED, format::*, table},
@@ -34,20 +39,32 @@ table! {
 
 table! {
     RequestKeys "request" "`[client.http.read]`" {
-        /// method and path
+        /// method, and path or URL
         request = text().by_default(REQUIRED);
         /// the name of its port
         port = text().by_default("the first");
-        /// its headers
-        headers: Vec<(String, Template)> = map(text()).read(headers).or_value(Vec::new());
+        /// its headers; `false` leaves one out
+        headers: Vec<(String, Template)> = map(either(text(), flag())).read(headers).or_value(Vec::new());
         /// its body
         body = text();
         /// instead, a file that is sent as it is
         body_file: Option<PathBuf> = path("the path of a file").optional();
+        /// instead, the fields of a [form](../testing/flows.md#forms-and-uploads)
+        form: Vec<(String, Template)> = map(either(text(), list(text()))).read(form::fields).or_value(Vec::new());
+        /// the files that the form uploads
+        files: Vec<(String, Upload)> = map(either(upload(), list(upload()))).read(form::files).or_value(Vec::new());
+        /// send the form as `multipart/form-data`, even without files
+        multipart: bool = flag().or(false);
+        /// follow up to 10 redirects
+        redirects: Option<bool> = flag().optional().by_default("`client.redirects`");
+        /// a status, a condition, or a list of them; the request [fails unless they
+        /// hold](../testing/load-testing.md#expectations)
+        expect: Expectation = either(either(number(), text()), list(either(number(), text())))
+            .read(expectation).or_value(Expectation::default()).by_default("any 2xx");
         /// compress the body
         gzip: bool = flag().or(false);
         /// its relative frequency in the workload `load`
-        weight: Option<u32> = count(0..=1_000_000).optional().by_default("1");
+        weight: Option<u32> = count(0..=1_000_000).optional().by_default("1, or 0 for a step of a flow");
         /// expressions for [values that its client keeps](../testing/load-testing.md#logins)
         save: Vec<(String, Template)> = map(text()).read(save).or_value(Vec::new());
         /// response rules; the first match applies
@@ -96,7 +113,30 @@ pub struct Request {
     /// The values that a client keeps from a successful response. They render as JSON.
     #[doc(hidden)]
     pub save: Vec<(String, Template)>,
-    pub(super) weight: Option<u32>,
+    /// Instead of a body, a form.
+    #[doc(hidden)]
+    pub form: Option<Form>,
+    /// What a response must be like.
+    #[doc(hidden)]
+    pub expect: Expectation,
+    /// Whether redirects are followed.
+    #[doc(hidden)]
+    pub redirects: bool,
+    /// The headers that are not sent, in lower case.
+    #[doc(hidden)]
+    pub omitted_headers: Vec<String>,
+    /// The weight that the scenario gives it.
+    #[doc(hidden)]
+    pub weight: Option<u32>,
+}
+
+/// What a response must be like.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Expectation {
+    /// It has one of these, if there are any.
+    pub status: Vec<u32>,
+    /// All of these hold. They render as JSON.
+    pub conditions: Vec<Template>,
 }
 
 /// A rule for responses.
@@ -122,6 +162,14 @@ pub struct Response {
 pub struct HttpSettings {
     /// The headers of every request that has none of the same name.
     pub headers: Vec<(String, Template)>,
+    /// The headers that are not sent by default, in lower case.
+    pub omitted_headers: Vec<String>,
+    /// Whether users keep cookies, if the scenario says so.
+    pub cookies: Option<bool>,
+    /// The cookies with which each user starts.
+    pub cookie_file: Option<PathBuf>,
+    /// Whether users share connections, if the scenario says so.
+    pub shares_connections: Option<bool>,
     /// The version of HTTP; `None` if TLS negotiates it, and it is 1.1 otherwise.
     pub version: Option<HttpVersion>,
     /// Whether redirects are followed.
@@ -186,7 +234,7 @@ pub(super) fn data(table: &Item) -> Result<DataFiles, Invalid> {
 }
 
 /// The name of an entry, which templates will use.
-fn placeholder(item: &Item, table: &Item) -> Result<String, Invalid> {
+pub(super) fn placeholder(item: &Item, table: &Item) -> Result<String, Invalid> {
     let name = item.name_in(table);
     if PLACEHOLDERS.contains(&name) || super::jinja::VARYING.contains(&name) {
         return Err(item.invalid(format!("there already is a placeholder {name}"), "another name"));
@@ -211,11 +259,46 @@ pub(super) fn headers(table: &Item) -> Result<Vec<(String, Template)>, Invalid> 
         if let Some((other, _)) = headers.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)) {
             return Err(item.invalid(format!("is the same header as {other}"), "each header once"));
         }
+        if matches!(item.boolean(), Ok(false)) {
+            continue;
+        }
         headers.push((name.to_owned(), Template::at(Place::Header, &item, item.string("a string")?)?));
     }
     // A copy of the scenario has them sorted, and must be equal.
     headers.sort_by(|a, b| a.0.cmp(&b.0));
     Ok(headers)
+}
+
+/// The names that are `false` in the `headers` of a table.
+pub(super) fn omitted_headers(keys: &Section) -> Result<Vec<String>, Invalid> {
+    let Some(table) = keys.get("headers") else { return Ok(Vec::new()) };
+    let entries = table.entries("a table of headers")?;
+    let omitted = entries.iter().filter(|item| !item.is_string());
+    let mut names = Vec::from_iter(omitted.map(|item| item.name_in(&table).to_ascii_lowercase()));
+    names.sort_unstable();
+    Ok(names)
+}
+
+fn upload() -> Format {
+    either(text(), subtable("upload"))
+}
+
+fn expectation(item: &Item) -> Result<Expectation, Invalid> {
+    const EXPECTED: &str = "a status, a condition, or a list such as [200, \"'Welcome' in text\"]";
+    let mut expectation = Expectation::default();
+    for item in item.one_or_more() {
+        // As a condition, "302" would always hold.
+        if item.number(EXPECTED).is_ok() {
+            expectation.status.push(item.integer_u32(100..=599)?);
+            continue;
+        }
+        let condition = Template::expression(&item, CONDITION, EXPECTED)?;
+        if !["status", "headers", "cookies", "body", "text", "url"].iter().any(|name| condition.uses(name)) {
+            return Err(item.invalid("uses none of status, headers, cookies, body, text and url", EXPECTED));
+        }
+        expectation.conditions.push(condition);
+    }
+    Ok(expectation)
 }
 
 impl Request {
@@ -229,7 +312,8 @@ impl Request {
         let line = keys.need("request", EXPECTED)?;
         let parts = line.string(EXPECTED)?.trim().split_once(' ').map(|(method, path)| (method, path.trim()));
         let parts = parts.filter(|(method, path)| {
-            method.chars().all(|c| c.is_ascii_alphabetic() || c == '-') && path.starts_with('/')
+            method.chars().all(|c| c.is_ascii_alphabetic() || c == '-')
+                && ["/", "http://", "https://", "{{"].iter().any(|start| path.starts_with(start))
         });
         let (method, target) = parts.ok_or_else(|| line.invalid("is not possible", EXPECTED))?;
         let headers = keys.headers()?;
@@ -240,7 +324,22 @@ impl Request {
         if let Some(file) = keys.get("body_file").filter(|_| keys.body().is_some()) {
             return Err(file.invalid("cannot be combined with body", "one or the other"));
         }
+        let form = ["form", "files", "multipart"].into_iter().find_map(|key| keys.get(key));
+        if let Some(form) = form.as_ref().filter(|_| keys.body().or(keys.get("body_file")).is_some()) {
+            return Err(form.invalid("cannot be combined with a body", "one or the other"));
+        }
+        let (fields, files) = (keys.form()?, keys.files()?);
+        let is_multipart = keys.multipart()? || !files.is_empty();
+        let expect = keys.expect()?;
+        let expects_redirect = !expect.status.is_empty() && expect.status.iter().all(|code| code / 100 == 3);
+        let mut omitted = omitted_headers(&keys)?;
+        omitted.extend(settings.omitted_headers.iter().cloned());
+        omitted.retain(|name| !headers.iter().any(|(own, _)| own.eq_ignore_ascii_case(name)));
         Ok(Self {
+            form: form.map(|_| Form { fields, files, is_multipart }),
+            redirects: keys.redirects()?.unwrap_or(settings.redirects && !expects_redirect),
+            expect,
+            omitted_headers: omitted,
             method: method.to_ascii_uppercase(),
             path: Template::at(Place::Path, &line, target)?,
             port: port(&keys, ports)?,
@@ -257,14 +356,25 @@ impl Request {
     /// The templates of what is sent.
     #[doc(hidden)]
     pub fn templates(&self) -> impl Iterator<Item = &Template> {
-        self.headers.iter().map(|(_, value)| value).chain([&self.path]).chain(&self.body)
+        self.headers
+            .iter()
+            .map(|(_, value)| value)
+            .chain([&self.path])
+            .chain(&self.body)
+            .chain(self.form.iter().flat_map(Form::templates))
+    }
+
+    /// The names of the values that it saves.
+    #[doc(hidden)]
+    pub fn saved(&self) -> impl Iterator<Item = &str> {
+        self.save.iter().map(|(name, _)| name.as_str())
     }
 
     /// The expressions on its response.
     #[doc(hidden)]
     pub fn expressions(&self) -> impl Iterator<Item = &Template> {
         let rules = self.responses.iter().flat_map(|rule| rule.when.iter().chain(&rule.value));
-        rules.chain(self.save.iter().map(|(_, value)| value))
+        rules.chain(&self.expect.conditions).chain(self.save.iter().map(|(_, value)| value))
     }
 }
 
@@ -296,8 +406,7 @@ fn response(item: &Item) -> Result<Response, Invalid> {
 }
 
 fn codes(item: &Item) -> Result<Vec<u32>, Invalid> {
-    let codes = if item.is_array() { &item.array("status codes")?[..] } else { std::slice::from_ref(item) };
-    codes.iter().map(|code| code.integer_u32(100..=599)).collect()
+    item.one_or_more().iter().map(|code| code.integer_u32(100..=599)).collect()
 }
 
 fn expression(filters: &'static str, expected: &'static str) -> Format<Option<Template>> {

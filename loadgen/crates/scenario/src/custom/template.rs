@@ -33,6 +33,15 @@ pub struct Template {
 pub struct TemplateError {
     key: String,
     reason: String,
+    is_undefined: bool,
+}
+
+impl TemplateError {
+    /// Whether a value is missing, and nothing else is wrong.
+    #[doc(hidden)]
+    pub fn is_undefined(&self) -> bool {
+        self.is_undefined
+    }
 }
 
 /// The filters that make a condition of an expression.
@@ -101,7 +110,11 @@ impl Template {
     pub(super) fn render_variable(key: &str, source: &str) -> Result<String, TemplateError> {
         let compiled = Self::compile(Place::Text, key, source);
         compiled
-            .map_err(|error| TemplateError { key: key.to_owned(), reason: reason(&error) })?
+            .map_err(|error| TemplateError {
+                key: key.to_owned(),
+                reason: reason(&error),
+                is_undefined: false,
+            })?
             .render(&Json::Null)
     }
 
@@ -128,6 +141,12 @@ impl Template {
     #[doc(hidden)]
     pub fn source(&self) -> &str {
         &self.source
+    }
+
+    /// The text of an expression.
+    #[doc(hidden)]
+    pub fn as_written(&self) -> &str {
+        as_written(&self.source)
     }
 
     /// Whether it uses this placeholder.
@@ -178,9 +197,11 @@ impl Template {
         *random = RANDOM.get();
         match rendered {
             Ok(()) => Ok(encoder.finish()),
-            Err(error) => {
-                Err(TemplateError { key: self.key.clone(), reason: self.explain(&error, contexts) })
-            }
+            Err(error) => Err(TemplateError {
+                key: self.key.clone(),
+                reason: self.explain(&error, contexts),
+                is_undefined: error.kind() == minijinja::ErrorKind::UndefinedError,
+            }),
         }
     }
 
@@ -190,10 +211,7 @@ impl Template {
             return format!("the environment variable {name} is not set");
         }
         let line = self.source.lines().nth(error.line().unwrap_or(1).saturating_sub(1)).unwrap_or_default();
-        // An expression is shown as the user wrote it.
-        let expression = line.strip_prefix("{{ (").and_then(|line| line.strip_suffix(" | tojson }}"));
-        let expression = expression.and_then(|line| line.trim_end_matches(CONDITION).strip_suffix(')'));
-        let line = expression.unwrap_or(line);
+        let line = as_written(line);
         let entries = contexts.iter().filter_map(|context| context.as_object()).flatten();
         let names = entries.flat_map(|(name, value)| match value {
             Json::Object(fields) if !fields.is_empty() => {
@@ -228,6 +246,12 @@ pub fn render_command(
         *program = folder.join(&*program).to_string_lossy().into_owned();
     }
     Ok(command)
+}
+
+/// An expression as the user wrote it. Any other text stays.
+fn as_written(source: &str) -> &str {
+    let expression = source.strip_prefix("{{ (").and_then(|rest| rest.strip_suffix(" | tojson }}"));
+    expression.and_then(|rest| rest.trim_end_matches(CONDITION).strip_suffix(')')).unwrap_or(source)
 }
 
 fn reason(error: &Error) -> String {

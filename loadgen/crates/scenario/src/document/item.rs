@@ -55,6 +55,11 @@ impl<'a> Item<'a> {
         }
     }
 
+    /// The elements of an array, or else the value itself.
+    pub(crate) fn one_or_more(&self) -> Vec<Self> {
+        self.array("").unwrap_or_else(|_| vec![Self { key: self.key.clone(), ..*self }])
+    }
+
     /// The values of a table whose keys may have any name, in the order of the file.
     pub fn entries(&self, expected: &str) -> Result<Vec<Self>, Invalid> {
         let DeValue::Table(table) = self.value.get_ref() else { return Err(self.wrong_type(expected)) };

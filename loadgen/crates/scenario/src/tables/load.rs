@@ -25,7 +25,7 @@ table! {
         from: Origin = choice(&Origin::ALL, Origin::name).or("outside") => load.from.name();
         /// exponential gaps, equal gaps, or a [closed loop](scenarios.md#closed-loop)
         arrival: Arrival = choice(&Arrival::ALL, Arrival::name).or("poisson") => load.arrival.name();
-        /// further operations are `shed`; up to 1,000,000
+        /// further operations are `shed`; up to 1,000,000. With flows, the default is above `clients`
         max_in_flight: u32 = count(1..=1_000_000).or(4096) => load.max_in_flight;
         /// the request timeout, counted from the scheduled time
         timeout: Duration = positive_duration().or("2s") => load.timeout;
@@ -58,17 +58,23 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
     // A command starts when another has ended, whatever rate the stages have.
     let has_commands = custom.is_some_and(|custom| custom.commands.is_some());
     let arrival = keys.arrival().map(|arrival| if has_commands { Arrival::Closed } else { arrival })?;
+    let flows = custom.map(Custom::flow_loads).unwrap_or_default();
     let load = Load {
         clients: keys.clients()?,
         generators: keys.generators()?,
         from: keys.from()?,
         arrival,
-        max_in_flight: keys.max_in_flight()?,
+        max_in_flight: match keys.get("max_in_flight") {
+            // A user who thinks has a flow in flight.
+            None if !flows.is_empty() => (keys.max_in_flight()? + keys.clients()?).min(1_000_000),
+            _ => keys.max_in_flight()?,
+        },
         timeout: keys.timeout()?,
         stages: stages(keys, arrival, has_commands)?,
         mix: custom.map_or_else(|| mix::mix(keys), |custom| mix::custom(keys, custom))?,
         images: keys.images()?,
         multicast: keys.multicast()?,
+        flows,
     };
     if let Err(SplitError { generators, expected }) = load.can_be_split(load.generators) {
         return Err(keys.invalid("generators", format_args!("{generators} are too many"), expected));

@@ -104,7 +104,8 @@ impl Scenario {
         custom::check(&root, &cluster, &load)?;
         let hunt = hunt::read(&root, text, &cluster)?;
         let scenario = Self { seed, cluster, load, faults, chaos, pass };
-        let operations: f64 = scenario.load.stages.iter().map(Stage::operations).sum();
+        let arrivals: f64 = scenario.load.stages.iter().map(Stage::operations).sum();
+        let operations = arrivals * scenario.load.requests_per_arrival();
         if operations > scenario.max_operations() as f64 {
             let why =
                 if scenario.checks_history() { ", as history checks hold all of them in memory" } else { "" };

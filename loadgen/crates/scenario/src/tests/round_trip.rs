@@ -60,6 +60,7 @@ fn load() -> impl Strategy<Value = Load> {
                 OperationKind::ALL.into_iter().zip(weights).collect();
             *mix.entry(OperationKind::Discover).or_default() += 1;
             Load {
+                flows: Default::default(),
                 clients,
                 generators,
                 from,

@@ -11,14 +11,16 @@ use std::{
     io::Write as _,
     net::SocketAddr,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use loadgen_cluster::spec::Placement;
-use loadgen_record::{Outcome, Reply};
+use loadgen_record::{Outcome, Reply, statuses::StatusCount, traffic::Traffic};
 use loadgen_scenario::custom::{
-    Address, AddressError, Answer, Custom, Driving, Endpoint, Function, Secrets, TemplateError, Timeouts,
+    Address, AddressError, Answer, Custom, Driving, Endpoint, Flow, Function, Secrets, TemplateError,
+    Timeouts,
 };
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
@@ -71,6 +73,8 @@ pub struct Turn {
     pub number: u64,
     /// The seed of its random choices.
     pub seed: u64,
+    /// When it was due, if it is part of the load.
+    pub due: Option<Instant>,
 }
 
 impl Turn {
@@ -78,7 +82,7 @@ impl Turn {
     fn first_of(client: u32) -> Self {
         let hash = blake3::hash(&client.to_le_bytes());
         let seed = u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
-        Self { client, number: client.into(), seed }
+        Self { client, number: client.into(), seed, due: None }
     }
 }
 
@@ -124,6 +128,8 @@ pub struct Answered {
     pub client: Option<u64>,
     /// The status of its HTTP response.
     pub status: Option<u16>,
+    /// When its last byte arrived, if the time for examining it is not to count.
+    pub ended: Option<Instant>,
 }
 
 impl Answered {
@@ -137,6 +143,7 @@ impl Answered {
             is_silent: false,
             client: None,
             status: None,
+            ended: None,
         }
     }
 
@@ -224,7 +231,7 @@ pub struct CustomClient {
 enum Transport {
     /// For each node.
     Programs(Vec<program::Pool>),
-    Http(Box<http::Http>),
+    Http(Arc<http::Http>),
 }
 
 /// The first answer that could not be understood. That is the fault of the scenario or its client, not of the system.
@@ -277,7 +284,7 @@ impl CustomClient {
             }
             Driving::Http(requests) => {
                 let nodes = endpoints.iter().zip(contexts).collect();
-                Transport::Http(Box::new(http::Http::new(custom, requests, nodes, options, defect.clone())?))
+                Transport::Http(Arc::new(http::Http::new(custom, requests, nodes, options, defect.clone())?))
             }
         };
         let folder = options.folder.clone();
@@ -289,14 +296,14 @@ impl CustomClient {
         self.addresses.len()
     }
 
-    fn http(&self) -> Option<&http::Http> {
+    fn http(&self) -> Option<&Arc<http::Http>> {
         let Transport::Http(http) = &self.transport else { return None };
         Some(http)
     }
 
     /// What the user should know about the files that it has read.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.http().into_iter().flat_map(http::Http::warnings)
+        self.http().into_iter().flat_map(|http| http.warnings())
     }
 
     /// Asks the node with this index, for the run itself.
@@ -316,6 +323,37 @@ impl CustomClient {
             }
             Transport::Http(http) => http.ask(turn, node, op, deadline).await,
         }
+    }
+
+    /// The placeholders with which a user starts a flow, after [logging in](Self::log_in).
+    pub fn begin(&self, flow: &Flow, turn: Turn, node: usize, op: &Op) -> Value {
+        self.http().map(|http| http.begin(flow, turn, node, op)).unwrap_or_default()
+    }
+
+    /// Sends a step of a flow, which uses its `values` and adds to them.
+    pub async fn step(
+        &self,
+        turn: Turn,
+        node: usize,
+        op: &Op,
+        values: &mut Value,
+        deadline: Instant,
+    ) -> Answered {
+        match self.http() {
+            Some(http) => http.send(turn, node, op, values, deadline).await,
+            None => self.defect.report("a flow needs HTTP templates".to_owned()),
+        }
+    }
+
+    /// Logs in the run itself, if users do.
+    pub async fn log_in_once(&self, node: usize) -> Option<Answered> {
+        let http = self.http().filter(|http| http.has_logins())?;
+        Some(http.log_in(Turn::default(), node, Instant::now() + self.timeouts.setup).await)
+    }
+
+    /// The figures of its HTTP requests.
+    pub fn traffic(&self) -> (Vec<StatusCount>, Traffic) {
+        self.http().map(|http| http.traffic()).unwrap_or_default()
     }
 
     /// The result of an operation as JSON, without secrets.

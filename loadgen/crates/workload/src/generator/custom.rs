@@ -1,31 +1,30 @@
 //! Sends the operations of a standard workload to a custom system.
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use loadgen_record::{
-    Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file,
-    statuses::{self, StatusCount},
+    Call, HistoryRecord, NamedCall, Outcome, RecordError, Reply, file, statuses, traffic::Traffic,
 };
 use loadgen_scenario::{
     Load, OperationId,
-    custom::{Answer, Custom, ModelSpec, NamedRequests, Route, Workload},
+    custom::{Answer, Custom, Flow, ModelSpec, NamedRequests, Route, Workload},
 };
-use loadgen_systems::custom::{ClientOptions, CustomClient, Leaders, Op, Turn};
+use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, Turn};
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
 };
 
 use super::{GenerateError, SetUpError, Task, steering::Steering, tokens::Tokens};
-use crate::{Scheduled, standard};
+use crate::{Done, Scheduled, standard};
 
 /// The clients of a custom system in one generator.
 pub(super) struct Clients {
@@ -47,17 +46,15 @@ pub(super) struct Clients {
     run: PathBuf,
     /// The number of each operation, with the client process that got it.
     assigned: Mutex<Vec<[u64; 2]>>,
-    /// The number of HTTP responses, by operation and status.
-    statuses: Mutex<BTreeMap<(&'static str, u16), u64>>,
 }
 
 /// An operation that is about to be sent.
 pub(super) struct Prepared {
-    turn: Turn,
+    pub(super) turn: Turn,
     /// The index of its node.
     node: usize,
     pub(super) kind: OperationId,
-    op: Op,
+    pub(super) op: Op,
 }
 
 impl Prepared {
@@ -138,7 +135,6 @@ impl Clients {
             tokens,
             run: run.to_owned(),
             assigned: Mutex::default(),
-            statuses: Mutex::default(),
             named: custom.client.named.clone().unwrap_or_default(),
             steering,
             thins_reads,
@@ -151,7 +147,7 @@ impl Clients {
     }
 
     /// Draws an operation.
-    pub(super) fn prepare(&self, planned: Scheduled) -> Prepared {
+    pub(super) fn prepare(&self, planned: Scheduled, due: Instant) -> Prepared {
         let mut rng = ChaCha8Rng::seed_from_u64(planned.draw);
         let (kind, mut op) = match planned.built_in() {
             Some(planned) => {
@@ -181,7 +177,7 @@ impl Clients {
             Route::Leader => self.leaders.as_ref().and_then(Leaders::leader).unwrap_or_default(),
         };
 
-        let turn = Turn { client: planned.user, number: planned.op, seed: rng.random() };
+        let turn = Turn { client: planned.user, number: planned.op, seed: rng.random(), due: Some(due) };
         Prepared { turn, node, kind, op }
     }
 
@@ -189,11 +185,28 @@ impl Clients {
         &self,
         Prepared { turn, node, op, .. }: &Prepared,
         deadline: Instant,
-    ) -> Outcome {
+    ) -> Done {
         let answered = self.client.ask_as(*turn, *node, op, deadline).await;
-        if let Some(status) = answered.status {
-            *self.statuses.lock().entry((op.f, status)).or_default() += 1;
-        }
+        self.conclude(turn, op, answered)
+    }
+
+    /// The placeholders with which a flow starts.
+    pub(super) fn begin(&self, flow: &Flow, Prepared { turn, node, op, .. }: &Prepared) -> Value {
+        self.client.begin(flow, *turn, *node, op)
+    }
+
+    /// Sends a step of a flow.
+    pub(super) async fn step(
+        &self,
+        Prepared { turn, node, op, .. }: &Prepared,
+        values: &mut Value,
+        deadline: Instant,
+    ) -> Done {
+        self.conclude(turn, op, self.client.step(*turn, *node, op, values, deadline).await)
+    }
+
+    fn conclude(&self, turn: &Turn, op: &Op, answered: Answered) -> Done {
+        let at = answered.ended.unwrap_or_else(Instant::now);
         // Only a checker needs them.
         if let Some(client) = answered.client.filter(|_| ModelSpec::of(self.workload.model).is_checked()) {
             self.assigned.lock().push([turn.number, client]);
@@ -210,18 +223,15 @@ impl Clients {
         if let Some(tokens) = &self.tokens {
             tokens.lock().observe(op, &outcome);
         }
-        outcome
+        Done { outcome, at }
     }
 
-    /// Records the statuses in the folder of the generator, and which client process got each operation. This is done
+    /// Records the HTTP figures in the folder of the generator, and which client process got each operation. This is done
     /// after the load, because the disk may stall.
     pub(super) fn finish(&self, out: &Path) -> Result<(), RecordError> {
-        let count = |((name, status), count): ((&str, u16), u64)| StatusCount {
-            operation: name.to_owned(),
-            status,
-            count,
-        };
-        statuses::write(out, std::mem::take(&mut *self.statuses.lock()).into_iter().map(count))?;
+        let (counts, traffic) = self.client.traffic();
+        statuses::write(out, counts)?;
+        Traffic::write(out, &[traffic])?;
         match &self.assigned.lock()[..] {
             [] => Ok(()),
             assigned => loadgen_record::clients::Clients::append(&self.run, assigned),

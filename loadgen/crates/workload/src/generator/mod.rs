@@ -9,6 +9,7 @@ pub mod clock;
 mod closed;
 mod custom;
 mod fire;
+mod flows;
 mod launch;
 mod leader;
 mod message;

@@ -13,7 +13,7 @@ use std::{
 };
 
 use loadgen_record::{
-    Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, file, interval::Interval,
+    Counted, HistoryRecord, HistoryWriter, LatencyLog, Outcome, RecordError, interval::Interval,
 };
 use loadgen_scenario::{Load, OperationId, OutcomeKind, custom::OperationNames};
 use parking_lot::Mutex;
@@ -80,20 +80,20 @@ pub struct Recorder {
 pub struct Writing(oneshot::Receiver<Result<Counted, RecordError>>);
 
 impl Recorder {
-    /// Creates the history in a folder, for operations of `load`. The records of `before` come first. Latencies are
+    /// Creates a history at `path`, for operations of `load`. The records of `before` come first. Latencies are
     /// only recorded if there is a log for them.
     ///
     /// # Errors
     /// When they cannot be written.
     pub fn create(
-        folder: &Path,
+        path: &Path,
         load: Load,
         names: OperationNames,
         mut latencies: Option<LatencyLog>,
         before: impl FnOnce() -> Vec<HistoryRecord> + Send + 'static,
         counters: Arc<Counters>,
     ) -> Result<(Self, Writing), RecordError> {
-        let mut history = HistoryWriter::create(&folder.join(file::HISTORY))?;
+        let mut history = HistoryWriter::create(path)?;
         let lines: Lines = Arc::new(Mutex::new(Some(Vec::new())));
         let (mut incoming, counted) = (lines.clone(), counters.clone());
         let (ended, writing) = oneshot::channel();
@@ -116,7 +116,7 @@ impl Recorder {
             // The receiver may have ended already.
             let _ = ended.send(written);
         };
-        executor::spawn_thread("load-record", work).map_err(|e| RecordError::io(folder, e))?;
+        executor::spawn_thread("load-record", work).map_err(|e| RecordError::io(path, e))?;
         Ok((Self { lines, counters }, Writing(writing)))
     }
 

@@ -23,12 +23,13 @@ use super::{
     closed::take_turns,
     custom::Clients,
     fire::fire,
+    flows::{Flows, Times},
     recorder::{Counters, Recorder},
     setup,
     target::LoadTarget,
     timer::Timer,
 };
-use crate::{AnyOperation, Done, Operation as _, Operations, Plan, Scheduled, WorkloadState, population};
+use crate::{AnyOperation, Operation as _, Operations, Plan, Scheduled, WorkloadState, population};
 
 /// In a closed loop, how long a user waits after an operation that was not answered. Otherwise, operations that fail
 /// immediately would be sent in a tight loop.
@@ -64,6 +65,7 @@ pub(super) async fn generate(
     let max_operations = scenario.max_operations();
     let custom = scenario.cluster.custom.as_ref();
     let drain_timeout = custom.map_or(Load::MIN_SETTLE_TIMEOUT, |custom| custom.client.timeouts.convergence);
+    let with_flows = custom.filter(|_| !load.flows.is_empty()).cloned();
     let (users, operations, before) = match custom {
         Some(custom) => {
             let clients = Clients::connect(custom, &load, &task, &out).await?;
@@ -82,7 +84,19 @@ pub(super) async fn generate(
     let start = Instant::from_std(start);
     let latencies = if latencies { Some(latency_log(&out, start)?.named(names)) } else { None };
     let before = move || setup::records(before, |at| since(start, at));
-    let (recorder, writing) = Recorder::create(&out, load.clone(), names, latencies, before, counters)?;
+    let (recorder, writing) =
+        Recorder::create(&out.join(file::HISTORY), load.clone(), names, latencies, before, counters)?;
+    let (mut flows, mut writing_flows) = (None, None);
+    if let Some(custom) = with_flows {
+        let (recorder, writing) =
+            Recorder::create(&out.join(file::FLOWS), load.clone(), names, None, Vec::new, Arc::default())?;
+        let last_answer = start + load.length() + drain_timeout;
+        let last_step = last_answer - load.timeout.min(drain_timeout / 2);
+        let times = Times { start, timeout: load.timeout, last_step, last_answer };
+        let idle = (load.arrival != Arrival::Closed).then(|| part.users(load.clients).collect());
+        flows = Some(Arc::new(Flows::new(&custom, idle, recorder, times)));
+        writing_flows = Some(writing);
+    }
     let timer = Timer::new().map_err(GenerateError::Timer)?;
     let defect = match &users {
         Users::Standard(clients) => clients.defect(),
@@ -93,6 +107,7 @@ pub(super) async fn generate(
         load: Arc::new(load),
         part,
         users: Arc::new(users),
+        flows,
         recorder,
         start,
         drain_timeout,
@@ -119,6 +134,9 @@ pub(super) async fn generate(
         () = halting => {}
     }
     let counted = writing.finish().await?;
+    if let Some(writing) = writing_flows {
+        writing.finish().await?;
+    }
     if let Users::Standard(clients) = &*users {
         clients.finish(&out)?;
     }
@@ -215,6 +233,7 @@ struct Generator {
     max_operations: u64,
     part: Part,
     users: Arc<Users>,
+    flows: Option<Arc<Flows>>,
     recorder: Recorder,
     start: Instant,
     /// How long after the last stage operations can still be answered, whatever their timeout is.
@@ -231,7 +250,10 @@ impl Generator {
                 generator.perform(planned).await;
             }
         };
-        let shed = |planned: Scheduled| self.recorder.shed(planned.op, planned.due_ns as i64, planned.kind);
+        let shed = |planned: Scheduled| match &self.flows {
+            Some(flows) => flows.shed(planned, &self.recorder),
+            None => self.recorder.shed(planned.op, planned.due_ns as i64, planned.kind),
+        };
         let operations = operations.map(|planned| (planned.due_ns, planned));
         let limit = self.part.share(self.load.max_in_flight) as usize;
         fire(operations, start, limit, stop.clone(), |at| timer.until(at), begin, shed).await;
@@ -247,7 +269,7 @@ impl Generator {
         let (start, end) = (self.start, self.end());
         let limit = self.part.share(self.load.max_in_flight) as usize;
         let users: Vec<u32> = self.part.users(self.load.clients).take(limit).collect();
-        let most = self.max_operations / u64::from(self.load.clients);
+        let most = self.max_operations / u64::from(self.load.clients) / self.stride();
         let operations = Arc::new(operations);
         let turn = move |user, number| {
             let (generator, operations) = (self.clone(), operations.clone());
@@ -266,9 +288,9 @@ impl Generator {
     async fn perform(self, planned: Scheduled) -> OutcomeKind {
         let Self { load, users, recorder, start, .. } = &self;
         let due_ns = planned.due_ns as i64;
-
-        let deadline = (*start + Duration::from_nanos(planned.due_ns) + load.timeout)
-            .min(self.end() + self.drain_timeout);
+        let due = *start + Duration::from_nanos(planned.due_ns);
+        let number = planned.op * self.stride();
+        let deadline = (due + load.timeout).min(self.end() + self.drain_timeout);
         let (kind, done) = match &**users {
             Users::Directory(target, state) => {
                 let built_in = planned.built_in().expect("only a custom system has operations of its own");
@@ -285,15 +307,23 @@ impl Generator {
                 (kind, target.perform(planned.op, operation, state, deadline).await)
             }
             Users::Standard(clients) => {
-                let prepared = clients.prepare(planned);
+                if let Some(flows) = self.flows.as_ref().filter(|flows| flows.has(planned.kind)) {
+                    return Box::pin(flows.perform(planned, clients, recorder)).await;
+                }
+                let mut prepared = clients.prepare(planned, due);
+                prepared.turn.number = number;
                 recorder.invoke(prepared.record(due_ns, since(*start, Instant::now())));
                 // Boxed, so that Veil's operations do not carry its size.
-                (prepared.kind, Done::now(Box::pin(clients.perform(&prepared, deadline)).await))
+                (prepared.kind, Box::pin(clients.perform(&prepared, deadline)).await)
             }
         };
         let outcome = done.outcome.kind();
-        recorder.complete(planned.op, kind, due_ns, since(*start, done.at), done.outcome);
+        recorder.complete(number, kind, due_ns, since(*start, done.at), done.outcome);
         outcome
+    }
+
+    fn stride(&self) -> u64 {
+        self.flows.as_ref().map_or(1, |flows| flows.stride)
     }
 
     /// When the last stage is over.

@@ -49,7 +49,7 @@ pub(crate) struct CustomSystem {
     pub(crate) rules: Rules,
     /// The run directory.
     folder: PathBuf,
-    client: CustomClient,
+    pub(crate) client: CustomClient,
     options: ClientOptions,
     /// Who leads, and the client that asks.
     leaders: Option<(Arc<Leaders>, Arc<CustomClient>)>,

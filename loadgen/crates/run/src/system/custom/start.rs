@@ -150,7 +150,14 @@ fn probe(custom: &Custom, scenario: &Scenario) -> Op {
         return loadgen_workload::standard::warm_up(custom.workload.model, &scenario.load);
     };
     let all = named.by_operation.values().flatten().filter(|_| !scenario.faults.is_empty());
-    let safe = all.filter(|(name, weight)| *weight > 0 && requests[name].method == "GET");
+    // Later steps of a flow depend on the earlier ones.
+    let all = all.filter_map(|&(name, weight)| match custom.client.flow(name) {
+        Some(flow) => flow.values.is_empty().then_some((flow.steps[0].request, weight)),
+        None => Some((name, weight)),
+    });
+    let safe = all.filter(|(name, weight)| {
+        *weight > 0 && requests[name].method == "GET" && requests[name].path.source().starts_with('/')
+    });
     Op {
         f: safe.max_by_key(|(_, weight)| *weight).map_or("", |(name, _)| name),
         key: Some(0),

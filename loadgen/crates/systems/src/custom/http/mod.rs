@@ -1,9 +1,15 @@
 //! HTTP without code: fills in a request for each operation, and finds the rule for its response.
 
+mod body;
+mod cookies;
+mod form;
 mod origin;
 mod plan;
+mod response;
 mod rows;
+mod send;
 mod tls;
+mod trace;
 mod transport;
 
 use std::{
@@ -16,37 +22,47 @@ use std::{
     },
 };
 
-use hyper::header::SET_COOKIE;
+use loadgen_record::{
+    statuses::StatusCount,
+    traffic::{RuleMatches, Timing, Traffic},
+};
 use loadgen_scenario::custom::{
-    Answer, Custom, Endpoint, ModelSpec, Request, Response, RowOrder, Secrets, Template, TemplateError,
-    is_secret_name,
+    Answer, Custom, Endpoint, Flow, ModelSpec, Request, RowOrder, Secrets, Template, TemplateError,
 };
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, timeout_at};
+use tokio::{sync::Semaphore, time::Instant};
 use veil_env::files;
 
 use self::{
+    cookies::Jar,
     origin::{Dialer, Message, Origin},
     plan::{Plan, uses},
     rows::Rows,
-    transport::{Reply, Transport, location},
+    transport::{Jars, Transport},
 };
-use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, shown, violations::Violations};
+use super::{Answered, ClientError, ClientOptions, Defect, Op, Turn, violations::Violations};
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The maximum size of a CSV file or a body, bytes.
 const MAX_FILE: u64 = 1 << 30;
-/// The maximum size of a body that is recorded for a check of the user's, bytes.
-const MAX_KEPT_BODY: usize = 16 << 10;
+/// So many users have connections of their own. Many more would use up the local ports.
+const MAX_POOLS: usize = 20_000;
+/// How many large responses are examined at a time, if there are spare CPUs.
+const MAX_EXAMINERS: usize = 4;
 /// The placeholders that each request has of its own, beside rows and saved values.
 const OF_THE_REQUEST: [&str; 3] = ["key", "value", "client"];
 
 /// The requests to all nodes.
 pub(super) struct Http {
     plans: BTreeMap<&'static str, Plan>,
-    /// The requests that each client sends first, for the values that they save.
+    counts: BTreeMap<&'static str, Mutex<Counts>>,
+    flows: BTreeMap<&'static str, Flow>,
+    examiners: Semaphore,
+    /// Whether the requests have the user's own names.
+    is_named: bool,
+    /// The requests that each client sends first, for the values and cookies that they get.
     logins: Vec<&'static str>,
     /// What each client has saved.
     sessions: Mutex<HashMap<u32, Arc<Value>>>,
@@ -62,6 +78,15 @@ pub(super) struct Http {
     keeps_transcript: bool,
     secrets: Secrets,
     defect: Defect,
+}
+
+/// What became of the requests of one name.
+#[derive(Default)]
+struct Counts {
+    timing: Timing,
+    statuses: BTreeMap<u16, u64>,
+    /// By response rule; `None` for successes without one.
+    matches: BTreeMap<Option<usize>, u64>,
 }
 
 struct Node {
@@ -85,15 +110,21 @@ impl Http {
         defect: Defect,
     ) -> Result<Self, ClientError> {
         let settings = &custom.client.http;
+        let flows = &custom.client.flows;
         let (mut plans, logins) = plan::plans(&custom.client, requests);
         for plan in plans.values_mut() {
-            let file = plan.request.body_file.as_ref().map(|file| read("body_file", &custom.folder, file));
-            plan.file = file.transpose()?.map(Into::into);
+            let Request { body_file, form, .. } = &plan.request;
+            let uploads = form.iter().flat_map(|form| &form.files).map(|(_, upload)| ("files", &upload.file));
+            for (key, file) in body_file.iter().map(|file| ("body_file", file)).chain(uploads) {
+                plan.files.push(read(key, &custom.folder, file)?.into());
+            }
         }
         let mut tables = Vec::new();
         for (name, (file, order)) in &settings.data {
             let templates =
                 plans.values().flat_map(|plan| plan.request.templates().chain(plan.request.expressions()));
+            let templates =
+                templates.chain(flows.values().flat_map(|flow| &flow.values).map(|(_, value)| value));
             let mut used: Vec<_> = templates.flat_map(|template| template.fields_of(name)).collect();
             used.sort_unstable();
             used.dedup();
@@ -102,12 +133,29 @@ impl Http {
                 rows.map_err(|reason| ClientError::file("client.data", &custom.folder.join(file), reason))?;
             tables.push((name.clone(), rows, *order, AtomicU64::new(options.generator.0.into())));
         }
-        let dialer =
-            Dialer { version: settings.version, namespace: options.namespace(), timeout: options.timeout };
-        let transport = Transport::new(settings.clone(), custom.folder.clone(), dialer);
+        let is_checked = ModelSpec::of(custom.workload.model).is_checked();
+        let has_users = !is_checked && (!flows.is_empty() || !logins.is_empty());
+        let pools = match settings.shares_connections.unwrap_or(!has_users) || !options.is_for_load {
+            true => 1,
+            false => {
+                let each = 2 * nodes.len();
+                (veil_env::process::allow_open_files(each * MAX_POOLS) / each).clamp(1, MAX_POOLS)
+            }
+        };
+        let dialer = Dialer {
+            version: settings.version,
+            namespace: options.namespace(),
+            timeout: options.timeout,
+            pools,
+        };
+        let hosts = nodes.iter().map(|(endpoint, _)| endpoint.address.0.trim_matches(['[', ']']).to_owned());
+        let jars = jars(custom, &plans, hosts.collect())?;
+        let transport = Transport::new(settings.clone(), custom.folder.clone(), dialer, jars);
         let is_constant = |plan: &Plan| {
             let mut varying = OF_THE_REQUEST.into_iter().chain(settings.data.keys().map(String::as_str));
-            !plan.needs_session
+            !plan.sends_saved
+                && !plan.sends_cookies
+                && plan.request.path.source().starts_with('/')
                 && !plan.request.templates().any(Template::varies)
                 && !varying.any(|name| uses(&plan.request, name))
         };
@@ -133,20 +181,27 @@ impl Http {
                 node.origins.insert(port.clone(), origin);
                 if is_constant(plan) {
                     let message = plan.render(&node.prefix, &[&node.context], &mut 0);
-                    node.constant.insert(name, message.map_err(invalid)?);
+                    node.constant.insert(name, message.map_err(invalid)?.0);
                 }
             }
             Ok(node)
         };
         Ok(Self {
             nodes: nodes.into_iter().enumerate().map(node).collect::<Result<_, ClientError>>()?,
+            counts: plans.keys().map(|name| (*name, Mutex::default())).collect(),
+            examiners: Semaphore::new(
+                std::thread::available_parallelism()
+                    .map_or(1, |cpus| (cpus.get() - 1).clamp(1, MAX_EXAMINERS)),
+            ),
+            flows: flows.clone(),
+            is_named: custom.client.named.is_some(),
             plans,
             logins,
             sessions: Mutex::default(),
             tables,
             generators: options.generator.1.into(),
             transport,
-            is_checked: ModelSpec::of(custom.workload.model).is_checked(),
+            is_checked,
             keeps_results: custom.keeps_results(),
             keeps_transcript: !options.is_for_load,
             secrets: custom.secrets(),
@@ -163,18 +218,21 @@ impl Http {
     /// Opens a connection to each port of a node, and keeps it for the first request.
     pub(super) async fn connect(&self, node: usize) -> Result<(), String> {
         for origin in self.nodes[node].origins.values() {
-            origin.release(origin.acquire(0).await?);
+            origin.release(0, origin.connect(0).await?);
         }
         Ok(())
     }
 
-    /// Fills in every request, so that a wrong placeholder is found before the load.
+    /// Fills in the requests that need no earlier step, so that a wrong placeholder is found before the load.
     pub(super) fn check(&self, turn: Turn, op: &Op) -> Result<(), String> {
-        for (name, plan) in &self.plans {
-            let mut random = turn.seed;
-            let own = self.placeholders(plan, turn, op, 0, &mut random);
-            let contexts = [&*self.session(plan, turn), &own, &self.nodes[0].context];
-            plan.render("", &contexts, &mut random).map_err(|error| in_template(name, &error))?;
+        let mut own =
+            Value::from_iter(self.tables.iter().map(|(name, rows, ..)| (name.as_str(), rows.row(0))));
+        self.add_placeholders(&mut own, |_| false, turn, op, &mut 0);
+        for (name, plan) in self.plans.iter().filter(|(_, plan)| !plan.sends_cookies) {
+            if !plan.sends_saved || !self.flows.values().any(|flow| flow.has(name)) {
+                let contexts = [&*self.session(turn.client), &own, &self.nodes[0].context];
+                plan.render("", &contexts, &mut 0).map_err(|error| in_template(name, &error))?;
+            }
         }
         Ok(())
     }
@@ -184,12 +242,21 @@ impl Http {
         !self.logins.is_empty()
     }
 
-    /// Has a client send the requests whose values it needs. Returns the last answer, with the transcripts of all.
-    pub(super) async fn log_in(&self, turn: Turn, node: usize, deadline: Instant) -> Answered {
+    /// Has a client send its first requests. Returns the last answer, with the transcripts of all.
+    pub(super) async fn log_in(self: &Arc<Self>, turn: Turn, node: usize, deadline: Instant) -> Answered {
+        let turn = Turn { due: None, ..turn };
+        let op = |f| Op { f, key: Some(turn.client), value: turn.client.into() };
+        let once = self.flows.values().find(|flow| flow.is_once);
+        let mut own = once.map_or(Value::Null, |flow| self.begin(flow, turn, node, &op("")));
+        let values =
+            once.iter().flat_map(|flow| &flow.values).map(|(name, _)| (name.clone(), own[name].clone()));
+        let values = Map::from_iter(values);
         let mut transcript = Vec::new();
         for f in &self.logins {
-            let op = Op { f, key: Some(turn.client), value: turn.client.into() };
-            let mut answered = self.send(turn, node, &op, deadline).await;
+            if once.is_none() {
+                own = Value::Null;
+            }
+            let mut answered = self.send(turn, node, &op(f), &mut own, deadline).await;
             transcript.append(&mut answered.transcript);
             if answered.answer != Answer::Ok {
                 self.sessions.lock().remove(&turn.client);
@@ -198,158 +265,107 @@ impl Http {
                 return Answered { transcript, ..Answered::error(Answer::Fail, error) };
             }
         }
+        self.save(turn.client, &values);
         Answered { transcript, ..Answered::new(Answer::Ok, Value::Null, None) }
     }
 
-    pub(super) async fn ask(&self, turn: Turn, node: usize, op: &Op, deadline: Instant) -> Answered {
-        let needs_session = self.plans.get(op.f).is_some_and(|plan| plan.needs_session);
+    /// The placeholders with which a flow starts.
+    pub(super) fn begin(&self, flow: &Flow, turn: Turn, node: usize, op: &Op) -> Value {
+        let (mut own, mut random) = (json!({}), turn.seed);
+        for (name, template) in &flow.values {
+            self.add_placeholders(&mut own, |table| template.uses(table), turn, op, &mut random);
+            match template
+                .render_in(&[&own, &self.session(turn.client), &self.nodes[node].context], &mut random)
+            {
+                Ok(value) => own[name] = value.into(),
+                Err(error) => drop(self.defect.report(self.secrets.redact(&error.to_string()))),
+            }
+        }
+        own
+    }
+
+    /// Sends a request that is no step of a flow.
+    pub(super) async fn ask(
+        self: &Arc<Self>,
+        turn: Turn,
+        node: usize,
+        op: &Op,
+        deadline: Instant,
+    ) -> Answered {
+        let needs_login = self.has_logins() && self.plans.get(op.f).is_some_and(|plan| plan.needs_login);
         let mut transcript = Vec::new();
-        if needs_session && !self.sessions.lock().contains_key(&turn.client) {
+        if needs_login && !self.sessions.lock().contains_key(&turn.client) {
             let login = Box::pin(self.log_in(turn, node, deadline)).await;
             if login.answer != Answer::Ok {
                 return login;
             }
             transcript = login.transcript;
         }
-        let mut answered = self.send(turn, node, op, deadline).await;
+        let mut answered = self.send(turn, node, op, &mut Value::Null, deadline).await;
         answered.transcript.splice(..0, transcript);
         answered
     }
 
-    async fn send(&self, turn: Turn, node: usize, op: &Op, deadline: Instant) -> Answered {
-        let answered = self.try_send(turn, &self.nodes[node], op, deadline).await;
-        answered.unwrap_or_else(|error| self.defect.report(self.secrets.redact(&in_template(op.f, &error))))
-    }
-
-    /// An error is one of the templates.
-    async fn try_send(&self, turn: Turn, node: &Node, op: &Op, deadline: Instant) -> Result<Answered, Error> {
-        let plan = self.plans.get(op.f).ok_or("there is no such template")?;
-        let request = &plan.request;
-        let mut random = turn.seed;
-        let mut own = Value::Null;
-        let mut session = None;
-        let rendered;
-        let message = match node.constant.get(op.f) {
-            Some(message) => message,
-            None => {
-                own = self.placeholders(plan, turn, op, self.generators, &mut random);
-                let session = session.insert(self.session(plan, turn));
-                rendered = plan.render(&node.prefix, &[session, &own, &node.context], &mut random)?;
-                &rendered
+    /// The figures of the requests so far.
+    pub(super) fn traffic(&self) -> (Vec<StatusCount>, Traffic) {
+        let (mut statuses, mut traffic) = (Vec::new(), Traffic::default());
+        for (name, counts) in &self.counts {
+            let counts = counts.lock();
+            let operation = || (*name).to_owned();
+            statuses.extend(counts.statuses.iter().map(|(&status, &count)| StatusCount {
+                operation: operation(),
+                status,
+                count,
+            }));
+            if counts.timing != Timing::default() {
+                traffic.timings.push(Timing { operation: operation(), ..counts.timing });
             }
-        };
-        let reads_body = self.is_checked
-            || self.keeps_results
-            || self.keeps_transcript
-            || request.expressions().next().is_some()
-            || op.f == "status";
-        let mut is_sent = false;
-        let origin = &node.origins[&request.port];
-        let exchanging = self.transport.exchange(origin, turn.client, message, reads_body, &mut is_sent);
-        let exchanged = timeout_at(deadline, exchanging).await;
-        let session = session.as_deref().unwrap_or(&Value::Null);
-        let secrets = |saved: &Value| self.secrets_of(message, &[saved, session, &own]);
-        let mut saved = Value::Null;
-        let mut received = None;
-        let mut answered = match exchanged {
-            Err(_) if is_sent => Answered::error(Answer::Info, "no answer in time"),
-            Err(_) => Answered::error(Answer::Fail, "no connection in time"),
-            Ok(Err(error)) => Answered::error(self.after_error(is_sent), secrets(&saved).redact(&error)),
-            Ok(Ok(reply)) => {
-                let status = reply.head.status;
-                let response = if reads_body { response(&reply) } else { Value::Null };
-                let contexts = [&response, session, &own, &node.context];
-                let describe = |saved: &Value| describe(&reply, &secrets(saved));
-                let mut evaluate = |expression: &Template| {
-                    Ok::<Value, Error>(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?)
-                };
-                let judged = judge(request, &reply, &mut evaluate)
-                    .map_err(|error| format!("the response was `{}`: {error}", describe(&saved)));
-                let judged = match judged {
-                    // One odd response does not end a load test.
-                    Err(error) if !self.is_checked && !self.keeps_transcript => {
-                        let failed = Answered::error(self.after_error(true), secrets(&saved).redact(&error));
-                        return Ok(Answered { status: Some(status.as_u16()), ..failed });
-                    }
-                    judged => judged?,
-                };
-                let (rule, value) = judged;
-                let usual = if status.is_success() { Answer::Ok } else { self.after_error(true) };
-                let mut answer = rule.map_or(usual, |rule| rule.answer);
-                if let Some(meaning) = rule.and_then(|rule| rule.violation.as_ref()) {
-                    let colon = if meaning.is_empty() { "" } else { ": " };
-                    let Message { method, target, .. } = message;
-                    let text = format!("{meaning}{colon}{method} {target} got {}", describe(&saved));
-                    node.violations.report(op.f, &secrets(&saved).redact(&text))?;
-                }
-                let mut lacking = None;
-                for (name, expression) in request.save.iter().filter(|_| answer == Answer::Ok) {
-                    match evaluate(expression) {
-                        Ok(value) => saved[name] = value,
-                        Err(_) => lacking = Some(name),
-                    }
-                }
-                if lacking.is_some() {
-                    answer = self.after_error(true);
-                } else if let Value::Object(values) = &saved {
-                    self.save(turn.client, values);
-                }
-                let is_overloaded = status.is_server_error() || matches!(status.as_u16(), 408 | 429);
-                let is_declined =
-                    answer == Answer::Fail && self.is_checked && op.is_conditional() && !is_overloaded;
-                let error = match lacking {
-                    Some(name) => Some(format!("nothing to save as {name} in {}", describe(&saved))),
-                    None => (answer != Answer::Ok && !is_declined).then(|| describe(&saved)),
-                };
-                received = self.keeps_transcript.then(|| format!("← {}", describe(&saved)));
-                // Nothing needs the bodies of a load test, which would fill the history.
-                let is_small = value.is_some() || reply.body.len() <= MAX_KEPT_BODY;
-                let is_result = self.is_checked || (self.keeps_results && is_small) || op.f == "status";
-                let value = is_result.then(|| value.unwrap_or_else(|| response["body"].clone()));
-                Answered {
-                    status: Some(status.as_u16()),
-                    ..Answered::new(answer, value.unwrap_or_default(), error)
-                }
+            let request = &self.plans[name].request;
+            // With an expectation, or for a checker, a rule is meant for the exceptions.
+            let may_mislead = self.is_named && request.expect == Default::default();
+            let rules = request
+                .responses
+                .iter()
+                .enumerate()
+                .filter(|(_, rule)| may_mislead && rule.answer == Answer::Ok);
+            traffic.matches.extend(rules.map(|(rule, _)| {
+                let [matched, unmatched] =
+                    [Some(rule), None].map(|key| counts.matches.get(&key).copied().unwrap_or(0));
+                RuleMatches { operation: operation(), rule, matched, unmatched }
+            }));
+        }
+        (statuses, traffic)
+    }
+
+    /// Adds the placeholders that a request has of its own. The steps of a flow share their rows.
+    fn add_placeholders(
+        &self,
+        own: &mut Value,
+        uses: impl Fn(&str) -> bool,
+        turn: Turn,
+        op: &Op,
+        random: &mut u64,
+    ) {
+        if own.get("client").is_none() {
+            own["key"] = op.key.into();
+            own["value"] = op.value.clone();
+            own["client"] = turn.client.into();
+        }
+        for (name, rows, order, next) in &self.tables {
+            if uses(name) && own.get(name).is_none() {
+                // The seed is random, so a rotation of it is too.
+                *random = random.rotate_left(21);
+                own[name] = rows.row(match order {
+                    RowOrder::Random => *random,
+                    RowOrder::Sequential => next.fetch_add(self.generators, Ordering::Relaxed),
+                    RowOrder::Client => turn.client.into(),
+                });
             }
-        };
-        if self.keeps_transcript {
-            let line = format!(
-                "{} {} {}",
-                message.method,
-                message.target,
-                String::from_utf8_lossy(&message.body).trim()
-            );
-            answered.transcript.push(format!("→ {}", shown(&secrets(&saved).redact(&line))));
-            answered.transcript.extend(received);
         }
-        Ok(answered)
     }
 
-    /// The outcome of a request that has ended with an error.
-    fn after_error(&self, is_sent: bool) -> Answer {
-        if is_sent && (self.is_checked || self.keeps_results) { Answer::Info } else { Answer::Fail }
-    }
-
-    /// The placeholders that a request has of its own. Sequences advance by `step` rows.
-    fn placeholders(&self, plan: &Plan, turn: Turn, op: &Op, step: u64, random: &mut u64) -> Value {
-        let mut own = json!({ "key": op.key, "value": op.value, "client": turn.client });
-        for (name, rows, order, next) in self.tables.iter().filter(|(name, ..)| uses(&plan.request, name)) {
-            // The seed is random, so a rotation of it is too.
-            *random = random.rotate_left(21);
-            own[name] = rows.row(match order {
-                RowOrder::Random => *random,
-                RowOrder::Sequential => next.fetch_add(step, Ordering::Relaxed),
-                RowOrder::Client => turn.client.into(),
-            });
-        }
-        own
-    }
-
-    fn session(&self, plan: &Plan, turn: Turn) -> Arc<Value> {
-        plan.needs_session
-            .then(|| self.sessions.lock().get(&turn.client).cloned())
-            .flatten()
-            .unwrap_or_default()
+    fn session(&self, client: u32) -> Arc<Value> {
+        self.sessions.lock().get(&client).cloned().unwrap_or_default()
     }
 
     fn save(&self, client: u32, values: &Map<String, Value>) {
@@ -357,16 +373,27 @@ impl Http {
         let session = Arc::make_mut(sessions.entry(client).or_default());
         values.iter().for_each(|(name, value)| session[name] = value.clone());
     }
+}
 
-    /// The scenario's secrets, and those that only this request and its response have.
-    fn secrets_of(&self, message: &Message, contexts: &[&Value]) -> Secrets {
-        let mut secrets = self.secrets.clone();
-        for (_, value) in message.headers.iter().filter(|(name, _)| is_secret_name(name.as_str())) {
-            secrets.add(&String::from_utf8_lossy(value.as_bytes()));
-        }
-        contexts.iter().for_each(|context| secrets.add_fields(context));
-        secrets
+/// The cookie jars of a scenario whose nodes have these hosts.
+fn jars(
+    custom: &Custom,
+    plans: &BTreeMap<&'static str, Plan>,
+    nodes: Vec<String>,
+) -> Result<Jars, ClientError> {
+    const KEY: &str = "client.cookie_file";
+    let client = &custom.client;
+    let mut initial = Jar::default();
+    if let Some((file, host)) = client.http.cookie_file.as_ref().zip(nodes.first()) {
+        let parsed = Jar::parse(&String::from_utf8_lossy(&read(KEY, &custom.folder, file)?), host);
+        initial = parsed.map_err(|reason| ClientError::file(KEY, file, reason))?;
     }
+    let mut headers = plans.values().flat_map(|plan| &plan.request.headers);
+    let is_manual = headers.any(|(name, _)| name.eq_ignore_ascii_case("cookie"));
+    let is_usual = !client.flows.is_empty()
+        || client.http.cookie_file.is_some()
+        || (client.named.is_some() && !is_manual);
+    Ok(Jars { initial, by_user: client.http.cookies.unwrap_or(is_usual).then(Mutex::default), nodes })
 }
 
 /// Names the template, unless the error does.
@@ -378,63 +405,4 @@ fn read(key: &'static str, folder: &Path, file: &Path) -> Result<Vec<u8>, Client
     let path = files::resolve(folder, file).map_err(|error| ClientError::file(key, file, error))?;
     let bytes = File::open(&path).and_then(|file| files::text::take(file, MAX_FILE));
     bytes.map_err(|error| ClientError::file(key, &path, error))
-}
-
-/// The placeholders of a response.
-fn response(Reply { head, body }: &Reply) -> Value {
-    let text = String::from_utf8_lossy(body);
-    let headers: Map<_, _> =
-        head.headers.iter().map(|(name, value)| (name.to_string(), json!(value.to_str().ok()))).collect();
-    let cookies = head.headers.get_all(SET_COOKIE).iter().filter_map(|cookie| {
-        let (name, value) = cookie.to_str().ok()?.split(';').next()?.split_once('=')?;
-        Some((name.trim(), value.trim()))
-    });
-    let body = serde_json::from_str(&text).unwrap_or_else(|_| Value::from(text.as_ref()));
-    let fields = [
-        ("status", head.status.as_u16().into()),
-        ("headers", headers.into()),
-        ("cookies", cookies.collect()),
-        ("body", body),
-        ("text", text.into_owned().into()),
-    ];
-    fields.into_iter().collect()
-}
-
-/// `404 Not Found: no such user`.
-fn describe(reply: &Reply, secrets: &Secrets) -> String {
-    /// More than is shown, so that no secret is cut in two before it is found.
-    const EXAMINED: usize = 16 << 10;
-    let status = reply.head.status;
-    let text = match location(reply) {
-        Some(location) => format!("to {location}; --location or client.redirects follows it"),
-        None => String::from_utf8_lossy(&reply.body[..reply.body.len().min(EXAMINED)]).into_owned(),
-    };
-    let mut secrets = secrets.clone();
-    secrets.add_embedded(&text);
-    // An error page only repeats the status.
-    let is_page = text.trim_start().starts_with('<') && text.to_ascii_lowercase().contains("<html");
-    let text =
-        secrets.redact(if is_page { "" } else { &text }).split_whitespace().collect::<Vec<_>>().join(" ");
-    let head = format!("{} {}", status.as_u16(), status.canonical_reason().unwrap_or_default());
-    shown(&[head.trim(), &text].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": "))
-}
-
-/// The first rule that fits, and its value.
-fn judge<'a>(
-    request: &'a Request,
-    reply: &Reply,
-    mut evaluate: impl FnMut(&Template) -> Result<Value, Error>,
-) -> Result<(Option<&'a Response>, Option<Value>), Error> {
-    let status = reply.head.status;
-    for rule in &request.responses {
-        let has_status = match rule.status[..] {
-            [] => status.is_success(),
-            _ => rule.status.contains(&status.as_u16().into()),
-        };
-        if has_status && rule.when.as_ref().map(&mut evaluate).transpose()?.is_none_or(|holds| holds == true)
-        {
-            return Ok((Some(rule), rule.value.as_ref().map(evaluate).transpose()?));
-        }
-    }
-    Ok((None, None))
 }

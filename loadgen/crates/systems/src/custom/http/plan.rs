@@ -5,24 +5,32 @@ use std::{collections::BTreeMap, io::Write as _};
 use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use hyper::{
-    HeaderMap, Method,
+    HeaderMap, Method, Uri,
     header::{
         ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue,
         USER_AGENT,
     },
 };
-use loadgen_scenario::custom::{Client, Request, Template};
+use loadgen_scenario::custom::{Client, Request, Template, is_secret_name};
 use serde_json::Value;
 
-use super::{Error, origin::Message, transport::ENCODINGS};
+use super::{Error, body::ENCODINGS, form, origin::Message};
 
 /// A request with the headers that all share.
 pub(super) struct Plan {
     pub(super) request: Request,
-    /// The content of its `body_file`.
-    pub(super) file: Option<Bytes>,
+    /// The content of its `body_file`, or of each upload.
+    pub(super) files: Vec<Bytes>,
+    /// Whether its user must have logged in.
+    pub(super) needs_login: bool,
+    /// Whether what is sent has a value that was saved, or that a flow provides.
+    pub(super) sends_saved: bool,
+    /// Whether what is sent has the placeholder `cookies`.
+    pub(super) sends_cookies: bool,
     /// Whether it, or a rule for its response, uses a saved value.
-    pub(super) needs_session: bool,
+    pub(super) uses_saved: bool,
+    /// The shared headers that no other host gets.
+    pub(super) private_headers: Vec<String>,
     asks_for_compression: bool,
 }
 
@@ -31,69 +39,126 @@ pub(super) fn plans(
     client: &Client,
     requests: &BTreeMap<&'static str, Request>,
 ) -> (BTreeMap<&'static str, Plan>, Vec<&'static str>) {
-    let shared = &client.http.headers;
-    let saved: Vec<&str> = requests.values().flat_map(saved_by).collect();
+    let of_flows = client.flows.values().flat_map(|flow| &flow.values).map(|(name, _)| name.as_str());
+    let saved: Vec<&str> = requests.values().flat_map(Request::saved).chain(of_flows).collect();
     let logins = logins(client, requests, &saved);
+    let once = client.flows.values().find(|flow| flow.is_once);
     let plan = |(name, request): (&&'static str, &Request)| {
         // A login cannot have a header with the token that it is about to get.
         let earlier =
-            logins.iter().take_while(|login| *login != name).flat_map(|login| saved_by(&requests[login]));
-        let known: Vec<&str> = earlier.collect();
-        let applies = |(header, value): &&(String, Template)| {
-            let is_known =
-                !logins.contains(name) || saved.iter().all(|one| !value.uses(one) || known.contains(one));
-            is_known && !request.headers.iter().any(|(own, _)| own.eq_ignore_ascii_case(header))
+            logins.iter().take_while(|login| *login != name).flat_map(|login| requests[login].saved());
+        let initial = once.iter().flat_map(|flow| &flow.values).map(|(name, _)| name.as_str());
+        let known: Vec<&str> = earlier.chain(initial).collect();
+        let is_known = |value: &str| {
+            known.contains(&value) || (!logins.contains(name) && !precedes(client, requests, name, value))
         };
+        let applies = |(header, value): &&(String, Template)| {
+            let mut own = request.headers.iter().map(|(own, _)| own).chain(&request.omitted_headers);
+            saved.iter().all(|one| !value.uses(one) || is_known(one))
+                && !(value.uses("cookies") && logins.first() == Some(name))
+                && !own.any(|own| own.eq_ignore_ascii_case(header))
+        };
+        let shared = Vec::from_iter(client.http.headers.iter().filter(applies).cloned());
+        let names = shared.iter().map(|(name, _)| name.to_ascii_lowercase());
+        let private_headers = names.filter(|name| is_secret_name(name) || name == "host").collect();
         let mut request = request.clone();
-        request.headers.extend(shared.iter().filter(applies).cloned());
-        let needs_session = saved.iter().any(|value| uses(&request, value));
-        (*name, Plan { request, file: None, needs_session, asks_for_compression: client.http.compressed })
+        request.headers.extend(shared);
+        let sends = |value: &str| request.templates().any(|template| template.uses(value));
+        let uses_saved = saved.iter().any(|value| uses(&request, value));
+        let is_of_the_run = matches!(*name, "setup" | "status") && request.weight.is_none();
+        let plan = Plan {
+            files: Vec::new(),
+            needs_login: !logins.is_empty() && (uses_saved || (once.is_some() && !is_of_the_run)),
+            sends_saved: saved.iter().copied().any(sends),
+            sends_cookies: sends("cookies") && !saved.contains(&"cookies"),
+            uses_saved,
+            private_headers,
+            asks_for_compression: client.http.compressed,
+            request,
+        };
+        (*name, plan)
     };
     (requests.iter().map(plan).collect(), logins)
 }
 
-fn saved_by(request: &Request) -> impl Iterator<Item = &str> {
-    request.save.iter().map(|(name, _)| name.as_str())
+/// Whether a flow sends a request before it has saved a value.
+fn precedes(client: &Client, requests: &BTreeMap<&'static str, Request>, name: &str, value: &str) -> bool {
+    client.flows.values().any(|flow| {
+        flow.requests().take(flow.provides_from(value, requests).unwrap_or(0)).any(|step| step == name)
+    })
 }
 
 /// Whether a request, or a rule for its response, uses this placeholder.
 pub(super) fn uses(request: &Request, placeholder: &str) -> bool {
-    request.templates().chain(request.expressions()).any(|template| template.uses(placeholder))
+    // In `save.url = "url"`, it is that of the response.
+    let is_own =
+        |template: &&Template| request.save.iter().any(|(name, own)| name == placeholder && own == *template);
+    let is_of_response = matches!(placeholder, "url" | "text" | "cookies");
+    let expressions = request.expressions().filter(|template| !is_of_response || !is_own(template));
+    request.templates().chain(expressions).any(|template| template.uses(placeholder))
 }
 
-/// Chooses requests that together save every value that is used, each after those whose values it uses.
+/// The steps of the flow with `once`, and requests that together save every other value that is needed, each after those
+/// whose values it uses.
 fn logins(client: &Client, requests: &BTreeMap<&'static str, Request>, saved: &[&str]) -> Vec<&'static str> {
     let is_shared = |value: &str| client.http.headers.iter().any(|(_, header)| header.uses(value));
-    let is_used = |value: &&str| is_shared(value) || requests.values().any(|request| uses(request, value));
-    let mut missing: Vec<&str> = saved.iter().copied().filter(is_used).collect();
-    let mut logins = Vec::new();
+    let flows = || client.flows.values();
+    let is_needed = |value: &&str| {
+        let mut alone = requests
+            .iter()
+            .filter(|(name, request)| request.weight != Some(0) || !flows().any(|flow| flow.has(name)));
+        alone.any(|(_, request)| is_shared(value) || uses(request, value))
+            || flows().any(|flow| {
+                let from = flow.provides_from(value, requests);
+                (from.is_none() && is_shared(value))
+                    || flow
+                        .requests()
+                        .take(from.unwrap_or(usize::MAX))
+                        .any(|name| uses(&requests[name], value))
+                    || flow.values.iter().any(|(_, template)| template.uses(value))
+            })
+    };
+    let mut missing: Vec<&str> = saved.iter().copied().filter(is_needed).collect();
+    let once = flows().find(|flow| flow.is_once);
+    missing.retain(|value| once.is_none_or(|flow| flow.provides_from(value, requests).is_none()));
+    let mut logins = Vec::from_iter(once.iter().flat_map(|flow| flow.requests()));
     loop {
         // An operation of a checked workload must not be sent without being recorded.
         let candidates = requests.iter().filter(|(name, request)| {
             !client.is_standard(name)
-                && saved_by(request).any(|value| missing.contains(&value))
+                && request.saved().any(|value| missing.contains(&value))
                 && !missing.iter().any(|value| uses(request, value))
         });
-        let next = candidates.min_by_key(|(_, request)| !saved_by(request).any(is_shared));
+        let next = candidates.min_by_key(|(_, request)| !request.saved().any(is_shared));
         let Some((name, request)) = next else { return logins };
-        missing.retain(|value| !saved_by(request).any(|own| own == *value));
+        missing.retain(|value| !request.saved().any(|own| own == *value));
         logins.push(*name);
     }
 }
 
 impl Plan {
-    /// Fills in the request. `prefix` precedes its path.
+    /// Fills in the request. `prefix` precedes its path. One with a URL or a link gets no target, and comes with
+    /// that text.
     pub(super) fn render(
         &self,
         prefix: &str,
         contexts: &[&Value],
         random: &mut u64,
-    ) -> Result<Message, Error> {
+    ) -> Result<(Message, Option<String>), Error> {
         let request = &self.request;
-        let target = format!("{prefix}{}", request.path.render_in(contexts, random)?);
-        let mut body = match (&request.body, &self.file) {
-            (Some(body), _) => body.render_in(contexts, random)?.into(),
-            (None, file) => file.clone().unwrap_or_default(),
+        let path = request.path.render_in(contexts, random)?;
+        let (target, link) = match request.path.source().starts_with('/') {
+            true => (format!("{prefix}{path}").try_into()?, None),
+            false => (Uri::default(), Some(path)),
+        };
+        let (form_type, mut body) = match (&request.body, &request.form) {
+            (Some(body), _) => (None, Bytes::from(body.render_in(contexts, random)?)),
+            (_, Some(form)) => {
+                let (kind, body) =
+                    form::encode(form, &self.files, *random, |value| value.render_in(contexts, random))?;
+                (Some(kind), body)
+            }
+            (None, None) => (None, self.files.first().cloned().unwrap_or_default()),
         };
         let mut headers = HeaderMap::with_capacity(request.headers.len() + 6);
         for (name, value) in &request.headers {
@@ -102,6 +167,9 @@ impl Plan {
                 HeaderName::try_from(name)?,
                 value.map_err(|_| format!("the header {name} has a line break"))?,
             );
+        }
+        if let Some(kind) = form_type.filter(|kind| kind.starts_with("multipart") || !self.has_form_type()) {
+            headers.insert(CONTENT_TYPE, kind.try_into()?);
         }
         let is_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
         let defaults = [
@@ -124,6 +192,20 @@ impl Plan {
         if !body.is_empty() || [Method::POST, Method::PUT, Method::PATCH].contains(&method) {
             headers.insert(CONTENT_LENGTH, body.len().into());
         }
-        Ok(Message { method, target: target.try_into()?, headers, body })
+        for name in &request.omitted_headers {
+            headers.remove(name);
+        }
+        let takes_cookies = request.omitted_headers.iter().all(|name| name != "cookie");
+        Ok((
+            Message { method, target, headers, body, follows_redirects: request.redirects, takes_cookies },
+            link,
+        ))
+    }
+
+    /// Whether the scenario spells out the type of its form, as with a charset.
+    fn has_form_type(&self) -> bool {
+        self.request.headers.iter().any(|(name, value)| {
+            name.eq_ignore_ascii_case("content-type") && value.source().contains("x-www-form-urlencoded")
+        })
     }
 }

@@ -1,42 +1,68 @@
-//! Exchanges a request for its response: follows redirects, and decompresses the body.
+//! Exchanges a request for its response: sends and keeps cookies, and follows redirects.
 
 use std::{
     collections::HashMap,
-    io::Read,
     path::PathBuf,
     sync::{Arc, OnceLock},
 };
 
 use bytes::Bytes;
-use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
-use http_body_util::BodyExt as _;
 use hyper::{
-    Method, StatusCode,
-    header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HOST, LOCATION},
-    http::response::Parts,
+    Method, StatusCode, Uri,
+    header::{
+        AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HOST, HeaderValue, SET_COOKIE,
+    },
 };
 use loadgen_scenario::custom::{HttpSettings, is_secret_name};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
+use serde_json::{Map, Value};
 use url::{Position, Url};
 
 use super::{
-    origin::{Dialer, Message, Origin, describe},
+    body::{BUDGET, Memory, Reply},
+    cookies::{Jar, Site},
+    origin::{Dialer, Message, Origin},
     tls,
+    trace::Trace,
 };
-use crate::custom::{ClientError, MAX_ANSWER};
+use crate::custom::ClientError;
 
-/// The encodings that can be decompressed.
-pub(super) const ENCODINGS: &str = "gzip, deflate, br";
 const MAX_REDIRECTS: usize = 10;
 /// The maximum number of servers whose connections are kept.
 const MAX_ORIGINS: usize = 1000;
 
-/// A response.
-pub(super) struct Reply {
-    pub(super) head: Parts,
-    /// Decompressed. That of a success is only kept if it was asked for.
-    pub(super) body: Vec<u8>,
+/// The cookies of all users.
+pub(super) struct Jars {
+    /// That of each user who has not been sent any.
+    pub(super) initial: Jar,
+    /// `None` if cookies only last for the redirects of one request.
+    pub(super) by_user: Option<Mutex<HashMap<u32, Jar>>>,
+    /// The hosts of the nodes. They are one service, so they share cookies.
+    pub(super) nodes: Vec<String>,
+}
+
+impl Jars {
+    fn with<T>(&self, client: u32, read: impl FnOnce(&Jar) -> T) -> T {
+        let jars = self.by_user.as_ref().map(Mutex::lock);
+        read(jars.as_ref().and_then(|jars| jars.get(&client)).unwrap_or(&self.initial))
+    }
+
+    /// The placeholder `cookies`.
+    pub(super) fn values(&self, client: u32) -> Map<String, Value> {
+        self.with(client, |jar| {
+            jar.pairs(None).map(|(name, value)| (name.to_owned(), value.into())).collect()
+        })
+    }
+
+    fn site<'a>(&'a self, origin: &'a Origin, message: &'a Message) -> Site<'a> {
+        let host = match message.headers.get(HOST).and_then(|host| host.to_str().ok()) {
+            Some(host) => host.rsplit_once(':').map_or(host, |(name, _)| name),
+            None if self.nodes.contains(&origin.name) => &self.nodes[0],
+            None => &origin.name,
+        };
+        Site { host, path: message.target.path(), has_tls: origin.has_tls() }
+    }
 }
 
 /// The connections of a client to all servers.
@@ -48,11 +74,21 @@ pub(super) struct Transport {
     tls: OnceLock<Arc<ClientConfig>>,
     /// By URL.
     origins: Mutex<HashMap<String, Arc<Origin>>>,
+    memory: Memory,
+    pub(super) jars: Jars,
 }
 
 impl Transport {
-    pub(super) fn new(settings: HttpSettings, folder: PathBuf, dialer: Dialer) -> Self {
-        Self { settings, folder, dialer, tls: OnceLock::new(), origins: Mutex::default() }
+    pub(super) fn new(settings: HttpSettings, folder: PathBuf, dialer: Dialer, jars: Jars) -> Self {
+        Self {
+            settings,
+            folder,
+            dialer,
+            tls: OnceLock::new(),
+            origins: Mutex::default(),
+            memory: Memory::new(BUDGET),
+            jars,
+        }
     }
 
     /// The server at `host:port`. `name` is the one that its certificate must have.
@@ -80,43 +116,81 @@ impl Transport {
         Ok(origin)
     }
 
-    /// `is_sent` says whether a server may have processed the request.
+    /// The server of a URL, and its path and query.
+    pub(super) fn locate(&self, url: &Url) -> Result<(Arc<Origin>, Uri), String> {
+        let address = url.host_str().zip(url.port_or_known_default());
+        let (host, port) =
+            address.filter(|_| matches!(url.scheme(), "http" | "https")).ok_or("it is not an HTTP URL")?;
+        let origin = self.origin(format!("{host}:{port}"), url.scheme() == "https", None);
+        let target = url[Position::BeforePath..Position::AfterQuery].parse::<Uri>();
+        Ok((origin.map_err(|error| error.to_string())?, target.map_err(|error| error.to_string())?))
+    }
+
     pub(super) async fn exchange(
         &self,
         origin: &Origin,
-        client: u32,
         message: &Message,
         keeps_body: bool,
-        is_sent: &mut bool,
+        trace: &mut Trace,
     ) -> Result<Reply, String> {
-        let reply = fetch(origin, client, message, keeps_body, is_sent).await?;
-        match self.settings.redirects && location(&reply).is_some() {
-            // Boxed, so that other requests do not carry its size.
-            true => Box::pin(self.follow(origin, client, message.clone(), keeps_body, reply)).await,
-            false => Ok(reply),
+        let reply = self.fetch(origin, message, keeps_body, None, trace).await?;
+        if !message.follows_redirects || reply.location().is_none() {
+            return Ok(reply);
         }
+        // Boxed, so that other requests do not carry its size.
+        Box::pin(self.follow(origin, message.clone(), keeps_body, reply, trace)).await
+    }
+
+    /// `redirected` has the cookies after the redirects so far.
+    async fn fetch(
+        &self,
+        origin: &Origin,
+        message: &Message,
+        keeps_body: bool,
+        redirected: Option<&Jar>,
+        trace: &mut Trace,
+    ) -> Result<Reply, String> {
+        let site = self.jars.site(origin, message);
+        let written = message.headers.get(COOKIE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let cookie = match redirected {
+            _ if !message.takes_cookies => None,
+            Some(jar) => jar.header(site, written, true),
+            None => self.jars.with(trace.client, |jar| jar.header(site, written, false)),
+        };
+        let cookie = cookie.and_then(|text| HeaderValue::try_from(text).ok());
+        let (response, connection) = origin.send(message, cookie.as_ref(), trace).await?;
+        let reply = self.memory.receive(response, keeps_body, trace).await?;
+        origin.release(trace.client, connection);
+        if let Some(jars) = &self.jars.by_user
+            && message.takes_cookies
+            && reply.head.headers.contains_key(SET_COOKIE)
+        {
+            keep_cookies(
+                jars.lock().entry(trace.client).or_insert_with(|| self.jars.initial.clone()),
+                &reply,
+                site,
+            );
+        }
+        Ok(reply)
     }
 
     async fn follow(
         &self,
         first: &Origin,
-        client: u32,
         mut message: Message,
         keeps_body: bool,
         mut reply: Reply,
+        trace: &mut Trace,
     ) -> Result<Reply, String> {
         let mut url =
             Url::parse(&format!("{}{}", first.url(), message.target)).map_err(|error| error.to_string())?;
+        let mut jar = self.jars.with(trace.client, Jar::clone);
+        keep_cookies(&mut jar, &reply, self.jars.site(first, &message));
         for _ in 0..MAX_REDIRECTS {
-            let Some(location) = location(&reply) else { return Ok(reply) };
-            let invalid =
-                |error: &dyn std::fmt::Display| format!("cannot follow the redirect to {location}: {error}");
-            let next = url.join(&location).map_err(|error| invalid(&error))?;
-            let address = next.host_str().zip(next.port_or_known_default());
-            let address = address.filter(|_| matches!(next.scheme(), "http" | "https"));
-            let (host, port) = address.ok_or_else(|| invalid(&"it is not an HTTP URL"))?;
-            let origin = self.origin(format!("{host}:{port}"), next.scheme() == "https", None);
-            let origin = origin.map_err(|error| invalid(&error))?;
+            let Some(location) = reply.location() else { break };
+            let invalid = |error: String| format!("cannot follow the redirect to {location}: {error}");
+            let next = url.join(&location).map_err(|error| invalid(error.to_string()))?;
+            let (origin, target) = self.locate(&next).map_err(invalid)?;
             if next.origin() != url.origin() {
                 let secret = message.headers.keys().filter(|name| is_secret_name(name.as_str())).cloned();
                 for name in Vec::from_iter(secret.chain([AUTHORIZATION, COOKIE, HOST])) {
@@ -135,71 +209,26 @@ impl Transport {
                     message.headers.remove(name);
                 }
             }
-            message.target =
-                next[Position::BeforePath..Position::AfterQuery].parse().map_err(|error| invalid(&error))?;
+            if let Some(lines) = &mut trace.transcript {
+                lines.extend([format!("← {status}"), format!("→ {} {location}", message.method)]);
+            }
+            message.target = target;
             url = next;
-            // The first server has processed the request, whatever becomes of this one.
-            reply = fetch(&origin, client, &message, keeps_body, &mut true).await?;
+            // The next response may need its memory.
+            drop(reply);
+            reply = self.fetch(&origin, &message, keeps_body, Some(&jar), trace).await?;
+            keep_cookies(&mut jar, &reply, self.jars.site(&origin, &message));
         }
-        match location(&reply) {
-            Some(_) => Err(format!("more than {MAX_REDIRECTS} redirects")),
-            None => Ok(reply),
+        if reply.location().is_some() {
+            return Err(format!("more than {MAX_REDIRECTS} redirects"));
         }
+        reply.redirected = Some((url.into(), jar));
+        Ok(reply)
     }
 }
 
-/// Where a response redirects to.
-pub(super) fn location(reply: &Reply) -> Option<String> {
-    let is_redirect = matches!(reply.head.status.as_u16(), 301..=303 | 307 | 308);
-    let location = reply.head.headers.get(LOCATION).filter(|_| is_redirect)?;
-    Some(String::from_utf8_lossy(location.as_bytes()).into_owned())
-}
-
-async fn fetch(
-    origin: &Origin,
-    client: u32,
-    message: &Message,
-    keeps_body: bool,
-    is_sent: &mut bool,
-) -> Result<Reply, String> {
-    let (response, connection) = origin.send(client, message, is_sent).await?;
-    let (head, mut incoming) = response.into_parts();
-    let keeps_body = keeps_body || !head.status.is_success();
-    let mut body = Vec::new();
-    while let Some(frame) = incoming.frame().await {
-        if let Some(data) = frame.map_err(|error| describe(&error))?.data_ref().filter(|_| keeps_body) {
-            body.extend_from_slice(data);
-            check_size(&body)?;
-        }
+fn keep_cookies(jar: &mut Jar, reply: &Reply, site: Site) {
+    for header in reply.head.headers.get_all(SET_COOKIE) {
+        jar.set(&String::from_utf8_lossy(header.as_bytes()), site);
     }
-    origin.release(connection);
-    let encodings = head.headers.get_all(CONTENT_ENCODING).iter().filter_map(|value| value.to_str().ok());
-    for encoding in encodings.flat_map(|value| value.split(',')).rev() {
-        body = decompress(encoding.trim(), body)?;
-    }
-    Ok(Reply { head, body })
-}
-
-fn check_size(body: &[u8]) -> Result<(), String> {
-    match body.len() > MAX_ANSWER {
-        true => Err(format!("the response has more than {} MiB", MAX_ANSWER >> 20)),
-        false => Ok(()),
-    }
-}
-
-fn decompress(encoding: &str, body: Vec<u8>) -> Result<Vec<u8>, String> {
-    let decoder: Box<dyn Read> = match (&*encoding.to_ascii_lowercase(), &body[..]) {
-        (_, []) => return Ok(Vec::new()),
-        ("gzip" | "x-gzip", bytes) => Box::new(MultiGzDecoder::new(bytes)),
-        // Servers differ in whether this has the header of zlib.
-        ("deflate", bytes @ [first, ..]) if first & 0x0f == 8 => Box::new(ZlibDecoder::new(bytes)),
-        ("deflate", bytes) => Box::new(DeflateDecoder::new(bytes)),
-        ("br", bytes) => Box::new(brotli_decompressor::Decompressor::new(bytes, 4096)),
-        ("identity" | "", bytes) => return Ok(bytes.to_vec()),
-        _ => return Err(format!("the response is encoded with {encoding}; supported are {ENCODINGS}")),
-    };
-    let mut plain = Vec::new();
-    let read = decoder.take(MAX_ANSWER as u64 + 1).read_to_end(&mut plain);
-    read.map_err(|error| format!("the response is not valid {encoding}: {error}"))?;
-    check_size(&plain).map(|()| plain)
 }

@@ -1,0 +1,126 @@
+//! Flows, and the phases and bytes of HTTP requests, for every format.
+
+use evaluation_analysis::assessment::Tally;
+use evaluation_run::RunDirectory;
+use loadgen_record::{
+    quantity::{bytes, counted, thousands, time},
+    traffic::Timing,
+};
+use loadgen_scenario::OutcomeKind;
+use serde::Serialize;
+
+use crate::tables::Table;
+
+/// The figures of a flow, warm-up included. Its latency is that of its steps together, without think time.
+#[derive(Serialize)]
+pub(crate) struct FlowFigures {
+    /// Its name.
+    name: &'static str,
+    /// How many were due, without those that the end of the run cut off.
+    offered: u64,
+    /// How many succeeded in every step.
+    ok: u64,
+    /// How many ended with a step that failed or timed out.
+    failed: u64,
+    /// How many found no free user.
+    shed: u64,
+    /// The median latency of those that succeeded, ms.
+    p50_ms: Option<f64>,
+    /// Its 99th percentile, ms.
+    p99_ms: Option<f64>,
+    /// Its maximum, ms.
+    max_ms: Option<f64>,
+}
+
+impl FlowFigures {
+    pub(crate) fn all(run: &RunDirectory) -> Vec<Self> {
+        let load = &run.scenario.load;
+        let all = load.flows.keys().filter(|kind| load.sends(**kind)).map(|kind| {
+            let own = run.flows.iter().filter(|flow| flow.kind == *kind).copied();
+            let Tally { offered, ok, shed, latencies, .. } = Tally::count(own, run.precision());
+            let [p50_ms, p99_ms, max_ms] = [0.5, 0.99, 1.0].map(|q| latencies.quantile_ms(q));
+            let name = run.scenario.operation_name(*kind);
+            Self { name, offered, ok, failed: offered - ok - shed, shed, p50_ms, p99_ms, max_ms }
+        });
+        all.collect()
+    }
+
+    fn latencies(&self) -> [String; 3] {
+        [self.p50_ms, self.p99_ms, self.max_ms].map(|ms| ms.map_or_else(|| "–".to_owned(), time))
+    }
+
+    pub(crate) fn line(&self) -> String {
+        let [p50, p99, max] = self.latencies();
+        format!(
+            "{} ({} of {} ok): p50 {p50}, p99 {p99}, max {max}",
+            self.name,
+            thousands(self.ok),
+            thousands(self.offered)
+        )
+    }
+}
+
+pub(crate) fn flows(run: &RunDirectory) -> Table {
+    let columns = &["flow", "offered", "ok", "failed", "shed", "p50", "p99", "max"];
+    Table::of(columns, &FlowFigures::all(run), usize::MAX, |flow| {
+        let counts = [flow.offered, flow.ok, flow.failed, flow.shed].map(thousands);
+        [flow.name.to_owned()].into_iter().chain(counts).chain(flow.latencies()).collect()
+    })
+}
+
+pub(crate) fn timings(run: &RunDirectory) -> Table {
+    let columns = &[
+        "request",
+        "mean queued",
+        "mean connecting",
+        "mean first byte",
+        "mean receiving",
+        "sent",
+        "received",
+        "connections",
+        "repeats",
+    ];
+    Table::of(columns, &run.traffic.timings, usize::MAX, |one| {
+        let mut cells = vec![one.operation.clone()];
+        cells.extend(one.means_ms().map(time));
+        cells.extend([one.sent_bytes, one.received_bytes].map(bytes));
+        cells.extend([one.connections, one.repeats].map(thousands));
+        cells
+    })
+}
+
+/// The phases and bytes of all requests of a load test.
+pub(crate) fn totals(run: &RunDirectory) -> Vec<String> {
+    let mut all = Timing::default();
+    run.traffic.timings.iter().for_each(|one| all.merge(one));
+    if all.responses == 0 || run.scenario.operation_names().own().len() == 0 {
+        return Vec::new();
+    }
+    let [queued, connecting, first_byte, receiving] = all.means_ms().map(time);
+    let [sent, received] = [all.sent_bytes, all.received_bytes].map(bytes);
+    let mut lines = vec![
+        format!(
+            "mean: queued {queued}, connecting {connecting}, first byte {first_byte}, receiving {receiving}"
+        ),
+        format!("{sent} sent, {received} received, {}", counted(all.connections, "new connection")),
+    ];
+    if all.repeats > 0 {
+        lines.push(format!(
+            "{} repeated after the server closed an idle connection",
+            counted(all.repeats, "request")
+        ));
+    }
+    lines
+}
+
+/// Where the scenario may not do what its author thinks.
+pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
+    let shed = run.flows.iter().filter(|flow| flow.outcome == OutcomeKind::Shed).count() as u64;
+    let busy = (shed > 0).then(|| {
+        format!(
+            "{} could not start, as all users were busy; raise load.clients or load.max_in_flight",
+            counted(shed, "flow")
+        )
+    });
+    run.traffic.warnings().chain(busy).collect()
+}

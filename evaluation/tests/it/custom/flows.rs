@@ -1,0 +1,134 @@
+//! Simulated users: flows, cookies, forms and expectations.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
+    thread,
+};
+
+use serde_json::json;
+
+use super::{
+    Project,
+    load_testing::{files_with, load, project, run},
+    server::Server,
+};
+
+#[test]
+fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
+    let [server, other] = [None, None].map(Server::start);
+    let project = project(
+        r#"
+        load = { clients = 100, timeout = "60s" }
+        [client]
+        redirects = true
+        headers.Authorization = "ours"
+        flows.login = { steps = ["enter"], once = true }
+        flows.visit = { steps = ["page", "item", "away"], think = "1ms", values.tag = "{{ uuid() }}" }
+        flows.broken.steps = ["wrong", "never"]
+        [client.http]
+        enter = { request = "POST /enter", form.password = "hush &", expect = "'/page' in url" }
+        page = { request = "GET /page?{{ tag }}", save.link = "text | css('p > a', 'href')" }
+        item.request = "GET {{ link }}&{{ tag }}"
+        away.request = "GET {{ vars.other }}/away"
+        wrong = { request = "GET /", expect = 302 }
+        never.request = "GET /never"
+        "#,
+    );
+    let set = format!("--set=vars.other={}", other.url);
+    let limits = ["--limit=visit.failed == 0", "--limit=broken.failed == 0"];
+    let run = run(&project, &server, &[&set, "--generators=2", limits[0], limits[1]]);
+    run.exits(1).shows("errors.example", "200 OK: expected status 302");
+    assert_eq!(run.values("limits.holds"), [true, false]);
+    assert_eq!(files_with(&run.folder, "hush"), [""; 0]);
+
+    let seen = server.take();
+    let at = |path: &'static str| seen.iter().filter(move |one| one.uri().path() == path);
+    assert_eq!(at("/enter").filter(|one| one.body() == "password=hush+%26").count(), 100);
+    for item in at("/item") {
+        let (number, tag) = item.uri().query().unwrap().split_once('&').unwrap();
+        let page = &seen[number.parse::<usize>().unwrap() - 1];
+        assert_eq!((page.uri().query(), &page.headers()["cookie"]), (Some(tag), &item.headers()["cookie"]));
+    }
+    let visits = BTreeSet::from_iter(at("/item").map(|one| &one.headers()["cookie"])).len();
+    assert_eq!(
+        json!([run.values("flows.ok"), run.values("flows.failed")]),
+        json!([[0, visits], [50 - visits, 0]])
+    );
+    assert_eq!(at("/never").count(), 0);
+    assert_eq!(
+        other.take().iter().filter(|one| !one.headers().contains_key("authorization")).count(),
+        visits
+    );
+
+    let address = format!("--set=node.address={}", server.url);
+    let (code, printed) = project.output(&["try", &set, &address, "--set=client.flows.broken.weight=0"]);
+    assert!(
+        code == 0 && printed.contains("flow visit, step 3 of 3: away") && !printed.contains("hush"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_rule_that_never_matched_is_pointed_out_and_a_grpc_error_fails() {
+    let server = Server::start(None);
+    let project = project(
+        "load.timeout = '60s'\n[client.http]\na = { request = 'GET /', responses = [{ status = 302 }] }\nb.request = 'POST /grpc'",
+    );
+    run(&project, &server, &[])
+        .shows("warnings", "client.http.a.responses[0] never matched")
+        .shows("errors.example", "200 gRPC NOT_FOUND");
+}
+
+#[test]
+fn curls_options_upload_a_file_read_cookies_and_remove_a_header() {
+    let server = Server::start(None);
+    let project = Project::empty();
+    fs::write(project.path().join("a.png"), "pixels").unwrap();
+    fs::write(project.path().join("jar"), "127.0.0.1\tFALSE\t/\tFALSE\t0\ta\t1\n").unwrap();
+    load(&project, &server.url, &["-F", "t={{ 1 }}", "-F", "f=@a.png", "-b", "jar", "-H", "Accept:"])
+        .exits(0);
+    let (head, body) = server.take().remove(0).into_parts();
+    assert!(head.headers["cookie"] == "a=1" && !head.headers.contains_key("accept"), "{head:?}");
+    let boundary =
+        head.headers["content-type"].to_str().unwrap().strip_prefix("multipart/form-data; boundary=");
+    assert_eq!(
+        String::from_utf8_lossy(&body).replace(boundary.unwrap(), "B"),
+        "--B\r\nContent-Disposition: form-data; name=\"t\"\r\n\r\n{{ 1 }}\r\n--B\r\nContent-Disposition: form-data; \
+         name=\"f\"; filename=\"a.png\"\r\nContent-Type: image/png\r\n\r\npixels\r\n--B--\r\n"
+    );
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn only_an_idempotent_request_is_repeated_when_its_idle_connection_closes() {
+    for (method, repeats) in [("GET", 1), ("POST", 0)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        thread::spawn(move || {
+            let is_first = &std::sync::atomic::AtomicBool::new(true);
+            let head = &format!("HTTP/1.1 204 -\r\nFolded: a\r\n b\r\n{}\r\n", "Many: 1\r\n".repeat(150));
+            thread::scope(|scope| {
+                for stream in listener.incoming().map_while(Result::ok) {
+                    scope.spawn(move || {
+                        let requests =
+                            BufReader::new(&stream).lines().map_while(Result::ok).filter(String::is_empty);
+                        for _ in requests
+                            .take_while(|_| !is_first.swap(false, std::sync::atomic::Ordering::Relaxed))
+                        {
+                            (&stream).write_all(head.as_bytes()).unwrap();
+                        }
+                    });
+                }
+            });
+        });
+        // The first request takes the connection that was opened before the load.
+        let options =
+            ["-X", method, "--clients=1", "--arrival=closed", "--duration=3s", "--set=pass.implied=[]"];
+        let run = Project::empty().run_file(&format!("--url={url}"), &options);
+        assert_eq!(run.values("timings.repeats"), [repeats]);
+        assert_eq!(run.summary["operations"][method.to_lowercase()]["failed"], 1 - repeats);
+    }
+}

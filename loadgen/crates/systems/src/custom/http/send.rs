@@ -1,0 +1,309 @@
+//! The way of one request: it is filled in, exchanged, counted and examined.
+
+use std::{borrow::Cow, sync::Arc};
+
+use loadgen_record::traffic::Timing;
+use loadgen_scenario::custom::{Answer, Secrets, Template, is_secret_name};
+use serde_json::{Value, json};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, timeout_at},
+};
+use url::Url;
+
+use super::{
+    Error, Http, Node,
+    body::{Reply, SMALL},
+    in_template,
+    origin::{Message, Origin},
+    plan::Plan,
+    response::{self, Judgement, describe, judge},
+    trace::Trace,
+};
+use crate::custom::{Answered, Op, Turn, shown};
+
+/// A request that was sent.
+struct Sent<'a> {
+    f: &'static str,
+    is_conditional: bool,
+    client: u32,
+    node: usize,
+    origin: Cow<'a, Arc<Origin>>,
+    message: Cow<'a, Message>,
+    /// What its user has saved, if it needs that.
+    session: Option<Arc<Value>>,
+    random: u64,
+}
+
+impl Http {
+    /// `own` has the placeholders of its flow, or is null. It gets the rows that are drawn, and the saved values.
+    pub(in crate::custom) async fn send(
+        self: &Arc<Self>,
+        turn: Turn,
+        node: usize,
+        op: &Op,
+        own: &mut Value,
+        deadline: Instant,
+    ) -> Answered {
+        let answered = self.try_send(turn, node, op, own, deadline).await;
+        answered.unwrap_or_else(|error| self.defect.report(self.secrets.redact(&in_template(op.f, &error))))
+    }
+
+    /// An error is one of the templates.
+    async fn try_send(
+        self: &Arc<Self>,
+        turn: Turn,
+        node: usize,
+        op: &Op,
+        own: &mut Value,
+        deadline: Instant,
+    ) -> Result<Answered, Error> {
+        let plan = self.plans.get(op.f).ok_or("there is no such template")?;
+        let request = &plan.request;
+        let is_step = !own.is_null();
+        let sent = match self.fill_in(plan, turn, node, op, own)? {
+            Ok(sent) => sent,
+            Err(reason) => return Ok(Answered::error(Answer::Fail, self.secrets.redact(&reason))),
+        };
+        let reads_body = self.needs_results(op.f)
+            || self.keeps_transcript
+            || request.expressions().any(|one| one.uses("body") || one.uses("text"));
+        let mut trace = Trace::new(turn.client, turn.due);
+        // A second DELETE gets another answer, which must not count as wrong.
+        trace.may_repeat = !self.is_checked
+            && !self.keeps_results
+            && (sent.message.method.is_safe()
+                || request.responses.iter().all(|rule| rule.violation.is_none()));
+        trace.transcript = self.keeps_transcript.then(|| vec![self.request_line(&sent)]);
+        let exchanging = self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace);
+        let exchanged = timeout_at(deadline, exchanging).await;
+        let status = if let Ok(Ok(reply)) = &exchanged { Some(reply.head.status.as_u16()) } else { None };
+        if turn.due.is_some() {
+            self.count(op.f, status, std::mem::take(&mut trace.timing));
+        }
+        let secrets = self.keeps_transcript.then(|| self.secrets_of(&sent, &[own]));
+        let (mut answered, saved) = match exchanged {
+            Ok(Ok(reply)) if reply.is_large() => {
+                Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
+            }
+            Ok(Ok(reply)) => self.examine(&sent, own, reply, reads_body)?,
+            Ok(Err(error)) => {
+                let error = self.secrets_of(&sent, &[own]).redact(&error);
+                (Answered::error(self.after_error(trace.is_sent), error), Value::Null)
+            }
+            Err(_) if trace.is_held => {
+                let error = "not read in time: other responses filled the load generator's memory";
+                (Answered::error(Answer::Info, error), Value::Null)
+            }
+            Err(_) if trace.is_sent => (Answered::error(Answer::Info, "no answer in time"), Value::Null),
+            Err(_) => (Answered::error(Answer::Fail, "no connection in time"), Value::Null),
+        };
+        answered.status = status;
+        // A checker takes the order of the records for that of their times.
+        answered.ended = (status.is_some() && !self.is_checked).then(|| trace.at - trace.held);
+        if let Some((mut secrets, lines)) = secrets.zip(trace.transcript) {
+            secrets.add_fields(&saved);
+            lines.iter().for_each(|line| secrets.add_embedded(line));
+            let values = saved.as_object().into_iter().flatten().filter(|_| is_step);
+            let values = values.map(|(name, value)| format!("  saved {name} = {value}"));
+            let lines = lines.into_iter().chain(answered.transcript).chain(values);
+            answered.transcript = lines.map(|line| shown(&secrets.redact(&line))).collect();
+        }
+        if let (Answer::Ok, Value::Object(values)) = (answered.answer, saved) {
+            if !is_step || self.logins.contains(&op.f) {
+                self.save(turn.client, &values);
+            }
+            values.into_iter().for_each(|(name, value)| own[name] = value);
+        }
+        Ok(answered)
+    }
+
+    /// The inner error says why it cannot be sent, although the scenario may be right.
+    fn fill_in(
+        &self,
+        plan: &Plan,
+        turn: Turn,
+        node: usize,
+        op: &Op,
+        own: &mut Value,
+    ) -> Result<Result<Sent<'_>, String>, Error> {
+        let Node { context, prefix, origins, constant, .. } = &self.nodes[node];
+        let mut origin = Cow::Borrowed(&origins[&plan.request.port]);
+        let session = plan.uses_saved.then(|| self.session(turn.client));
+        let mut random = turn.seed;
+        let message = match (constant.get(op.f), session.as_deref().unwrap_or(&Value::Null)) {
+            (Some(message), _) => Cow::Borrowed(message),
+            (None, session) => {
+                self.add_placeholders(own, |name| super::uses(&plan.request, name), turn, op, &mut random);
+                if plan.sends_cookies {
+                    own["cookies"] = self.transport.jars.values(turn.client).into();
+                }
+                let (mut message, link) = match plan.render(prefix, &[own, session, context], &mut random) {
+                    // The service may have failed to set a cookie.
+                    Err(error) if plan.sends_cookies => return Ok(Err(error.to_string())),
+                    rendered => rendered?,
+                };
+                if let Some(link) = link {
+                    let url =
+                        Url::parse(&format!("{}{prefix}/", origin.url())).and_then(|base| base.join(&link));
+                    match url.map_err(|error| error.to_string()).and_then(|url| self.transport.locate(&url)) {
+                        Ok((other, target)) => (origin, message.target) = (Cow::Owned(other), target),
+                        Err(error) => {
+                            return Ok(Err(Secrets::hide_embedded(&format!(
+                                "cannot send to {link}: {error}"
+                            ))));
+                        }
+                    }
+                    for name in plan.private_headers.iter().filter(|_| !self.is_node(&origin)) {
+                        message.headers.remove(name);
+                    }
+                }
+                Cow::Owned(message)
+            }
+        };
+        let is_conditional = self.is_checked && op.is_conditional();
+        Ok(Ok(Sent { f: op.f, is_conditional, client: turn.client, node, origin, message, session, random }))
+    }
+
+    fn is_node(&self, origin: &Arc<Origin>) -> bool {
+        self.nodes.iter().flat_map(|node| node.origins.values()).any(|own| Arc::ptr_eq(own, origin))
+    }
+
+    fn request_line(&self, Sent { f, origin, message, .. }: &Sent) -> String {
+        let host = if self.is_node(origin) { String::new() } else { origin.url() };
+        let body = match &self.plans[f].request.form {
+            // Their encodings would hide secrets from redaction.
+            Some(form) => {
+                let names =
+                    form.fields.iter().map(|(name, _)| name).chain(form.files.iter().map(|(name, _)| name));
+                format!("with the fields {}", Vec::from_iter(names.map(String::as_str)).join(", ")).into()
+            }
+            None => String::from_utf8_lossy(&message.body[..message.body.len().min(SMALL)]),
+        };
+        format!("→ {} {host}{} {}", message.method, message.target, body.trim())
+    }
+
+    fn count(&self, f: &str, status: Option<u16>, timing: Timing) {
+        let mut counts = self.counts[f].lock();
+        let Timing { sent_bytes, received_bytes, connections, repeats, .. } = timing;
+        counts.timing.merge(&match status {
+            Some(_) => Timing { responses: 1, ..timing },
+            None => Timing { sent_bytes, received_bytes, connections, repeats, ..Timing::default() },
+        });
+        if let Some(status) = status {
+            *counts.statuses.entry(status).or_default() += 1;
+        }
+    }
+
+    /// Examines on another thread, because this one times the other requests.
+    async fn examine_aside(
+        self: &Arc<Self>,
+        sent: Sent<'_>,
+        own: Value,
+        reply: Reply,
+        is_whole: bool,
+    ) -> Result<(Answered, Value), Error> {
+        let (origin, message) = (Cow::Owned(sent.origin.into_owned()), Cow::Owned(sent.message.into_owned()));
+        let Sent { f, is_conditional, client, node, session, random, .. } = sent;
+        let sent = Sent { f, is_conditional, client, node, origin, message, session, random };
+        let _turn = self.examiners.acquire().await?;
+        let http = self.clone();
+        spawn_blocking(move || http.examine(&sent, &own, reply, is_whole)).await?
+    }
+
+    /// The outcome, and the values to save.
+    fn examine(
+        &self,
+        sent: &Sent,
+        own: &Value,
+        mut reply: Reply,
+        is_whole: bool,
+    ) -> Result<(Answered, Value), Error> {
+        let request = &self.plans[sent.f].request;
+        let node = &self.nodes[sent.node];
+        let Message { method, target, .. } = &*sent.message;
+        if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
+            return Ok((Answered::error(self.after_error(true), error), Value::Null));
+        }
+        let fields = response::placeholders(request, &reply, || self.transport.jars.values(sent.client));
+        // It comes last, so that it does not hide a saved value.
+        let url = match &reply.redirected {
+            _ if !request.expressions().any(|one| one.uses("url")) => Value::Null,
+            Some((url, _)) => json!({ "url": url }),
+            None => json!({ "url": format!("{}{target}", sent.origin.url()) }),
+        };
+        let contexts = [&fields, own, sent.session.as_deref().unwrap_or(&Value::Null), &node.context, &url];
+        let mut random = sent.random;
+        let evaluate =
+            |expression: &Template| Ok(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?);
+        let Judgement { rule, answer, flaw, value, saved } = match judge(request, &reply, evaluate) {
+            Ok(judgement) => judgement,
+            Err(error) => {
+                let secrets = self.secrets_of(sent, &[own]);
+                let error = secrets.redact(&error.to_string());
+                let error = format!("the response was `{}`: {error}", describe(&reply, None, secrets));
+                // One odd response does not end a load test.
+                return match self.is_checked || self.keeps_transcript {
+                    true => Err(error.into()),
+                    false => Ok((Answered::error(self.after_error(true), error), Value::Null)),
+                };
+            }
+        };
+        if !request.responses.is_empty() && (rule.is_some() || answer.is_some()) {
+            *self.counts[sent.f].lock().matches.entry(rule).or_default() += 1;
+        }
+        let secrets = || self.secrets_of(sent, &[own, &saved]);
+        if let Some(meaning) = rule.and_then(|rule| request.responses[rule].violation.as_ref()) {
+            let colon = if meaning.is_empty() { "" } else { ": " };
+            let text = format!("{meaning}{colon}{method} {target} got {}", describe(&reply, None, secrets()));
+            node.violations.report(sent.f, &secrets().redact(&text))?;
+        }
+        let status = reply.head.status;
+        let answer = answer.unwrap_or(self.after_error(true));
+        let is_overloaded = status.is_server_error() || matches!(status.as_u16(), 408 | 429);
+        let is_declined = answer == Answer::Fail && sent.is_conditional && !is_overloaded;
+        let error = (answer != Answer::Ok && !is_declined).then(|| {
+            let is_unfollowed = flaw.is_none() && reply.location().is_some();
+            describe(&reply, flaw.as_deref(), secrets())
+                + if is_unfollowed { "; --location or client.redirects follows it" } else { "" }
+        });
+        // Large bodies of a load test would fill the history.
+        let is_kept = value.is_some() || reply.body.len() <= SMALL || self.is_checked || sent.f == "status";
+        let value =
+            (is_kept && self.needs_results(sent.f)).then(|| value.unwrap_or_else(|| response::body(&reply)));
+        let mut answered = Answered::new(answer, value.unwrap_or_default(), error);
+        answered
+            .transcript
+            .extend(self.keeps_transcript.then(|| format!("← {}", describe(&reply, None, secrets()))));
+        Ok((answered, saved))
+    }
+
+    fn needs_results(&self, f: &str) -> bool {
+        self.is_checked || self.keeps_results || f == "status"
+    }
+
+    /// The outcome of a request that has ended with an error.
+    fn after_error(&self, is_sent: bool) -> Answer {
+        if is_sent && (self.is_checked || self.keeps_results) { Answer::Info } else { Answer::Fail }
+    }
+
+    /// The scenario's secrets, and those that only this request and its user have.
+    fn secrets_of(&self, sent: &Sent, contexts: &[&Value]) -> Secrets {
+        let mut secrets = self.secrets.clone();
+        for (_, value) in sent.message.headers.iter().filter(|(name, _)| is_secret_name(name.as_str())) {
+            secrets.add(&String::from_utf8_lossy(value.as_bytes()));
+        }
+        self.transport
+            .jars
+            .values(sent.client)
+            .values()
+            .filter_map(Value::as_str)
+            .for_each(|value| secrets.add(value));
+        contexts
+            .iter()
+            .copied()
+            .chain(sent.session.as_deref())
+            .for_each(|context| secrets.add_fields(context));
+        secrets
+    }
+}
