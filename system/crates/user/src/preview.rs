@@ -221,7 +221,9 @@ mod tests {
 
     #[test]
     fn with_both_programs_every_format_can_be_shown() {
-        if [LIBHEIF, IMAGEMAGICK].iter().any(|program| matches!(program.convert(b""), Ok(None))) {
+        // Other programs are called `convert` too.
+        let has_imagemagick = std::process::Command::new("mogrify").arg("-version").output().is_ok();
+        if !has_imagemagick || matches!(LIBHEIF.convert(b""), Ok(None)) {
             return test_support::skip("libheif or ImageMagick is not installed");
         }
         assert!(upright_jpeg(SAMPLE_TIFF, 8).is_err(), "the sample does not try ImageMagick");
