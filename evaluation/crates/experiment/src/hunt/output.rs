@@ -61,10 +61,12 @@ fn describe(fault: &Fault) -> String {
     let trigger = fault.trigger.filter(|trigger| trigger.after != After::AllHealed);
     let moment = trigger
         .map(|trigger| format!(", {} after the {}", format_duration(trigger.wait), trigger.after.name()));
+    let point = fault.kind.crash_point().before.as_ref().map(|operation| format!(" at `{operation}`"));
     format!(
-        "{} of {}{}{}",
+        "{} of {}{}{}{}",
         fault.kind.name(),
         fault.target,
+        point.unwrap_or_default(),
         length.unwrap_or_default(),
         moment.unwrap_or_default()
     )

@@ -351,3 +351,11 @@ fn a_rarer_finding_takes_more_runs_to_be_called_fixed() {
         [(10, 10), (5, 10), (2, 10), (0, 0), (0, 10)].map(|(failed, runs)| replay::needed(failed, runs));
     assert_eq!(needed, [5, 6, 18, 19, 209]);
 }
+
+#[test]
+fn every_type_is_tried_within_a_few_minutes() {
+    let (runs, _) = play("", "--time-limit 6m", |_, _| {});
+    let (kinds, _) = FaultArgs::default().choose(&Inventory::new(&runs[0].cluster)).unwrap();
+    let tried = BTreeSet::from_iter(runs.iter().flat_map(|run| &run.faults).map(|fault| fault.kind.name()));
+    assert_eq!(tried, kinds.iter().map(|kind| kind.name()).collect());
+}

@@ -11,7 +11,7 @@ use loadgen_scenario::{
     Arrival, Edit, Fault, Implied, Inventory, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage,
     Target,
     custom::{Ending, ModelSpec, Route, Source},
-    fault::FaultKind,
+    fault::{Capability, FaultKind},
 };
 use rand::{
     RngExt as _, SeedableRng as _,
@@ -97,6 +97,8 @@ pub(super) struct Planner {
     next_retries: Option<u64>,
     /// The types of faults that lead to known findings.
     avoided: BTreeSet<String>,
+    /// Those that were injected, and whether one of them touched nothing.
+    was_idle: BTreeMap<String, bool>,
 }
 
 impl Planner {
@@ -124,6 +126,7 @@ impl Planner {
             leak: Leak::new(&base),
             next_retries: None,
             avoided: BTreeSet::new(),
+            was_idle: BTreeMap::new(),
             inventory,
             application,
             crash_points,
@@ -181,6 +184,8 @@ impl Planner {
         if let Some(application) = &mut self.application {
             application.learn(&scenario.faults, outcome);
         }
+        outcome.effective.iter().for_each(|hit| _ = self.was_idle.entry(hit.kind.clone()).or_default());
+        self.was_idle.extend(outcome.doubtful.iter().map(|(kind, _)| (kind.clone(), true)));
         if is_heavy {
             return;
         }
@@ -271,6 +276,13 @@ impl Planner {
 
     /// Adds the stage in which the faults happen, and moves them behind the warm-up.
     fn add_stage(&self, scenario: &mut Scenario, rate: f64) {
+        // A full disk goes unnoticed until a file needs another block.
+        let is_idle = |kind: &FaultKind| {
+            kind.capability() == Capability::DiskSpace && self.was_idle.get(kind.name()) == Some(&true)
+        };
+        for fault in scenario.faults.iter_mut().filter(|fault| is_idle(&fault.kind)) {
+            fault.heal = fault.heal.map(|heal| heal.max(Duration::from_secs(5)));
+        }
         let warmup = warmup(&scenario.load);
         let delay = self.pace.start_delay().saturating_sub(warmup);
         let mut length = delay + self.pace.end(&scenario.faults) + self.pace.tail(&scenario.faults);
@@ -339,6 +351,15 @@ impl Planner {
                 return self.fill(&kinds, SOAK);
             }
             _ => {}
+        }
+        // The episodes favour a few types, so the others get runs of their own.
+        let untried =
+            Vec::from_iter(kinds.iter().filter(|kind| !self.was_idle.contains_key(kind.name())).cloned());
+        if self.count >= 6 && self.count.is_multiple_of(3) && !self.was_idle.is_empty() {
+            let faults = self.repeat(episode::random, &untried, self.usual_length(left));
+            if !faults.is_empty() {
+                return faults;
+            }
         }
         // Swarm testing: one fault can hide the bug that another would show.
         kinds.shuffle(&mut self.rng);
