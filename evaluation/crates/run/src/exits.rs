@@ -49,9 +49,11 @@ pub(crate) fn read(folder: &Path, run: &RunDirectory) -> BTreeMap<u64, Exit> {
         noticed.extend(found.filter_map(|one| Some((one.member?, one.at_s))));
     }
     let exits = noticed.into_iter().take(MAX_NODES).filter_map(|(id, noticed_s)| {
-        // The log of a container has no exit status.
-        let has_exited = crashed.contains(&id) || run.manifest.containers.is_some();
-        Some((id, explain(&last_lines(folder, run, id, noticed_s.unwrap_or(f64::INFINITY))?, has_exited)?))
+        let lines = last_lines(folder, run, id, noticed_s.unwrap_or(f64::INFINITY))?;
+        // The log of a container has no exit status. An error from long before the exit does not explain it.
+        let is_recent = noticed_s.zip(lines.last()).is_none_or(|(at_s, last)| at_s - last.at_s <= SHUTDOWN_S);
+        let has_exited = is_recent && (crashed.contains(&id) || run.manifest.containers.is_some());
+        Some((id, explain(&lines, has_exited)?))
     });
     exits.collect()
 }

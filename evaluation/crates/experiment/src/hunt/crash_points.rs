@@ -146,7 +146,11 @@ impl CrashPoints {
         length: Duration,
         rng: &mut ChaCha8Rng,
     ) -> Option<(FaultKind, Member)> {
-        let (operation, point) = self.points.iter_mut().min_by(|a, b| a.1.turn().total_cmp(&b.1.turn()))?;
+        let eligible = self
+            .points
+            .iter_mut()
+            .filter(|(_, point)| crashes.iter().any(|(_, member)| point.members.contains(member)));
+        let (operation, point) = eligible.min_by(|a, b| a.1.turn().total_cmp(&b.1.turn()))?;
         let crashes = Vec::from_iter(crashes.iter().filter(|(_, member)| point.members.contains(member)));
         let (kind, member) = crashes.choose(rng)?;
         let within = Duration::from_secs((2.0 * point.interval_s()).min(length.as_secs_f64()).ceil() as u64);

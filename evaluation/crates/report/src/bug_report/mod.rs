@@ -77,7 +77,7 @@ pub(crate) fn render(
     parts.push(format!("Times count from the start of the load. The run directory {} has `report.html`, the history and the whole logs.", plain(&run.manifest.name)));
     // The evidence for a limit is the measurements.
     if finding.kind == Kind::Unavailable || assessment.finding(Kind::Limit).is_some() {
-        parts.extend(["## Measurements".to_owned(), markdown::measurements(run, assessment)]);
+        parts.extend(["## Measurements".to_owned(), setup.redact(&markdown::measurements(run, assessment))]);
     }
     parts.retain(|part| !part.is_empty());
     Some(parts.join("\n\n") + "\n")

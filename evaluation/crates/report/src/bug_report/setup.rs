@@ -39,7 +39,7 @@ impl Setup {
             Value::Array(list) => return list.iter().for_each(|one| self.add(key, one)),
             _ => bare(value),
         };
-        if is_secret_name(name) {
+        if is_private(name) {
             self.secrets.add(&text);
             return self.settings.push(format!("{key}: [redacted]"));
         }
@@ -53,10 +53,13 @@ impl Setup {
 
     /// Notes what follows an option such as `--password`, or a directive such as `requirepass`.
     fn add_passwords(&mut self, words: &[&str]) {
+        let assigned =
+            words.iter().filter_map(|word| word.split_once('=')).filter(|(name, _)| is_private(name));
+        assigned.for_each(|(_, value)| self.secrets.add(value.trim_matches(['\'', '"'])));
         for (at, pair) in words.windows(2).enumerate() {
             let is_name = (at == 0 || pair[0].starts_with('-')) && !pair[0].contains(['=', '/']);
-            let is_secret = is_secret_name(pair[0]) || pair[0].ends_with("pass") || pair[0].ends_with("auth");
-            if is_name && is_secret && !pair[1].starts_with(['-', '{']) {
+
+            if is_name && is_private(pair[0]) && !pair[1].starts_with(['-', '{']) {
                 self.secrets.add(pair[1].trim_matches(['\'', '"']));
             }
         }
@@ -79,6 +82,12 @@ impl Setup {
     }
 }
 
+/// Hiding a harmless setting costs little here.
+fn is_private(name: &str) -> bool {
+    is_secret_name(name)
+        || ["pass", "auth", "_key", "-key"].iter().any(|end| name.to_lowercase().ends_with(end))
+}
+
 fn bare(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -98,6 +107,8 @@ mod tests {
         let scenario = r#"
             node.command = ["db", "{{ data }}", "--requirepass", "open sesame", "--token=abcdef", "--sync", "always"]
             node.env.DB_PASSWORD = "hunter2"
+            node.env.MASTER_KEY = "first"
+            node.init = ["db", "--masterauth=second"]
             fault = [{ do = "partition", cut = "reset" }]"#;
         let setup = Setup::of(scenario, Secrets::default());
         assert_eq!(
@@ -105,6 +116,7 @@ mod tests {
             "node.command: db {{data}} --requirepass '[redacted]' --token=[redacted] --sync always"
         );
         assert_eq!(setup.redact("got hunter2"), "got [redacted]");
+        assert_eq!(setup.redact("first second"), "[redacted] [redacted]");
         assert_eq!(setup.of_fault(0), ", cut = reset");
     }
 }
