@@ -113,7 +113,7 @@ impl Aging {
         if !is_sustained {
             self.factor = 1.35;
         }
-        let factor = if is_sustained { self.factor } else { outcome.sustained.clamp(0.5, 0.8) };
+        let factor = if is_sustained { self.factor } else { outcome.sustained.clamp(0.3, 0.8) };
         self.rate = (self.rate * factor).round().clamp(self.usual, self.ceiling);
     }
 }

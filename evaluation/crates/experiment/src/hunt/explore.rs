@@ -189,7 +189,7 @@ impl Hunt<'_> {
 
     async fn shrink(&mut self, index: usize, failure: Failure) -> anyhow::Result<()> {
         let Self { args, pool, summary, jobs, planner, progress } = self;
-        let shrunk_from = failure.scenario.faults.len();
+        let shrunk_from = summary.findings.all[index].smallest.as_ref().map_or(0, |first| first.shrunk_from);
         let reducer = Reducer { pool, jobs, progress, planner };
         let (scenario, run, reproduction) = reducer.reduce(failure, args.shrink_limit).await?;
         let Some(before) = summary.findings.all[index].folder.clone() else { return Ok(()) };

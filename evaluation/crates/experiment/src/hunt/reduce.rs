@@ -46,7 +46,10 @@ impl Failure {
                 if keeps_times { Duration::from_millis((at_s * 10.0) as u64 * 100) } else { episode[0].at };
             faults.extend(episode.iter().map(|fault| Fault { at, ..fault.clone() }));
         }
-        Self { scenario: scenario.clone(), finding: finding.clone(), took: run.took, faults }
+        let mut scenario = scenario.clone();
+        // The later ones were never injected.
+        scenario.faults.truncate(faults.len());
+        Self { scenario, finding: finding.clone(), took: run.took, faults }
     }
 
     /// Puts the schedules with the fault that was nearest to the finding first, and its episode alone before all.
@@ -55,7 +58,7 @@ impl Failure {
         let alone = episodes(&self.faults).find(|episode| episode.contains(suspect)).unwrap_or_default();
         offered.retain(|faults| faults != alone);
         offered.sort_by_key(|faults| !faults.is_empty() && !faults.contains(suspect));
-        if alone.len() < self.scenario.faults.len() {
+        if alone.len() < self.faults.len() {
             // A schedule without faults is offered only once.
             offered.insert(usize::from(offered.first().is_some_and(Vec::is_empty)), alone.to_vec());
         }

@@ -137,7 +137,10 @@ impl Replay {
         let run = |scenario: Scenario| async move { pool.run(&scenario).await };
         let result = loop {
             let begin = |running: usize| {
-                progress.show(format!("{} of {} runs passed; {running} running", self.passed, self.needed));
+                progress.show(format!(
+                    "{} of {} runs passed, {} undecided; {running} running",
+                    self.passed, self.needed, self.undecided
+                ));
                 // The first run does `node.prepare`.
                 let has_room =
                     if self.passed + self.undecided == 0 { running == 0 } else { jobs.has_room(running) };
