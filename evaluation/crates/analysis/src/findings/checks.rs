@@ -92,12 +92,17 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
         let ids = run.node_ids().into_iter().filter(|id| nodes.contains(&*process_name(*id)));
         finding.members = ids.map(|id| Member::of(run, id)).collect();
         let then = if others.is_empty() { "" } else { ", then " };
-        format!("{node} answered wrongly at {at_s:.1} s{then}{others}")
+        // Either this answer is wrong, or the acknowledgement was.
+        let what = if first.is_loss() { "lacked a write" } else { "answered wrongly" };
+        format!("{node} {what} at {at_s:.1} s{then}{others}")
     } else {
         let involved = BTreeSet::from_iter(first.answers().into_iter().map(|answer| answer.0));
         format!("answers of {} conflict at {at_s:.1} s", Vec::from_iter(involved).join(", "))
     };
-    let name = if first.noun().contains(&first.kind()) || first.kind() == "not linearizable" {
+    let name = if first.noun().contains(&first.kind())
+        || first.kind() == "not linearizable"
+        || (first.is_loss() && !fails_over)
+    {
         String::new()
     } else {
         format!(" ({})", first.kind())
@@ -105,7 +110,14 @@ fn attribute(run: &RunDirectory, finding: &mut Finding, episodes: &[&Episode<'_>
     let title = format!("{}{name}: {who}", counted(total, first.noun()));
     // The fault of a loss is the one near the write, not near the answer.
     let longer = match episode.fault {
-        _ if first.is_loss() => Some(format!("{title}; acknowledged from {:.1} s on", episode.span_s().0)),
+        _ if first.is_loss() => {
+            let by = episode
+                .nodes()
+                .first()
+                .filter(|_| episode.nodes().len() == 1 && !fails_over)
+                .map(|node| format!(" by {node}"));
+            Some(format!("{title}; acknowledged{} at {:.1} s", by.unwrap_or_default(), first.at_s))
+        }
         fault => fault.map(|_| format!("{title}, {}", episode.context())),
     };
     finding.title = longer.filter(|text| text.chars().count() <= HEADLINE_WIDTH).or(Some(title));

@@ -30,6 +30,7 @@ use std::{collections::BTreeMap, process::ExitCode};
 use evaluation_report::terminal::Detail;
 use humantime::format_duration;
 use loadgen_console as console;
+use loadgen_record::quantity::counted;
 use loadgen_scenario::{
     custom::Route,
     fault::{FaultKind, Kill},
@@ -85,9 +86,9 @@ async fn hunt(args: &HuntArgs, request: Request, pool: &Pool) -> anyhow::Result<
     };
     let (kinds, mut not_tried) = args.faults.choose(&inventory)?;
     console::remark(format_args!(
-        "hunting for {} with {} types of faults",
+        "hunting for {} with {} of faults",
         format_duration(args.time_limit),
-        kinds.len()
+        counted(kinds.len() as u64, "type")
     ));
     not_tried.extend(
         kinds.iter().map(|kind| (kind.name().to_owned(), "in no decided run; raise --time-limit".to_owned())),
