@@ -197,7 +197,7 @@ pub fn assess(run: &RunDirectory) -> Assessment {
         checks,
         limits,
         kinds: failover::kinds(&failovers),
-        series: series::buckets(run.rows().iter(), run.end_s()),
+        series: series::of_run(run),
         waits: waits::find(run, &failovers, &stalls),
         stalls,
         excludes_stalls: run.scenario.pass.limits.iter().any(|limit| limit.excludes_stalls),

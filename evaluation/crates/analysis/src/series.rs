@@ -1,6 +1,6 @@
 //! Counts what happened in each tenth of a second.
 
-use evaluation_run::Operation;
+use evaluation_run::{Operation, RunDirectory};
 use loadgen_record::statistics::Latencies;
 use loadgen_scenario::OutcomeKind;
 
@@ -42,6 +42,16 @@ impl Bucket {
 /// times.
 pub fn buckets(operations: impl Iterator<Item = Operation> + Clone, end_s: f64) -> Vec<Bucket> {
     let last_s = operations.clone().filter_map(|operation| operation.done_s()).fold(end_s, f64::max);
+    buckets_until(operations, last_s)
+}
+
+/// The same for the load of a run.
+pub(crate) fn of_run(run: &RunDirectory) -> Vec<Bucket> {
+    let last_done_s = run.totals().last_done_ns.unwrap_or(0) as f64 / 1e9;
+    buckets_until(run.rows().iter(), run.end_s().max(last_done_s))
+}
+
+fn buckets_until(operations: impl Iterator<Item = Operation>, last_s: f64) -> Vec<Bucket> {
     let count = (last_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let mut buckets: Vec<Bucket> =
         (0..count).map(|i| Bucket { from_s: i as f64 * BUCKET_S, ..Bucket::default() }).collect();

@@ -104,6 +104,9 @@ pub struct Wait {
 
 /// The long waits of the load, the longest first.
 pub fn find(run: &RunDirectory, failovers: &[Failover], stalls: &Stalls) -> Vec<Wait> {
+    if milliseconds(run.totals().max_wait_ns) < LONG_MS {
+        return Vec::new();
+    }
     let wait_ms = |operation: &Operation| operation.wait_ns().map_or(0.0, milliseconds);
     // Each with its beginning, its end, its number of operations, and the one that waited longest.
     let mut groups: Vec<(f64, f64, u64, Operation)> = Vec::new();

@@ -18,6 +18,7 @@ use crate::{
     listings::{self, Asked, Listings},
     sort::sort,
     standard::{Events, StandardHistory},
+    totals::Totals,
 };
 
 /// A history that contradicts itself.
@@ -281,11 +282,12 @@ pub struct Spilled {
     pub(crate) operations: Table<Operation>,
     /// Finding them takes a pass over all operations.
     pub(crate) stalls: OnceLock<Stalls>,
+    pub(crate) totals: OnceLock<Totals>,
 }
 
 impl Spilled {
     pub(crate) fn of(storage: Storage, operations: Table<Operation>) -> Arc<Self> {
-        Arc::new(Self { storage, operations, stalls: OnceLock::new() })
+        Arc::new(Self { storage, operations, stalls: OnceLock::new(), totals: OnceLock::new() })
     }
 }
 

@@ -35,6 +35,7 @@ pub mod standard;
 #[cfg(any(test, feature = "synthetic"))]
 #[doc(hidden)]
 pub mod synthetic;
+pub mod totals;
 #[doc(hidden)]
 mod words;
 

@@ -6,7 +6,7 @@ use loadgen_record::{
     statistics::Precision,
     table::{Rows, Sorter, Storage, Table},
 };
-use loadgen_scenario::{OperationId, OutcomeKind};
+use loadgen_scenario::OutcomeKind;
 
 use crate::{History, HistoryError, RunDirectory, errors::Errors, hash::HashMap, history::Spilled};
 
@@ -103,12 +103,10 @@ impl RunDirectory {
         parts.into_iter().flatten()
     }
 
-    /// The kinds of operations among `rows`.
-    #[doc(hidden)]
-    pub fn kinds_among(rows: Rows<'_, Operation>) -> Vec<OperationId> {
-        let mut is_there = [false; OperationId::COUNT];
-        rows.iter().for_each(|operation| is_there[operation.kind.index()] = true);
-        OperationId::all().filter(|kind| is_there[kind.index()]).collect()
+    /// The other operations of the load.
+    pub fn rows_in_warmup(&self) -> impl Iterator<Item = Operation> {
+        let rows = self.rows();
+        self.phases().warmups().into_iter().flat_map(move |(from_s, to_s)| rows.due_between(from_s, to_s))
     }
 
     /// A copy in which each operation is changed, but is due at the same time.

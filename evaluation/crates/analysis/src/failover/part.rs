@@ -61,7 +61,7 @@ impl<'a> Part<'a> {
         if self.others == (false, false) {
             return true;
         }
-        RunDirectory::kinds_among(self.run.rows()).into_iter().all(|kind| {
+        self.run.totals().kinds.into_iter().all(|kind| {
             (!self.others.0 || is_answered(kind, self.known_s.0, self.first_s))
                 && (!self.others.1 || is_answered(kind, until_s, self.known_s.1))
         })

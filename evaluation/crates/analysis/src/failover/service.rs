@@ -6,7 +6,7 @@ use std::{
     rc::Rc,
 };
 
-use evaluation_run::{Operation, RunDirectory};
+use evaluation_run::{Operation, RunDirectory, totals::Totals};
 use loadgen_record::{
     statistics::milliseconds,
     table::{Rows, Sorter, Table},
@@ -160,7 +160,7 @@ impl<'a> Service<'a> {
         let timeout_ns = run.scenario.load.timeout.as_nanos();
         let end_s = run.end_s();
         let demand = demand(run);
-        let kinds = RunDirectory::kinds_among(operations);
+        let kinds = Totals::of(operations).kinds;
         let sweep = || Sweep::new(end_s, run.storage());
         let mut all = sweep();
         let mut by_kind: BTreeMap<_, _> =

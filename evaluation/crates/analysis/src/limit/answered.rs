@@ -88,8 +88,16 @@ fn counts(operation: &Operation, stalls: &Stalls) -> bool {
 /// there may have been no time for answers in the last one.
 pub(super) fn every_stage(run: &RunDirectory, stalls: &Stalls) -> Found {
     let (mut silent, mut seen, mut last_is_silent) = (Vec::new(), 0, false);
+    let kinds = run.totals().kinds;
     for (place, (from_s, to_s)) in run.phases().stages().into_iter().enumerate() {
-        let shares = shares(run.rows().due_between(from_s, to_s).iter().filter(|o| counts(o, stalls)));
+        // Once every kind was answered, the rest of the stage changes nothing.
+        let mut missing = kinds.clone();
+        let deciding = run.rows().due_between(from_s, to_s).iter().take_while(|o| {
+            let is_open = !missing.is_empty();
+            missing.retain(|kind| *kind != o.kind || !is_ok(o));
+            is_open
+        });
+        let shares = shares(deciding.filter(|o| counts(o, stalls)));
         if shares[&None].offered == 0 {
             continue;
         }
@@ -197,7 +205,13 @@ pub(super) fn at_the_end(run: &RunDirectory, failovers: &[Failover], stalls: &St
     let mut rare = End::default();
     // Those that were in flight when the recording ended may have been answered.
     let has_ended = |o: &Operation| o.done_ns().is_some() || o.outcome == OutcomeKind::Shed;
+    let mut open = run.totals().kinds;
     for operation in run.rows().reversed().filter(|o| has_ended(o) && counts(o, stalls)) {
+        // Earlier operations only matter for a kind that has ended badly.
+        open.pop_if(|kind| ends[kind.index()].is_good(operation.due_s()));
+        if open.is_empty() && (rare.all.offered == 0 || rare.is_good(operation.due_s())) {
+            break;
+        }
         ends[operation.kind.index()].add(operation.due_s(), is_served(&operation), should_serve_s);
         if !main.contains(&operation.kind) {
             rare.add(operation.due_s(), is_served(&operation), should_serve_s);
@@ -285,6 +299,11 @@ struct End {
 }
 
 impl End {
+    /// Whether it has ended with answers, whatever was due up to this time.
+    fn is_good(&self, due_s: f64) -> bool {
+        due_s <= self.last_s - END_S && self.last.ratio() >= HALF
+    }
+
     fn add(&mut self, due_s: f64, is_served: bool, should_serve_s: f64) {
         if self.all.offered == 0 {
             self.last_s = due_s;

@@ -1,6 +1,6 @@
 //! Conditions that every run must meet to pass, so that a run without evidence does not pass.
 
-use evaluation_run::RunDirectory;
+use evaluation_run::{RunDirectory, totals::Totals};
 use loadgen_record::{
     limit::{LATEST_MS, Stalls},
     quantity::time,
@@ -115,9 +115,8 @@ fn whole_history(run: &RunDirectory) -> Found {
 
 /// The load generator was on time. If it was late, it has measured itself, which proves nothing against the cluster.
 fn in_time(run: &RunDirectory) -> Found {
-    let late = run.rows().iter().filter_map(|operation| operation.send_error_ns());
-    let (samples, latest_ns) = late.fold((0, 0), |(count, latest_ns), ns| (count + 1, ns.max(latest_ns)));
-    let sent = milliseconds(latest_ns);
+    let Totals { sent: samples, max_send_error_ns, .. } = run.totals();
+    let sent = milliseconds(max_send_error_ns);
     // The run connects generators, faults and nodes, so its own stalls count too.
     let stood_still = run.manifest.stood_still_s.unwrap_or(0.0) * 1e3;
     let latest = sent.max(stood_still);

@@ -41,7 +41,7 @@ pub fn gaps(run: &RunDirectory, failovers: &[Failover]) -> Vec<Gaps> {
     // Each sort needs a buffer, so one pass takes either a frequent kind, or a tenth of the rare ones.
     let main = run.scenario.load.main_operations();
     let (frequent, rare): (Vec<_>, Vec<_>) =
-        RunDirectory::kinds_among(run.rows()).into_iter().partition(|kind| main.contains(kind));
+        run.totals().kinds.into_iter().partition(|kind| main.contains(kind));
     let passes = frequent.chunks(1).chain(rare.chunks(rare.len() / 10 + 1));
     let times_s: Vec<_> = passes.flat_map(|kinds| answer_times(run, kinds)).collect();
     let by_kind: Vec<_> =
