@@ -25,7 +25,6 @@ const MAX_POINTS: f64 = 1000.0;
 
 /// One sampling interval after the warm-up.
 struct Point {
-    scheduled: f64,
     offered: f64,
     answered: f64,
     /// A fault disturbed it.
@@ -33,12 +32,16 @@ struct Point {
 }
 
 pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch> {
-    let points = points(run, assessment);
-    let mut rates: Vec<f64> = points.iter().map(|point| point.scheduled).collect();
+    let scheduled = scheduled_rates(run);
+    let mut rates: Vec<f64> = scheduled.iter().flatten().copied().collect();
     rates.sort_unstable_by(f64::total_cmp);
     rates.dedup_by(|next, kept| *next < *kept * APART);
+    if rates.len() < MIN_RATES {
+        return Vec::new();
+    }
+    let points = points(run, assessment, &scheduled);
     // In a closed loop nothing is offered by itself.
-    if rates.len() < MIN_RATES || points.iter().all(|point| point.offered == 0.0) {
+    if points.iter().all(|point| point.offered == 0.0) {
         return Vec::new();
     }
     let best = points.iter().max_by(|a, b| a.answered.total_cmp(&b.answered));
@@ -55,22 +58,26 @@ fn width_s(run: &RunDirectory) -> f64 {
     (run.end_s() / MAX_POINTS).ceil().max(1.0)
 }
 
-fn points(run: &RunDirectory, assessment: &Assessment) -> Vec<Point> {
-    let end_s = run.end_s();
+/// The rate in the middle of each whole sampling interval; `None` in the warm-up.
+fn scheduled_rates(run: &RunDirectory) -> Vec<Option<f64>> {
+    let (phases, width_s) = (run.phases(), width_s(run));
+    let count = (run.end_s() / width_s + 1e-9) as usize;
+    (0..count).map(|place| phases.measured_rate((place as f64 + 0.5) * width_s)).collect()
+}
+
+fn points(run: &RunDirectory, assessment: &Assessment, scheduled: &[Option<f64>]) -> Vec<Point> {
     let width_s = width_s(run);
-    // Only whole stretches have a rate.
-    let mut counts = vec![(0u64, 0u64); (end_s / width_s + 1e-9) as usize];
+    let mut counts = vec![(0u64, 0u64); scheduled.len()];
     for operation in run.rows() {
         if let Some((offered, answered)) = counts.get_mut((operation.due_s() / width_s) as usize) {
             *offered += 1;
             *answered += u64::from(operation.latency_ns().is_some());
         }
     }
-    let (phases, disturbed) = (run.phases(), disturbed(&assessment.failovers));
+    let disturbed = disturbed(&assessment.failovers);
     let point = |(place, (offered, answered)): (usize, (u64, u64))| {
         let (from, to) = (place as f64 * width_s, (place + 1) as f64 * width_s);
-        Some(Point {
-            scheduled: phases.measured_rate(f64::midpoint(from, to))?,
+        scheduled[place].map(|_| Point {
             offered: offered as f64 / width_s,
             answered: answered as f64 / width_s,
             disturbed: disturbed.iter().any(|stretch| stretch.0 < to && from < stretch.1),

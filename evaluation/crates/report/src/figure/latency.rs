@@ -3,7 +3,7 @@
 use evaluation_analysis::{
     assessment::Assessment,
     heat_map::{HeatMap, edge_ms},
-    quantile_line::QuantileLine,
+    quantile_line::{Maker, QuantileLine},
     series::BUCKET_S,
 };
 use evaluation_drawing::{
@@ -27,12 +27,11 @@ const MARKS: f64 = 7.0;
 /// Draws the panel, with its heading at `y`. Returns its lower edge.
 pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment, x: Scale, y: f64) -> f64 {
     let end_s = x.values().1;
-    let lines = [("p99", 0.99, palette::P99), ("p50", 0.5, palette::MEDIAN)].map(|(name, q, ink)| {
-        let line = QuantileLine::of_run(run, assessment.total.latencies.count(), q, end_s);
+    let (map, [p99, p50]) = measure(run, assessment.total.latencies.count(), [0.99, 0.5], end_s);
+    let lines = [("p99", p99, palette::P99), ("p50", p50, palette::MEDIAN)].map(|(name, line, ink)| {
         let label = line.as_ref().map(|line| format!("{name} per {}", duration(line.width_s * 1e3)));
         (line, label, ink)
     });
-    let map = map(run, end_s);
     let scale = colour_scale(&map);
     let mut legend: Vec<_> = scale.iter().map(|(ink, label)| (Mark::Fill, *ink, label.as_str())).collect();
     if map.columns.iter().any(|column| column.unanswered > 0) {
@@ -58,12 +57,22 @@ pub fn panel(drawing: &mut Drawing, run: &RunDirectory, assessment: &Assessment,
     top + HEIGHT
 }
 
-fn map(run: &RunDirectory, end_s: f64) -> HeatMap {
+/// The heat map and the lines of these quantiles, from one pass.
+fn measure(
+    run: &RunDirectory,
+    answered: usize,
+    quantiles: [f64; 2],
+    end_s: f64,
+) -> (HeatMap, [Option<QuantileLine>; 2]) {
     let buckets = (end_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let joined = buckets.div_ceil(MAX_COLUMNS);
     let mut map = HeatMap::new(buckets.div_ceil(joined), joined as f64 * BUCKET_S);
-    run.rows().iter().for_each(|operation| map.add(&operation));
-    map
+    let mut lines = quantiles.map(|q| Maker::with_precision(answered, q, end_s, run.precision()));
+    for operation in run.rows() {
+        map.add(&operation);
+        lines.iter_mut().flatten().for_each(|line| line.add(&operation));
+    }
+    (map, lines.map(|line| line.map(Maker::finish)))
 }
 
 /// The number of requests in the fullest cell.

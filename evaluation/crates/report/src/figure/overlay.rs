@@ -69,9 +69,8 @@ pub fn timeline(title: &str, traces: &[Trace<'_>]) -> Drawing {
 
 /// Latency by percentile, with one line for each run.
 pub fn percentiles(traces: &[Trace<'_>]) -> Drawing {
-    let part = |(place, trace): (usize, &Trace<'_>)| {
-        Part::of(trace.label.clone(), palette::run(place), trace.run, |_| true)
-    };
+    let part =
+        |(place, trace): (usize, &Trace<'_>)| Part::whole(&trace.label, palette::run(place), trace.run);
     let parts: Vec<Part> = traces.iter().enumerate().map(part).collect();
     let labels: Vec<String> = parts.iter().map(Part::label).collect();
     let mut drawing = Drawing::new();

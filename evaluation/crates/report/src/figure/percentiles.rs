@@ -30,21 +30,31 @@ pub struct Part {
 }
 
 impl Part {
-    /// The answered ones among the selected operations after the warm-up. The others are only counted.
-    pub fn of(
-        name: impl Into<String>,
-        ink: Ink,
+    /// Divides the operations after the warm-up into parts with these names and colours, by the index that `choose`
+    /// returns. Those without an answer are only counted.
+    fn split<const N: usize>(
         run: &RunDirectory,
-        select: impl Fn(&Operation) -> bool,
-    ) -> Self {
-        let mut unanswered = 0;
-        let latencies = run.rows_after_warmup().filter(select).filter_map(|o| {
-            let latency = o.latency_ns();
-            unanswered += u64::from(latency.is_none());
-            latency
-        });
-        let latencies = LatencyRecorder::collect(run.precision(), latencies);
-        Self { name: name.into(), ink, latencies, unanswered }
+        parts: [(&str, Ink); N],
+        choose: impl Fn(&Operation) -> usize,
+    ) -> [Self; N] {
+        let mut counts = parts.map(|part| (part, LatencyRecorder::new(run.precision()), 0));
+        for operation in run.rows_after_warmup() {
+            let (_, latencies, unanswered) = &mut counts[choose(&operation)];
+            latencies.add(operation.latency_ns());
+            *unanswered += u64::from(operation.latency_ns().is_none());
+        }
+        counts.map(|((name, ink), latencies, unanswered)| Self {
+            name: name.to_owned(),
+            ink,
+            latencies: latencies.finish(),
+            unanswered,
+        })
+    }
+
+    /// All operations after the warm-up.
+    pub fn whole(name: &str, ink: Ink, run: &RunDirectory) -> Self {
+        let [whole] = Self::split(run, [(name, ink)], |_| 0);
+        whole
     }
 
     /// Its entry in the legend.
@@ -152,7 +162,7 @@ pub fn chart(drawing: &mut Drawing, top: f64, parts: &[Part]) -> f64 {
 
 fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
     let Some(first) = failovers.first().map(|f| f.injected_s) else {
-        return vec![Part::of("whole run", palette::BEFORE, run, |_| true)];
+        return vec![Part::whole("whole run", palette::BEFORE, run)];
     };
     // Operations that were in flight when the fault was injected count as disturbed, although they were due before.
     // Each entry has the start of an operation, and the latest end of all operations up to this one.
@@ -171,11 +181,12 @@ fn parts(run: &RunDirectory, failovers: &[Failover]) -> Vec<Part> {
     } else {
         ["before", "during faults", "between and after"]
     };
-    let mut parts = vec![
-        Part::of(names[0], palette::BEFORE, run, |o| o.due_s() < first && !disturbed(o)),
-        Part::of(names[1], palette::DURING, run, disturbed),
-        Part::of(names[2], palette::AFTER, run, |o| o.due_s() >= first && !disturbed(o)),
-    ];
+    let looks = [(names[0], palette::BEFORE), (names[1], palette::DURING), (names[2], palette::AFTER)];
+    let mut parts = Vec::from(Part::split(run, looks, |o| match disturbed(o) {
+        false if o.due_s() < first => 0,
+        true => 1,
+        false => 2,
+    }));
     parts.retain(|p| p.latencies.count() > 0);
     parts
 }

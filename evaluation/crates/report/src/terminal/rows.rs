@@ -35,7 +35,10 @@ pub(super) fn all(
     let mut rows = vec![
         ("reason", Vec::from_iter(words::full_reason(assessment).cloned())),
         ("also", shorten(assessment.judgement.reasons.iter().skip(1).cloned(), detail)),
-        ("requests", vec![requests(&assessment.total, run.and_then(request_rate))]),
+        (
+            "requests",
+            vec![requests(&assessment.total, run.and_then(|run| request_rate(run, &assessment.total)))],
+        ),
         ("commands", Vec::from_iter(commands.clone())),
         ("status", run.and_then(|run| words::statuses(&run.statuses)).into_iter().collect()),
         ("errors", errors(assessment, detail, names)),
@@ -73,11 +76,12 @@ fn properties(all: &[Property], detail: Detail) -> Vec<String> {
 }
 
 /// Requests sent per second after the warm-up; `None` if the run ended before that.
-fn request_rate(run: &RunDirectory) -> Option<f64> {
+fn request_rate(run: &RunDirectory, total: &Tally) -> Option<f64> {
     let end_s = run.end_s();
     let warmup_s: f64 =
         run.phases().warmups().iter().map(|(from_s, to_s)| to_s.min(end_s) - from_s.min(end_s)).sum();
-    let sent = run.rows_after_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
+    let in_warmup = run.rows_in_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
+    let sent = (total.ok + total.failed + total.unknown).saturating_sub(in_warmup as u64);
     (sent > 0 && end_s > warmup_s).then(|| sent as f64 / (end_s - warmup_s))
 }
 
@@ -325,8 +329,8 @@ fn notes(assessment: &Assessment, failed: Option<&RunDirectory>) -> Vec<String> 
         .then(|| "no check or limit failed, but there is too little evidence for a pass".to_owned());
     // Otherwise a limit's count seems to contradict the total.
     let in_warmup = failed.filter(|_| assessment.total.failed > 0).and_then(|run| {
-        let later = run.rows_after_warmup().filter(|operation| operation.outcome == OutcomeKind::Failed);
-        let count = assessment.total.failed.saturating_sub(later.count() as u64);
+        let count =
+            run.rows_in_warmup().filter(|operation| operation.outcome == OutcomeKind::Failed).count() as u64;
         (count > 0).then(|| format!("{} of the failed requests were in the warm-up", thousands(count)))
     });
     [inconclusive, in_warmup, words::stalls(assessment), assessment.caveat.map(str::to_owned)]
