@@ -6,7 +6,7 @@ use loadgen_record::{
     quantity::{bytes, counted, thousands, time},
     traffic::Timing,
 };
-use loadgen_scenario::OutcomeKind;
+use loadgen_scenario::{OutcomeKind, custom::Driving};
 use serde::Serialize;
 
 use crate::tables::Table;
@@ -111,6 +111,13 @@ pub(crate) fn totals(run: &RunDirectory) -> Vec<String> {
         ));
     }
     lines
+}
+
+/// Whether a request says what its response must be like.
+pub(crate) fn has_expectations(run: &RunDirectory) -> bool {
+    let driving = run.scenario.cluster.custom.as_ref().map(|custom| &custom.client.driving);
+    let Some(Driving::Http(requests)) = driving else { return false };
+    requests.values().any(|request| request.expect != Default::default())
 }
 
 /// Where the scenario may not do what its author thinks.

@@ -58,7 +58,8 @@ pub(super) fn all(
         ("warning", shorten(run.into_iter().flat_map(traffic::warnings), detail)),
         ("note", notes(assessment, failed)),
     ];
-    let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log);
+    let has_own_checks = assessment.properties.iter().any(|one| one.source != Source::Log)
+        || run.is_some_and(traffic::has_expectations);
     rows.retain(|(label, _)| match *label {
         "requests" | "latency" | "slowest" => commands.is_none(),
         "checks" => !has_own_checks || !assessment.checks.is_empty(),
