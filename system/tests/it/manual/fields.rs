@@ -34,6 +34,7 @@ pub fn run_fields(root: &Path) -> String {
         "loadgen/crates/record/src/limit",
         "evaluation/crates/analysis/src/limit",
         "evaluation/crates/report/src/summary",
+        "evaluation/crates/report/src/traffic.rs",
     ];
     let mut definitions = Definitions::read(root, &sources);
     definitions.add(&calls(root));

@@ -74,7 +74,7 @@ fn collect(
             }
             Err(Errno::AGAIN) if is_stopped => return Ok(files),
             Err(Errno::AGAIN) => {
-                is_stopped = stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout)
+                is_stopped = stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
             }
             Err(error) => return Err(error.into()),
         }

@@ -39,7 +39,7 @@ impl Setup {
             Value::Array(list) => return list.iter().for_each(|one| self.add(key, one)),
             _ => bare(value),
         };
-        if is_private(name) {
+        if is_private(name) || self.secrets.is_name(name) {
             self.secrets.add(&text);
             return self.settings.push(format!("{key}: [redacted]"));
         }

@@ -22,7 +22,9 @@ pub fn excuse_lack_of_users(reports: &mut [LimitReport], flows: &[Operation], sc
     let per_request_s = flows.iter().filter_map(|flow| {
         Some(flow.latency_ns()? as f64 / 1e9 / scenario.load.flows.get(&flow.kind)?.steps.len() as f64)
     });
-    if !flows.iter().any(|flow| flow.outcome == OutcomeKind::Shed)
+    let count = |outcome| flows.iter().filter(|flow| flow.outcome == outcome).count();
+    // If the system has failed more flows than were shed, that is the main cause.
+    if count(OutcomeKind::Shed) <= count(OutcomeKind::Failed) + count(OutcomeKind::Unknown)
         || !per_request_s.reduce(f64::min).is_some_and(|quickest| scenario.load.is_short_of_users(quickest))
     {
         return;

@@ -91,11 +91,17 @@ impl Secrets {
             serde_json::from_str(secret).iter().for_each(|json| self.add_json(json, true));
         }
         let json = serde_json::Value::from(secret).to_string();
+        let in_form = String::from_iter(url::form_urlencoded::byte_serialize(secret.as_bytes()));
         // `Bearer abc` is quoted as `abc`, too.
         let credentials = secret.split_once(' ').map_or(secret, |(_, credentials)| credentials);
-        for form in
-            [secret, credentials, &json[1..json.len() - 1], &url_component(secret), &form_decoded(secret)]
-        {
+        for form in [
+            secret,
+            credentials,
+            &json[1..json.len() - 1],
+            &url_component(secret),
+            &in_form,
+            &form_decoded(secret),
+        ] {
             if form.len() >= MIN_SEARCHED && !self.values.iter().any(|known| known == form) {
                 self.values.push(form.to_owned());
             }

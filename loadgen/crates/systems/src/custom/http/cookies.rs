@@ -89,7 +89,7 @@ impl Jar {
                         has_subdomains: subdomains.eq_ignore_ascii_case("true"),
                         is_secure: secure.eq_ignore_ascii_case("true"),
                         expires_s: expires.parse().ok().filter(|at_s| *at_s > 0),
-                    })
+                    });
                 }
                 _ => {
                     return Err(format!(

@@ -111,7 +111,7 @@ impl Http {
     ) -> Result<Self, ClientError> {
         let settings = &custom.client.http;
         let flows = &custom.client.flows;
-        let (mut plans, logins) = plan::plans(&custom.client, requests);
+        let (mut plans, logins) = plan::plans(&custom.secrets(), &custom.client, requests);
         for plan in plans.values_mut() {
             let Request { body_file, form, .. } = &plan.request;
             let uploads = form.iter().flat_map(|form| &form.files).map(|(_, upload)| ("files", &upload.file));
@@ -150,7 +150,8 @@ impl Http {
         };
         let hosts = nodes.iter().map(|(endpoint, _)| endpoint.address.0.trim_matches(['[', ']']).to_owned());
         let jars = jars(custom, &plans, hosts.collect())?;
-        let transport = Transport::new(settings.clone(), custom.folder.clone(), dialer, jars);
+        let transport =
+            Transport::new(settings.clone(), custom.folder.clone(), dialer, jars, custom.secrets());
         let is_constant = |plan: &Plan| {
             let mut varying = OF_THE_REQUEST.into_iter().chain(settings.data.keys().map(String::as_str));
             !plan.sends_saved

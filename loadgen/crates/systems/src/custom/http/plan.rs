@@ -11,7 +11,7 @@ use hyper::{
         USER_AGENT,
     },
 };
-use loadgen_scenario::custom::{Client, Request, Template, is_secret_name};
+use loadgen_scenario::custom::{Client, Request, Secrets, Template};
 use serde_json::Value;
 
 use super::{Error, body::ENCODINGS, form, origin::Message};
@@ -31,11 +31,14 @@ pub(super) struct Plan {
     pub(super) uses_saved: bool,
     /// The shared headers that no other host gets.
     pub(super) private_headers: Vec<String>,
+    /// Those that are left out until the user has their value.
+    optional_headers: Vec<String>,
     asks_for_compression: bool,
 }
 
 /// The plans by name, and the requests that each client sends first, in their order.
 pub(super) fn plans(
+    secrets: &Secrets,
     client: &Client,
     requests: &BTreeMap<&'static str, Request>,
 ) -> (BTreeMap<&'static str, Plan>, Vec<&'static str>) {
@@ -49,18 +52,21 @@ pub(super) fn plans(
             logins.iter().take_while(|login| *login != name).flat_map(|login| requests[login].saved());
         let initial = once.iter().flat_map(|flow| &flow.values).map(|(name, _)| name.as_str());
         let known: Vec<&str> = earlier.chain(initial).collect();
-        let is_known = |value: &str| {
-            known.contains(&value) || (!logins.contains(name) && !precedes(client, requests, name, value))
-        };
+        let is_known = |value: &str| known.contains(&value) || !logins.contains(name);
         let applies = |(header, value): &&(String, Template)| {
             let mut own = request.headers.iter().map(|(own, _)| own).chain(&request.omitted_headers);
             saved.iter().all(|one| !value.uses(one) || is_known(one))
-                && !(value.uses("cookies") && logins.first() == Some(name))
                 && !own.any(|own| own.eq_ignore_ascii_case(header))
         };
         let shared = Vec::from_iter(client.http.headers.iter().filter(applies).cloned());
         let names = shared.iter().map(|(name, _)| name.to_ascii_lowercase());
-        let private_headers = names.filter(|name| is_secret_name(name) || name == "host").collect();
+        let private_headers = names.filter(|name| secrets.is_name(name) || name == "host").collect();
+        let comes_later = |value: &Template| {
+            value.uses("cookies")
+                || saved.iter().any(|one| value.uses(one) && precedes(client, requests, name, one))
+        };
+        let optional_headers =
+            shared.iter().filter(|(_, value)| comes_later(value)).map(|(name, _)| name.clone()).collect();
         let mut request = request.clone();
         request.headers.extend(shared);
         let sends = |value: &str| request.templates().any(|template| template.uses(value));
@@ -73,6 +79,7 @@ pub(super) fn plans(
             sends_cookies: sends("cookies") && !saved.contains(&"cookies"),
             uses_saved,
             private_headers,
+            optional_headers,
             asks_for_compression: client.http.compressed,
             request,
         };
@@ -162,7 +169,10 @@ impl Plan {
         };
         let mut headers = HeaderMap::with_capacity(request.headers.len() + 6);
         for (name, value) in &request.headers {
-            let value = HeaderValue::from_bytes(value.render_in(contexts, random)?.trim().as_bytes());
+            let value = match value.render_in(contexts, random) {
+                Err(error) if error.is_undefined() && self.optional_headers.contains(name) => continue,
+                rendered => HeaderValue::from_bytes(rendered?.trim().as_bytes()),
+            };
             headers.insert(
                 HeaderName::try_from(name)?,
                 value.map_err(|_| format!("the header {name} has a line break"))?,

@@ -136,12 +136,19 @@ pub(super) fn judge(
     let expect = &request.expect;
     let accepts_any = expect.status.is_empty() && expect.conditions.iter().any(|one| one.uses("status"));
     match judgement.answer {
-        Some(Answer::Ok) => {}
+        // A rule that names no status does not widen the expectation.
+        Some(Answer::Ok)
+            if expect.status.is_empty()
+                || is_among(&expect.status)
+                || judgement.rule.is_some_and(|rule| !request.responses[rule].status.is_empty()) => {}
         None if !is_grpc_error && (accepts_any || is_among(&expect.status)) => {}
-        None if !is_grpc_error && !expect.status.is_empty() => {
+        None | Some(Answer::Ok)
+            if (judgement.answer.is_some() || !is_grpc_error) && !expect.status.is_empty() =>
+        {
             let codes = Vec::from_iter(expect.status.iter().map(u32::to_string));
             return Ok(Judgement {
                 flaw: Some(format!("expected status {}", codes.join(" or "))),
+                answer: None,
                 ..judgement
             });
         }

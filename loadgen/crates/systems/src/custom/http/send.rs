@@ -3,7 +3,7 @@
 use std::{borrow::Cow, sync::Arc};
 
 use loadgen_record::traffic::Timing;
-use loadgen_scenario::custom::{Answer, Secrets, Template, is_secret_name};
+use loadgen_scenario::custom::{Answer, Secrets, Template};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -290,7 +290,8 @@ impl Http {
     /// The scenario's secrets, and those that only this request and its user have.
     fn secrets_of(&self, sent: &Sent, contexts: &[&Value]) -> Secrets {
         let mut secrets = self.secrets.clone();
-        for (_, value) in sent.message.headers.iter().filter(|(name, _)| is_secret_name(name.as_str())) {
+        for (_, value) in sent.message.headers.iter().filter(|(name, _)| self.secrets.is_name(name.as_str()))
+        {
             secrets.add(&String::from_utf8_lossy(value.as_bytes()));
         }
         self.transport

@@ -13,7 +13,7 @@ use hyper::{
         AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HOST, HeaderValue, SET_COOKIE,
     },
 };
-use loadgen_scenario::custom::{HttpSettings, is_secret_name};
+use loadgen_scenario::custom::{HttpSettings, Secrets};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use serde_json::{Map, Value};
@@ -75,11 +75,18 @@ pub(super) struct Transport {
     /// By URL.
     origins: Mutex<HashMap<String, Arc<Origin>>>,
     memory: Memory,
+    secrets: Secrets,
     pub(super) jars: Jars,
 }
 
 impl Transport {
-    pub(super) fn new(settings: HttpSettings, folder: PathBuf, dialer: Dialer, jars: Jars) -> Self {
+    pub(super) fn new(
+        settings: HttpSettings,
+        folder: PathBuf,
+        dialer: Dialer,
+        jars: Jars,
+        secrets: Secrets,
+    ) -> Self {
         Self {
             settings,
             folder,
@@ -87,6 +94,7 @@ impl Transport {
             tls: OnceLock::new(),
             origins: Mutex::default(),
             memory: Memory::new(BUDGET),
+            secrets,
             jars,
         }
     }
@@ -118,6 +126,9 @@ impl Transport {
 
     /// The server of a URL, and its path and query.
     pub(super) fn locate(&self, url: &Url) -> Result<(Arc<Origin>, Uri), String> {
+        if url.password().is_some() {
+            return Err("it has a password; send that in the header Authorization".to_owned());
+        }
         let address = url.host_str().zip(url.port_or_known_default());
         let (host, port) =
             address.filter(|_| matches!(url.scheme(), "http" | "https")).ok_or("it is not an HTTP URL")?;
@@ -192,7 +203,8 @@ impl Transport {
             let next = url.join(&location).map_err(|error| invalid(error.to_string()))?;
             let (origin, target) = self.locate(&next).map_err(invalid)?;
             if next.origin() != url.origin() {
-                let secret = message.headers.keys().filter(|name| is_secret_name(name.as_str())).cloned();
+                let secret =
+                    message.headers.keys().filter(|name| self.secrets.is_name(name.as_str())).cloned();
                 for name in Vec::from_iter(secret.chain([AUTHORIZATION, COOKIE, HOST])) {
                     message.headers.remove(name);
                 }
