@@ -21,6 +21,7 @@ fn users_log_in_pass_values_on_and_stop_at_a_failed_step() {
     let [server, other] = [None, None].map(Server::start);
     let project = project(
         r#"
+        node.address = "127.0.0.1:1"
         load = { clients = 100, timeout = "60s" }
         [client]
         redirects = true
