@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn with_both_programs_every_format_can_be_shown() {
         // Other programs are called `convert` too.
-        let has_imagemagick = std::process::Command::new("mogrify").arg("-version").output().is_ok();
+        let has_imagemagick = Command::new("mogrify").arg("-version").output().is_ok();
         if !has_imagemagick || matches!(LIBHEIF.convert(b""), Ok(None)) {
             return test_support::skip("libheif or ImageMagick is not installed");
         }
