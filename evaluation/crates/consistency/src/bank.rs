@@ -2,7 +2,7 @@
 
 use crate::{
     CheckError, Options,
-    analysis::Findings,
+    findings::Findings,
     object::Object,
     value::{brief, integer},
 };

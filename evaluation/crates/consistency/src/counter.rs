@@ -1,7 +1,7 @@
 //! A read of a counter must include every `add` that was acknowledged before it began, and may include those that had
 //! begun when it ended.
 
-use crate::{CheckError, Options, Type, analysis::Findings, history::Op, object::Object, value::integer};
+use crate::{CheckError, Options, Type, findings::Findings, history::Op, object::Object, value::integer};
 
 /// Running sums of additions, in the order of one of their events.
 struct Sums<'h>(Vec<Sum<'h>>);

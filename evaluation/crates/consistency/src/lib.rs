@@ -8,6 +8,7 @@ mod bank;
 mod counter;
 mod cycles;
 mod diagnosis;
+mod findings;
 mod history;
 mod isolation;
 mod linearizable;
@@ -28,11 +29,6 @@ mod value;
 pub mod wgl;
 mod write;
 
-use self::{
-    analysis::Findings,
-    isolation::{Level, Order},
-    object::Object,
-};
 pub use self::{
     analysis::{Analysis, Anomaly, Dependency, Edge, Operation, Validity},
     diagnosis::{Diagnosis, LostWrite},
@@ -45,6 +41,11 @@ pub use self::{
     read::{MAX_ENTRY_BYTES, MAX_FILE_BYTES, ReadError, read},
     value::MAX_DEPTH,
     write::Writer,
+};
+use self::{
+    findings::Findings,
+    isolation::{Level, Order},
+    object::Object,
 };
 
 /// Judges a history. Operations with different keys are on independent objects.

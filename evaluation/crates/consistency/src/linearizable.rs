@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     CheckError, Options, Type,
-    analysis::Findings,
+    findings::Findings,
     history::Op,
     object::Object,
     unique::{self, Decision},

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::{
     Type,
-    analysis::Findings,
+    findings::Findings,
     history::{NONE, Op},
     object::Object,
     value::Atoms,

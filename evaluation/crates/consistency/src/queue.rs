@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::{
     CheckError, Diagnosis, Options, Type,
-    analysis::Findings,
+    findings::Findings,
     history::Op,
     object::Object,
     value::{Atom, Atoms, elements, show},

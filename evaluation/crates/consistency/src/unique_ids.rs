@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use crate::{
     CheckError,
-    analysis::Findings,
+    findings::Findings,
     object::Object,
     value::{Atoms, integer, show},
 };

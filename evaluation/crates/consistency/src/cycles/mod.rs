@@ -8,7 +8,7 @@ use self::graph::{Arc, Graph, Pattern};
 use crate::{
     Dependency::{self, Realtime, Rw, Wr, Ww},
     Edge, Level,
-    analysis::Findings,
+    findings::Findings,
     history::NONE,
     isolation::Order,
     object::Object,

@@ -9,7 +9,7 @@ mod lists;
 use std::collections::{HashMap, HashSet};
 
 use self::lists::{Lists, Read, Version};
-use crate::{CheckError, Diagnosis, Level, Type, analysis::Findings, history::NONE, object::Object};
+use crate::{CheckError, Diagnosis, Level, Type, findings::Findings, history::NONE, object::Object};
 
 pub(crate) fn check(object: &Object, level: Level, findings: &mut Findings) -> Result<(), CheckError> {
     let lists = Lists::of(object)?;

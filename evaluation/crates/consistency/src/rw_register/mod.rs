@@ -9,8 +9,8 @@ use crate::{
     CheckError,
     Dependency::{Rw, Wr, Ww},
     Level,
-    analysis::Findings,
     cycles::{Builder, Evidence},
+    findings::Findings,
     history::NONE,
     object::Object,
 };

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     CheckError, Level, Type,
-    analysis::Findings,
+    findings::Findings,
     history::{NONE, Op},
     object::Object,
     value::{Atom, Atoms},
