@@ -32,7 +32,9 @@ impl Planner {
         if self.aging.runs % 6 == 4 {
             scenario.faults = self.aim_crashes(length).unwrap_or_default();
         } else if self.aging.runs % 3 != 1 && (self.application.is_none() || self.base.cluster.nodes > 1) {
-            scenario.faults = self.repeat(episode::miss_snapshot, &kinds, length);
+            // No other run gets this far, so a finding that any partition causes must not rule it out.
+            let all = self.kinds.clone();
+            scenario.faults = self.repeat(episode::miss_snapshot, &all, length);
         }
         if scenario.faults.is_empty() {
             scenario.faults = match &mut self.application {
