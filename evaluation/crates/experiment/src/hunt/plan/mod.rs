@@ -368,7 +368,8 @@ impl Planner {
     }
 
     fn aim_crashes(&mut self, length: Duration) -> Option<Vec<Fault>> {
-        if self.settings.is_random {
+        // Aiming waits until a run has got as far as a fault.
+        if self.settings.is_random || self.was_idle.is_empty() {
             return None;
         }
         self.crash_points.schedule(length, &self.avoided, &self.pace, &mut self.rng)
