@@ -19,6 +19,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
     sync::{mpsc, oneshot},
+    task::AbortHandle,
     time::Instant,
 };
 use tokio_util::codec::{Decoder, FramedRead};
@@ -33,18 +34,19 @@ use veil_types::{
 };
 
 use crate::{
-    frame::{Envelope, Link, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, to_frame},
+    activity::Activity,
+    frame::{
+        Envelope, Link, PING, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, ping_frame,
+        to_frame,
+    },
     framing::FrameCodec,
-    outflow::write_frames,
+    outflow::{Outgoing, write_frames},
 };
 
 /// Maximum number of requests that wait to be written. Further callers have to wait.
 const WRITE_QUEUE: usize = 1024;
 /// Callers set their own time limits.
 const FOR_EVER: Duration = Duration::from_secs(1 << 20);
-
-/// Once more of an answer has arrived, its further bytes count as progress of a transfer.
-const LARGE: usize = 4 << 10;
 
 /// Why a request got no answer.
 #[derive(Debug, thiserror::Error)]
@@ -125,8 +127,10 @@ pub struct Connection<Q, A> {
     next: Arc<AtomicU64>,
     /// See [`round_trip`](Self::round_trip). In microseconds.
     fastest: Arc<AtomicU64>,
-    transfer: Transfer,
-    outgoing: mpsc::Sender<Bytes>,
+    activity: Arc<Mutex<Activity>>,
+    /// The writer and the reader.
+    tasks: Arc<[AbortHandle; 2]>,
+    outgoing: mpsc::Sender<Queued>,
     /// The requests in flight. `None` once the connection has ended.
     waiting: Waiting<A>,
     asks: PhantomData<fn(Q)>,
@@ -141,7 +145,8 @@ impl<Q, A> Clone for Connection<Q, A> {
             theirs: self.theirs,
             next: self.next.clone(),
             fastest: self.fastest.clone(),
-            transfer: self.transfer.clone(),
+            activity: self.activity.clone(),
+            tasks: self.tasks.clone(),
             outgoing: self.outgoing.clone(),
             waiting: self.waiting.clone(),
             asks: PhantomData,
@@ -181,16 +186,17 @@ where
         let (protocol, theirs) = (parts.codec.protocol(), parts.codec.theirs());
         let (from, to) = tokio::io::split(parts.io);
         // Start with what was received together with the hello.
-        let transfer = Transfer::default();
-        let answers = Answers { frames: parts.codec, transfer: transfer.clone() };
+        let activity = Arc::<Mutex<Activity>>::default();
+        let answers = Answers { frames: parts.codec, activity: activity.clone() };
         let stream = FramedRead::new(Cursor::new(parts.read_buf).chain(from), answers);
         let (outgoing, queue) = mpsc::channel(WRITE_QUEUE);
         let waiting: Waiting<A> = Arc::new(Mutex::new(Some(HashMap::new())));
         // When the last clone is dropped, the writer ends and closes the stream. The other side then closes
         // it, too, which ends the reader. If the stream breaks, the reader ends all requests.
-        let sending = transfer.clone();
-        executor::spawn(write_frames(to, queue, FOR_EVER, move |by| sending.expect(by)));
-        executor::spawn(read_answers(stream, waiting.clone()));
+        let sending = activity.clone();
+        let expect = move |by| sending.lock().transfers_until = Some(by);
+        let writer = executor::spawn(write_frames(to, queue, FOR_EVER, expect));
+        let reader = executor::spawn(read_answers(stream, waiting.clone()));
         Ok(Self {
             address: address.into(),
             link,
@@ -198,7 +204,8 @@ where
             theirs,
             next: Arc::new(AtomicU64::new(0)),
             fastest: Arc::new(AtomicU64::new(greeting.as_micros() as u64)),
-            transfer,
+            activity,
+            tasks: Arc::new([writer.abort_handle(), reader.abort_handle()]),
             outgoing,
             waiting,
             asks: PhantomData,
@@ -229,7 +236,8 @@ where
         };
         let _forget = Forget { waiting: &self.waiting, id };
         let sent = Instant::now();
-        self.outgoing.send(frame).await.map_err(|_| self.lost())?;
+        self.activity.lock().ask(id, frame.len(), sent);
+        self.outgoing.send(Queued { frame, _written: None }).await.map_err(|_| self.lost())?;
         let answer = answer.await.map_err(|_| self.lost())?;
         self.fastest.fetch_min(sent.elapsed().as_micros() as u64, Ordering::Relaxed);
         answer.map_err(|source| self.unsupported(source))
@@ -243,7 +251,36 @@ where
     /// Until when a large request or answer counts as making progress. A request that waits behind such a transfer, or is
     /// one, should not time out before.
     pub fn transfers_until(&self) -> Option<Instant> {
-        *self.transfer.0.lock()
+        self.activity().transfers_until
+    }
+
+    pub(crate) fn activity(&self) -> Activity {
+        *self.activity.lock()
+    }
+
+    /// Sends a ping, and waits until it is written. Its answer only shows in the [activity](Self::activity).
+    pub(crate) async fn ping(&self) {
+        let Ok(frame) = ping_frame(self.link, self.next.fetch_add(1, Ordering::Relaxed)) else { return };
+        let (sender, written) = oneshot::channel();
+        if self.outgoing.send(Queued { frame, _written: Some(sender) }).await.is_ok() {
+            let _ = written.await;
+        }
+    }
+
+    /// Opens another connection to the same address.
+    pub(crate) async fn open_another(
+        &self,
+        network: &dyn Network,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        Self::open(network, &self.address, self.link, timeout).await
+    }
+
+    /// Closes a dead connection for all clones. Its requests fail with [`CallError::Lost`].
+    pub(crate) fn abort(&self) {
+        veil_env::debug!(address = %self.address, "dead connection closed");
+        self.tasks.iter().for_each(AbortHandle::abort);
+        self.waiting.lock().take();
     }
 
     /// Checks that the connection speaks this version of the protocol, or a later one. Call this before a request that
@@ -284,25 +321,23 @@ where
     }
 }
 
-/// Until when a large frame counts as making progress. Clones share it.
-#[derive(Debug, Clone, Default)]
-struct Transfer(Arc<Mutex<Option<Instant>>>);
+/// A request that waits to be written.
+struct Queued {
+    frame: Bytes,
+    /// Dropped once it is.
+    _written: Option<oneshot::Sender<()>>,
+}
 
-impl Transfer {
-    fn advance(&self) {
-        let mut until = self.0.lock();
-        *until = until.max(Some(Instant::now()));
-    }
-
-    fn expect(&self, by: Instant) {
-        *self.0.lock() = Some(by);
+impl Outgoing for Queued {
+    fn frame(&self) -> &Bytes {
+        &self.frame
     }
 }
 
-/// Splits answers, and notes the progress of large ones.
+/// Splits answers, and notes the progress of incomplete ones.
 struct Answers {
     frames: FrameCodec,
-    transfer: Transfer,
+    activity: Arc<Mutex<Activity>>,
 }
 
 impl Decoder for Answers {
@@ -311,8 +346,8 @@ impl Decoder for Answers {
 
     fn decode(&mut self, arrived: &mut BytesMut) -> io::Result<Option<BytesMut>> {
         let frame = self.frames.decode(arrived)?;
-        if frame.is_none() && arrived.len() > LARGE {
-            self.transfer.advance();
+        if frame.is_none() && !arrived.is_empty() {
+            self.activity.lock().receive(arrived.len(), Instant::now());
         }
         Ok(frame)
     }
@@ -346,7 +381,12 @@ async fn read_answers<A: DeserializeOwned>(
     while let Some(Ok(frame)) = stream.next().await {
         match read_answer(&frame) {
             Ok((id, body)) => {
-                let asked = waiting.lock().as_mut().and_then(|waiting| waiting.remove(&id));
+                let asked = waiting.lock().as_mut().and_then(|waiting| {
+                    let asked = waiting.remove(&id);
+                    // Under the lock, so that a request that begins now is not missed.
+                    stream.decoder().activity.lock().answer(id & !PING, !waiting.is_empty(), Instant::now());
+                    asked
+                });
                 if let Some(asked) = asked {
                     // The caller may just have given up.
                     let _ = asked.send(body);

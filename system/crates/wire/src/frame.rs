@@ -201,6 +201,19 @@ async fn greeting(frames: &mut FrameStream) -> Result<BytesMut, WireError> {
 
 /// Added to the number of an answer whose body is [`Unsupported`], and not an answer of the service.
 pub(crate) const UNSUPPORTED: u64 = 1 << 63;
+/// Added to the number of a ping.
+pub(crate) const PING: u64 = 1 << 62;
+
+/// A request of a variant that will never exist. Every release that negotiates answers it at once with [`Unsupported`].
+pub(crate) fn ping_frame(link: Link, number: u64) -> Result<Bytes, CodecError> {
+    const VARIANT: u32 = 249;
+    let id = number | PING;
+    match link {
+        // Without a session.
+        Link::Client => to_frame(&Envelope { id, body: (None::<()>, VARIANT) }),
+        Link::Cluster | Link::Peer => to_frame(&Envelope { id, body: VARIANT }),
+    }
+}
 
 /// A request or an answer, with the number that connects the two.
 #[derive(Debug, Serialize, Deserialize)]

@@ -7,6 +7,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod activity;
 pub mod alarm;
 mod budget;
 pub mod client;

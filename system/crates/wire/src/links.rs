@@ -1,5 +1,9 @@
 //! A pool of connections to many addresses. They are opened when needed, shared, and reopened when they
-//! break.
+//! break or die silently.
+
+#[cfg(test)]
+mod tests;
+mod watchdog;
 
 use std::{
     collections::HashMap,
@@ -18,6 +22,7 @@ use tokio::{
 };
 use veil_env::network::Network;
 
+use self::watchdog::Watched;
 use crate::{
     connection::{CallError, Connection},
     frame::{Link, WireError},
@@ -33,7 +38,7 @@ type Slot<Q, A> = tokio::sync::Mutex<SlotState<Q, A>>;
 type Opened<Q, A> = Result<Connection<Q, A>, CallError>;
 
 struct SlotState<Q, A> {
-    connection: Option<Connection<Q, A>>,
+    connection: Option<Watched<Q, A>>,
     failed: Option<(Instant, String)>,
     /// Attempts to open it, each with its number. A new one begins beside the others, because these may have been lost.
     opening: JoinSet<(u64, Opened<Q, A>)>,
@@ -119,8 +124,8 @@ where
         let slots = self.slots_of(address);
         let slot = &slots[self.next.fetch_add(1, Ordering::Relaxed) % slots.len()];
         let mut state = slot.lock().await;
-        if let Some(connection) = state.connection.as_ref().filter(|connection| !connection.is_closed()) {
-            return Ok(connection.clone());
+        if let Some(connection) = state.connection.as_ref().and_then(Watched::get) {
+            return Ok(connection);
         }
         if let Some((when, reason)) = &state.failed
             && *when >= asked
@@ -131,7 +136,7 @@ where
         // Boxed, because it is rarely needed and would make the future of every request much larger.
         match Box::pin(state.open((&self.network, self.link), address, (asked, timeout))).await {
             Ok(connection) => {
-                state.connection = Some(connection.clone());
+                state.connection = Some(Watched::new(connection.clone(), self.network.clone()));
                 // This ends the other attempts.
                 (state.opening, state.latest.1) = (JoinSet::new(), None);
                 Ok(connection)

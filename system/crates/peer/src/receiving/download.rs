@@ -393,11 +393,12 @@ impl Source for Dialled {
 
     fn connect(&self) -> BoxFuture<'_, Result<Connection, SourceError>> {
         async move {
-            let (connection, address) =
-                match self.downloads.spare.as_ref().and_then(|spare| spare.take(&self.ends())) {
-                    Some(spare) => spare,
-                    None => self.downloads.connect(&self.own, &self.holder, self.ticket.image).await?,
-                };
+            // After one connection has broken, the other idle ones are probably dead too.
+            let spare = self.downloads.spare.as_ref().filter(|_| self.reached.lock().is_none());
+            let (connection, address) = match spare.and_then(|spare| spare.take(&self.ends())) {
+                Some(spare) => spare,
+                None => self.downloads.connect(&self.own, &self.holder, self.ticket.image).await?,
+            };
             *self.reached.lock() = Some(address);
             Ok(connection)
         }

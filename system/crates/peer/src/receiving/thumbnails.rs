@@ -128,7 +128,14 @@ impl<'a> Thumbnails<'a> {
         holders.retain(is_owners);
         let mut failure = None;
         for holder in &holders {
-            match self.ask(holder, &ticket, &permit).await {
+            let was_open = matches!(self.connections.get(&holder.address), Some(Some(_)));
+            let mut answer = self.ask(holder, &ticket, &permit).await;
+            // A router may have forgotten the connection, which says nothing about the holder.
+            if was_open && matches!(&answer, Err(ThumbnailError::Peer(error)) if error.is_break()) {
+                self.connections.remove(&holder.address);
+                answer = self.ask(holder, &ticket, &permit).await;
+            }
+            match answer {
                 Ok(thumbnail) => return Ok(thumbnail),
                 // If one device has no thumbnail and another one does not answer, report the second error.
                 Err(error @ ThumbnailError::Peer(SourceError::Refused(TransferRefusal::NotHeld))) => {

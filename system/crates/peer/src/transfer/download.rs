@@ -55,8 +55,23 @@ pub struct Download<'a> {
 impl Download<'_> {
     /// Requests what is missing, until nothing is.
     pub async fn run(&self) -> Result<(), Ended> {
+        let connection = self.connect().await?;
+        let was_used = connection.was_used;
+        match self.run_on(connection).await {
+            // A router may have forgotten the idle connection, which says nothing about the source.
+            Err(Ended::Source(error)) if was_used && error.is_break() => {
+                self.run_on(self.connect().await?).await
+            }
+            ended => ended,
+        }
+    }
+
+    async fn connect(&self) -> Result<Connection, SourceError> {
         let connecting = timeout(self.timeout, self.source.connect()).await;
-        let mut connection = connecting.map_err(|_| SourceError::Silent(self.timeout))??;
+        connecting.map_err(|_| SourceError::Silent(self.timeout))?
+    }
+
+    async fn run_on(&self, mut connection: Connection) -> Result<(), Ended> {
         while let Some(order) = self.partial.order(self.turn, MAX_RANGES) {
             let Wanted { image, ref permit, .. } = *self.wanted;
             let want = order.root.map_or(Want::Described, Want::Pieces);

@@ -124,6 +124,8 @@ pub struct Connection {
     /// How long the other side may take, without the network.
     limit: Duration,
     round_trip: RoundTrip,
+    /// Whether it has served a request. It may have died unnoticed since.
+    pub(crate) was_used: bool,
 }
 
 impl Connection {
@@ -136,7 +138,7 @@ impl Connection {
         let began = Instant::now();
         let greeted = timeout(limit, handshake(stream, Link::Peer)).await;
         let frames = greeted.map_err(|_| SourceError::Silent(limit))??;
-        Ok(Self { frames, limit, round_trip: RoundTrip::after(None, began.elapsed()) })
+        Ok(Self { frames, limit, round_trip: RoundTrip::after(None, began.elapsed()), was_used: false })
     }
 
     /// The time limit for an answer or a piece. After a pause, TCP needs two round trips for a piece.
@@ -151,6 +153,7 @@ impl Connection {
         let sent = timeout(self.timeout(), self.frames.send(frame)).await;
         sent.map_err(|_| SourceError::Silent(self.timeout()))?.map_err(WireError::Io)?;
         let answer = self.receive().await?;
+        self.was_used = true;
         self.round_trip = RoundTrip::after(Some(self.round_trip), began.elapsed());
         Ok(from_frame(&answer).map_err(WireError::Malformed)?)
     }

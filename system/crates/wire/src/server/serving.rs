@@ -30,7 +30,8 @@ use crate::{
     budget::{Account, Charge},
     connections::Entering,
     frame::{
-        Envelope, Link, NEGOTIATED, UNSUPPORTED, Unsupported, WireError, from_frame, handshake, to_frame,
+        Envelope, Link, NEGOTIATED, PING, UNSUPPORTED, Unsupported, WireError, from_frame, handshake,
+        to_frame,
     },
     intake::{Arrived, Intake, UNASKED},
     outflow::{Outgoing, write_frames},
@@ -173,8 +174,11 @@ fn read_request<Q: serde::de::DeserializeOwned>(
     unsupported: Option<Unsupported>,
 ) -> Result<Result<Envelope<Q>, Envelope<Unsupported>>, Malformed> {
     match (from_frame(frame), unsupported) {
-        (Err(error), Some(body)) if error.is_unknown_variant() => {
+        (Err(error), Some(body)) => {
             let id: u64 = untrusted::decode_first(&mut &frame[..])?;
+            if !error.is_unknown_variant() && id & PING == 0 {
+                return Err(error);
+            }
             Ok(Err(Envelope { id: id | UNSUPPORTED, body }))
         }
         (decoded, _) => decoded.map(Ok),
