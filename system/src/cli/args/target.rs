@@ -1,6 +1,6 @@
 //! Which cluster a command talks to: the one that options or variables describe, otherwise one that was joined.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
@@ -21,7 +21,9 @@ impl ClusterArgs {
         match (self.home.home(), &self.joined) {
             (Ok(home), name) => {
                 let joined = home.clusters().find(name.as_ref())?;
-                unreachable::IS_JOINED.store(joined.is_some(), Ordering::Relaxed);
+                if let Some(joined) = &joined {
+                    unreachable::JOINED.get_or_init(|| joined.name.clone());
+                }
                 Ok(joined)
             }
             // Without a home, nothing was joined.

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use veil_env::network::address::AddressList;
 use veil_types::ClusterName;
 use veil_user::JoinedCluster;
 
@@ -26,6 +27,9 @@ pub struct ListArgs {
 pub struct UseArgs {
     /// The cluster, as `veil cluster list` shows it.
     name: ClusterName,
+    /// Its new addresses, separated by commas, if it has moved. Restart a running peer afterwards.
+    #[arg(long, value_name = "HOST:PORT")]
+    nodes: Option<AddressList>,
     #[command(flatten)]
     home: HomeArgs,
     /// Print JSON, for scripts.
@@ -58,8 +62,14 @@ pub(super) fn list(ListArgs { home, json }: &ListArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn make_current(UseArgs { name, home, json }: &UseArgs) -> anyhow::Result<()> {
-    home.home()?.clusters().make_current(name)?;
+pub(super) fn make_current(UseArgs { name, nodes, home, json }: &UseArgs) -> anyhow::Result<()> {
+    let clusters = home.home()?.clusters();
+    match nodes.as_ref().zip(clusters.find(Some(name))?) {
+        Some((nodes, known)) => {
+            clusters.remember(&JoinedCluster { nodes: nodes.as_slice().to_vec(), ..known })?
+        }
+        None => clusters.make_current(name)?,
+    }
     let text = format!("commands use cluster {name} from now on");
     Ok(Form::json_if(*json).say_done(Stream::Output, text, &json!({ "cluster": name.as_str() }))?)
 }

@@ -58,7 +58,7 @@ pub(crate) struct RestoreArgs {
     /// The folder for all files. It must be new, or contain only empty folders, such as mounted volumes.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Restore onto different hosts, given as for `veil cluster init`. Users then join again, with a new invitation.
+    /// Restore onto different hosts, given as for `veil cluster init`. Users then run `veil cluster use NAME --nodes`.
     #[arg(long = "host", value_name = "HOST", conflicts_with = "published_host")]
     hosts: Vec<String>,
     #[command(flatten)]

@@ -28,6 +28,7 @@ use super::peer::keep;
 use crate::cli::{
     args::session::UserArgs,
     complain,
+    terminal::unreachable::is_unreachable,
     users::{
         account::{KeyRefused, log_in},
         join::Joining,
@@ -36,6 +37,9 @@ use crate::cli::{
 
 /// How long to wait for the cluster to confirm the session.
 const SESSION_CHECK: Duration = Duration::from_secs(2);
+
+/// What the page for joining adds if no node answers.
+const MOVED: &str = ". If the cluster has moved, start again with: veil open --join --nodes HOST:PORT";
 
 /// View and share photos in the browser.
 ///
@@ -112,7 +116,8 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
         let (me, who) = match join(&form, who).await {
             Ok(joined) => joined,
             Err(error) => {
-                form.answer(Err(with_causes(error.as_ref())));
+                let hint = if is_unreachable(&error) { MOVED } else { "" };
+                form.answer(Err(with_causes(error.as_ref()) + hint));
                 continue;
             }
         };
@@ -128,11 +133,18 @@ async fn join_on_page(mut welcome: Welcome, who: &UserArgs) -> anyhow::Result<()
 
 async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, UserArgs)> {
     let cluster = &who.cluster;
-    let joining =
-        Joining::prepare(&form.invitation, None, false, cluster.home.clone(), cluster.timeout, cluster.json)?;
+    let mut joining = Joining::prepare(
+        &form.invitation,
+        cluster.nodes.as_ref(),
+        None,
+        false,
+        cluster.home.clone(),
+        cluster.timeout,
+        cluster.json,
+    )?;
     let user = joining.paired_user().cloned().map_or_else(|| veil_types::UserName::typed(&form.name), Ok)?;
     joining.enter(&user, None).await?;
-    joining.remember()?;
+    joining.remember().await?;
     let who = UserArgs { user: Some(user), cluster: joining.cluster };
     Ok((who.session().await?, who))
 }

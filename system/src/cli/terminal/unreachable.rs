@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Once,
+        Once, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -20,14 +20,20 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// How much longer to wait for a leader.
 const ELECTION: Duration = Duration::from_secs(1);
 
-/// What the user can do.
-const REMEDY: &str = "is the cluster running, and are these its addresses (--nodes, VEIL_NODES)?";
+/// What the user can do. With `--nodes` alone, a command would not find the keys of a cluster that was joined.
+fn remedy() -> String {
+    let option = JOINED.get().map_or_else(
+        || "--nodes, VEIL_NODES".to_owned(),
+        |name| format!("`veil cluster use {name} --nodes HOST:PORT`"),
+    );
+    format!("is the cluster running, and are these its addresses ({option})?")
+}
 
 const NEW_AUTHORITY: &str = "if its operator has set the cluster up again, ask for a new invitation, and use \
                              `veil join INVITATION NAME --replace`";
 
-/// Whether the cluster is one that was joined earlier, and not one that options or an invitation describe.
-pub(crate) static IS_JOINED: AtomicBool = AtomicBool::new(false);
+/// The cluster, if it was joined earlier, and is not one that options or an invitation describe.
+pub(crate) static JOINED: OnceLock<ClusterName> = OnceLock::new();
 /// Whether the remedy was already printed.
 static IS_PRINTED: AtomicBool = AtomicBool::new(false);
 
@@ -53,7 +59,8 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
             let (why, left) = (why.unwrap_or_default(), humantime::format_duration(left));
             ONCE.call_once(|| {
                 complain(format_args!(
-                    "no node{of} answers at {nodes}{why}: {REMEDY} Trying for another {left}; Ctrl-C stops"
+                    "no node{of} answers at {nodes}{why}: {} Trying for another {left}; Ctrl-C stops",
+                    remedy()
                 ));
             });
             IS_PRINTED.store(true, Ordering::Relaxed);
@@ -73,13 +80,16 @@ pub(crate) fn tell(client: &Client, timeout: Duration, joined: Option<&ClusterNa
 
 /// What to add to the final error, unless it was already said.
 pub(crate) fn hint(error: &anyhow::Error) -> String {
-    if IS_JOINED.load(Ordering::Relaxed) && format!("{error:#}").contains("from a CA with the fingerprint") {
+    if JOINED.get().is_some() && format!("{error:#}").contains("from a CA with the fingerprint") {
         return format!("; {NEW_AUTHORITY}");
     }
-    let unreachable =
-        error.chain().any(|cause| matches!(cause.downcast_ref(), Some(ClientError::Unreachable { .. })));
-    match unreachable && !IS_PRINTED.load(Ordering::Relaxed) {
-        true => format!("; {REMEDY}"),
+    match is_unreachable(error) && !IS_PRINTED.load(Ordering::Relaxed) {
+        true => format!("; {}", remedy()),
         false => String::new(),
     }
+}
+
+/// Whether no node was ever reached.
+pub(crate) fn is_unreachable(error: &anyhow::Error) -> bool {
+    error.chain().any(|cause| matches!(cause.downcast_ref(), Some(ClientError::Unreachable { .. })))
 }

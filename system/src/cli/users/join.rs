@@ -10,6 +10,7 @@ use clap::Args;
 use serde_json::json;
 use veil_client::ClientError;
 use veil_crypto::identity::Password;
+use veil_env::network::address::AddressList;
 use veil_types::{ClusterName, UserName};
 use veil_user::{Device, Invitation, Joined, JoinedCluster, PairingCode, PairingError, UserError};
 
@@ -42,6 +43,10 @@ pub(crate) struct JoinArgs {
     /// What to call the cluster on this device. The default is the host of its first node.
     #[arg(long = "as", value_name = "NAME")]
     name: Option<ClusterName>,
+    /// Addresses of nodes, separated by commas, if the cluster has moved since the invitation or code was made. They
+    /// must have the CA that it names.
+    #[arg(long, env = "VEIL_NODES", value_name = "HOST:PORT")]
+    nodes: Option<AddressList>,
     /// Log in to an existing account with your password, instead of creating one.
     #[arg(long, conflicts_with = "no_password")]
     login: bool,
@@ -82,6 +87,7 @@ pub(crate) struct Joining {
 impl Joining {
     pub(crate) fn prepare(
         text: &str,
+        nodes: Option<&AddressList>,
         name: Option<ClusterName>,
         replaces: bool,
         home: HomeArgs,
@@ -93,7 +99,7 @@ impl Joining {
             pairing.as_ref().map_or_else(|| text.parse(), |code| Ok(code.invitation().clone()))?;
         let clusters = home.home()?.clusters();
         let earlier = clusters.replaced_by(&invitation)?;
-        let joined = match replaces {
+        let mut joined = match replaces {
             true => {
                 let named = name.map(|name| clusters.find(Some(&name))).transpose()?.flatten();
                 let JoinedCluster { name, .. } = named.or_else(|| earlier.clone()).context(
@@ -103,7 +109,14 @@ impl Joining {
             }
             false => clusters.propose(&invitation, name)?,
         };
-        // The invitation defines the cluster, even if variables describe another one.
+        // The cluster may have moved. Its CA identifies it, even if variables describe another one.
+        let known = clusters.list()?.0.into_iter().filter(|known| known.fingerprint == invitation.authority);
+        let given = nodes.into_iter().flat_map(|nodes| nodes.as_slice().to_vec());
+        for node in known.flat_map(|known| known.nodes).chain(given) {
+            if !joined.nodes.contains(&node) {
+                joined.nodes.insert(0, node);
+            }
+        }
         let (trust, name) = (TrustArgs::default(), Some(joined.name.clone()));
         let cluster = ClusterArgs { nodes: None, trust, home, joined: name, timeout, json };
         Ok(Self {
@@ -147,24 +160,42 @@ impl Joining {
         }
     }
 
-    /// Makes the cluster the current one.
-    pub(crate) fn remember(&self) -> anyhow::Result<()> {
+    /// Makes the cluster the current one. If there were further addresses to try, it says which are its own.
+    pub(crate) async fn remember(&mut self) -> anyhow::Result<()> {
+        let Device { client, timeout, .. } = &self.device;
+        if self.joined.nodes != self.invitation.nodes
+            && let Ok(members) = client.operator().members().timeout(*timeout).await
+        {
+            let voters = members.into_iter().filter(|role| role.voter);
+            self.joined.nodes = voters.map(|role| role.member.client).collect();
+        }
         let clusters = self.cluster.home.home()?.clusters();
         Ok(if self.replaces { clusters.replace(&self.joined) } else { clusters.remember(&self.joined) }?)
     }
 }
 
 pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
-    let JoinArgs { invitation, user, name, login, replace, no_password, password, home, timeout, json } =
-        args;
+    let JoinArgs {
+        invitation,
+        user,
+        name,
+        nodes,
+        login,
+        replace,
+        no_password,
+        password,
+        home,
+        timeout,
+        json,
+    } = args;
     let text = if invitation == STANDARD { read_invitation()? } else { invitation };
-    let joining = Joining::prepare(&text, name, replace, home, timeout, json)?;
+    let mut joining = Joining::prepare(&text, nodes.as_ref(), name, replace, home, timeout, json)?;
     let user = match (user, joining.paired_user()) {
         (Some(user), _) => user,
         (None, Some(user)) => user.clone(),
         (None, None) => ask_for_name()?,
     };
-    let Joining { cluster, device, joined, earlier, .. } = &joining;
+    let Joining { device, earlier, .. } = &joining;
     let entering = async {
         let is_paired = joining.paired_user().is_some();
         if is_paired || (!login && !replace) {
@@ -192,7 +223,11 @@ pub(crate) async fn run(args: JoinArgs) -> anyhow::Result<()> {
             ));
         }
     })?;
-    joining.remember().with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
+    joining
+        .remember()
+        .await
+        .with_context(|| format!("{user} is {done}, but the cluster is not remembered"))?;
+    let Joining { cluster, device, joined, .. } = &joining;
     let JoinedCluster { name, nodes, fingerprint } = joined;
     cluster.done(
         format_args!(

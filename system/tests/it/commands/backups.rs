@@ -145,3 +145,30 @@ fn users_follow_a_cluster_to_a_new_authority_only_if_they_say_so() {
     assert!(ended.err.contains("`veil join INVITATION cy --replace` keeps your account"), "{ended:?}");
     assert!(ended.out.lines().last().unwrap().contains("photo.png"), "{ended:?}");
 }
+
+#[test]
+fn invitations_and_codes_work_after_the_cluster_has_moved() {
+    let ended = with_a_cluster(
+        r#"code() { grep -o '[a-z:]*@veil1[a-z0-9]*' | tail -1; }
+        at() { veil "${@:2}" --home "$1" --timeout 60s; }
+        as_operator cluster cluster registration invited --operator cluster/operator
+        first=$(invitation cluster); second=$(invitation cluster); recovery=$(cy recovery-code | code)
+        new=127.0.9.1:7101
+        veil cluster backup cluster -o backup.tar
+        stop; veil cluster restore backup.tar new --host 127.0.9.1,127.0.9.2,127.0.9.3
+        for n in 1 2 3; do sed -i -E "s/0\.0\.0\.0|\[::\]/127.0.9.$n/" new/n$n/node.toml; done; start new
+        veil join "$recovery" --home laptop --timeout 300ms && exit 1
+        veil login cy --home cy --timeout 300ms && exit 1
+        veil cluster use 127.0.0.1 --nodes $new --home cy; cy login cy
+        VEIL_NODES=$new at emil join $first emil --no-password
+        at emil join $second fay --no-password
+        at laptop join "$recovery" --nodes $new
+        at laptop view photo.sealed.png -o own.png
+        veil cluster list --home emil"#,
+    );
+    for option in ["(--nodes, VEIL_NODES)", "`veil cluster use 127.0.0.1 --nodes HOST:PORT`"] {
+        assert!(ended.err.contains(option), "{ended:?}");
+    }
+    let listed = ended.out.lines().last().unwrap();
+    assert!(listed.matches("127.0.9.").count() == 3 && !listed.contains("127.0.0.1:"), "{listed}");
+}

@@ -147,3 +147,17 @@ fn clusters_stand_side_by_side_and_none_passes_for_another() {
     let ended = Ended::of(command.env("VEIL_NODES", nodes).output().unwrap());
     assert!(ended.err.contains("nobody is logged in on this device"), "{ended:?}");
 }
+
+#[test]
+fn a_pairing_code_with_old_addresses_works_with_the_option_that_its_error_names() {
+    let (scene, laptop) = (Scene::new(), Newcomer::new());
+    let printed = scene.done(["pair", "--user", "anna"]);
+    let code = printed.split_whitespace().find_map(|word| word.strip_prefix("anna@")).unwrap();
+    let mut invitation: Invitation = code.parse().unwrap();
+    let old = format!("127.0.0.1:{}", test_support::ports::reserve());
+    let nodes = std::mem::replace(&mut invitation.nodes, vec![old]).join(",");
+    let code = format!("anna@{}", invitation.to_text().unwrap());
+    laptop.refused(&["join", &code, "--timeout", "300ms"], "--nodes");
+    laptop.done(&["join", &code, "--nodes", &nodes]);
+    laptop.done(&["list"]);
+}
