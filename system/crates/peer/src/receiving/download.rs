@@ -43,8 +43,8 @@ use crate::{
     live_library::off_thread,
     own_key::OwnKey,
     transfer::{
-        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, Source, SourceError,
-        TransferRefusal, Wanted, connect_by_name, fetch,
+        BadManifest, Connection, FetchError, FetchProgress, Fetched, Fetching, PartialError, Source,
+        SourceError, TransferRefusal, Wanted, connect_by_name, fetch, fetch_signed_by,
     },
 };
 
@@ -234,7 +234,7 @@ impl Downloads {
         let has_new_key = sealing_key != owner_key;
         let dial = |holder: &Holder| self.dialled(holder, &own, &permit);
         let mut dialled: Vec<_> = holders.iter().map(dial).collect();
-        let mut wanted = Wanted { image, owner: owner_key, permit: ticket.into(), block };
+        let wanted = Wanted { image, owner: owner_key, permit: ticket.into(), block };
         let manifest = library.map(|library| library.manifest_file(image));
         let mut options = Fetching { manifest, ..Fetching::default() };
         if self.reversal.is_some() {
@@ -247,10 +247,28 @@ impl Downloads {
         let mut fetched = fetch(&wanted, &path, &sources(&dialled), &options, progress).await;
         // The manifest may be older than the owner's present key.
         if matches!(fetched, Err(FetchError::NoSource { .. })) && has_new_key {
-            wanted.owner = sealing_key;
             self.leave_out_banned(&mut holders);
             dialled = holders.iter().map(dial).collect();
-            fetched = fetch(&wanted, &path, &sources(&dialled), &options, progress).await;
+            fetched =
+                fetch_signed_by(Some(sealing_key), &wanted, &path, &sources(&dialled), &options, progress)
+                    .await;
+        }
+        // Or its key lies between those two, and nobody knows it any more. One holder at a time, so that a wrong file is
+        // blamed on the right one.
+        if has_new_key && wanted.block.unverified().body.is_some() {
+            for source in with_unknown_signer(&fetched) {
+                let one = vec![dial(&holders[source])];
+                match fetch_signed_by(None, &wanted, &path, &sources(&one), &options, progress).await {
+                    Err(FetchError::File(PartialError::NotSealed(error))) => {
+                        one[0].failed(&SourceError::Garbage(format!("it sent another file: {error}")));
+                    }
+                    failed @ Err(FetchError::NoSource { .. }) => fetched = failed,
+                    ended => {
+                        (fetched, dialled) = (ended, one);
+                        break;
+                    }
+                }
+            }
         }
         // Keepers with many images are listed whether they have this one or not.
         if let Err(FetchError::NoSource { failures, .. }) = &fetched
@@ -327,6 +345,14 @@ impl Downloads {
                 .into()
         })
     }
+}
+
+/// The sources that have failed only for the signature of their manifests.
+fn with_unknown_signer(fetched: &Result<Fetched, FetchError>) -> Vec<usize> {
+    let Err(FetchError::NoSource { failures, .. }) = fetched else { return Vec::new() };
+    let refused =
+        failures.iter().filter(|one| matches!(one.error, SourceError::Manifest(BadManifest::Forged)));
+    refused.map(|one| one.source).collect()
 }
 
 /// Connects to another user's peer, at whichever of its addresses answers first. Also returns that address. Sets

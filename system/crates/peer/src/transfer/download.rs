@@ -79,7 +79,7 @@ impl Download<'_> {
             let length = match (connection.ask(&request).await?, order.root) {
                 (SourceAnswer::Refused(refusal), _) => return Err(refusal.into()),
                 (SourceAnswer::Described { manifest, hashes }, None) => {
-                    let length = self.admit(manifest.verify(image, &self.wanted.owner)?.length)?;
+                    let length = self.admit(manifest.check(image, self.partial.signer.as_ref())?.length)?;
                     let described = Description::new(manifest, &hashes).ok_or(SourceError::Hashes)?;
                     let partial = self.partial.clone();
                     if !blocking(move || partial.describe(described)).await?.map_err(Ended::File)? {

@@ -10,6 +10,7 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
+use veil_crypto::identity::PublicKey;
 use veil_types::ImageId;
 
 use super::{
@@ -130,8 +131,21 @@ pub async fn fetch(
     options: &Fetching,
     on_progress: &mut (dyn FnMut(FetchProgress) + Send),
 ) -> Result<Fetched, FetchError> {
+    fetch_signed_by(Some(wanted.owner), wanted, path, sources, options, on_progress).await
+}
+
+/// The same with another signer of the manifest. Without one, only the complete file can be verified, by the hash of its body in
+/// the permission block.
+pub(crate) async fn fetch_signed_by(
+    signer: Option<PublicKey>,
+    wanted: &Wanted,
+    path: &Path,
+    sources: &[Arc<dyn Source>],
+    options: &Fetching,
+    on_progress: &mut (dyn FnMut(FetchProgress) + Send),
+) -> Result<Fetched, FetchError> {
     check(wanted)?;
-    let partial = Arc::new(open(wanted, path, sources.len()).await?);
+    let partial = Arc::new(open(wanted.image, signer, path, sources.len()).await?);
 
     let on_progress = Mutex::new(on_progress);
     let report = || {
@@ -151,11 +165,16 @@ pub async fn fetch(
 }
 
 /// Opens the partial file. An abandoned fetch may still be writing to it.
-async fn open(wanted: &Wanted, path: &Path, sources: usize) -> Result<PartialFile, FetchError> {
+async fn open(
+    image: ImageId,
+    signer: Option<PublicKey>,
+    path: &Path,
+    sources: usize,
+) -> Result<PartialFile, FetchError> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
-        let (path, image, owner) = (path.to_owned(), wanted.image, wanted.owner);
-        match on_disk(move || PartialFile::open(&path, image, &owner, sources)).await {
+        let path = path.to_owned();
+        match on_disk(move || PartialFile::open(&path, image, signer.as_ref(), sources)).await {
             Err(FetchError::File(PartialError::InUse)) if Instant::now() < deadline => sleep(PAUSE).await,
             opened => return opened,
         }

@@ -83,13 +83,18 @@ impl SignedManifest {
     /// # Errors
     /// If it is forged, of another image, or names an impossible length.
     pub fn verify(&self, image: ImageId, owner: &PublicKey) -> Result<&Manifest, BadManifest> {
+        self.check(image, Some(owner))
+    }
+
+    /// The same, but without a `signer` the signature is not verified.
+    pub(super) fn check(&self, image: ImageId, signer: Option<&PublicKey>) -> Result<&Manifest, BadManifest> {
         let Manifest { image: found, length, .. } = self.manifest;
         if found != image {
             return Err(BadManifest::OtherImage { found, expected: image });
         }
         let mut signature = [0; SIGNATURE_LEN];
         signature.copy_from_slice(self.signature.as_flattened());
-        if !owner.verifies(&self.manifest.signed_bytes(), &signature) {
+        if signer.is_some_and(|key| !key.verifies(&self.manifest.signed_bytes(), &signature)) {
             return Err(BadManifest::Forged);
         }
         if !(1..=MAX_FILE_BYTES).contains(&length) {

@@ -32,7 +32,6 @@ mod thumbnail;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::partial::check_partial_version;
 use self::pieces::{piece_bytes, piece_count};
 pub use self::{
     download::Wanted,
@@ -50,6 +49,7 @@ pub use self::{
     source::{Connection, Source, SourceError},
     thumbnail::{BadThumbnail, SignedThumbnail},
 };
+pub(crate) use self::{fetch::fetch_signed_by, partial::check_partial_version};
 pub use veil_wire::tls::peer::{
     KeysByName, LinkError, OtherKey, accept, accept_by_name, connect, connect_by_name,
 };

@@ -23,7 +23,10 @@ use tokio::sync::Notify;
 
 use self::missing::Missing;
 pub(super) use self::sidecar::Description;
-use veil_crypto::{identity::PublicKey, seal::SignedBlock};
+use veil_crypto::{
+    identity::PublicKey,
+    seal::{SealError, SignedBlock},
+};
 use veil_env::files::{LockFile, folder_of};
 use veil_types::ImageId;
 use veil_user::{CopyError, SealedCopy};
@@ -92,6 +95,8 @@ pub struct PartialFile {
     part: PathBuf,
     info: PathBuf,
     file: Arc<LockFile>,
+    /// Who must have signed the manifest. Without one, the complete file is verified against its permission block.
+    pub signer: Option<PublicKey>,
     /// Whether pieces may still be written. Late ones must not change a finished file.
     is_open: RwLock<bool>,
     /// Held while the file is compared with a description.
@@ -117,7 +122,7 @@ impl PartialFile {
     pub fn open(
         path: &Path,
         image: ImageId,
-        owner: &PublicKey,
+        signer: Option<&PublicKey>,
         sources: usize,
     ) -> Result<Self, PartialError> {
         let (part, info) = (beside(path, ".part"), beside(path, ".part.info"));
@@ -133,6 +138,7 @@ impl PartialFile {
         let partial = Self {
             path: path.to_owned(),
             file,
+            signer: signer.copied(),
             is_open: RwLock::new(true),
             describing: Mutex::new(()),
             state: Mutex::new(state),
@@ -140,7 +146,7 @@ impl PartialFile {
             part,
             info,
         };
-        if let Some(known) = Description::read(&partial.info, image, owner)? {
+        if let Some(known) = Description::read(&partial.info, image, signer)? {
             partial.compare(known)?;
         }
         Ok(partial)
@@ -281,7 +287,13 @@ impl PartialFile {
         let known = self.known().ok_or_else(|| io::Error::other("nothing is known about the file"))?;
         *is_open = false;
         let mut copy = SealedCopy::of(self.part.clone(), Arc::clone(&self.file))?;
-        if let Err(error) = copy.put_first_block(block) {
+        let verified = copy.put_first_block(block).and_then(|()| match self.signer {
+            Some(_) => Ok(()),
+            // Reading compares the body with the hash in the block that it finds.
+            None if block.unverified().body.is_some() && copy.present().read()?.block == *block => Ok(()),
+            None => Err(SealError::Forged.into()),
+        });
+        if let Err(error) = verified {
             let error = unusual(error);
             if matches!(error, PartialError::NotSealed(_)) {
                 self.discard()?;

@@ -50,14 +50,14 @@ impl Description {
         Ok(bytes)
     }
 
-    fn from_bytes(bytes: &[u8], image: ImageId, owner: &PublicKey) -> Option<Self> {
+    fn from_bytes(bytes: &[u8], image: ImageId, owner: Option<&PublicKey>) -> Option<Self> {
         let (content, sum) = bytes.split_at_checked(bytes.len().checked_sub(SUM_LEN)?)?;
         if blake3::hash(content).as_bytes() != sum {
             return None;
         }
         let mut rest = content.strip_prefix(MAGIC)?.strip_prefix(&[VERSION])?;
         let manifest: SignedManifest = codec::decode_first(&mut rest).ok()?;
-        manifest.verify(image, owner).ok()?;
+        manifest.check(image, owner).ok()?;
         Self::new(manifest, rest)
     }
 
@@ -68,7 +68,7 @@ impl Description {
     }
 
     /// Reads it back. `None` if there is none, or it is damaged or about another image.
-    pub fn read(path: &Path, image: ImageId, owner: &PublicKey) -> io::Result<Option<Self>> {
+    pub fn read(path: &Path, image: ImageId, owner: Option<&PublicKey>) -> io::Result<Option<Self>> {
         let mut bytes = Vec::new();
         match File::open(path) {
             Ok(file) => file.take(MAX_LEN).read_to_end(&mut bytes)?,
@@ -126,7 +126,7 @@ mod tests {
         // Magic, image, length, root, signature, two hashes, checksum.
         assert_eq!(bytes.len(), 9 + 1 + 3 + 32 + 64 + 2 * 32 + 32);
         assert_eq!(blake3::hash(&bytes).to_hex()[..16], *"80235eebe3de1fa8");
-        assert_eq!(Description::from_bytes(&bytes, IMAGE, &owner().public()), Some(description()));
+        assert_eq!(Description::from_bytes(&bytes, IMAGE, Some(&owner().public())), Some(description()));
     }
 
     #[test]
@@ -134,14 +134,14 @@ mod tests {
         let bytes = description().to_bytes().unwrap();
         let owner = owner().public();
         for end in 0..bytes.len() {
-            assert_eq!(Description::from_bytes(&bytes[..end], IMAGE, &owner), None, "{end} bytes");
+            assert_eq!(Description::from_bytes(&bytes[..end], IMAGE, Some(&owner)), None, "{end} bytes");
         }
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert_eq!(Description::from_bytes(&changed, IMAGE, &owner), None, "byte {at}");
+            assert_eq!(Description::from_bytes(&changed, IMAGE, Some(&owner)), None, "byte {at}");
         }
-        assert_eq!(Description::from_bytes(&bytes, ImageId(8), &owner), None);
-        assert_eq!(Description::from_bytes(&bytes, IMAGE, &KeyPair::from_seed([2; 32]).public()), None);
+        assert_eq!(Description::from_bytes(&bytes, ImageId(8), Some(&owner)), None);
+        assert_eq!(Description::from_bytes(&bytes, IMAGE, Some(&KeyPair::from_seed([2; 32]).public())), None);
     }
 }

@@ -21,7 +21,7 @@ fn description() -> Description {
 }
 
 fn opened(folder: &Path) -> PartialFile {
-    PartialFile::open(&folder.join("photo.png"), IMAGE, &owner().public(), 2).unwrap()
+    PartialFile::open(&folder.join("photo.png"), IMAGE, Some(&owner().public()), 2).unwrap()
 }
 
 const PIECE: &[u8] = &[7; PIECE_LEN];
@@ -93,7 +93,7 @@ fn a_link_in_the_place_of_the_partial_file_is_not_followed() {
     fs::write(&target, "mine").unwrap();
     std::os::unix::fs::symlink(&target, folder.path().join("photo.png.part")).unwrap();
     let refused =
-        PartialFile::open(&folder.path().join("photo.png"), IMAGE, &owner().public(), 1).unwrap_err();
+        PartialFile::open(&folder.path().join("photo.png"), IMAGE, Some(&owner().public()), 1).unwrap_err();
     assert!(matches!(refused, PartialError::Io(_)), "{refused}");
     assert_eq!(fs::read(&target).unwrap(), b"mine");
 }
@@ -107,7 +107,7 @@ fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone()
         let image = fs::read_to_string(at("fetched.id")).unwrap().parse().unwrap();
         let owner = veil_user::Home::new(at("home")).own_key(&"anna".parse().unwrap()).unwrap().public();
         let (there, total) =
-            PartialFile::open(&at("fetched.png"), image, &owner, 1).unwrap().progress().unwrap();
+            PartialFile::open(&at("fetched.png"), image, Some(&owner), 1).unwrap().progress().unwrap();
         assert!(0 < there && there < total, "{there} of {total}");
 
         let library = crate::Library::at(folder.path());
@@ -116,7 +116,7 @@ fn a_download_that_a_release_has_begun_continues_and_a_newer_one_is_left_alone()
         let info = beside(&path, ".part.info");
         fs::write(&part, "pieces").unwrap();
         fs::write(&info, b"VEILPART\x02").unwrap();
-        let error = PartialFile::open(&path, image, &owner, 1).unwrap_err().to_string();
+        let error = PartialFile::open(&path, image, Some(&owner), 1).unwrap_err().to_string();
         assert!(
             error.ends_with(".part.info: version is 2, this program reads 1: upgrade the program"),
             "{error}"

@@ -196,3 +196,18 @@ fn another_user_who_answers_is_misbehaving() {
     assert!(matches!(error, SourceError::Link(LinkError::OtherKey(_))) && error.is_misbehaviour(), "{error}");
     scene.take();
 }
+
+#[test]
+fn without_a_known_signer_only_the_file_that_the_cluster_has_recorded_is_kept() {
+    let scene = Scene::large();
+    let other = Scene::new(seal(&[8; 200_000], &Cover::standard()));
+    let fetch_from = |holding: &Holding| {
+        let (wanted, path, options) = (scene.wanted(), scene.path(), Fetching::default());
+        run(fetch_signed_by(None, &wanted, &path, &[honest(holding)], &options, &mut |_| {}))
+    };
+    let refused = fetch_from(&other.holding);
+    assert!(matches!(refused, Err(FetchError::File(PartialError::NotSealed(_)))), "{refused:?}");
+    assert!(scene.endings().is_empty());
+    fetch_from(&scene.holding).unwrap();
+    scene.take();
+}

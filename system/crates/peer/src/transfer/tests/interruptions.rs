@@ -128,7 +128,7 @@ fn a_kill_between_permission_block_and_name_costs_nothing() {
     let scene = Scene::small();
     // The complete file with its permission block, under the name of the partial one.
     let path = scene.path();
-    let partial = partial::PartialFile::open(&path, IMAGE, &owner().public(), 1).unwrap();
+    let partial = partial::PartialFile::open(&path, IMAGE, Some(&owner().public()), 1).unwrap();
     let hashes = scene.holding.hashes().to_bytes();
     let described = partial::Description::new(*scene.holding.manifest(), &hashes).unwrap();
     assert!(partial.describe(described).unwrap());

@@ -128,7 +128,7 @@ fn an_existing_file_is_never_overwritten() {
 #[test]
 fn two_fetches_of_one_file_do_not_mix() {
     let scene = Scene::small();
-    let partial = partial::PartialFile::open(&scene.path(), IMAGE, &owner().public(), 1).unwrap();
+    let partial = partial::PartialFile::open(&scene.path(), IMAGE, Some(&owner().public()), 1).unwrap();
     let refused = run(scene.fetch(&[honest(&scene.holding)])).unwrap_err();
     assert!(matches!(refused, FetchError::File(PartialError::InUse)), "{refused}");
     drop(partial);
