@@ -163,7 +163,7 @@ enum Command {
 }
 
 /// Options of all commands that talk to a cluster.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 struct ClusterArgs {
     /// Addresses of nodes, separated by commas. One running node is enough. The default is the cluster that you
     /// have joined (`veil cluster list`), or else 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103.

@@ -73,6 +73,13 @@ impl Client {
         Self { session: Some(token), ..self.clone() }
     }
 
+    /// A client for logging in again: the cluster refuses any request in a session that has ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_session(&self) -> Self {
+        Self { session: None, ..self.clone() }
+    }
+
     /// The session token that this client uses, if any.
     ///
     /// ```

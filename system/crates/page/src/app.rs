@@ -78,7 +78,11 @@ impl App {
 
     /// A client in the user's session.
     pub fn client(&self) -> Client {
-        self.me.client.clone()
+        self.me().client
+    }
+
+    fn me(&self) -> LoggedIn {
+        self.news.login().unwrap_or_else(|| self.me.clone())
     }
 
     /// The remembered answers of the cluster about images, for a request with these headers. Newly opened pages always
@@ -97,7 +101,7 @@ impl App {
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + 'static,
     {
-        let mut me = self.me.clone();
+        let mut me = self.me();
         if self.news.is_away() {
             me.timeout = me.timeout.min(BRIEF);
         }

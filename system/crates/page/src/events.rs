@@ -82,6 +82,13 @@ impl Following {
 
     async fn hear(&mut self) -> PageEvent {
         let Self { told, client, user, known, news, .. } = self;
+        if let Some(me) = news.login() {
+            // A restored inbox counts from an earlier number.
+            if me.client.session() != client.session() {
+                *known = Known::default();
+            }
+            *client = me.client;
+        }
         tokio::select! {
             told = told.recv() => match told {
                 Ok(told) => told,

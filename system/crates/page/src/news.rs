@@ -8,8 +8,9 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
-use veil_peer::{Event, undelivered::Undelivered};
+use veil_peer::{Event, Returning, undelivered::Undelivered};
 use veil_types::ImageId;
+use veil_user::LoggedIn;
 
 use crate::happened::sentence;
 
@@ -34,6 +35,9 @@ struct Latest {
     /// The last events, newest first: when, in milliseconds since the Unix epoch, and a sentence.
     events: VecDeque<(u64, String)>,
     is_away: bool,
+    /// Set once the peer has left the session in which the page was started.
+    login: Option<LoggedIn>,
+    returning: Returning,
     /// What is not delivered unless somebody acts.
     stuck: Vec<Undelivered>,
     /// The images that the peer does not fetch by itself.
@@ -112,6 +116,30 @@ impl News {
 
     pub(crate) fn stuck(&self) -> Vec<Undelivered> {
         self.0.latest.lock().stuck.clone()
+    }
+
+    /// Records how many of the user's missing photos have arrived.
+    #[doc(hidden)]
+    pub fn note_returning(&self, progress: Returning) {
+        self.0.latest.lock().returning = progress;
+        self.tell(PageEvent::Change);
+    }
+
+    /// The progress, while photos are missing.
+    pub(crate) fn returning(&self) -> Option<Returning> {
+        Some(self.0.latest.lock().returning).filter(|progress| progress.here < progress.total)
+    }
+
+    /// Makes the page continue in the peer's new session.
+    #[doc(hidden)]
+    pub fn note_login(&self, me: LoggedIn) {
+        self.0.latest.lock().login = Some(me);
+        self.outdate();
+        self.note_returning(Returning::default());
+    }
+
+    pub(crate) fn login(&self) -> Option<LoggedIn> {
+        self.0.latest.lock().login.clone()
     }
 
     /// Sends a message to all open pages, if there are any.

@@ -183,7 +183,7 @@ impl fmt::Display for Event {
             }
             Self::NotHere { images, library } => write!(
                 f,
-                "viewers cannot get {} of yours from here: copy the sealed files to {}, or use `veil restore`",
+                "viewers cannot get {} of yours from here yet: unless other peers have them, copy the sealed files to {}",
                 count_of(*images as u32, "image"),
                 shown(library)
             ),

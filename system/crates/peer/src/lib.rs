@@ -25,8 +25,10 @@ mod locations;
 mod notices;
 pub(crate) mod own_key;
 mod receiving;
+mod reconcile;
 mod running;
 pub(crate) mod sending;
+mod session;
 mod sharing;
 mod signals;
 pub mod transfer;
@@ -58,6 +60,8 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
+    reconcile::Returning,
     running::{Options, run_with},
+    session::Route,
     sharing::undelivered,
 };

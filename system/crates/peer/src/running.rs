@@ -2,10 +2,10 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     fs, io,
     net::IpAddr,
     path::{Path, PathBuf, absolute},
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
@@ -25,7 +25,6 @@ use veil_env::{
         Listener, Network, Tcp,
         iroh::{IrohListener, Relay},
     },
-    os_error::with_causes,
     system_clock,
 };
 use veil_types::{GroupName, ImageId, UserName};
@@ -41,16 +40,13 @@ use crate::{
     own_key::OwnKey,
     receiving::{
         arrivals::Arrivals,
-        inbox::Watch,
-        keeping::Keeping,
-        own::follow_other_devices,
         quota::{DEFAULT_QUOTA, Quota},
         reversal::Reversal,
     },
+    reconcile::{Policy, Reconciler, Returning, Surveyor},
+    session::{self, Route},
     sharing::{
         announced::Announced,
-        answers::Answers,
-        outbox::keep_delivering,
         serving::serve_all,
         undelivered::{self, Report},
     },
@@ -62,12 +58,6 @@ use crate::{
 const RETRY: Duration = Duration::from_secs(2);
 /// How often the peer determines the address at which others reach it. It changes when a laptop changes networks.
 const FIND_ADDRESS: Duration = Duration::from_secs(10);
-/// How often the session is checked, and whether a paired device has changed the key.
-const RENEW: Duration = Duration::from_secs(10);
-/// The same after a file could not be written.
-const RENEW_AFTER_ERROR: Duration = Duration::from_secs(600);
-/// How often the journal is compared with the cluster.
-const CHECK_JOURNAL: Duration = Duration::from_secs(900);
 /// How long a peer that ends tries to tell the cluster.
 const FAREWELL: Duration = Duration::from_secs(2);
 
@@ -104,6 +94,12 @@ pub struct Options {
     pub quota: Option<u64>,
     /// Is told what is undelivered.
     pub on_report: Box<dyn Fn(Report) + Send + Sync>,
+    /// Is told how many of the user's missing photos have arrived.
+    pub on_returning: Box<dyn Fn(Returning) + Send + Sync>,
+    /// Is told when the peer continues in another session, or with another client.
+    pub on_login: Box<dyn Fn(LoggedIn) + Send + Sync>,
+    /// Without one, the peer keeps its client.
+    pub route: Option<Box<dyn Route>>,
 }
 
 /// Runs a user's peer until `end` completes.
@@ -116,13 +112,20 @@ pub async fn run(
     on_event: OnEvent,
     end: impl Future<Output = ()>,
 ) -> Result<(), PeerError> {
-    run_with(me, settings, Options { quota: None, on_report: Box::new(drop) }, on_event, end).await
+    let options = Options {
+        quota: None,
+        on_report: Box::new(drop),
+        on_returning: Box::new(drop),
+        on_login: Box::new(drop),
+        route: None,
+    };
+    run_with(me, settings, options, on_event, end).await
 }
 
 /// Like [`run`], with further options.
 #[doc(hidden)]
 pub async fn run_with(
-    me: LoggedIn,
+    mut me: LoggedIn,
     settings: Settings,
     options: Options,
     on_event: OnEvent,
@@ -134,15 +137,53 @@ pub async fn run_with(
     // Without a key, the peer could do nothing.
     key.read()?;
     let cluster = cluster_key(&me, library).await?;
-    let network: Arc<dyn Network> = Arc::new(Tcp::default());
     let live_library =
         LiveLibrary::open(library.clone(), me.user.clone(), key.clone(), cluster, system_clock()).await?;
-    let watched = match settings.watch {
+    let watched = match settings.watch.clone() {
         Some(rule) => {
             Some(WatchedFolder::new(rule, me.clone(), live_library.clone(), on_event.clone()).await?)
         }
         None => None,
     };
+    let mut peer = Peer { settings, options, on_event, key, cluster, live_library, watched };
+    let mut end = pin!(end);
+    while let Ended::Session { saw_outage } = Box::pin(run_session(&mut peer, &me, &mut end)).await? {
+        me = tokio::select! {
+            () = &mut end => break,
+            next = Box::pin(session::next(me, peer.options.route.as_deref(), saw_outage)) => next?,
+        };
+        (peer.options.on_login)(me.clone());
+    }
+    Ok(())
+}
+
+/// What outlasts a session.
+struct Peer {
+    settings: Settings,
+    options: Options,
+    on_event: OnEvent,
+    key: OwnKey,
+    cluster: PublicKey,
+    live_library: LiveLibrary,
+    watched: Option<WatchedFolder>,
+}
+
+/// What has ended.
+enum Ended {
+    Peer,
+    Session { saw_outage: bool },
+}
+
+/// Runs a peer for one session. A restore ends it, so nothing that was read from the earlier directory is used afterwards.
+async fn run_session(
+    peer: &mut Peer,
+    me: &LoggedIn,
+    end: impl Future<Output = ()>,
+) -> Result<Ended, PeerError> {
+    let Peer { ref options, ref on_event, ref key, cluster, ref live_library, .. } = *peer;
+    let settings = peer.settings.clone();
+    let library = live_library.library();
+    let network: Arc<dyn Network> = Arc::new(Tcp::default());
     let nodes = me.client.nodes().to_vec();
     let listen_at = match settings.listen {
         Some(address) => vec![address],
@@ -158,8 +199,8 @@ pub async fn run_with(
     let lan = settings.lan.then(|| Lan::join(cluster, &listening, system_clock())).transpose()?;
     let (announcing, own_address) = watch::channel(String::new());
     let mut downloads =
-        Downloads::new(&me, cluster, network.clone()).telling(on_event.clone()).with_lan(lan.clone());
-    downloads.reversal = Some(Arc::new(Reversal::new(&me, network.clone(), Some(own_address.clone()))));
+        Downloads::new(me, cluster, network.clone()).telling(on_event.clone()).with_lan(lan.clone());
+    downloads.reversal = Some(Arc::new(Reversal::new(me, network.clone(), Some(own_address.clone()))));
     downloads.quota =
         Some(Arc::new(Quota::new(options.quota.unwrap_or(DEFAULT_QUOTA), live_library.clone())));
     let iroh = match &settings.iroh {
@@ -185,7 +226,7 @@ pub async fn run_with(
         let address = with_seen(&address, None);
         say.call(Event::Online { user, address, listening, library: folder, images });
     };
-    let (client, user) = (me.client.clone(), me.user.clone());
+    let client = me.client.clone();
     let keep_for = settings.keep_for.clone();
     let arrivals = Arc::new(Arrivals::new(live_library.clone(), downloads, on_event.clone(), keep_for));
     let (announced, knowing) = (Announced::new(on_event.clone()), arrivals.clone());
@@ -195,26 +236,13 @@ pub async fn run_with(
         offers.iter().for_each(|image| knowing.obstacles.clear(*image));
         announced.first_of(offers)
     };
-    let keeping = Keeping {
-        client: client.clone(),
-        user: user.clone(),
-        owners: settings.keep_for,
-        groups: settings.keep_for_groups,
-        live_library: live_library.clone(),
-        arrivals: arrivals.clone(),
+    let policy = Policy {
+        accept: settings.accept,
+        keep_for: settings.keep_for,
+        keep_for_groups: settings.keep_for_groups,
     };
-    let other_devices =
-        follow_other_devices(me.clone(), settings.accept.clone(), live_library.clone(), arrivals.clone());
-    let (queue, say) = (me.queue(), on_event.clone());
-    let answers = Arc::new(Answers::new(&me, on_event.clone()));
-    let watch = Watch::new(
-        (client.clone(), user.clone()),
-        settings.accept,
-        live_library.clone(),
-        arrivals,
-        answers.clone(),
-        on_event,
-    );
+    let surveyor = Surveyor::new(me.clone(), policy, live_library.clone(), arrivals);
+    let reconciler = Reconciler::new(surveyor, on_event.clone(), &*options.on_returning);
     let deliveries = live_library.deliveries();
     let signals = Signals {
         client: &client,
@@ -226,24 +254,19 @@ pub async fn run_with(
     };
     let mut online = None;
     let ended = tokio::select! {
-        () = end => Ok(()),
-        () = serve_all(listeners, live_library.clone(), key.clone(), settings.limit) => Ok(()),
-        Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key))) => Ok(()),
-        error = watch.run() => Err(error),
+        () = end => Ok(Ended::Peer),
+        () = serve_all(listeners, live_library.clone(), key.clone(), settings.limit) => Ok(Ended::Peer),
+        Some(()) = OptionFuture::from(lan.clone().map(|lan| lan.run(key.clone()))) => Ok(Ended::Peer),
+        Some(()) = OptionFuture::from(peer.watched.as_mut().map(|watched| watched.run(me.clone()))) => Ok(Ended::Peer),
+        () = Box::pin(reconciler.run()) => Ok(Ended::Session { saw_outage: reconciler.saw_outage() }),
+        () = session::keep(me, options.route.as_deref()) => Ok(Ended::Session { saw_outage: true }),
         never = signals.run() => match never {},
-        never = undelivered::follow(&me, None, deliveries, options.on_report) => match never {},
-        never = keeping.run() => match never {},
-        never = other_devices => match never {},
-        never = answers.run() => match never {},
-        never = keep_delivering(queue, &say) => match never {},
+        never = undelivered::follow(me, None, deliveries, &options.on_report) => match never {},
         error = live_library.keep_looking() => Err(error),
-        Some(()) = OptionFuture::from(watched.map(WatchedFolder::run)) => Ok(()),
-        error = stay_online(&client, &nodes, &live_library, offers, address, on_announced, &mut online) => match error {
-            ClientError::Refused(Refusal::NoSession) => Err(PeerError::LoggedOut { user }),
+        error = stay_online(&client, &nodes, live_library, offers, address, on_announced, &mut online) => match error {
+            ClientError::Refused(Refusal::NoSession) => Ok(Ended::Session { saw_outage: reconciler.saw_outage() }),
             error => Err(error.into()),
         },
-        never = keep_journal(me.clone()) => match never {},
-        never = keep_session(me.clone()) => match never {},
     };
     if let Some(lan) = lan {
         lan.leave().await;
@@ -276,11 +299,13 @@ async fn cluster_key(me: &LoggedIn, library: &Library) -> Result<PublicKey, Peer
             }
             Ok(keys.cluster)
         }
-        Err(ClientError::Refused(Refusal::NoSession)) => Err(PeerError::LoggedOut { user: me.user.clone() }),
         Err(error) => {
             let text = fs::read_to_string(&path).map_err(FileError::at(&path));
             let known = text.ok().and_then(|text| text.trim().parse().ok());
-            known.ok_or_else(|| error.into())
+            known.ok_or_else(|| match error {
+                ClientError::Refused(Refusal::NoSession) => PeerError::LoggedOut { user: me.user.clone() },
+                error => error.into(),
+            })
         }
     }
 }
@@ -325,38 +350,6 @@ async fn stay_online(
             online.announce(now.0.clone(), now.1.clone());
             told = now;
         }
-    }
-}
-
-/// Repeats what the cluster has lost in a restore, and keeps the receipts for the next one.
-async fn keep_journal(me: LoggedIn) -> Infallible {
-    loop {
-        let checked = async {
-            for line in me.catch_up().await? {
-                veil_env::warn!("{line}");
-            }
-            me.refresh_receipts().await
-        };
-        if let Err(error) = checked.await {
-            veil_env::debug!("the journal is not compared with the cluster: {}", with_causes(&error));
-        }
-        sleep(if me.journal().is_check_due() { RETRY } else { CHECK_JOURNAL }).await;
-    }
-}
-
-/// Renews the session in time, and follows changes of the key.
-async fn keep_session(mut me: LoggedIn) -> Infallible {
-    let mut pause = RENEW;
-    loop {
-        sleep(pause).await;
-        pause = match me.follow_key().await.and(me.renew().await) {
-            Ok(()) => RENEW,
-            // The disk may be full. There are days left to try it again.
-            Err(error) => {
-                veil_env::warn!("the new key or the renewed session is not stored: {}", with_causes(&error));
-                RENEW_AFTER_ERROR
-            }
-        };
     }
 }
 

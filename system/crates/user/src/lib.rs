@@ -36,6 +36,7 @@ pub use self::account::{
     close::removed,
     key_changes::Repeated,
     lock_out::{DeviceList, LockOutPlan, short_id},
+    relogin::Relogin,
 };
 #[doc(hidden)]
 pub use self::backup::load_dump;

@@ -4,7 +4,7 @@ use std::{path::PathBuf, pin::pin, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep_until, timeout_at};
-use veil_client::{Client, Credential, NewSession};
+use veil_client::{Client, ClientError, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
 use veil_types::UserName;
@@ -88,17 +88,35 @@ impl Device {
         user: &UserName,
         credential: &Credential,
     ) -> Result<StoredSession, UserError> {
-        let is_copy = self.home.identity(user)?.is_some_and(|identity| self.home.is_copy(&identity));
+        let session = self.open_session(user, credential).await?;
+        self.adopt_session(user, &session).await?;
+        Ok(session)
+    }
+
+    /// Starts a session that is not stored yet.
+    pub(crate) async fn open_session(
+        &self,
+        user: &UserName,
+        credential: &Credential,
+    ) -> Result<StoredSession, ClientError> {
         let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
         let new = NewSession { token: self.client.draw_token(), device: name(), lifetime_ms };
         let expires_ms = self.client.log_in(user.clone(), credential, &new).timeout(self.timeout).await?;
-        let session = StoredSession { token: new.token, expires_ms };
-        self.home.write_session(user, &session)?;
+        Ok(StoredSession { token: new.token, expires_ms })
+    }
+
+    /// Makes it the session of this device.
+    pub(crate) async fn adopt_session(
+        &self,
+        user: &UserName,
+        session: &StoredSession,
+    ) -> Result<(), UserError> {
+        let is_copy = self.home.identity(user)?.is_some_and(|identity| self.home.is_copy(&identity));
+        self.home.write_session(user, session)?;
         if is_copy {
             self.home.renew_identity(user)?;
         }
-        self.enrol(user, &session.token).await?;
-        Ok(session)
+        self.enrol(user, &session.token).await.map(drop)
     }
 }
 

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use veil_client::Client;
 use veil_crypto::identity::Fingerprint;
 use veil_env::network::Tcp;
+use veil_peer::Route;
 use veil_user::{Device, JoinedCluster, OnProgress};
 
 use crate::cli::{ClusterArgs, TrustArgs, complain, terminal::unreachable};
@@ -56,6 +58,12 @@ impl ClusterArgs {
         self.client_of(self.joined()?.as_ref())
     }
 
+    /// The way to this cluster for a program that keeps running, even if another one becomes the current one.
+    pub(crate) fn route(&self) -> anyhow::Result<Box<dyn Route>> {
+        let joined = self.joined()?;
+        Ok(Box::new(ClusterRoute { args: self.clone(), joined: Mutex::new(joined) }))
+    }
+
     /// The client and home folder of this device.
     pub(crate) fn device(&self) -> anyhow::Result<Device> {
         self.device_of(self.joined()?.as_ref())
@@ -73,5 +81,34 @@ impl ClusterArgs {
     pub(crate) fn authority(&self) -> anyhow::Result<Fingerprint> {
         let (nodes, trust) = self.reach(self.joined()?.as_ref());
         trust.fingerprint_of(&nodes, &self.home)
+    }
+}
+
+/// Follows the entry of a joined cluster, which commands update after a move.
+struct ClusterRoute {
+    args: ClusterArgs,
+    /// As it was when the last client was made.
+    joined: Mutex<Option<JoinedCluster>>,
+}
+
+impl ClusterRoute {
+    /// The entry, if it has changed.
+    fn moved(&self) -> Option<JoinedCluster> {
+        let before = self.joined.lock().clone()?;
+        let now = self.args.home.home().ok()?.clusters().find(Some(&before.name)).ok()?;
+        now.filter(|now| *now != before)
+    }
+}
+
+impl Route for ClusterRoute {
+    fn has_moved(&self) -> bool {
+        self.moved().is_some()
+    }
+
+    fn connect(&self) -> Option<Client> {
+        if let Some(moved) = self.moved() {
+            *self.joined.lock() = Some(moved);
+        }
+        self.args.client_of(self.joined.lock().as_ref()).inspect_err(|error| complain(error)).ok()
     }
 }

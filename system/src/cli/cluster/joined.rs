@@ -27,7 +27,7 @@ pub struct ListArgs {
 pub struct UseArgs {
     /// The cluster, as `veil cluster list` shows it.
     name: ClusterName,
-    /// Its new addresses, separated by commas, if it has moved. Restart a running peer afterwards.
+    /// Its new addresses, separated by commas, if it has moved.
     #[arg(long, value_name = "HOST:PORT")]
     nodes: Option<AddressList>,
     #[command(flatten)]

@@ -5,38 +5,28 @@ use std::{
     io,
     os::unix::fs::DirBuilderExt as _,
     process::{Command, Stdio},
-    time::Duration,
 };
 
 use anyhow::Context;
 use clap::Args;
 use maud::{DOCTYPE, html};
 use serde_json::json;
-use veil_client::ClientError;
-use veil_directory::Refusal;
 use veil_env::{
     files::secret::{self, PRIVATE},
     os_error::with_causes,
-    system_clock,
 };
 use veil_page::{JoinForm, PageAddress, Welcome};
 use veil_peer::Settings;
 use veil_types::shown;
 use veil_user::{Home, LoggedIn, UserError};
 
-use super::peer::keep;
+use super::peer::{keep, session};
 use crate::cli::{
     args::session::UserArgs,
     complain,
     terminal::unreachable::is_unreachable,
-    users::{
-        account::{KeyRefused, log_in},
-        join::Joining,
-    },
+    users::{account::KeyRefused, join::Joining},
 };
-
-/// How long to wait for the cluster to confirm the session.
-const SESSION_CHECK: Duration = Duration::from_secs(2);
 
 /// What the page for joining adds if no node answers.
 const MOVED: &str = ". If the cluster has moved, start again with: veil open --join --nodes HOST:PORT";
@@ -147,28 +137,6 @@ async fn join(form: &JoinForm, who: &UserArgs) -> anyhow::Result<(LoggedIn, User
     joining.remember().await?;
     let who = UserArgs { user: Some(user), cluster: joining.cluster };
     Ok((who.session().await?, who))
-}
-
-/// The user's session. If it has ended, the key on this device begins another one: whoever uses the page alone does not
-/// know `veil login`.
-async fn session(who: &UserArgs) -> anyhow::Result<LoggedIn> {
-    let me = who.session().await?;
-    let sessions = me.client.sessions(me.user.clone()).deadline(me.short_deadline(SESSION_CHECK).await).await;
-    let has_ended = sessions == Err(ClientError::Refused(Refusal::NoSession))
-        || me.session.expires_ms <= system_clock()();
-    if !has_ended || me.home.key(&me.user)?.is_none() {
-        return Ok(me);
-    }
-    match log_in(&who.cluster.device()?, &me.user, None).await {
-        // The page can show the user's own images without it.
-        Err(error) if matches!(error.downcast_ref(), Some(UserError::Client(error)) if error.is_unanswered()) => {
-            Ok(me)
-        }
-        begun => {
-            begun?;
-            who.session().await
-        }
-    }
 }
 
 /// Opens the page in the browser of this desktop.

@@ -2,11 +2,12 @@
 
 mod printer;
 
-use std::{convert::Infallible, future::pending, path::PathBuf};
+use std::{convert::Infallible, future::pending, path::PathBuf, time::Duration};
 
 use anyhow::Context;
 use clap::{Args, ValueEnum};
-use veil_directory::{MAX_GRANTS, MAX_GROUP_GRANTS};
+use veil_client::ClientError;
+use veil_directory::{MAX_GRANTS, MAX_GROUP_GRANTS, Refusal};
 use veil_env::{
     files::interrupt::shutdown_signal,
     network::{
@@ -18,7 +19,7 @@ use veil_env::{
 use veil_page::{News, PageAddress};
 use veil_peer::{Accept, OnEvent, Options, Settings, WatchRule, undelivered::Report};
 use veil_types::{GroupName, UserName, text::quantity};
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, Relogin, UserError};
 use veil_wire::client::MAX_ADDRESSES;
 
 use self::printer::Printer;
@@ -26,7 +27,11 @@ use crate::cli::{
     args::{UserOrGroup, apart, rate, session::UserArgs},
     images::seal::{granted, unique},
     terminal::print::Form,
+    users::account::KeyRefused,
 };
+
+/// How long to wait for the cluster to confirm the session.
+const SESSION_CHECK: Duration = Duration::from_secs(2);
 
 /// Run your peer, which sends and receives sealed images automatically.
 ///
@@ -190,12 +195,27 @@ pub(crate) async fn run(args: PeerArgs) -> anyhow::Result<()> {
         strips_metadata: watch_strip_metadata,
         ..rule
     });
-    let me = who.logged_in().await?;
+    let me = session(&who).await?;
     let address = address.map(|addresses| addresses.to_string());
     let (keep_for, keep_for_groups) = apart(keep_for);
     let settings =
         Settings { folder, listen, address, limit, accept, keep_for, keep_for_groups, lan, iroh, watch };
     keep(me, settings, args.quota, &who, |_| {}).await
+}
+
+/// The session in which a peer starts. If it has ended, the key on this device begins another one.
+pub(super) async fn session(who: &UserArgs) -> anyhow::Result<LoggedIn> {
+    let me = who.session().await?;
+    let sessions = me.client.sessions(me.user.clone()).deadline(me.short_deadline(SESSION_CHECK).await).await;
+    if sessions != Err(ClientError::Refused(Refusal::NoSession)) || me.home.key(&me.user)?.is_none() {
+        return Ok(me);
+    }
+    match me.relogin(Relogin::Always).await {
+        // The peer tries again, and meanwhile the page shows the user's own images.
+        Err(UserError::Client(error)) if error.is_unanswered() => Ok(me),
+        Err(UserError::Client(ClientError::NotProven)) => Err(KeyRefused(me.user).into()),
+        me => Ok(me?),
+    }
 }
 
 /// Runs a peer with its page until the user ends it. `on_page` is called when the page can be opened.
@@ -223,6 +243,14 @@ pub(crate) async fn keep(
         told.note_undelivered(report.all);
         report.new.iter().for_each(&print_undelivered);
     });
+    let (told, print_returning) = (news.clone(), printer.on_returning());
+    let on_returning = Box::new(move |progress| {
+        told.note_returning(progress);
+        print_returning(progress);
+    });
+    let told = news.clone();
+    let on_login = Box::new(move |me| told.note_login(me));
+    let options = Options { quota, on_report, on_returning, on_login, route: Some(who.cluster.route()?) };
     let page = veil_page::serve(me.clone(), authority, news.clone(), on_page);
     let page = async {
         let Err(error) = page.await;
@@ -231,7 +259,7 @@ pub(crate) async fn keep(
         pending::<Infallible>().await
     };
     let peer = async {
-        let ended = veil_peer::run_with(me, settings, Options { quota, on_report }, on_event, end).await;
+        let ended = veil_peer::run_with(me, settings, options, on_event, end).await;
         news.wait_for_last_work().await;
         ended
     };

@@ -56,7 +56,7 @@ pub(crate) async fn login(args: LoginArgs) -> anyhow::Result<()> {
 
 /// This device is locked out, or has missed a change of the user's key.
 #[derive(Debug)]
-pub(crate) struct KeyRefused(UserName);
+pub(crate) struct KeyRefused(pub(crate) UserName);
 
 impl std::error::Error for KeyRefused {}
 
@@ -93,16 +93,7 @@ pub(crate) async fn log_in(
 pub(super) async fn reconcile_key(device: &Device, user: &UserName) -> Result<Option<Repeated>, UserError> {
     let repeated = device.reconcile_key(user).await?;
     if let Some(repeated) = repeated {
-        let credentials = match repeated {
-            Repeated::Rekey => "Your password is that of the backup, and you have no recovery code",
-            Repeated::LockOut => {
-                "Lost devices are locked out again, and you have no password and no recovery code"
-            }
-        };
-        complain(format_args!(
-            "the cluster was restored from a backup with an earlier key of {user}, and devices with that key could log in \
-             until now. The key is replaced again. {credentials} (`veil passwd --key`, `veil recovery-code`)"
-        ));
+        complain(repeated.explain(user));
     }
     Ok(repeated)
 }

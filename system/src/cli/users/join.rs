@@ -152,7 +152,7 @@ impl Joining {
             Ok(joined) if code.is_recovery() => {
                 complain(
                     "all other devices are locked out, and you have no password. The code is used up: make a new one with \
-                     `veil recovery-code`. `veil restore` fetches your photos from those who have them",
+                     `veil recovery-code`. Your peer (`veil open`, `veil peer`) fetches your photos from those who have them",
                 );
                 Ok(joined)
             }

@@ -144,10 +144,7 @@ async fn lock_out(args: LockOutArgs, who: &UserArgs) -> anyhow::Result<()> {
     } else {
         me.lock_out_others().await?;
         lines.push(format!("all other devices are locked out, and {} has a new key", me.user));
-        lines.push(
-            "pair those that you still have again (`veil pair`), and restart your peer on this one"
-                .to_owned(),
-        );
+        lines.push("pair those that you still have again (`veil pair`)".to_owned());
     }
     if !kept.is_empty() {
         lines.push(format!("nothing to do on: {}", named(&kept)));

@@ -68,6 +68,12 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         @if let Some((_, lines)) = report {
             div.note { div { strong { (text("mine.restored")) } @for line in lines { br; (line) } } }
         }
+        @if let Some(progress) = app.news.returning() {
+            p.note { label {
+                (filled("mine.returning", &[("here", &progress.here), ("total", &progress.total)])) " "
+                progress value=(progress.here) max=(progress.total) {}
+            } }
+        }
         @if !lost.is_empty() {
             p.note { (filled("mine.lost", &[("photos", &photos(lost.len())), ("folder", &library.folder().display())])) }
         }

@@ -136,10 +136,7 @@ impl Arrivals {
     /// The same for all images that the cluster does not list.
     pub fn forget_all_but(&self, listed: &BTreeSet<ImageId>) {
         self.left_out.lock().retain(|image| listed.contains(image));
-        // Images that are kept for others are not listed.
-        self.obstacles.retain(|image, obstacle| {
-            listed.contains(&image) || self.is_awaited(image) || obstacle == Obstacle::Quota
-        });
+        self.obstacles.retain(|image| listed.contains(&image) || self.is_awaited(image));
     }
 
     /// Fetches an image, unless this is already in progress. Reports the result.
@@ -194,7 +191,9 @@ impl Arrivals {
     /// command may have added it.
     async fn until_it_ends(&self, subject: Subject) -> Option<Event> {
         let (began, mut pause) = (Instant::now(), FIRST_PAUSE);
-        let (mut told_nobody, mut told_failure) = (false, false);
+        // Own images are reported together.
+        let is_own = subject.owner == self.downloads.user;
+        let (mut told_nobody, mut told_failure) = (is_own, false);
         let image = subject.image;
         let path = self.live_library.library().path_for(image, &subject.title);
         loop {
@@ -239,7 +238,7 @@ impl Arrivals {
                     );
                     return Some(Event::Abandoned { subject, reason });
                 }
-                obstacle = obstacle_in(error);
+                obstacle = obstacle_in(error).filter(|obstacle| !is_own || *obstacle != Obstacle::NoSource);
             }
             if let Some(obstacle) = obstacle {
                 self.obstacles.set(&subject, obstacle);

@@ -4,15 +4,11 @@ pub(super) mod accept;
 pub(super) mod arrivals;
 pub(super) mod awaited;
 pub(super) mod download;
-pub(super) mod inbox;
-pub(super) mod keeping;
 pub(super) mod obstacles;
-pub(crate) mod own;
 pub(super) mod progress;
 pub(super) mod quota;
 pub(super) mod restoring;
 pub(super) mod reversal;
 mod spare;
-mod suspicion;
 #[doc(hidden)]
 pub mod thumbnails;

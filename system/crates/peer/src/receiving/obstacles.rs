@@ -38,8 +38,8 @@ impl Obstacles {
         }
     }
 
-    pub fn retain(&self, keep: impl Fn(ImageId, Obstacle) -> bool) {
-        self.all.lock().retain(|image, (_, obstacle)| keep(*image, *obstacle));
+    pub fn retain(&self, keep: impl Fn(ImageId) -> bool) {
+        self.all.lock().retain(|image, _| keep(*image));
         self.changed.notify_one();
     }
 

@@ -95,8 +95,9 @@ impl WatchedFolder {
         .await?
     }
 
-    /// Seals new photos as long as the peer runs.
-    pub async fn run(self) {
+    /// Seals new photos in this session.
+    pub async fn run(&mut self, me: LoggedIn) {
+        self.me = me;
         let mut notices = Notices::of(&self.rule.folder);
         let mut memory = None;
         let mut told = None;

@@ -18,6 +18,22 @@ pub enum Repeated {
     LockOut,
 }
 
+impl Repeated {
+    /// What the user has to be told.
+    pub fn explain(self, user: &UserName) -> String {
+        let credentials = match self {
+            Self::Rekey => "Your password is that of the backup, and you have no recovery code",
+            Self::LockOut => {
+                "Lost devices are locked out again, and you have no password and no recovery code"
+            }
+        };
+        format!(
+            "the cluster was restored from a backup with an earlier key of {user}, and devices with that key could log in \
+             until now. The key is replaced again. {credentials} (`veil passwd --key`, `veil recovery-code`)"
+        )
+    }
+}
+
 impl Device {
     /// Takes a key that another device has handed over, or that an interrupted change has left. Returns whether this
     /// device is known to have the cluster's key now.

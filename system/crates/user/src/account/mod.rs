@@ -7,3 +7,4 @@ pub(super) mod key_changes;
 pub(super) mod lock_out;
 pub(super) mod pairing;
 pub(super) mod register;
+pub(super) mod relogin;

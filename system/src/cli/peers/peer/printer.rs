@@ -4,7 +4,7 @@ use std::{io, thread, time::Duration};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use serde_json::{Value, json};
-use veil_peer::{Event, OnEvent, Subject, undelivered::Undelivered};
+use veil_peer::{Event, OnEvent, Returning, Subject, undelivered::Undelivered};
 use veil_user::{Settled, SettledAs};
 
 use crate::cli::{
@@ -55,6 +55,14 @@ impl Printer {
             let mut json = undelivered::as_json(lacking);
             json["event"] = "undelivered".into();
             drop(events.try_send(Some((lacking.to_string(), json))));
+        }
+    }
+
+    pub(super) fn on_returning(&self) -> impl Fn(Returning) + use<> {
+        let events = self.events.clone();
+        move |progress| {
+            let json = json!({ "event": "returning", "here": progress.here, "total": progress.total });
+            drop(events.try_send(Some((progress.to_string(), json))));
         }
     }
 

@@ -194,3 +194,49 @@ fn both_peers_of_a_copied_home_folder_deliver_and_copies_can_be_locked_out() {
     }
     desktop.done("list");
 }
+
+#[test]
+fn a_kept_copy_reaches_owner_and_viewer_after_two_changes_of_key() {
+    let scene = Scene::new();
+    let broken = Device::first(&scene);
+    let peer = broken.peer();
+    let sealed = broken.done("seal photo.png --for ben=1");
+    let image = sealed["image"].as_str().unwrap();
+    broken.done("devices lock-out --others");
+    // It continues in the session of that command.
+    peer.wait_for("online");
+    let code = broken.code("recovery-code");
+    scene.done(["register", "carl", "--no-password"]);
+    let (carl, _) = Peer::start(&scene, "carl", &["--keep-for", "anna"]);
+    broken.done("keepers add carl --user anna");
+    carl.wait_for("arrived");
+    peer.kill();
+    let new = broken.other("new");
+    new.done(&format!("join {code}"));
+    assert_eq!(Peer::spawn(&scene, "ben", &[]).wait_for("arrived")["from"], Value::from(["carl"]));
+    let peer = Peer::of(new.command("peer"));
+    for here in 0..=1 {
+        assert_eq!(
+            peer.wait_for("returning"),
+            serde_json::json!({ "event": "returning", "here": here, "total": 1 })
+        );
+    }
+    new.done(&format!("view {image} -o back.png"));
+    assert_eq!(fs::read(scene.at("back.png")).unwrap(), fs::read(scene.at("photo.png")).unwrap());
+}
+
+#[test]
+fn a_peer_does_not_log_in_again_after_its_session_was_ended_on_purpose() {
+    let scene = Scene::new();
+    let desktop = Device::first(&scene);
+    let laptop = desktop.pair("laptop");
+    for (device, line) in [(&desktop, "logout --all"), (&laptop, "logout")] {
+        // A peer that starts does log in.
+        let mut peer = laptop.peer();
+        device.done(line);
+        until("the peer ends", || peer.child.try_wait().unwrap().is_some());
+        desktop.done("login anna");
+        let devices = desktop.done("devices");
+        assert_eq!((devices.as_array().unwrap().len(), &devices[1]["logged_in"]), (2, &false.into()));
+    }
+}

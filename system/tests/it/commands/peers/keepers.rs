@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Peer;
+use super::{Peer, page::client::Page, seal};
 use crate::commands::scene::{Scene, until};
 
 #[test]
@@ -52,4 +52,39 @@ fn whoever_is_in_a_group_keeps_for_its_members() {
     scene.done(["group", "leave", "family", "--user", "carl"]);
     scene.refused(["fetch", &image, "--user", "carl", "-o", "c.png"], "carl has no grant for image");
     assert_eq!(scene.done(["keepers", "remove", "@family", "--user", "anna"]), "nobody keeps your images\n");
+}
+
+#[test]
+fn a_photo_that_was_deleted_while_the_keeper_was_away_makes_room() {
+    let scene = Scene::new();
+    scene.done(["keepers", "add", "ben", "--user", "anna"]);
+    let _anna = Peer::start(&scene, "anna", &[]);
+    let first = seal(&scene, &[], "s.png");
+    let quota = format!("{}kB", fs::metadata(scene.at("s.png")).unwrap().len() * 3 / 2_000);
+    let options = ["--keep-for", "anna", "--quota", &quota];
+    let kept = Peer::spawn(&scene, "ben", &options).wait_for("arrived");
+    scene.done(["delete", &first, "--user", "anna"]);
+    let second = seal(&scene, &[], "t.png");
+    assert_eq!(Peer::spawn(&scene, "ben", &options).wait_for("arrived")["image"], *second);
+    assert!(!fs::exists(kept["file"].as_str().unwrap()).unwrap());
+}
+
+#[test]
+fn the_page_shows_lost_photos_returning_even_in_a_later_session() {
+    let scene = Scene::new();
+    scene.done(["keepers", "add", "ben", "--user", "anna"]);
+    let (anna, online) = Peer::start(&scene, "anna", &[]);
+    let page = Page::open(&scene, "anna");
+    scene.done(["devices", "lock-out", "--others", "--user", "anna"]);
+    anna.wait_for("online");
+    let image = seal(&scene, &[], "s.png");
+    Peer::spawn(&scene, "ben", &["--keep-for", "anna"]).wait_for("arrived");
+    let library = scene.at(online["library"].as_str().unwrap());
+    let file = library.join(scene.names(&library).iter().find(|name| name.contains(&image)).unwrap());
+    fs::remove_file(&file).unwrap();
+    until("the page shows progress", || page.get("mine").text().contains("coming to this device: 0 of 1"));
+    let _ben = Peer::spawn(&scene, "ben", &["--keep-for", "anna"]);
+    until("the photo is back", || {
+        file.exists() && !page.get("mine").text().contains("coming to this device")
+    });
 }

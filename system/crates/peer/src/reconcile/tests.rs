@@ -1,16 +1,17 @@
-use std::{iter::from_fn, mem::take};
+use std::{collections::BTreeSet, iter::from_fn, mem::take, sync::Arc};
 
 use tokio::{
     sync::mpsc::{UnboundedReceiver, unbounded_channel},
-    time::timeout,
+    time::Instant,
 };
+use veil_client::Client;
 use veil_crypto::identity::{ClusterKeys, KeyPair};
-use veil_directory::{ListPage, Listing, Posted, Query, Role};
+use veil_directory::{InboxPage, ListPage, Listing, Query, Role};
 use veil_env::{
     network::{Network, Pipes},
     system_clock,
 };
-use veil_types::Member;
+use veil_types::{GroupName, Member, UserName};
 use veil_user::{Home, LoggedIn, OnProgress, StoredSession};
 use veil_wire::{
     client::{Answer, Asked, Leadership, NEWS_TIMEOUT_MS, Reply, Request, ServiceError, WATCH_TIMEOUT_MS},
@@ -20,7 +21,12 @@ use veil_wire::{
 };
 
 use super::*;
-use crate::{Downloads, Library, own_key::OwnKey, receiving::awaited::LONGEST_PAUSE};
+use crate::{
+    Downloads, Library,
+    live_library::LiveLibrary,
+    own_key::OwnKey,
+    receiving::{arrivals::Arrivals, awaited::LONGEST_PAUSE},
+};
 
 /// A cluster of one node, without any other peers.
 #[derive(Default)]
@@ -68,6 +74,7 @@ impl Service for Cluster {
             }
             Request::Read { query, .. } => Ok(self.tell(query)),
             Request::Holders { .. } => Ok(Reply::Holders { holders: Vec::new(), settled: true }),
+            Request::Locate { .. } => Ok(Reply::Online { peers: Vec::new(), settled: true }),
             Request::AwaitNews { .. } => {
                 sleep(Duration::from_millis(NEWS_TIMEOUT_MS)).await;
                 Ok(Reply::Inbox(InboxPage { dropped: *self.dropped.lock(), ..InboxPage::default() }))
@@ -82,7 +89,7 @@ struct Scene {
     /// Deleted on drop.
     _folder: tempfile::TempDir,
     cluster: Arc<Cluster>,
-    watch: Arc<Watch>,
+    reconciler: Reconciler<'static>,
     events: UnboundedReceiver<Event>,
 }
 
@@ -109,10 +116,10 @@ impl Scene {
         let session = StoredSession { token: client.draw_token(), expires_ms: 0 };
         let (home, on_progress) = (Home::new(folder.path().join("home")), OnProgress::new(drop));
         let me = LoggedIn { user, home, client, session, timeout, on_progress };
-        let answers = Arc::new(Answers::new(&me, on_event.clone()));
-        let asking = (me.client, me.user);
-        let watch = Watch::new(asking, accept, live_library, Arc::new(arrivals), answers, on_event);
-        Self { _folder: folder, cluster, watch, events }
+        let surveyor =
+            Surveyor::new(me, Policy { accept, ..Policy::default() }, live_library, Arc::new(arrivals));
+        let reconciler = Reconciler::new(surveyor, on_event, &drop);
+        Self { _folder: folder, cluster, reconciler, events }
     }
 }
 
@@ -132,17 +139,17 @@ async fn after_an_outage_only_new_groups_are_asked_for_their_members() {
     let groups = ["family", "hikers"].map(|group| group.parse::<GroupName>().unwrap());
     for (count, new) in [(1, &groups[..1]), (1, &groups[..0]), (2, &groups[1..])] {
         *scene.cluster.groups.lock() = groups[..count].to_vec();
-        scene.watch.catch_up().await.unwrap();
+        scene.reconciler.surveyor.survey().await.unwrap();
         assert_eq!(take(&mut *scene.cluster.asked.lock()), new);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_image_for_which_there_was_no_room_is_fetched_when_there_is() {
-    let Scene { _folder, cluster, watch, mut events } = Scene::new(Accept::Everybody).await;
+    let Scene { _folder, cluster, reconciler, mut events } = Scene::new(Accept::Everybody).await;
     cluster.listed.lock().push(image());
     // The peer waits for many others.
-    let others: Vec<_> = from_fn(|| watch.arrivals.room_for(&anna()).ok()).collect();
+    let others: Vec<_> = from_fn(|| reconciler.surveyor.arrivals.room_for(&anna()).ok()).collect();
     let fetched = async {
         let told = events.recv().await;
         assert!(matches!(told, Some(Event::NotAccepted { .. })), "{told:?}");
@@ -152,30 +159,30 @@ async fn an_image_for_which_there_was_no_room_is_fetched_when_there_is() {
         assert!(matches!(told, Ok(Some(Event::Waiting { .. }))), "{told:?}");
     };
     tokio::select! {
-        ended = watch.clone().run() => panic!("{ended:?}"),
+        () = reconciler.reconcile() => panic!("the session has ended"),
         () = fetched => {}
     }
 }
 
 #[tokio::test]
 async fn the_peer_forgets_what_it_does_not_accept_when_it_is_not_granted_any_more() {
-    let Scene { _folder, cluster, watch, mut events } = Scene::new(Accept::Nobody).await;
+    let Scene { _folder, cluster, reconciler, mut events } = Scene::new(Accept::Nobody).await;
+    let (mut planner, mut tasks) = (Planner::new(false), JoinSet::new());
+    let survey = async || Observation::Survey(reconciler.surveyor.survey().await.unwrap());
     for (images, is_told) in [(1, true), (1, false), (0, false), (1, true)] {
         *cluster.listed.lock() = vec![image(); images];
-        watch.catch_up().await.unwrap();
+        reconciler.step(&mut planner, survey().await, &mut tasks).await;
         assert_eq!(events.try_recv().is_ok(), is_told);
     }
-    let notice = Notice::Withdrawn { image: image().image, owner: anna() };
-    let notices = vec![(1, Posted { at_ms: 0, notice, known: false })];
-    watch.take_in(InboxPage { notices, ..InboxPage::default() });
-    watch.catch_up().await.unwrap();
+    reconciler.step(&mut planner, Observation::Notices(vec![(image().image, None)]), &mut tasks).await;
+    reconciler.step(&mut planner, survey().await, &mut tasks).await;
     assert!(events.try_recv().is_ok());
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_image_without_a_notice_is_found_and_sooner_if_notices_were_dropped() {
     for (dropped, seconds) in [(0, 250..310), (1, 0..30)] {
-        let Scene { _folder, cluster, watch, mut events } = Scene::new(Accept::Nobody).await;
+        let Scene { _folder, cluster, reconciler, mut events } = Scene::new(Accept::Nobody).await;
         let found = async {
             sleep(Duration::from_secs(10)).await;
             cluster.listed.lock().push(image());
@@ -186,7 +193,7 @@ async fn an_image_without_a_notice_is_found_and_sooner_if_notices_were_dropped()
             assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
         };
         tokio::select! {
-            ended = watch.clone().run() => panic!("{ended:?}"),
+            () = reconciler.reconcile() => panic!("the session has ended"),
             () = found => {}
         }
     }

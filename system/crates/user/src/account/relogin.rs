@@ -1,0 +1,71 @@
+//! Replaces a session that has ended, with the key on this device.
+
+use veil_client::{Client, ClientError, Credential};
+use veil_directory::{EndSession, Refusal, extension::dump::Restores};
+use veil_env::system_clock;
+
+use crate::{Device, LoggedIn, UserError};
+
+/// When a session that has ended is replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relogin {
+    /// Whatever has ended it.
+    Always,
+    /// If it has expired, or the cluster was restored; not if the user has ended it.
+    IfLost,
+}
+
+impl LoggedIn {
+    /// Continues in the session that is stored now, or else in a new one. Repeats a change of key that a restore has undone.
+    ///
+    /// # Errors
+    /// [`UserError::NotLoggedIn`] if the user is to stay logged out, and [`ClientError::NotProven`] if the key is refused.
+    #[doc(hidden)]
+    pub async fn relogin(&self, when: Relogin) -> Result<Self, UserError> {
+        let me = self.device().logged_in(Some(self.user.clone())).await?;
+        let sessions = me.client.sessions(me.user.clone()).timeout(me.timeout).await;
+        match sessions {
+            Err(ClientError::Refused(Refusal::NoSession)) => {}
+            Err(error) => return Err(error.into()),
+            Ok(_) => return Ok(me),
+        }
+        let Self { user, home, .. } = &me;
+        let device = Device { client: me.client.without_session(), ..me.device() };
+        let repeated = device.reconcile_key(user).await?;
+        if let Some(repeated) = repeated {
+            veil_env::warn!("{}", repeated.explain(user));
+        }
+        // Only a user who is logged in can ask about restores.
+        let session = device.open_session(user, &Credential::Key(home.own_key(user)?)).await?;
+        let client = device.client.in_session(session.token.clone());
+        let has_expired = me.session.expires_ms <= system_clock()();
+        let is_wanted = match when == Relogin::Always || has_expired || repeated.is_some() {
+            true => Ok(true),
+            false => me.has_missed_restore(&client).await,
+        };
+        let stored = home.session(user)?;
+        if matches!(is_wanted, Ok(true)) && stored.is_some() {
+            device.adopt_session(user, &session).await?;
+        } else {
+            // Otherwise it would be listed as a device of its own.
+            device.enrol(user, &session.token).await?;
+            let end = EndSession { user: user.clone(), session: session.token.id() };
+            let _ = client.end_session(end).timeout(me.timeout).await;
+            is_wanted?;
+            // Unless another program has logged in meanwhile.
+            if stored.is_none_or(|stored| stored.token == me.session.token) {
+                return Err(UserError::NotLoggedIn { user: user.clone() });
+            }
+        }
+        device.logged_in(Some(user.clone())).await
+    }
+
+    async fn has_missed_restore(&self, client: &Client) -> Result<bool, UserError> {
+        let restores = match client.query(Restores).timeout(self.timeout).await {
+            Err(error) if error.needs_upgrade() => Vec::new(),
+            restores => restores?,
+        };
+        let known = self.journal().state()?.restores;
+        Ok(restores.iter().any(|restored| !known.contains(restored)))
+    }
+}
