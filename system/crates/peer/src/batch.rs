@@ -152,7 +152,7 @@ impl Batch {
             if let Some(Sealed { image, .. }) = plan.reuse(me, photo, title).await? {
                 return Ok(Outcome { image, is_new: false, no_thumbnail: None, withheld: plan.withheld });
             }
-            let request = me.begin_seal(plan.batch.new_image(me, title), photo.bytes().clone()).await?;
+            let request = me.begin_photo(plan.batch.new_image(me, title), photo).await?;
             // This may have waited for another call with the same photo.
             if me.sealed_before(photo, title) == before {
                 break (request, plan.withheld);

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use veil_client::{Client, ClientError, Credential, NewSession};
 use veil_directory::{MAX_DEVICE_LEN, Renew};
 use veil_env::system_clock;
-use veil_types::UserName;
+use veil_types::{RequestId, UserName};
 use veil_wire::alarm::Alarm;
 
 use crate::{
@@ -20,6 +20,8 @@ use crate::{
 pub const SESSION_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Time limit for renewing a session. There is enough time left to do it later.
 const RENEWAL: Duration = Duration::from_secs(2);
+/// How old a new request id may be, milliseconds. Its age shortens the time in which the request can be repeated.
+const MAX_BACKDATING_MS: u64 = 60_000;
 
 /// What is needed to use a cluster from this device.
 #[derive(Clone)]
@@ -151,8 +153,18 @@ impl LoggedIn {
 
     /// Writes a request to a file before it is sent.
     pub(crate) async fn note(&self, intent: Intent<'_>) -> Result<Pending, UserError> {
+        self.note_at(intent, None).await
+    }
+
+    /// The same, with this time in the request's id, if it is recent.
+    pub(crate) async fn note_at(&self, intent: Intent<'_>, at_ms: Option<u64>) -> Result<Pending, UserError> {
         self.home.check_version()?;
-        Pending::note(&self.home.pending(), &self.client, intent, self.timeout, &self.on_progress).await
+        let new_id = || {
+            let id = self.client.request_id();
+            let at_ms = at_ms.filter(|at_ms| at_ms.abs_diff(id.unix_ms()) < MAX_BACKDATING_MS);
+            at_ms.map_or(id, |at_ms| RequestId::new(at_ms, id.0))
+        };
+        Pending::note(&self.home.pending(), new_id, intent, self.timeout, &self.on_progress).await
     }
 }
 

@@ -4,6 +4,7 @@ mod batch;
 mod options;
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
     fmt::Display,
     path::{Path, PathBuf},
@@ -145,6 +146,8 @@ pub(crate) struct Sealing {
     options: SealOptions,
     batch: Batch,
     form: Form,
+    /// When the last photo was [queued](Photo::queued_at).
+    queued_ms: Cell<u64>,
 }
 
 /// A photo that can be sealed, and a place for the result.
@@ -181,7 +184,12 @@ impl Sealing {
             (false, true) => Sealer::Device(read_cover(cover)?.into()),
             (false, false) => Sealer::DeviceOrNode(read_cover(None)?.into()),
         };
-        Ok(Self { batch: Batch::new(grants, group_grants, sealer, options.extras()), options, form })
+        Ok(Self {
+            batch: Batch::new(grants, group_grants, sealer, options.extras()),
+            options,
+            form,
+            queued_ms: Cell::new(0),
+        })
     }
 
     /// The title of a photo's image.
@@ -238,7 +246,7 @@ impl Prepared<'_> {
         let Self { path, photo, title, output, .. } = self;
         // Viewers would be notified of an image that they never get.
         Library::of(&me.home, &me.user)?;
-        let request = me.begin_seal(batch.new_image(me, &title), photo.bytes().clone()).await;
+        let request = me.begin_photo(batch.new_image(me, &title), &photo).await;
         // This program may have waited for another one, which may have written the same file.
         let request = request.with_context(|| shown(path))?.unless(output.ensure_free())?;
         let sealed = request.seal(batch.sealer()).await.with_context(|| shown(path))?;

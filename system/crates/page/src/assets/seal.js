@@ -14,8 +14,11 @@ let chosen = [];
 let choosing;
 /** How many batches are being sealed or wait for it, and the end of the last one. */
 let [batches, sealing] = [0, Promise.resolve()];
+/** When the last photo was queued. The ids of the images begin with these times, which keeps them in order. */
+let queuedMs = 0;
 
 const isSealing = () => batches > 0;
+const byName = (a, b) => a.name.localeCompare(b.name, undefined, { numeric: true });
 const isFilm = (file) => file.type.startsWith("video/");
 
 /** A file that the browser has handed over: its `path`, and how to `get` it. */
@@ -74,7 +77,7 @@ function choose(found, folder) {
     if (choosing !== own || !dialog.open) return;
     if (files.every(isFilm)) throw new Error(word("script.no_photos"));
     find("#album").value ||= albumFor(files, folder, answer);
-    find("h2", dialog).textContent = showChosen(files.sort((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true })));
+    find("h2", dialog).textContent = showChosen(files.sort(byName));
   };
   const own = pick().catch(({ message }) => {
     if (choosing !== own) return;
@@ -155,8 +158,9 @@ async function sealAll(files, settings, cover) {
     while (result.waiting.length && !result.error) {
       const file = result.waiting.shift();
       tell();
+      queuedMs = Math.max(Date.now(), queuedMs + 1);
       try {
-        const done = await sealOne(file, settings, cover);
+        const done = await sealOne(file, { ...settings, queued_ms: queuedMs }, cover);
         result[done.is_new ? "sealed" : "before"] += 1;
         result.elsewhere += Number(done.is_elsewhere);
         if (done.no_preview) result.noPreview.push(`${file.name}: ${done.no_preview}`);
@@ -170,6 +174,7 @@ async function sealAll(files, settings, cover) {
     }
   };
   await Promise.all(Array.from({ length: AT_A_TIME }, work));
+  result.waiting.sort(byName);
   return result;
 }
 

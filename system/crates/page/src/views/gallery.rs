@@ -56,7 +56,7 @@ impl Section {
         }
         let section = |((owner, is_album, name), mut photos): (_, Vec<Listing>)| {
             match is_album {
-                // Photos are sealed side by side, so their ids are not quite in the order of their files.
+                // Photos without a name stay in the order in which they were added.
                 true => photos.sort_by_cached_key(|line| (natural(&line.title), line.image)),
                 false => photos.sort_by_key(|line| Reverse(line.image)),
             }

@@ -53,6 +53,8 @@ struct Form {
     /// The length of another cover than the standard one, bytes.
     #[serde(default)]
     cover_bytes: usize,
+    /// When the browser has [queued](Photo::queued_at) it.
+    queued_ms: Option<u64>,
 }
 
 fn yes() -> bool {
@@ -104,6 +106,7 @@ async fn seal_one(me: LoggedIn, form: Form, photo: Bytes, cover: Option<Bytes>) 
     // The page goes on with the other photos.
     let refuse = |sentence| Problem { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, sentence };
     let photo = Photo::new(photo, form.strip).map_err(|error| refuse(with_causes(&error)))?;
+    let photo = photo.queued_at(form.queued_ms);
     let name = match form.title.trim() {
         "" if form.names => &photo.title_keeping(&form.name, KeptNames::Undated),
         title => title,

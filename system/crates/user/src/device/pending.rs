@@ -93,7 +93,7 @@ impl Pending {
     /// `timeout` while another program works on it.
     pub async fn note(
         folder: &Path,
-        client: &Client,
+        new_id: impl FnOnce() -> RequestId,
         intent: Intent<'_>,
         timeout: Duration,
         on_progress: &OnProgress,
@@ -107,7 +107,7 @@ impl Pending {
             let (user, kind) = (intent.user.clone(), intent.kind);
             UserError::Busy { user, kind, waited: timeout }
         })?;
-        let (request, on_progress) = (client.request_id(), on_progress.clone());
+        let (request, on_progress) = (new_id(), on_progress.clone());
         let mut pending = Self { path, file, kind: intent.kind, request, earlier: false, on_progress };
         if let Some(request) = pending.read().map_err(failed)? {
             if !is_out_of_time(request) {

@@ -19,7 +19,7 @@ use veil_types::{ImageId, Media};
 use veil_wire::client::NewImage;
 
 use crate::{
-    LoggedIn, Progress, UserError,
+    LoggedIn, Photo, Progress, UserError,
     device::pending::{Answered, Intent, Pending, forget_image},
     seal::device_sealer::DeviceSealer,
 };
@@ -52,11 +52,26 @@ impl LoggedIn {
     /// If the picture cannot be sealed, the request cannot be written to a file first, or the other program takes too
     /// long.
     pub async fn begin_seal(&self, image: NewImage, original: Bytes) -> Result<SealRequest<'_>, UserError> {
+        self.begin_seal_at(image, original, None).await
+    }
+
+    /// The same for a photo that may have a [place in a batch](Photo::queued_at).
+    #[doc(hidden)]
+    pub async fn begin_photo(&self, image: NewImage, photo: &Photo) -> Result<SealRequest<'_>, UserError> {
+        self.begin_seal_at(image, photo.bytes().clone(), photo.queued_ms).await
+    }
+
+    async fn begin_seal_at(
+        &self,
+        image: NewImage,
+        original: Bytes,
+        at_ms: Option<u64>,
+    ) -> Result<SealRequest<'_>, UserError> {
         let media = Original::check(&original)?.media;
         // This must contain everything that is requested, because it identifies repeated requests.
         let asked = format!("{} {image:?}", blake3::hash(&original));
         let intent = Intent { user: &self.user, kind: "sealed image", content: asked.as_bytes() };
-        let pending = self.note(intent).await?;
+        let pending = self.note_at(intent, at_ms).await?;
         Ok(SealRequest { me: self, image, media, original, pending })
     }
 

@@ -27,6 +27,7 @@ pub struct Photo {
     is_stripped: bool,
     /// The hash of the file, if metadata was removed from it.
     file_digest: Option<[u8; 32]>,
+    pub(super) queued_ms: Option<u64>,
 }
 
 /// Why a file is not sealed.
@@ -91,9 +92,25 @@ impl Photo {
             true if strip_metadata => Err(PhotoError::Location),
             has_location => {
                 let digest = blake3::hash(&bytes).into();
-                Ok(Self { bytes, digest, media, has_location, is_stripped: strip_metadata, file_digest })
+                Ok(Self {
+                    bytes,
+                    digest,
+                    media,
+                    has_location,
+                    is_stripped: strip_metadata,
+                    file_digest,
+                    queued_ms: None,
+                })
             }
         }
+    }
+
+    /// Sets the time with which its image's id begins. Photos are sealed in parallel, and only their ids order those
+    /// without a name, so a batch gives each a later time than the one before.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn queued_at(self, queued_ms: Option<u64>) -> Self {
+        Self { queued_ms, ..self }
     }
 
     /// Why a regular file is no photo, if its beginning shows that. Videos and sealed images need not be read then.

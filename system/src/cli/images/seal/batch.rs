@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use veil_client::{ClientError, Sealed};
 use veil_crypto::seal::{MAX_ORIGINAL_BYTES, SealedFile};
 use veil_directory::Refusal;
-use veil_env::{files::Existing, stderr::is_quiet};
+use veil_env::{files::Existing, stderr::is_quiet, system_clock};
 use veil_peer::{
     Batch, Counts, Library,
     choice::{NotChosen, Tree},
@@ -164,11 +164,13 @@ impl Sealing {
         path: &Path,
         outputs: &[PathBuf],
     ) -> anyhow::Result<Done> {
+        let queued_ms = system_clock()().max(self.queued_ms.get() + 1);
+        self.queued_ms.set(queued_ms);
         let _room = Batch::room(path.metadata().with_context(|| shown(path))?.len()).await;
         let (file, strip_metadata) = (read_file(path, MAX_ORIGINAL_BYTES)?, self.options.strip_metadata);
         let photo = match spawn_blocking(move || Photo::new(file.into(), strip_metadata)).await? {
             Err(reason) if reason.is_skipped(path) => return Err(skipped(path, reason)),
-            photo => photo.with_context(|| shown(path))?,
+            photo => photo.with_context(|| shown(path))?.queued_at(Some(queued_ms)),
         };
         let is_forced = matches!(self.options.force.existing(), Existing::Replaced);
         let (title, mut output) = (self.title(path, &photo)?, outputs.first().context("no output")?);

@@ -31,9 +31,15 @@ impl Scene {
     }
 
     async fn note(&self) -> Pending {
-        Pending::note(&self.folder(), &self.client, self.intent(), TIMEOUT, &OnProgress::new(drop))
-            .await
-            .unwrap()
+        Pending::note(
+            &self.folder(),
+            || self.client.request_id(),
+            self.intent(),
+            TIMEOUT,
+            &OnProgress::new(drop),
+        )
+        .await
+        .unwrap()
     }
 
     /// Answers each attempt with the next of `answers`, and returns the attempts.
@@ -189,10 +195,15 @@ async fn a_note_of_which_nobody_can_know_any_more_is_dropped() {
 async fn of_two_at_the_same_one_waits_for_the_other_and_not_for_ever() {
     let scene = Scene::new();
     let first = scene.note().await;
-    let refused =
-        Pending::note(&scene.folder(), &scene.client, scene.intent(), NOT_LONG, &OnProgress::new(drop))
-            .await
-            .unwrap_err();
+    let refused = Pending::note(
+        &scene.folder(),
+        || scene.client.request_id(),
+        scene.intent(),
+        NOT_LONG,
+        &OnProgress::new(drop),
+    )
+    .await
+    .unwrap_err();
     assert!(
         format!("{refused:#}").contains("another program of ben has been busy with the same view"),
         "{refused:#}"
@@ -202,9 +213,15 @@ async fn of_two_at_the_same_one_waits_for_the_other_and_not_for_ever() {
     let anna = "anna".parse().unwrap();
     let anna = Intent { user: &anna, ..scene.intent() };
     for other in [ben, anna] {
-        let other = Pending::note(&scene.folder(), &scene.client, other, NOT_LONG, &OnProgress::new(drop))
-            .await
-            .unwrap();
+        let other = Pending::note(
+            &scene.folder(),
+            || scene.client.request_id(),
+            other,
+            NOT_LONG,
+            &OnProgress::new(drop),
+        )
+        .await
+        .unwrap();
         other.cross_out().unwrap();
     }
     let id = first.request;

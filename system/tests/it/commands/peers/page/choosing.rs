@@ -2,13 +2,13 @@
 
 use std::fs;
 
-use fantoccini::Locator;
+use fantoccini::{Client, Locator};
 use serde_json::Value;
-use test_support::browser::{Driver, text};
+use test_support::browser::{Driver, text, until_true};
 
 use super::{
     super::Peer,
-    in_a_browser::{click, open},
+    in_a_browser::{click, fill, open},
 };
 use crate::commands::scene::Scene;
 
@@ -57,4 +57,44 @@ async fn a_folder_gives_the_same_photos_and_titles_as_on_the_command_line() {
         scene.bash("veil seal *Trip/* --album Trip --strip-metadata --keep-undated-names --user ben");
     assert!(sealed.status.success(), "{sealed:?}");
     assert_eq!(titles(&scene, "ben"), titles(&scene, "anna"));
+}
+
+/// Chooses a folder, and waits until the form has its files.
+async fn choose(browser: &Client, scene: &Scene, folder: &str) {
+    let input = browser.find(Locator::Css("#folder")).await.unwrap();
+    input.send_keys(scene.at(folder).to_str().unwrap()).await.unwrap();
+    until_true(browser, "return chosen.length > 0").await;
+}
+
+#[tokio::test]
+async fn photos_that_lose_their_dated_names_keep_their_order() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    fs::create_dir(scene.at("trip")).unwrap();
+    // Each would overtake the larger one before it.
+    let sides = [900, 600, 300, 100, 40, 10];
+    for (number, side) in sides.into_iter().enumerate() {
+        super::super::noise(&scene, side, side);
+        fs::rename(scene.at("photo.png"), scene.at(format!("trip/PXL_20260801_10{number}.png"))).unwrap();
+    }
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let annas = driver.browser(&[]).await;
+    open(&annas, &scene, "anna").await;
+    choose(&annas, &scene, "trip").await;
+    // The first ones fail, and return to the form.
+    fill(&annas, "#whom", "bne").await;
+    click(&annas, "#seal button").await;
+    text(&annas, "#seal .error", |text| text.contains("bne")).await;
+    fill(&annas, "#whom", "").await;
+    click(&annas, "#seal button").await;
+    text(&annas, "#said", |text| text.contains("6 photos added")).await;
+    annas.close().await.unwrap();
+    scene.done("seal trip -o . --album trip --strip-metadata --user ben".split(' '));
+
+    for user in ["anna", "ben"] {
+        scene.done(["album", "view", "trip", "-o", user, "--user", user]);
+        let names = scene.names(&scene.at(user));
+        let widths = names.iter().map(|name| image::image_dimensions(scene.at(user).join(name)).unwrap().0);
+        assert_eq!(widths.collect::<Vec<_>>(), sides, "{user}");
+    }
 }
