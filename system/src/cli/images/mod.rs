@@ -3,6 +3,7 @@
 pub(super) mod album;
 pub(super) mod delete;
 pub(super) mod describe;
+mod export;
 pub(super) mod grant;
 pub(super) mod inbox;
 pub(super) mod inspect;

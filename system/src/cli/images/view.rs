@@ -21,7 +21,10 @@ use veil_peer::{Library, Named, newest_to_view, transfer::file_name};
 use veil_types::{ImageId, count_of};
 use veil_user::{Album, LoggedIn, Sight, UserError, split_title};
 
-use super::show::Show;
+use super::{
+    export::{self, Exported},
+    show::Show,
+};
 use crate::cli::{
     args::{
         image::{behind_path, find_named, is_file, may_be_title},
@@ -139,7 +142,8 @@ impl SealedPath {
         let stem = Path::new(&title).file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let name = file_name(image, &stem);
         let plain = name.strip_suffix(&format!(" {image}.png")).map(|name| format!("{name}.png"));
-        let near = PathBuf::from(plain.unwrap_or(name));
+        let plain = plain.filter(|_| !split_title(&title).1.is_empty());
+        let near = PathBuf::from(plain.unwrap_or_else(|| export::tagged(image, &title)));
         Ok(Self { sealed, near })
     }
 }
@@ -150,13 +154,6 @@ fn sealed_files(me: &LoggedIn) -> anyhow::Result<BTreeMap<ImageId, PathBuf>> {
     let items = library.unwrap_or_else(|| Library::at(".")).items()?;
     // Of several copies, the first.
     Ok(items.into_iter().rev().map(|item| (item.image, item.path)).collect())
-}
-
-/// A title without the extension of a file. It is no path: `AC/DC live` and `Dr. Who` stay whole.
-fn without_extension(title: &str) -> &str {
-    let is_extension =
-        |end: &str| matches!(end.len(), 3 | 4) && end.bytes().all(|byte| byte.is_ascii_alphabetic());
-    title.rsplit_once('.').filter(|(_, end)| is_extension(end)).map_or(title, |(stem, _)| stem)
 }
 
 fn not_in_library(image: ImageId) -> String {
@@ -174,12 +171,15 @@ pub(super) async fn album(me: &LoggedIn, album: &Album, folder: &Path, who: User
     let files = sealed_files(me)?;
     fs::create_dir_all(folder).with_context(|| format!("{} cannot be made a folder", shown(folder)))?;
     let (mut present, mut failed) = (0, 0);
-    for line in &album.photos {
+    let exported = Exported::read(folder).with_context(|| shown(folder))?;
+    for (line, name) in export::names(album) {
+        if exported.has(line) {
+            present += 1;
+            continue;
+        }
         let opening = async {
             let sealed = files.get(&line.image).with_context(|| not_in_library(line.image))?.clone();
-            // With the id, because titles repeat, and a file that exists must be this very photo.
-            let near = folder.join(file_name(line.image, without_extension(split_title(&line.title).1)));
-            open(&args, &SealedPath { sealed, near }, Some(me)).await
+            open(&args, &SealedPath { sealed, near: folder.join(name) }, Some(me)).await
         };
         let Err(error) = opening.await else { continue };
         let is_unanswered = matches!(

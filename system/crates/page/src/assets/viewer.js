@@ -130,10 +130,10 @@ function step(by) {
 async function save() {
   const { image } = sitting;
   const tile = tileOf(image);
+  const name = tile.dataset.file ?? nameOf(tile);
   try {
     const done = await change("view", { image, original: true });
     if (!done.picture) throw new Error(done.said);
-    const name = nameOf(tile);
     make("a", { href: done.picture, download: /\.\w{3,4}$/.test(name) ? name : `${name}.${done.extension}` }).click();
   } catch (error) {
     find("#picture .message").textContent = error.message;

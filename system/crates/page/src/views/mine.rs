@@ -11,8 +11,8 @@ use maud::{Markup, html};
 use veil_directory::{Listing, extension::dump::Restores};
 use veil_env::system_clock;
 use veil_peer::{Library, about_file};
-use veil_types::ImageId;
-use veil_user::{LoggedIn, Sharing, overview};
+use veil_types::{ImageId, one_line};
+use veil_user::{LoggedIn, Sharing, overview, split_title};
 
 use super::{
     cards::preview_address,
@@ -184,9 +184,11 @@ pub fn grid(
     files: &BTreeMap<ImageId, PathBuf>,
     badge: impl Fn(ImageId) -> Option<String>,
 ) -> Markup {
-    let tiles = section.grid(|Listing { image, .. }, name| {
+    let tiles = section.grid(|Listing { image, title, .. }, name| {
+        // Every section has a "Photo 1".
+        let file = split_title(title).1.is_empty().then(|| format!("{} - {name}", one_line(&section.name)));
         html! {
-            li {
+            li data-file=[file] {
                 a href={ "image/" (image) } {
                     @if files.contains_key(image) {
                         img src=(preview_address(library, *image)) alt=(name) loading="lazy";

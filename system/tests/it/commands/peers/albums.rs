@@ -118,6 +118,28 @@ fn an_album_opens_into_a_folder_and_repeating_that_uses_no_second_view() {
 }
 
 #[test]
+fn opened_photos_have_readable_names_and_are_recognised_after_the_album_has_changed() {
+    let scene = Scene::new();
+    let images = [("a", ""), ("b", ""), ("c", "lake.png")].map(|(file, title)| {
+        let line =
+            format!("seal photo.png -o {file}.png --title={title} --album Trip --for ben=3 --user anna");
+        json_of(&scene, &line)["image"].as_str().unwrap().to_owned()
+    });
+    let name = |words: &str, at: usize| format!("{words} {}.opened.png", &images[at][26..]);
+    done(&scene, "album view Trip -o out --user ben");
+    assert_eq!(scene.names(&scene.at("out")), [name("Trip 001", 0), name("Trip 002", 1), name("lake", 2)]);
+    done(&scene, &format!("view {} --user ben", images[0]));
+    assert!(scene.at(name("Trip", 0)).exists());
+
+    let of_earlier_release = scene.at(format!("out/lake {}.opened.png", images[2]));
+    fs::rename(scene.at("out").join(name("lake", 2)), of_earlier_release).unwrap();
+    done(&scene, "withdraw a.png --user anna");
+    done(&scene, "album rename Trip Alps --user anna");
+    done(&scene, "album view Alps -o out --user ben");
+    assert_eq!(scene.images("ben"), [Some(2); 2]);
+}
+
+#[test]
 fn sealing_into_an_album_leaves_other_albums_as_they_are() {
     let scene = Scene::new();
     for folder in ["in", "out"] {
