@@ -25,6 +25,7 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("events"), get(events::events))
         .route(&at("mine"), get(mine::show))
         .route(&at("choose"), post(choice::choose).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
+        .route(&at("albums-with"), post(choice::albums_with).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("photo"), post(seal::photo).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("seal"), post(seal::seal).layer(DefaultBodyLimit::max(seal::MAX_REQUEST)))
         .route(&at("image/{image}"), get(overview::image))

@@ -5,6 +5,8 @@
 const AT_A_TIME = 4;
 /** How many of the chosen photos the form shows. */
 const SHOWN = 5;
+/** How many files are compared with an album to tell whether it was made of their folder. */
+const COMPARED = 3;
 /** The status of an answer about a file that is no photo, or cannot be sealed. Other errors would be the same for all. */
 const BAD_FILE = 415;
 
@@ -12,13 +14,18 @@ const BAD_FILE = 415;
 let chosen = [];
 /** Ends when the peer has said which files these are. */
 let choosing;
-/** How many batches are being sealed or wait for it, and the end of the last one. */
-let [batches, sealing] = [0, Promise.resolve()];
+/** The names of the photos in each of the user's albums, and the name that the chosen files would get if it were free. */
+let [albums, wantedAlbum] = [new Map(), ""];
+/** The album of each batch that is being sealed or waits for it. It may not exist yet. */
+const comingAlbums = [];
+/** The end of the last batch. */
+let sealing = Promise.resolve();
 /** When the last photo was queued. The ids of the images begin with these times, which keeps them in order. */
 let queuedMs = 0;
 
-const isSealing = () => batches > 0;
+const isSealing = () => comingAlbums.length > 0;
 const byName = (a, b) => a.name.localeCompare(b.name, undefined, { numeric: true });
+const isPicture = (file) => /\.(jpe?g|png|hei[cf]|avif|webp|gif|tiff?)$/i.test(file.name);
 const isFilm = (file) => file.type.startsWith("video/");
 
 /** A file that the browser has handed over: its `path`, and how to `get` it. */
@@ -44,21 +51,34 @@ async function filesIn(entry) {
   }
 }
 
-/** A name for a new album: that of the folder or today's date, unless an album of other photos has it. */
-function albumFor(files, folder, answer) {
+/** The name of the folder, or today's date. */
+function nameFor(files, folder, answer) {
   if (!folder && files.length < 2) return "";
   const fitting = (name) => [...name.replaceAll("›", "")].slice(0, 35).join("").trim();
   let wanted = fitting(folder ?? "");
   // Viewers see the name, so it must not tell the time either.
-  if (folder && answer.is_folder_dated && !ownAlbums().some(({ dataset }) => dataset.album === wanted)) {
+  if (folder && answer.is_folder_dated && !albums.has(wanted)) {
     wanted = fitting(folder.replace(/\P{L}*\p{N}\P{L}*/gu, " "));
   }
-  const names = new Set(files.map((file) => file.name));
-  wanted ||= fitting(DAY.format(new Date()));
-  const others = ownAlbums().filter((album) => !all(".gallery > li", album).some((tile) => names.has(nameOf(tile))));
+  return wanted || fitting(DAY.format(new Date()));
+}
+
+/** Whether an album was made of these files. Every camera has an IMG_0001.jpg, so the peer compares their content. */
+async function isMadeOf(album, files) {
+  const names = new Set(albums.get(album));
+  let sample = files.filter((file) => names.has(file.name));
+  if (!sample.length) sample = files.filter(isPicture).slice(0, albums.get(album).length);
+  for (const file of sample.slice(0, COMPARED)) {
+    if (!(await change("albums-with", file).catch(() => [])).includes(album)) return false;
+  }
+  return sample.length > 0;
+}
+
+/** The wanted name, with a number if an album of other photos has it. */
+async function albumFor(files, wanted) {
   for (let number = 1; ; number++) {
     const name = number > 1 ? `${wanted} (${number})` : wanted;
-    if (!others.some(({ dataset }) => dataset.album === name)) return name;
+    if (!albums.has(name) || (await isMadeOf(name, files))) return name;
   }
 }
 
@@ -66,9 +86,10 @@ function albumFor(files, folder, answer) {
 function choose(found, folder) {
   const dialog = find("#add");
   if (!dialog.open) find("#seal").reset();
-  find("#album").value = "";
+  find("#album").value = wantedAlbum = "";
   offer([]);
   const pick = async () => {
+    const coming = comingAlbums.filter(Boolean).map((name) => [name, []]);
     const answer = await change("choose", { paths: found.map(({ path }) => path) });
     const paths = new Set(answer.paths);
     const files = await Promise.all(found.filter(({ path }) => paths.has(path)).map(({ get }) => get())).catch(
@@ -76,8 +97,12 @@ function choose(found, folder) {
     );
     if (choosing !== own || !dialog.open) return;
     if (files.every(isFilm)) throw new Error(word("script.no_photos"));
-    find("#album").value ||= albumFor(files, folder, answer);
-    find("h2", dialog).textContent = showChosen(files.sort(byName));
+    albums = new Map([...coming, ...answer.albums]);
+    wantedAlbum = nameFor(files, folder, answer);
+    const album = await albumFor(files.sort(byName), wantedAlbum);
+    if (choosing !== own || !dialog.open) return;
+    find("#album").value ||= album;
+    find("h2", dialog).textContent = showChosen(files);
   };
   const own = pick().catch(({ message }) => {
     if (choosing !== own) return;
@@ -99,13 +124,17 @@ function showChosen(files) {
     return picture;
   });
   find("#seal .chosen").replaceChildren(...shown);
-  nameButton();
+  explainForm();
   return word("script.add", { photos: files.length ? photos(pictures.length) : "…" });
 }
 
 const namesIn = (whom) => [...new Set(whom.toLowerCase().split(/[, ]/).filter(Boolean))];
 
-function nameButton() {
+/** Says what submitting the form would do. */
+function explainForm() {
+  const album = find("#album").value.trim();
+  const taken = albums.has(wantedAlbum) ? word("script.name_taken", { album: wantedAlbum }) : "";
+  find("#album-note").textContent = albums.has(album) ? word("script.joins", { album }) : taken;
   const isShared = namesIn(read(find("#seal")).whom).length > 0;
   find("#seal button").textContent = word(isShared ? "script.share_button" : "script.keep_button");
 }
@@ -121,12 +150,15 @@ async function sealChosen() {
   const [settings, cover] = [read(form), find("#cover").files[0]];
   find("#add").close();
   form.classList.add("busy");
-  batches += 1;
+  const album = settings.album.trim();
+  // The user may have been quicker than the form's note.
+  const joined = albums.has(album) && album;
+  comingAlbums.push(album);
   sealing = sealing.then(async () => {
     const result = await sealAll(files, settings, cover);
-    batches -= 1;
+    comingAlbums.shift();
     find("#toast progress").hidden = true;
-    report(result, settings);
+    report(result, settings, joined);
     await refresh();
     form.classList.toggle("busy", isSealing());
   });
@@ -179,11 +211,12 @@ async function sealAll(files, settings, cover) {
 }
 
 /** Says in one line what has become of a batch. What has not been tried returns to the form. */
-function report({ sealed, before, elsewhere, withheld, located, dated, leftOut, noPreview, waiting, error }, settings) {
+function report({ sealed, before, elsewhere, withheld, located, dated, leftOut, noPreview, waiting, error }, settings, joined) {
   const notes = [...leftOut, ...noPreview];
   const whom = namesIn(settings.whom).join(", ");
   const parts = [
     sealed && word(whom ? "script.shared" : "script.kept", { photos: photos(sealed), whom }),
+    sealed && joined && word("script.joined", { photos: photos(sealed), album: joined }),
     before && word(whom ? "script.before_shared" : "script.before", { count: photos(before) }),
     elsewhere && word("script.elsewhere", { count: photos(elsewhere) }),
     withheld && word("script.withheld", { count: photos(withheld) }),
@@ -192,7 +225,7 @@ function report({ sealed, before, elsewhere, withheld, located, dated, leftOut, 
     noPreview.length && word("script.no_preview", { count: photos(noPreview.length) }),
     located && whom && word("script.located", { count: photos(located) }),
   ];
-  say(parts.filter(Boolean).join(" "), Boolean(notes.length || withheld || dated || (located && whom)));
+  say(parts.filter(Boolean).join(" "), Boolean(notes.length || withheld || dated || (sealed && joined) || (located && whom)));
   find("#files").replaceChildren(...notes.map((textContent) => make("li", { textContent })));
   find("#toast details").hidden = !notes.length;
   if (error) offer([...waiting, ...chosen], error);
@@ -207,7 +240,7 @@ function startSealing() {
       input.value = "";
     });
   }
-  find("#seal").addEventListener("input", nameButton);
+  find("#seal").addEventListener("input", explainForm);
   find("#add").addEventListener("close", ({ target }) => { if (!target.open) chosen = []; });
   // The browser asks the user, who would lose the photos that wait.
   addEventListener("beforeunload", (event) => { if (isSealing()) event.preventDefault(); });

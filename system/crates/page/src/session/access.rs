@@ -140,7 +140,11 @@ impl Access {
             }
             let media = value(head, &CONTENT_TYPE).and_then(|media| media.split(';').next());
             // No form can send this type either.
-            let expected = if place == "photo" { "application/octet-stream" } else { "application/json" };
+            let expected = if matches!(place, "photo" | "albums-with") {
+                "application/octet-stream"
+            } else {
+                "application/json"
+            };
             if media.map(str::trim) != Some(expected) {
                 return Err(Denied::NotJson);
             }

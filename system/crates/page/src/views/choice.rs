@@ -1,14 +1,19 @@
-//! Tells the page which of the files that were dropped or chosen are meant.
+//! Tells the page which of the files that were dropped or chosen are meant, and which albums have them already.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use axum::Json;
+use axum::{Json, extract::State};
+use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use veil_peer::choice::Tree;
-use veil_user::tells_time;
+use veil_peer::{Library, choice::Tree};
+use veil_user::{Album, LoggedIn, Photo, split_title, tells_time};
 
-use crate::problem::Problem;
+use super::mine::in_library;
+use crate::{app::App, problem::Problem};
 
 /// Maximum number of folders above a file.
 const MAX_DEPTH: usize = 256;
@@ -20,11 +25,15 @@ pub struct Found {
     paths: Vec<PathBuf>,
 }
 
-/// Answers with the paths to seal, and whether the name of the only folder may tell the time.
-pub async fn choose(Json(Found { paths }): Json<Found>) -> Result<Json<Value>, Problem> {
+/// Answers with the paths to seal, the user's albums, and whether the name of the only folder may tell the time.
+pub async fn choose(
+    State(app): State<Arc<App>>,
+    Json(Found { paths }): Json<Found>,
+) -> Result<Json<Value>, Problem> {
     if paths.iter().any(|path| path.iter().count() > MAX_DEPTH) {
         return Err(Problem::bad(format!("folders are nested too deeply, the limit is {MAX_DEPTH}")));
     }
+    let albums = app.work(albums).await?;
     let tree = Tree::Listed(paths.into_iter().collect());
     let named = Vec::from_iter(tree.entries(Path::new("")).map_err(Problem::bad)?);
     let paths: Vec<_> =
@@ -32,6 +41,29 @@ pub async fn choose(Json(Found { paths }): Json<Found>) -> Result<Json<Value>, P
     let is_dated = |path: &PathBuf| tells_time(&path.file_name().unwrap_or_default().to_string_lossy());
     Ok(Json(json!({
         "paths": paths,
+        "albums": albums,
         "is_folder_dated": named.iter().all(is_dated),
     })))
+}
+
+/// The name of each album, with the names of its photos.
+async fn albums(me: LoggedIn) -> Result<Vec<(String, Vec<String>)>, Problem> {
+    let lines = match me.own_images().await {
+        Err(error) if error.is_unanswered() => in_library(&me, &Library::of(&me.home, &me.user)?)?,
+        lines => lines?,
+    };
+    let albums = Album::all(lines).into_iter().map(|Album { name, photos, .. }| {
+        (name, photos.iter().map(|line| split_title(&line.title).1.to_owned()).collect())
+    });
+    Ok(albums.collect())
+}
+
+/// Answers with the albums that have this photo, under any name.
+pub async fn albums_with(State(app): State<Arc<App>>, file: Bytes) -> Result<Json<Vec<String>>, Problem> {
+    app.work(async move |me| {
+        let (same, similar) = me.images_of(&Photo::new(file, false).map_err(Problem::bad)?).await?;
+        let albums = same.iter().chain(&similar).filter_map(|image| split_title(&image.title).0);
+        Ok(Json(albums.map(str::to_owned).collect()))
+    })
+    .await
 }

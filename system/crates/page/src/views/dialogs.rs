@@ -86,6 +86,7 @@ fn seal() -> Markup {
                 (whom("whom"))
                 (views("views", 3))
                 label.row { (text("seal.album")) input #album name="album" maxlength=(AlbumName::MAX_LEN) autocomplete="off" list="albums"; }
+                p #album-note role="status" {}
                 (choice("strip", true, text("seal.strip")))
                 (choice("names", true, text("seal.names")))
                 (choice("thumbnail", false, text("seal.thumbnail")))

@@ -37,10 +37,7 @@ impl LoggedIn {
         title: &str,
         viewers: Vec<UserOrGroup>,
     ) -> Result<PhotoHistory, ClientError> {
-        let copy = photo.clone();
-        let other = on_a_thread(move || copy.other_digest()).await;
-        let (mut same, similar) =
-            try_join(self.sealed_from(Some(photo.digest())), self.sealed_from(other)).await?;
+        let (mut same, similar) = self.images_of(photo).await?;
         let noted = self.sealed_before(photo, title);
         let hint = noted.filter(|_| same.is_empty());
         let all: Vec<_> = same.iter().chain(&similar).map(|sealed| sealed.image).chain(hint).collect();
@@ -57,6 +54,14 @@ impl LoggedIn {
         });
         same.sort_by_key(|sealed| (split_title(&sealed.title).0 != album, sealed.title != title));
         Ok(PhotoHistory { images: same.iter().map(|sealed| sealed.image).chain(hint).collect(), taken_back })
+    }
+
+    /// The user's images of a photo: as it is, and with the opposite choice about metadata.
+    #[doc(hidden)]
+    pub async fn images_of(&self, photo: &Photo) -> Result<(Vec<SealedAs>, Vec<SealedAs>), ClientError> {
+        let copy = photo.clone();
+        let other = on_a_thread(move || copy.other_digest()).await;
+        try_join(self.sealed_from(Some(photo.digest())), self.sealed_from(other)).await
     }
 
     async fn taken_back(

@@ -19,8 +19,8 @@ use veil_peer::{
     Batch, Counts, Library,
     choice::{NotChosen, Tree},
 };
-use veil_types::ImageId;
-use veil_user::{LoggedIn, Photo, PhotoError, UserError, split_title};
+use veil_types::{ImageId, count_of};
+use veil_user::{AlbumName, LoggedIn, Photo, PhotoError, UserError, split_title};
 
 use super::{Done, Sealing, report, sealed_name};
 use crate::cli::{
@@ -96,6 +96,7 @@ pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) ->
     let bar = if is_hidden { ProgressBar::hidden() } else { ProgressBar::new(jobs.len() as u64) };
     bar.set_style(ProgressStyle::with_template("{bar:32} {pos} of {len} files, {eta} left")?);
     let (mut counts, is_hopeless) = (Counts::default(), Cell::new(false));
+    let mut images = BTreeSet::new();
     // One photo goes first. If the cluster is away, or nothing can be printed, that shows it.
     let first = jobs.iter().position(Result::is_ok).map_or(jobs.len(), |at| at + 1);
     let rest = jobs.split_off(first);
@@ -110,6 +111,7 @@ pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) ->
             match result {
                 Some(result) => {
                     is_hopeless.set(is_hopeless.get() || result.as_ref().is_err_and(holds_for_all));
+                    images.extend(result.iter().map(|done| done.image));
                     bar.suspend(|| count(sealing, result, &mut counts))?;
                 }
                 None => counts.failed += 1,
@@ -118,6 +120,9 @@ pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) ->
         }
     }
     bar.finish_and_clear();
+    if let Some(album) = sealing.options.album.as_ref().filter(|_| !is_hopeless.get()) {
+        tell_if_joined(&me, album, &images).await;
+    }
     let photos = counts.sealed + counts.sealed_before + counts.failed;
     anyhow::ensure!(photos > 0, "there is no photo to seal: {counts}");
     let more = counts.sealed_before + counts.skipped + counts.with_location > 0;
@@ -125,6 +130,21 @@ pub(super) async fn run(sealing: &Sealing, named: &[PathBuf], who: &UserArgs) ->
     anyhow::ensure!(counts.failed == 0, "{} of {photos} failed{more}", counts.failed);
     complain(counts);
     Ok(())
+}
+
+/// Warns if a batch shares its album with other photos. Many folders have the same name, such as `DCIM`.
+async fn tell_if_joined(me: &LoggedIn, album: &AlbumName, batch: &BTreeSet<ImageId>) {
+    let mut all = me.own_images().await.unwrap_or_default();
+    all.retain(|line| split_title(&line.title).0 == Some(album.as_str()));
+    let others = all.iter().filter(|line| !batch.contains(&line.image)).count();
+    if (1..all.len()).contains(&others) {
+        complain(format_args!(
+            "the album \"{album}\" already had {}, and sharing it or taking it back now covers all {}: \
+             `veil album add` moves photos to another one",
+            count_of(others as u32, "other photo"),
+            all.len()
+        ));
+    }
 }
 
 /// Whether the other photos would fail in the same way, each after a timeout.

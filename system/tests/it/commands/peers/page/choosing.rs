@@ -8,7 +8,7 @@ use test_support::browser::{Driver, text, until_true};
 
 use super::{
     super::Peer,
-    in_a_browser::{click, fill, open},
+    in_a_browser::{click, fill, go, open},
 };
 use crate::commands::scene::Scene;
 
@@ -97,4 +97,34 @@ async fn photos_that_lose_their_dated_names_keep_their_order() {
         let widths = names.iter().map(|name| image::image_dimensions(scene.at(user).join(name)).unwrap().0);
         assert_eq!(widths.collect::<Vec<_>>(), sides, "{user}");
     }
+}
+
+#[tokio::test]
+async fn another_folder_of_the_same_name_joins_no_album_unannounced() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    for (width, card) in (10..).zip(["one", "two", "three"]) {
+        fs::create_dir_all(scene.at(card).join("DCIM")).unwrap();
+        image::RgbImage::new(width, 10).save(scene.at(card).join("DCIM/1.png")).unwrap();
+    }
+    let (_anna, _) = Peer::start(&scene, "anna", &[]);
+    let seal = |folder| scene.run(["seal", folder, "-o", ".", "--album", "DCIM", "--user", "anna"]).err;
+    assert!(!seal("one").contains("already"));
+    let annas = driver.browser(&[]).await;
+    open(&annas, &scene, "anna").await;
+    // This view shows no albums.
+    go(&annas, "inbox", "Inbox").await;
+    choose(&annas, &scene, "two/DCIM").await;
+    text(&annas, "#album-note", |text| text.contains("type that name")).await;
+    click(&annas, "#seal button").await;
+    text(&annas, "#said", |text| text.contains("1 photo added")).await;
+
+    image::RgbImage::new(20, 10).save(scene.at("two/DCIM/0.png")).unwrap();
+    choose(&annas, &scene, "two/DCIM").await;
+    text(&annas, "#album-note", |text| text.contains("These photos join it")).await;
+    click(&annas, "#seal button").await;
+    text(&annas, "#said", |text| text.contains("joined your existing album")).await;
+    annas.close().await.unwrap();
+    assert_eq!(titles(&scene, "anna"), ["DCIM (2) › 0.png", "DCIM (2) › 1.png", "DCIM › 1.png"]);
+    assert!(seal("three").contains("the album \"DCIM\" already had 1 other photo"));
 }
