@@ -2,6 +2,8 @@
 //!
 //! No views are granted again, because nobody knows how many were used. The user is told what to share again instead.
 
+mod report;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -12,14 +14,16 @@ use veil_directory::{
     Change, MAX_RECORDS, Refusal, Role,
     extension::{
         ExtensionCommand,
-        album::{MovePhotos, SetGrants, Share},
+        album::{Grantee, MovePhotos, SetGrants, Share},
         dump::{Restored, Restores},
         receipt::{Receipts, Reregister},
     },
 };
 use veil_env::{moment, os_error::with_causes, system_clock};
 use veil_types::{ImageId, RequestId};
+use veil_wire::client::NewImage;
 
+use self::report::Report;
 use crate::{
     Focus, LoggedIn, UserError, UserOrGroup,
     journal::{Noted, State},
@@ -32,14 +36,12 @@ const RECEIPT: Duration = Duration::from_secs(5);
 const NEWS_MS: u64 = 30 * 24 * 3_600_000;
 const ADVICE: &str = "other changes since then are lost, including a new password or recovery code. Log in on your other \
                       devices too, and check who can see your photos";
-/// How many things a line of the report names.
-const NAMED: usize = 10;
 
 /// The outcome of a sequence of changes.
 #[derive(Default)]
 struct Intent {
-    /// The views that were set last.
-    views: BTreeMap<ImageId, BTreeMap<UserOrGroup, u32>>,
+    /// The views that were set last; `None` for those that an image was sealed with.
+    views: BTreeMap<ImageId, BTreeMap<UserOrGroup, Option<u32>>>,
     withdrawn: BTreeSet<ImageId>,
     /// The album to which a photo was moved last.
     albums: BTreeMap<ImageId, Option<String>>,
@@ -49,7 +51,7 @@ struct Intent {
 
 impl Intent {
     fn set(&mut self, image: ImageId, whom: UserOrGroup, views: u32) {
-        self.views.entry(image).or_default().insert(whom, views);
+        self.views.entry(image).or_default().insert(whom, Some(views));
     }
 
     fn add(&mut self, change: Noted) {
@@ -69,6 +71,11 @@ impl Intent {
                 self.albums.extend(moved.images.iter().map(|image| (*image, moved.album.clone())));
             }
             Noted::Extension(_) => {}
+            Noted::Sealed(image, viewers) => {
+                for viewer in viewers {
+                    self.views.entry(image).or_default().entry(UserOrGroup::of(viewer)).or_default();
+                }
+            }
         }
     }
 
@@ -105,33 +112,6 @@ impl Intent {
         };
         self.others.insert(subject, is_repeated.then_some(change));
     }
-}
-
-/// What was done, as lists under their headings.
-#[derive(Default)]
-struct Report(Vec<(String, Vec<String>)>);
-
-impl Report {
-    fn add(&mut self, heading: impl Into<String>, item: &str) {
-        let heading = heading.into();
-        match self.0.iter_mut().find(|(known, _)| *known == heading) {
-            Some((_, items)) => items.push(item.to_owned()),
-            None => self.0.push((heading, vec![item.to_owned()])),
-        }
-    }
-
-    fn lines(self) -> impl Iterator<Item = String> {
-        self.0.into_iter().map(|(heading, items)| match items.split_at_checked(NAMED) {
-            Some((named, more @ [_, ..])) => {
-                format!("{heading}: {} and {} more", named.join(", "), more.len())
-            }
-            _ => format!("{heading}: {}", items.join(", ")),
-        })
-    }
-}
-
-fn label(image: ImageId, title: &str) -> String {
-    if title.is_empty() { image.to_string() } else { title.to_owned() }
 }
 
 /// Limits a list to the `current` one, from which another device may have removed more. Returns whether it is shorter.
@@ -217,7 +197,7 @@ impl LoggedIn {
         let own = self.own_titles().await?;
         for (&image, title) in own.iter().filter(|(image, _)| intent.withdrawn.contains(image)) {
             self.withdraw_all(&[image]).await?;
-            report.add("deleted again", &label(image, title));
+            report.add_photo("deleted again", title);
         }
         let is_missing = |image: ImageId| {
             (is_lost(RequestId(image.0).unix_ms()) || refused.contains(&image))
@@ -249,7 +229,12 @@ impl LoggedIn {
         for photo in self.sharing(&Vec::from_iter(intent.views.keys().copied())).await? {
             let image = photo.details.image;
             let grants: BTreeMap<_, _> = photo.grants().collect();
+            let mut lost = Vec::new();
             for (whom, &views) in &intent.views[&image] {
+                let Some(views) = views else {
+                    lost.extend((!grants.contains_key(whom)).then(|| whom.to_string()));
+                    continue;
+                };
                 let set = |steps: &[u32]| {
                     let share =
                         |&views| Share { grantee: whom.clone().grantee(), views, images: vec![image] };
@@ -269,7 +254,10 @@ impl LoggedIn {
                             format!("taken back from {whom} again")
                         }
                     },
-                    None | Some(0) if views > 0 => format!("the grant to {whom} is not repeated"),
+                    None | Some(0) if views > 0 => {
+                        lost.push(whom.to_string());
+                        continue;
+                    }
                     // The grant was lost too. An atomic grant and revocation records it as revoked, so that adding the
                     // folder again does not give the photo back.
                     None => {
@@ -278,7 +266,13 @@ impl LoggedIn {
                     }
                     Some(_) => continue,
                 };
-                report.add(heading, &label(image, &photo.details.title));
+                report.add_photo(heading, &photo.details.title);
+            }
+            if !lost.is_empty() {
+                report.add_photo(
+                    format!("{} lost the views that you gave", lost.join(", ")),
+                    &photo.details.title,
+                );
             }
         }
         Ok(Vec::from_iter(revoked))
@@ -301,7 +295,7 @@ impl LoggedIn {
                 None => format!("moved {place} again"),
                 Some(refusal) => format!("could not be moved {place} ({refusal})"),
             };
-            report.add(heading, &label(image, title));
+            report.add_photo(heading, title);
         }
         Ok(())
     }
@@ -342,18 +336,19 @@ impl LoggedIn {
         let mut refused = BTreeSet::new();
         for (image, receipt) in self.journal().receipts()?.into_iter().filter(|(image, _)| is_missing(*image))
         {
-            let name = label(image, &receipt.title);
+            let name = receipt.title.clone();
             let command = Reregister { owner: self.user.clone(), receipt };
             match refusal_of(self.client.execute(command).timeout(self.timeout).await)? {
                 // Another device may have been quicker.
                 None | Some(Refusal::RequestReused { .. }) => {
-                    report.add("registered again, and private until you share again", &name);
+                    report.add_photo("registered again, and private until you share again", &name);
                 }
                 Some(refusal) => {
                     refused.insert(image);
                     if !reported.contains(&image) {
                         let advice = "so keep your files and tell the operator";
-                        report.add(format!("could not be registered again ({refusal}), {advice}"), &name);
+                        report
+                            .add_photo(format!("could not be registered again ({refusal}), {advice}"), &name);
                     }
                 }
             }
@@ -361,8 +356,13 @@ impl LoggedIn {
         Ok(refused)
     }
 
-    /// Stores the receipt of an image that was just sealed. A failure is only reported.
-    pub(crate) async fn keep_receipt(&self, image: ImageId) {
+    /// Stores the receipt and the viewers of an image that was just sealed. A failure is only reported.
+    pub(crate) async fn keep_receipt(&self, image: ImageId, new: &NewImage) {
+        let users = new.grants.keys().cloned().map(Grantee::User);
+        let viewers: Vec<_> = users.chain(new.group_grants.keys().cloned().map(Grantee::Group)).collect();
+        if !viewers.is_empty() {
+            self.journal().record(Noted::Sealed(image, viewers));
+        }
         if let Err(error) = self.fetch_receipts(&[image], RECEIPT.min(self.timeout)).await {
             veil_env::warn!("image {image} has no receipt until your peer runs: {}", with_causes(&error));
         }

@@ -17,7 +17,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use veil_directory::{
     Change, Withdraw,
-    extension::{Extended, ExtensionCommand, dump::Restored, receipt::Receipt},
+    extension::{Extended, ExtensionCommand, album::Grantee, dump::Restored, receipt::Receipt},
 };
 use veil_env::{
     FileError,
@@ -48,6 +48,8 @@ pub(crate) struct Entry {
 pub(crate) enum Noted {
     Base(Box<Change>),
     Extension(ExtensionCommand),
+    /// An image was sealed for these viewers.
+    Sealed(ImageId, Vec<Grantee>),
 }
 
 /// How far a device has dealt with restores.

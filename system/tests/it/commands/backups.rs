@@ -78,6 +78,7 @@ fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
         veil cluster backup cluster -o backup.tar
         cy revoke photo.sealed.png dora; cy delete gone.sealed.png; cy seal newer.png --for dora=1
         cy revoke newer.sealed.png dora
+        for n in 1 2; do { cat photo.png; echo $n; } | cy seal - -o trip$n.png --album Trip --for dora=1; done
         stop; veil cluster add-key cluster; start cluster
         as_operator cluster cluster rewrap --operator cluster/operator
         cy seal newest.png
@@ -94,6 +95,9 @@ fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
     for line in [
         "taken back from dora again: photo.png",
         "deleted again: gone.png",
+        "Trip",
+        "album \"Trip\": registered again, and private until you share again: 2 photos; dora lost the views that you gave: 2 photos",
+        "lost the views",
         "private until you share again: newer.png",
         "so keep your files and tell the operator: newest.png",
         "private until you share again: newest.png",

@@ -382,8 +382,11 @@ impl Trial {
             let ended = self.run(&device, "login anna");
             assert_eq!(ended.code, Some(0), "{device}: {ended:?}");
             print!("{}", ended.err);
-            for (heading, items) in ended.err.lines().filter_map(|line| line.rsplit_once(": ")) {
-                items.split(", ").for_each(|item| self.believe(heading, item));
+            for line in ended.err.lines() {
+                let album = line.split('"').nth(1).map(|album| format!("{album} › ")).unwrap_or_default();
+                for (heading, items) in line.split("; ").filter_map(|list| list.rsplit_once(": ")) {
+                    items.split(", ").for_each(|item| self.believe(heading, &format!("{album}{item}")));
+                }
             }
         }
         for viewer in VIEWERS {

@@ -141,7 +141,7 @@ impl SealRequest<'_> {
             seal.request(turn.request).timeout(me.timeout).await
         });
         let sealed = sealed.await?;
-        me.keep_receipt(sealed.answer.image).await;
+        me.keep_receipt(sealed.answer.image, &image).await;
         Ok(sealed)
     }
 }

@@ -58,10 +58,11 @@ impl LoggedIn {
     ) -> Result<Sealed, NotSealed> {
         let NotedSeal { request, again } = noted;
         let media = Original::check(&original).map_err(|error| NotSealed::Unknown(error.into()))?.media;
-        let device = DeviceSealer::new(self, image, media, original, cover).map_err(NotSealed::Unknown)?;
+        let device =
+            DeviceSealer::new(self, image.clone(), media, original, cover).map_err(NotSealed::Unknown)?;
         let error = match device.seal(Turn { request, again }).await {
             Ok(sealed) => {
-                self.keep_receipt(sealed.image).await;
+                self.keep_receipt(sealed.image, &image).await;
                 return Ok(sealed);
             }
             Err(error) => error,
