@@ -8,9 +8,9 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::broadcast, time::Instant};
 use veil_env::system_clock;
-use veil_peer::{Event, Returning, undelivered::Undelivered};
+use veil_peer::{Event, Returning, Settings, undelivered::Undelivered};
 use veil_types::ImageId;
-use veil_user::LoggedIn;
+use veil_user::{LoggedIn, UserOrGroup};
 
 use crate::happened::sentence;
 
@@ -38,6 +38,8 @@ struct Latest {
     /// Set once the peer has left the session in which the page was started.
     login: Option<LoggedIn>,
     returning: Returning,
+    /// For whom the peer was started as a keeper.
+    keep_for: Vec<UserOrGroup>,
     /// What is not delivered unless somebody acts.
     stuck: Vec<Undelivered>,
     /// The images that the peer does not fetch by itself.
@@ -112,6 +114,18 @@ impl News {
         if std::mem::replace(&mut self.0.latest.lock().stuck, all.clone()) != all {
             self.tell(PageEvent::Change);
         }
+    }
+
+    /// Records how the peer was started.
+    #[doc(hidden)]
+    pub fn note_settings(&self, settings: &Settings) {
+        let users = settings.keep_for.iter().cloned().map(UserOrGroup::User);
+        let groups = settings.keep_for_groups.iter().cloned().map(UserOrGroup::Group);
+        self.0.latest.lock().keep_for = users.chain(groups).collect();
+    }
+
+    pub(crate) fn keep_for(&self) -> Vec<UserOrGroup> {
+        self.0.latest.lock().keep_for.clone()
     }
 
     pub(crate) fn stuck(&self) -> Vec<Undelivered> {

@@ -12,8 +12,8 @@ use crate::{
     app::App,
     events,
     views::{
-        account, cards, changes, choice, cluster, contacts, entrance::behind_entrance, for_me, inbox, mine,
-        overview, people, seal, viewing,
+        account, cards, changes, choice, cluster, contacts, entrance::behind_entrance, for_me, inbox,
+        keepers, mine, overview, people, seal, viewing,
     },
 };
 
@@ -49,6 +49,8 @@ pub fn routes(app: Arc<App>) -> Router {
         .route(&at("ask"), post(changes::ask))
         .route(&at("people"), get(people::show))
         .route(&at("contacts"), get(contacts::suggest))
+        .route(&at("keeper"), post(keepers::keeper))
+        .route(&at("keep-for"), post(keepers::keep_for))
         .route(&at("group"), post(people::group))
         .route(&at("member"), post(people::member))
         .route(&at("rule"), post(people::rule))

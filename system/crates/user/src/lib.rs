@@ -10,6 +10,8 @@ mod account;
 mod album;
 mod backup;
 mod catch_up;
+#[doc(hidden)]
+pub mod copies;
 mod deprecated;
 mod device;
 mod error;
@@ -20,6 +22,7 @@ mod inbox;
 mod invitation;
 #[doc(hidden)]
 pub mod journal;
+mod keepers;
 mod lists;
 mod logged_in;
 mod preview;

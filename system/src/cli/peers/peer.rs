@@ -232,6 +232,7 @@ pub(crate) async fn keep(
     let _log = veil_env::stderr::non_blocking().context("cannot start a thread")?;
     let printer = Printer::start(Form::json_if(who.cluster.json)).context("cannot start a thread")?;
     let (news, print_event) = (News::default(), printer.on_event());
+    news.note_settings(&settings);
     let (authority, told) = (who.cluster.authority().ok(), news.clone());
     let on_event = OnEvent::new(move |event| {
         told.note(&event);

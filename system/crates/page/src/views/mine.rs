@@ -16,6 +16,7 @@ use veil_user::{LoggedIn, Sharing, overview, split_title};
 
 use super::{
     cards::preview_address,
+    copies::{SecondCopies, sightings},
     frame::{self, Tab},
     gallery::{Section, selector},
     inbox::Requests,
@@ -63,6 +64,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
             newest.extend(section.images());
         }
     }
+    let copies = sightings(&app, &me).await;
     let known = remembered.images(&me, &newest).await.unwrap_or_default();
     Ok(html! {
         @if let Some((_, lines)) = report {
@@ -94,7 +96,7 @@ async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Mar
         }
         @for section in &sections {
             @let sharing: Option<Vec<&Sharing>> = section.photos.iter().map(|line| known.get(&line.image).map(Arc::as_ref)).collect();
-            (draw(section, sharing.as_deref(), &requests, &library, &files))
+            (draw(section, sharing.as_deref(), &requests, &SecondCopies::of(section, &copies, &files), &library, &files))
         }
     })
 }
@@ -138,6 +140,7 @@ fn draw(
     section: &Section,
     sharing: Option<&[&Sharing]>,
     requests: &Requests,
+    copies: &SecondCopies<'_>,
     library: &Library,
     files: &BTreeMap<ImageId, PathBuf>,
 ) -> Markup {
@@ -152,6 +155,7 @@ fn draw(
             }
             @if shown.len() > NAMED { span { (filled("frame.and_more", &[("count", &(shown.len() - NAMED))])) } }
         }
+        (copies.summary())
     };
     let actions = html! {
         a.button href={ "album/" (section.newest) } aria-label=(section.spoken(text("mine.overview"))) { (Icon::EYE) span { (text("mine.overview")) } }
@@ -161,7 +165,7 @@ fn draw(
         &about,
         &actions,
         &requests.rows(Some(section)),
-        &grid(section, library, files, |image| requests.badge(image)),
+        &grid(section, library, files, |image| requests.badge(image).or_else(|| copies.badge(image))),
     )
 }
 

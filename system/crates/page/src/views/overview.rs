@@ -14,6 +14,7 @@ use veil_types::{ImageId, one_line};
 use veil_user::{LoggedIn, Sharing, UserOrGroup, overview, split_title};
 
 use super::{
+    copies::{SecondCopies, sightings},
     for_me::Received,
     frame::{self, Tab},
     gallery::Section,
@@ -116,10 +117,11 @@ async fn view(
             @if is_answered { div.panel { h3 { (text("image.views")) } (last_views(&sharing)) } }
         }
     };
-    let tiles =
-        grid(&section, &library, &library.files()?, |image| requests.badge(image).or_else(|| seen_by(image)));
+    let files = library.files()?;
+    let copies = SecondCopies::of(&section, &sightings(&app, &me).await, &files).summary();
+    let tiles = grid(&section, &library, &files, |image| requests.badge(image).or_else(|| seen_by(image)));
     Ok(
-        html! { div.overview.single[remembered.is_none()] data-parts="overview" { (section.draw(&html! {}, &actions, &notes, &tiles)) } },
+        html! { div.overview.single[remembered.is_none()] data-parts="overview" { (section.draw(&copies, &actions, &notes, &tiles)) } },
     )
 }
 

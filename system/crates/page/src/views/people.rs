@@ -18,6 +18,7 @@ use veil_user::{Focus, LoggedIn, UserOrGroup};
 use super::{
     contacts::contacts,
     frame::{self, Tab},
+    keepers,
     parts::{avatar, time},
     present::Present,
 };
@@ -29,8 +30,8 @@ use crate::{
 };
 
 pub async fn show(State(app): State<Arc<App>>, head: HeaderMap) -> Response {
-    let remembered = app.remembered(&head);
-    frame::show(&app, Tab::PEOPLE, move |me| view(me, remembered)).await
+    let (remembered, shared) = (app.remembered(&head), app.clone());
+    frame::show(&app, Tab::PEOPLE, move |me| view(shared, me, remembered)).await
 }
 
 /// A group, with the details that the user may see.
@@ -51,7 +52,7 @@ async fn look_at(me: &LoggedIn, (name, role): (GroupName, Role)) -> Result<Group
     Ok(Group { name, role, members, asking })
 }
 
-async fn view(me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
+async fn view(app: Arc<App>, me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
     let mine = me.client.groups_of(me.user.clone()).timeout(me.timeout).await?;
     let groups = join_all(mine.into_iter().map(|group| look_at(&me, group))).await;
     let groups = groups.into_iter().collect::<Result<Vec<Group>, Problem>>()?;
@@ -60,6 +61,8 @@ async fn view(me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
     known.extend(groups.iter().flat_map(|group| &group.members).map(|(user, _)| user.clone()));
     known.retain(|user| *user != me.user && !blocked.contains(user));
     let present = Present::of(&me).await;
+    let strangers = present.users().filter(|user| !known.contains(*user) && !blocked.contains(user));
+    let others: Vec<_> = known.iter().chain(strangers).collect();
     let rules = me.home.answer_rules(&me.user)?;
     let by_user = rules.users.iter().map(|(user, views)| (user.to_string(), *views));
     let by_group = rules.groups.iter().map(|(group, views)| (format!("@{group}"), *views));
@@ -83,6 +86,8 @@ async fn view(me: LoggedIn, remembered: Remembered) -> Result<Markup, Problem> {
                 }
             }
         }
+        (keepers::of_user(&app, &me, &present, &others).await?)
+        (keepers::for_others(&app, &me, &others).await?)
         div.panel data-parts="groups" {
             h2 { (text("people.groups")) }
             @if groups.is_empty() { p.empty { (text("people.no_groups")) } }

@@ -98,6 +98,8 @@ impl Surveyor {
     pub async fn kept_owners(&self) -> Result<BTreeSet<UserName>, ClientError> {
         let (client, _) = self.me.client.reading_stale();
         let mut owners = self.policy.keep_for.clone();
+        // The page writes this file, and says so if it cannot be read.
+        owners.extend(self.me.home.keeps_for(&self.me.user).unwrap_or_default());
         for group in &self.policy.keep_for_groups {
             owners.extend(unless_refused(client.kept_members(self.me.user.clone(), group.clone()).await)?);
         }

@@ -104,9 +104,10 @@ impl Reason {
                 "their peer is an earlier release, which cannot reach you behind a router. If you are behind one, ask \
                  them to upgrade, or add a keeper (`veil keepers add`)",
             ),
-            Self::NotKeeping => {
-                ("not_kept_yet", "this keeper is still fetching, or its peer runs without `--keep-for`")
-            }
+            Self::NotKeeping => (
+                "not_kept_yet",
+                "this keeper is still fetching, or has not agreed, on the page or with `--keep-for`",
+            ),
             Self::Pending => ("pending", "their peer is online, and reports no problem"),
             Self::Offline => {
                 ("offline", "their peer is offline. Keep yours running until they or a keeper are online")
@@ -245,6 +246,12 @@ pub async fn follow(
             }
             Ok((_, false)) => pause = SHORTEST_PAUSE,
             Err(error) => veil_env::debug!("cannot list the undelivered images: {error}"),
+        }
+        // Keepers may be offline again by the time that the user looks.
+        if only.is_none()
+            && let Err(error) = Box::pin(me.look_for_copies()).await
+        {
+            veil_env::debug!("cannot look for second copies: {error}");
         }
         sleep(LONGEST_REST.min(began.elapsed() * REST)).await;
         // Continue even without a hint.

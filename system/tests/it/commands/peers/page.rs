@@ -6,6 +6,7 @@ mod formats;
 mod gallery;
 mod in_a_browser;
 mod interrupted;
+mod keepers;
 mod pictures;
 
 use std::{

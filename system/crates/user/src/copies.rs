@@ -1,0 +1,156 @@
+//! Which of a user's images were seen at their keepers and other devices.
+//!
+//! The leader only knows what peers offer while they are online, so this device remembers its last sighting of each.
+//! Viewers do not count: they may delete a file, and no longer serve it once their views are gone.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, DirBuilder},
+    os::unix::fs::DirBuilderExt as _,
+};
+
+use serde::{Deserialize, Serialize};
+use veil_client::ClientError;
+use veil_env::{FileError, files::secret, system_clock};
+use veil_types::{ImageId, UserName};
+use veil_wire::client::{MAX_OFFERS, rendezvous::CopyState};
+
+use crate::{LoggedIn, UserError, UserOrGroup};
+
+/// How many keepers are looked for. Groups can be large.
+const MAX_LOCATED: usize = 32;
+/// The precision of the time of a sighting, milliseconds. The file is not written more often without a change.
+const PRECISION_MS: u64 = 60_000;
+
+/// What one holder had when it was last seen online.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sighting {
+    /// When, milliseconds since the Unix epoch.
+    pub at_ms: u64,
+    /// The images. Some may be withdrawn, or be of other users.
+    pub images: BTreeSet<ImageId>,
+    /// Whether it has more images than it can announce, so that older ones cannot be confirmed.
+    pub is_partial: bool,
+}
+
+impl Sighting {
+    /// The sighting that follows `before`. What a holder would announce, and does not, is gone.
+    fn after(before: Option<&Self>, mut images: BTreeSet<ImageId>, is_partial: bool, now_ms: u64) -> Self {
+        if let Some(before) = before.filter(|_| is_partial) {
+            let oldest = images.first().copied().unwrap_or(ImageId(u128::MAX));
+            images.extend(before.images.range(..oldest));
+        }
+        Self { at_ms: now_ms - now_ms % PRECISION_MS, images, is_partial }
+    }
+}
+
+/// The last sightings of those who hold copies for a user.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Copies {
+    /// Current keepers, including members of groups.
+    pub keepers: BTreeMap<UserName, Sighting>,
+    /// The user's other devices that are not locked out, by id.
+    pub devices: BTreeMap<String, Sighting>,
+}
+
+impl Copies {
+    /// How many of them were seen with an image.
+    pub fn count(&self, image: ImageId) -> usize {
+        self.keepers.values().chain(self.devices.values()).filter(|seen| seen.images.contains(&image)).count()
+    }
+}
+
+impl LoggedIn {
+    /// The sightings so far. Without their file, no copy is known.
+    #[doc(hidden)]
+    pub fn known_copies(&self) -> Copies {
+        serde_json::from_slice(&fs::read(self.hints().join("copies")).unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// Updates the sightings of those who are online.
+    #[doc(hidden)]
+    pub async fn look_for_copies(&self) -> Result<Copies, ClientError> {
+        let before = self.known_copies();
+        let copies =
+            Copies { keepers: self.at_keepers(&before).await?, devices: self.at_devices(&before).await? };
+        if copies != before
+            && let Err(error) = self.store_copies(&copies)
+        {
+            veil_env::debug!("cannot save who has copies: {error}");
+        }
+        Ok(copies)
+    }
+
+    fn store_copies(&self, copies: &Copies) -> Result<(), UserError> {
+        let folder = self.hints();
+        let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
+        let text = made.and_then(|()| Ok(serde_json::to_string(copies)?)).map_err(FileError::at(&folder))?;
+        Ok(secret::replace(&folder.join("copies"), &text, secret::PRIVATE)?)
+    }
+
+    async fn at_keepers(&self, before: &Copies) -> Result<BTreeMap<UserName, Sighting>, ClientError> {
+        let mut keepers = Vec::new();
+        for keeper in self.keepers().await? {
+            match keeper {
+                UserOrGroup::User(user) => keepers.push(user),
+                UserOrGroup::Group(group) => {
+                    keepers.extend(self.group_members(&group).await?.into_iter().map(|(user, _)| user));
+                }
+            }
+        }
+        keepers.retain(|keeper| *keeper != self.user);
+        keepers.truncate(MAX_LOCATED);
+        let mut found = BTreeMap::new();
+        for keeper in keepers {
+            let (peers, _) = self.client.locate(keeper.clone()).timeout(self.timeout).await?;
+            let last = before.keepers.get(&keeper);
+            if peers.is_empty() {
+                found.extend(last.map(|last| (keeper, last.clone())));
+                continue;
+            }
+            let offers: BTreeSet<_> = peers.into_iter().flat_map(|peer| peer.offers).collect();
+            let missed = last.and_then(|last| last.images.difference(&offers).next().copied());
+            let is_partial = offers.len() >= MAX_OFFERS || self.is_crowded_out(&keeper, missed).await;
+            found.insert(keeper, Sighting::after(last, offers, is_partial, system_clock()()));
+        }
+        Ok(found)
+    }
+
+    /// Whether a keeper's newer images, which may be those of other owners, leave no room to announce this one.
+    async fn is_crowded_out(&self, keeper: &UserName, image: Option<ImageId>) -> bool {
+        let Some(image) = image else { return false };
+        let (page, _) = self.client.recipients(vec![image]).timeout(self.timeout).await.unwrap_or_default();
+        page.iter().flatten().any(|one| one.user == *keeper && one.state == CopyState::Unknown)
+    }
+
+    async fn at_devices(&self, before: &Copies) -> Result<BTreeMap<String, Sighting>, ClientError> {
+        let devices = self.devices().await?;
+        if devices.others().next().is_none() {
+            return Ok(BTreeMap::new());
+        }
+        let (peers, _) = self.client.locate(self.user.clone()).timeout(self.timeout).await?;
+        let found = devices.others().filter_map(|device| {
+            let id = device.id.to_string();
+            let last = before.devices.get(&id);
+            let Some(peer) = peers.iter().find(|peer| device.sessions.contains(&peer.session)) else {
+                return Some((id, last?.clone()));
+            };
+            let offers = peer.offers.iter().copied().collect();
+            Some((id, Sighting::after(last, offers, peer.offers.len() >= MAX_OFFERS, system_clock()())))
+        });
+        Ok(found.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_that_is_not_announced_counts_only_if_it_is_too_old_for_that() {
+        let images = |ids: &[u128]| ids.iter().copied().map(ImageId).collect::<BTreeSet<_>>();
+        let before = Sighting { images: images(&[1, 3, 4]), ..Sighting::default() };
+        assert_eq!(Sighting::after(Some(&before), images(&[3, 5]), false, 0).images, images(&[3, 5]));
+        assert_eq!(Sighting::after(Some(&before), images(&[3, 5]), true, 0).images, images(&[1, 3, 5]));
+    }
+}
