@@ -81,6 +81,7 @@ impl Device {
     /// If the cluster refuses or does not answer, or the file cannot be written.
     pub async fn log_in(&self, user: &UserName, credential: &Credential) -> Result<PathBuf, UserError> {
         let session = self.start_session(user, credential).await?;
+        self.end_abandoned(user, &session).await?;
         self.home.store_session(user, &session)
     }
 

@@ -9,7 +9,7 @@ use veil_crypto::identity::{Password, SessionId};
 use veil_directory::{EndSession, EndSessions, Refusal};
 use veil_env::system_clock;
 use veil_types::UserName;
-use veil_user::{Device, Rekeyed, Repeated, UserError};
+use veil_user::{Device, LoggedIn, Rekeyed, Repeated, UserError};
 
 use crate::cli::{
     ClusterArgs,
@@ -131,6 +131,12 @@ pub(crate) async fn logout(args: LogoutArgs) -> anyhow::Result<()> {
     let count = match ended {
         // The session has already ended: it has expired, was ended from another device, or an earlier answer was lost.
         Err(ClientError::Refused(Refusal::NoSession)) => 0,
+        Err(error) if error.is_unanswered() && all => {
+            return Err(anyhow::Error::new(error).context(
+                "only the cluster can end all sessions; without --all, this device is logged out anyway",
+            ));
+        }
+        Err(error) if error.is_unanswered() => return log_out_here(&me, &who),
         ended => ended?,
     };
     me.home.forget_session(&me.user)?;
@@ -146,6 +152,18 @@ pub(crate) async fn logout(args: LogoutArgs) -> anyhow::Result<()> {
         warn_of_lost_device(&who, CAN_LOG_IN);
     }
     Ok(())
+}
+
+fn log_out_here(me: &LoggedIn, who: &UserArgs) -> anyhow::Result<()> {
+    me.abandon_session()?;
+    complain("the cluster does not answer, so it ends the session at your next login here, or within a week");
+    if me.queue().waiting().is_ok_and(|waiting| !waiting.is_empty()) {
+        complain("your queued changes, including revocations, are not in effect until you log in here again");
+    }
+    who.cluster.done(
+        format_args!("{} is logged out on this device", me.user),
+        json!({ "user": me.user.as_str(), "sessions_ended": 0 }),
+    )
 }
 
 /// List your sessions, or end some.

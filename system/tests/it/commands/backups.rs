@@ -132,6 +132,21 @@ fn a_login_repeats_the_changes_of_key_that_a_restore_has_undone() {
 }
 
 #[test]
+fn a_logout_needs_no_cluster_and_the_next_login_ends_its_session() {
+    let ended = with_a_cluster(
+        r#"stop
+        veil logout --all --home cy --timeout 1s && exit 1
+        veil logout --home cy --timeout 1s
+        start cluster
+        cy list && exit 1
+        cy login cy
+        cy sessions --json"#,
+    );
+    assert!(ended.out.contains("cy is logged out on this device"), "{ended:?}");
+    assert_eq!(ended.out.matches("this_device").count(), 1, "{ended:?}");
+}
+
+#[test]
 fn users_follow_a_cluster_to_a_new_authority_only_if_they_say_so() {
     let ended = with_a_cluster(
         r#"as_operator cluster directory dump -o dump.json --operator cluster/operator

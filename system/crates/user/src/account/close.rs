@@ -9,11 +9,12 @@ use veil_directory::{EndSessions, Refusal, RevokeInvitation, SetKeeperGroups, Se
 use veil_env::FileError;
 use veil_types::ImageId;
 
+use super::log_out::ABANDONED;
 use crate::{LoggedIn, UserError, keepers::KEEP_FOR, queue::AT_A_TIME};
 
 /// The extensions of a user's files in the folder `users`.
-const FILES: [&str; 8] =
-    ["device", KEEP_FOR, "answers.toml", "refused", "library", "key.next", "key", "session"];
+const FILES: [&str; 9] =
+    ["device", ABANDONED, KEEP_FOR, "answers.toml", "refused", "library", "key.next", "key", "session"];
 
 impl LoggedIn {
     /// [Withdraws](Self::withdraw) images. Those that are withdrawn already count as done.
