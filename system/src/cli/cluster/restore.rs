@@ -13,8 +13,16 @@ use anyhow::Context;
 use clap::Args;
 use futures_util::future::join_all;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
 use toml::Table;
+use tracing::{
+    Dispatch, Level,
+    instrument::WithSubscriber as _,
+    subscriber::{NoSubscriber, set_default},
+};
 use veil_client::Client;
 use veil_config::NodeConfig;
 use veil_crypto::identity::{Authority, CertificateRole, ClusterKeys, Validity};
@@ -157,7 +165,15 @@ async fn fill(
         secret::replace(&folder.join(DUMP), str::from_utf8(&archive.dump)?, secret::PRIVATE)?;
         return Ok(true);
     };
-    load(configs, &archive.keys, directory).await.map(|()| false)
+    let keys = archive.keys.clone();
+    spawn_blocking(move || {
+        // What these short-lived nodes log, such as a lost leader when they stop, would seem to be about the real ones.
+        let log = Dispatch::default();
+        let _quiet = (!tracing::enabled!(Level::INFO)).then(|| set_default(NoSubscriber::new()));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(Box::pin(load(configs, &keys, directory, log))).map(|()| false)
+    })
+    .await?
 }
 
 fn at_its_address(member: &Member) -> NodeAddresses {
@@ -221,7 +237,13 @@ fn keep_http(earlier: &Table, config: &mut Table) {
 }
 
 /// Runs the nodes in this process, connected by pipes instead of the network, until the directory is in their folders.
-async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: FullDump) -> anyhow::Result<()> {
+/// Warnings about the directory go to `log`.
+async fn load(
+    configs: Vec<NodeConfig>,
+    keys: &ClusterKeys,
+    directory: FullDump,
+    log: Dispatch,
+) -> anyhow::Result<()> {
     let network = Arc::new(Pipes::default());
     let mut nodes = Vec::new();
     for config in configs {
@@ -244,7 +266,7 @@ async fn load(configs: Vec<NodeConfig>, keys: &ClusterKeys, directory: FullDump)
     let client = Client::new(network, nodes.iter().map(|node| node.member().client.clone()).collect(), 1)?;
     let loaded = async {
         timeout(TIMEOUT, until_upgraded(&client)).await.context("the nodes have not formed a cluster")??;
-        load_dump(&client, directory, false, TIMEOUT).await?;
+        load_dump(&client, directory, false, TIMEOUT).with_subscriber(log).await?;
         timeout(TIMEOUT, catch_up(&client)).await.context("not all nodes have got the directory")?
     };
     let loaded = loaded.await;

@@ -75,14 +75,15 @@ fn a_device_repeats_what_the_backup_lacks_and_says_what_it_cannot() {
     let ended = with_a_cluster(
         r#"for name in gone newer newest; do { cat photo.png; echo $name; } > $name.png; done
         cy seal gone.png --for dora=2
-        veil cluster backup cluster -o backup.tar
+        veil cluster backup cluster -o backup.tar 2> log
         cy revoke photo.sealed.png dora; cy delete gone.sealed.png; cy seal newer.png --for dora=1
         cy revoke newer.sealed.png dora
         for n in 1 2; do { cat photo.png; echo $n; } | cy seal - -o trip$n.png --album Trip --for dora=1; done
         stop; veil cluster add-key cluster; start cluster
         as_operator cluster cluster rewrap --operator cluster/operator
         cy seal newest.png
-        stop; veil cluster restore backup.tar new; start new
+        stop; veil cluster restore backup.tar new 2>> log; start new
+        grep -E 'WARN|ERROR' log && exit 1
         cy login cy; as_operator new login dora
         mkdir again; cp newer.png again; cy seal again --for dora=1
         for name in photo gone newer; do as_operator new view $name.sealed.png -o seen.png && exit 1; done
