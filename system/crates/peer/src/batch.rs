@@ -145,17 +145,18 @@ impl Batch {
     /// If the library is not there, the cluster refuses or does not answer, or a file cannot be written.
     pub async fn seal(&self, me: &LoggedIn, photo: &Photo, title: &str) -> Result<Outcome, BatchError> {
         let _room = Self::room(photo.bytes().len() as u64).await;
-        Library::of(&me.home, &me.user)?;
-        let (request, withheld) = loop {
+        let library = Library::of(&me.home, &me.user)?;
+        let (request, withheld, _space) = loop {
             let before = me.sealed_before(photo, title);
             let plan = self.plan(me, photo, title).await?;
             if let Some(Sealed { image, .. }) = plan.reuse(me, photo, title).await? {
                 return Ok(Outcome { image, is_new: false, no_thumbnail: None, withheld: plan.withheld });
             }
+            let space = library.room_to_seal(photo.bytes())?;
             let request = me.begin_photo(plan.batch.new_image(me, title), photo).await?;
             // This may have waited for another call with the same photo.
             if me.sealed_before(photo, title) == before {
-                break (request, plan.withheld);
+                break (request, plan.withheld, space);
             }
             request.cancel();
         };
@@ -289,6 +290,7 @@ impl Batch {
         };
         let sealed = Sealed { image, png };
         if stored.is_none() || !library.has_extras(image, self.extras) {
+            let _space = library.room_to_seal(photo.bytes())?;
             self.store(me, &sealed, photo, &details.title).await?;
         }
         self.grant_missing(me, &details).await?;

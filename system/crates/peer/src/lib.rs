@@ -26,6 +26,7 @@ mod notices;
 pub(crate) mod own_key;
 mod receiving;
 mod reconcile;
+mod reserve;
 mod running;
 pub(crate) mod sending;
 mod session;

@@ -67,6 +67,7 @@ pub async fn offer(me: &LoggedIn, image: ImageId, file: Option<&[u8]>) -> Result
         SealedFile::read(file)
             .and_then(|file| file.block.verify(&cluster).map(drop))
             .map_err(UserError::from)?;
+        let _space = library.room_for(file.len()).map_err(UserError::from)?;
         library.put(image, &details.title, file).map_err(UserError::from)?;
     }
     Ok(details)

@@ -245,7 +245,7 @@ impl Prepared<'_> {
     async fn seal_as(self, me: &LoggedIn, batch: &Batch) -> anyhow::Result<Done> {
         let Self { path, photo, title, output, .. } = self;
         // Viewers would be notified of an image that they never get.
-        Library::of(&me.home, &me.user)?;
+        let _space = Library::of(&me.home, &me.user)?.room_to_seal(photo.bytes())?;
         let request = me.begin_photo(batch.new_image(me, &title), &photo).await;
         // This program may have waited for another one, which may have written the same file.
         let request = request.with_context(|| shown(path))?.unless(output.ensure_free())?;

@@ -19,6 +19,7 @@ mod permissions;
 mod pressure;
 mod rate;
 mod reconciling;
+mod reserve;
 mod restoring;
 mod sending;
 mod several;

@@ -15,6 +15,7 @@ use veil_env::FileError;
 use veil_types::ImageId;
 
 use super::{Library, thumbnails::write};
+use crate::reserve::Room;
 
 /// The folder for them, in the hidden folder.
 const FOLDER: &str = "fetched-thumbnails";
@@ -54,6 +55,7 @@ impl FetchedThumbnails {
     pub fn keep(&self, image: ImageId, picture: &[u8]) -> Result<(), FileError> {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
         made.map_err(FileError::at(&self.folder))?;
+        let _space = Room::claim(&self.folder, picture.len() as u64).map_err(FileError::at(&self.folder))?;
         write(&self.file(image), picture)?;
         self.make_room()
     }

@@ -1,10 +1,11 @@
 //! Puts images that the user has just sealed into the library.
 
 use veil_client::Sealed;
+use veil_env::FileError;
 use veil_types::ImageId;
 use veil_user::{LoggedIn, UserError};
 
-use crate::{Audience, Library};
+use crate::{Audience, Library, reserve::Room};
 
 /// What is kept in addition to the sealed file of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -76,6 +77,18 @@ pub fn store_sealed(
 }
 
 impl Library {
+    /// Claims space for a photo before it is sealed. Afterwards, refusing its file would lose the only copy.
+    #[doc(hidden)]
+    pub fn room_to_seal(&self, photo: &[u8]) -> Result<Room, UserError> {
+        // An estimate for the standard cover, with a thumbnail and the original.
+        Ok(self.room_for((1 << 20) + 6 * photo.len())?)
+    }
+
+    /// Claims space for so many bytes.
+    pub(crate) fn room_for(&self, bytes: usize) -> Result<Room, FileError> {
+        Room::claim(&self.folder, bytes as u64).map_err(FileError::at(&self.folder))
+    }
+
     /// Whether all of these are here for an image.
     pub(crate) fn has_extras(&self, image: ImageId, Extras { thumbnail, original }: Extras) -> bool {
         let has_thumbnail = match thumbnail {

@@ -432,11 +432,9 @@ impl Source for Dialled {
     }
 
     fn admits(&self, length: u64) -> bool {
-        let Ticket { image, owner, fetcher, may_view, .. } = &self.ticket;
+        let Ticket { image, owner, fetcher, .. } = &self.ticket;
         owner == fetcher
-            || self.downloads.quota.as_ref().is_none_or(|quota| {
-                (*may_view || quota.has_spare_disk(length)) && quota.admit(*image, owner, length)
-            })
+            || self.downloads.quota.as_ref().is_none_or(|quota| quota.admit(*image, owner, length))
     }
 
     fn keep(&self, connection: Connection) {

@@ -9,8 +9,6 @@ use crate::live_library::LiveLibrary;
 
 /// The default for each owner, bytes.
 pub const DEFAULT_QUOTA: u64 = 50 << 30;
-/// What a keeper leaves free, bytes, or a twentieth of a smaller disk.
-const FREE: u64 = 1 << 30;
 /// How many refused images are remembered: the newest.
 const REMEMBERED: usize = 100_000;
 
@@ -48,16 +46,6 @@ impl Quota {
             refused.insert(image, length);
         }
         fits
-    }
-
-    /// Whether the disk can spare this much for a file that is only kept for others, however many they are.
-    pub fn has_spare_disk(&self, length: u64) -> bool {
-        // Not every file system tells its size.
-        let disk = rustix::fs::statvfs(self.library.library().folder()).ok().filter(|disk| disk.f_blocks > 0);
-        disk.is_none_or(|disk| {
-            let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
-            bytes(disk.f_bavail) >= length + FREE.min(bytes(disk.f_blocks) / 20)
-        })
     }
 
     pub fn release(&self, image: ImageId) {

@@ -104,7 +104,11 @@ impl Download<'_> {
     }
 
     fn admit(&self, length: u64) -> Result<u64, Ended> {
-        if self.source.admits(length) { Ok(length) } else { Err(Ended::File(PartialError::Full)) }
+        if !self.source.admits(length) {
+            return Err(Ended::File(PartialError::Full));
+        }
+        self.partial.claim_room(length).map_err(Ended::File)?;
+        Ok(length)
     }
 
     /// Receives these pieces.

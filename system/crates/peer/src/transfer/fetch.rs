@@ -238,7 +238,12 @@ async fn ask_all(
         tokio::select! {
             Some((source, before, ended)) = running.next() => match ended {
                 Ok(()) => {}
-                Err(Ended::File(error)) => return Err(error.into()),
+                Err(Ended::File(error)) => {
+                    // A file that was refused leaves nothing behind.
+                    drop(running);
+                    give_up(partial, failures).await;
+                    return Err(error.into());
+                }
                 Err(Ended::Source(error)) => {
                     // A source that delivers something each time will eventually have delivered everything.
                     if error.is_break() && partial.delivered()[source] > before {

@@ -293,6 +293,8 @@ impl WatchedFolder {
             self.report_sealed(found, &photo, image, title);
             return Ok(());
         }
+        let _space =
+            self.live_library.library().room_to_seal(&original).map_err(|error| with_causes(&error))?;
         let image = plan.batch.new_image(&self.me, &title);
         let mut noted = match begun {
             Some(Begun { request, .. }) => NotedSeal { request, again: true },

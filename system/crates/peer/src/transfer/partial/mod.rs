@@ -32,6 +32,7 @@ use veil_types::ImageId;
 use veil_user::{CopyError, SealedCopy};
 
 use super::{PIECE_LEN, piece_bytes};
+use crate::reserve::Room;
 
 /// Why a received file cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -102,6 +103,7 @@ pub struct PartialFile {
     /// Held while the file is compared with a description.
     describing: Mutex<()>,
     state: Mutex<State>,
+    room: Mutex<Option<Room>>,
     /// Notified when the last missing piece was written.
     whole: Notify,
 }
@@ -142,6 +144,7 @@ impl PartialFile {
             is_open: RwLock::new(true),
             describing: Mutex::new(()),
             state: Mutex::new(state),
+            room: Mutex::default(),
             whole: Notify::new(),
             part,
             info,
@@ -150,6 +153,16 @@ impl PartialFile {
             partial.compare(known)?;
         }
         Ok(partial)
+    }
+
+    /// Claims the disk space that a file of this length still needs.
+    pub fn claim_room(&self, length: u64) -> Result<(), PartialError> {
+        let missing = length.saturating_sub(self.progress().map_or(0, |(verified, _)| verified));
+        let mut room = self.room.lock();
+        // The claim for another source must not count twice.
+        *room = None;
+        *room = Some(Room::claim(folder_of(&self.path), missing).map_err(PartialError::Io)?);
+        Ok(())
     }
 
     /// Uses a source's description of the file. Returns `false` if it describes another file than before.
