@@ -166,3 +166,38 @@ proptest! {
         scene.take();
     }
 }
+
+/// A source whose first connection has served a request before, and is dead.
+struct Forgotten(Arc<dyn Source>, parking_lot::Mutex<Option<Connection>>);
+
+impl Source for Forgotten {
+    fn name(&self) -> &str {
+        "forgotten"
+    }
+
+    fn connect(&self) -> BoxFuture<'_, Result<Connection, SourceError>> {
+        match self.1.lock().take() {
+            Some(dead) => Box::pin(std::future::ready(Ok(dead))),
+            None => self.0.connect(),
+        }
+    }
+}
+
+#[test]
+fn an_idle_connection_that_has_died_does_not_fail_a_fetch() {
+    let scene = Scene::small();
+    run(async {
+        let ((near, mut router), mut far) = (duplex(64 << 10), served(Ok(scene.holding.clone())));
+        let using = async {
+            let mut connection = Connection::open(Box::new(near), TIMEOUT).await.unwrap();
+            connection.thumbnail(IMAGE, scene.wanted().permit).await.unwrap_err();
+            connection
+        };
+        let dead = tokio::select! {
+            used = using => used,
+            ended = tokio::io::copy_bidirectional(&mut router, &mut far) => panic!("{ended:?}"),
+        };
+        scene.fetch(&[Arc::new(Forgotten(honest(&scene.holding), Some(dead).into()))]).await.unwrap();
+    });
+    scene.take();
+}
