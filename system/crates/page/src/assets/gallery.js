@@ -76,7 +76,7 @@ async function openForm(dialog, heading, error = "") {
   const contacts = find(".contacts", dialog);
   if (!contacts) return;
   find("[name=whom]", dialog).focus();
-  const names = await fetch("contacts").then((answer) => answer.json()).catch(() => []);
+  const names = await load("contacts", 15000).then((answer) => answer.json()).catch(() => []);
   const listed = all("input", contacts).map((box) => box.value);
   for (const name of names.filter((one) => !listed.includes(one))) {
     contacts.append(make("label"));

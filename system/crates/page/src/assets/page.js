@@ -23,9 +23,24 @@ function say(text, stays = false) {
   if (text && !stays) fading = setTimeout(() => say(""), SHOWN_MS);
 }
 
+/** Fetches something, again if no answer begins in time: only that makes a browser close a dead connection. */
+async function load(address, timeoutMs, headers) {
+  for (; ; timeoutMs *= 1.5) {
+    const attempt = new AbortController();
+    const timer = setTimeout(() => attempt.abort(), timeoutMs);
+    try {
+      return await fetch(address, { headers, signal: attempt.signal });
+    } catch (error) {
+      if (!attempt.signal.aborted) throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
 /** Fails unless the peer answers that has drawn this page. Once it has ended, any program can get its port. */
 async function ensurePeer() {
-  const answer = await fetch("peer").catch(() => undefined);
+  const answer = await load("peer", 500).catch(() => undefined);
   if (!answer?.ok || (await answer.text()) !== meta("peer")) throw new Error(word("script.lost"));
 }
 
@@ -153,7 +168,7 @@ async function refresh() {
   isOutdated = false;
   const number = ++fetches;
   // For this, the peer does not ask the cluster again for everything.
-  const asked = fetch(location.href, { headers: { "X-Veil-Update": "1" } });
+  const asked = load(location.href, 15000, { "X-Veil-Update": "1" });
   const text = await asked.then((answer) => answer.text()).catch(() => "");
   // The user may have begun something meanwhile.
   if (isBusy()) isOutdated = true;
@@ -289,7 +304,19 @@ function notify(text) {
   });
 }
 
-let events;
+let events, watchdog;
+
+/** The peer sends an event at least every ten seconds. After a longer silence, the connection is replaced. */
+function expectEvent() {
+  clearTimeout(watchdog);
+  watchdog = setTimeout(async () => {
+    // This clears away the other dead connections.
+    if (events) await ensurePeer().catch(() => {});
+    events?.close();
+    events = undefined;
+    listen();
+  }, 15000);
+}
 
 /** Listens while the page is seen: browsers allow few connections to one server. */
 function listen() {
@@ -300,6 +327,8 @@ function listen() {
   }
   if (!isNeeded || events) return;
   events = new EventSource("events");
+  expectEvent();
+  for (const kind of ["change", "notices", "silence", "progress"]) events.addEventListener(kind, expectEvent);
   events.addEventListener("change", refreshSoon);
   events.addEventListener("notices", (event) => { if (notifies) notify(event.data); });
   // Whoever does not look at the page need not be shown what is new.

@@ -169,3 +169,21 @@ async fn a_page_goes_on_updating_after_enter_and_beside_an_invitation() {
     text(&browser, "#invitation", |text| text == invitation).await;
     browser.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn a_request_that_is_never_answered_is_given_up_and_repeated() {
+    let Some(driver) = Driver::start() else { return };
+    let scene = Scene::new();
+    let (_anna, browser) = (Peer::start(&scene, "anna", &[]), driver.browser(&[]).await);
+    open(&browser, &scene, "anna").await;
+    let script = "
+        const working = fetch;
+        window.fetch = (_, { signal }) => new Promise((_, fail) => { signal.onabort = fail; });
+        const asked = ensurePeer();
+        window.fetch = working;
+        await asked;
+        return true;
+    ";
+    assert_eq!(run(&browser, script).await, json!(true));
+    browser.close().await.unwrap();
+}
