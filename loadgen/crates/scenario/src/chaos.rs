@@ -84,6 +84,7 @@ impl Cluster {
         let mut dice = Dice::new(rng);
         dice.nodes = self.nodes;
         dice.has_real_nodes = self.driver != crate::Driver::Simulated;
+        dice.includes_clients = crate::SystemProperties::of(self.system).includes_client;
         kind.draw(&mut dice);
     }
 }

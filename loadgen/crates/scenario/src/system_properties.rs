@@ -46,6 +46,8 @@ properties! {
     works_behind_proxy: Veil | Etcd | MariaDb | Galera,
     /// A node that has lost its data gets it back without commands from the scenario.
     restores_lost_data: Veil,
+    /// The load uses the client that its users have, so the faults of that client are the system's.
+    includes_client: Veil,
     /// The default limits and sample sizes of a comparison are known to suit it.
     has_known_noise: Veil | Etcd | MariaDb | Galera,
     /// Its name tells a reader which program ran.

@@ -48,7 +48,7 @@ fn a_load_that_ends_soon_after_a_silent_drop_cannot_show_that_the_system_is_stuc
     for (reset, verdict) in [(true, Verdict::Fail), (false, Verdict::Inconclusive)] {
         let mut run = changed(15.0, fail);
         run.history.operations.iter_mut().filter(|o| o.due_s() > 15.0).for_each(fail);
-        run.scenario.faults[0].kind = DropConnections { reset }.into();
+        run.scenario.faults[0].kind = DropConnections { reset, ..DropConnections::default() }.into();
         assert_eq!(assess(&run).judgement.verdict, verdict);
     }
 }

@@ -7,7 +7,7 @@ use loadgen_scenario::{
     Cluster, Fault,
     Target::{self, Others, Same},
     Trigger,
-    fault::{Clock, Cut, FaultKind, Link, Partition, Reach},
+    fault::{Clock, Cut, DropConnections, FaultKind, Link, Partition, Reach},
 };
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -243,6 +243,14 @@ pub(super) fn repair_disks(episode: &mut Episode) -> Option<()> {
     let leader = episode.leader();
     episode.now(&["disk_error"], leader, MEDIUM)?;
     episode.then((Heal, 2.0..3.0), &["disk_full"], Same, MEDIUM)
+}
+
+/// All connections die silently, as when a router restarts. The load goes on for long enough to show who is stuck.
+pub(super) fn forget_connections(episode: &mut Episode) -> Option<()> {
+    episode.among(&["drop_connections"])?;
+    let length = Duration::from_secs(10).div_duration_f64(episode.election).max(LONG.end);
+    episode.push((Injection, AT_ONCE), &DropConnections::default().into(), ALL, length..length + 0.01);
+    Some(())
 }
 
 /// All nodes crash during or after a time without disk space.

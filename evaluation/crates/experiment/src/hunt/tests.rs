@@ -359,3 +359,13 @@ fn every_type_is_tried_within_a_few_minutes() {
     let tried = BTreeSet::from_iter(runs.iter().flat_map(|run| &run.faults).map(|fault| fault.kind.name()));
     assert_eq!(tried, kinds.iter().map(|kind| kind.name()).collect());
 }
+
+#[test]
+fn one_run_only_drops_all_connections_silently_and_those_of_veils_clients_too() {
+    for (base, includes_clients) in [(parse(""), true), (custom(3, ""), false)] {
+        let silent = loadgen_scenario::fault::DropConnections { reset: false, includes_clients };
+        assert!(draw(base, Settings::default()).iter().any(|drawn| {
+            matches!(&drawn.faults[..], [only] if only.target == Target::All && only.kind.downcast() == Some(&silent))
+        }));
+    }
+}

@@ -99,13 +99,15 @@ pub struct Dice<'a> {
     pub(crate) nodes: u32,
     /// Rules out the settings that only a simulation supports.
     pub(crate) has_real_nodes: bool,
+    /// Whether the clients are part of the system.
+    pub(crate) includes_clients: bool,
 }
 
 impl<'a> Dice<'a> {
     /// Starts drawing the settings of the next fault.
     pub fn new(rng: &'a mut dyn Rng) -> Self {
         let cut = Cut::ALL[rng.random_range(0..Cut::ALL.len())];
-        Self { rng, cut, nodes: 0, has_real_nodes: false }
+        Self { rng, cut, nodes: 0, has_real_nodes: false, includes_clients: false }
     }
 
     /// One of these values, all equally likely.

@@ -9,7 +9,7 @@ use std::{
 
 use loadgen_scenario::{
     Arrival, Edit, Fault, Implied, Inventory, OperationKind, Scenario, ScenarioChange, ScenarioError, Stage,
-    Target,
+    SystemProperties, Target,
     custom::{Ending, ModelSpec, Route, Source},
     fault::{Capability, FaultKind},
 };
@@ -334,6 +334,14 @@ impl Planner {
             // It runs alone, and measures the pace.
             self.deck.push(episode::blackout);
             return self.fill(&kinds, self.settings.length.unwrap_or_default());
+        }
+        // A later restart or reset would hide a dead connection. With its clients, a system has many more.
+        let turn = if SystemProperties::of(self.base.cluster.system).includes_client { 2 } else { 13 };
+        if self.count % ROUND == turn && !self.settings.is_random {
+            let faults = self.repeat(episode::forget_connections, &kinds, Duration::ZERO);
+            if !faults.is_empty() {
+                return faults;
+            }
         }
         match self.count % ROUND {
             // It has a run of its own, because a later restart would cure a node that is stuck.

@@ -11,6 +11,7 @@ use veil_types::NodeId;
 
 use super::probe::{self, both_ways};
 use crate::{
+    SystemProperties,
     fault::{Definition, Dice, Effect, FaultFuture, FaultKey, Healthy},
     keys::format::*,
 };
@@ -23,12 +24,15 @@ const DETECTION: Duration = Duration::from_secs(10);
 pub struct DropConnections {
     /// Whether both ends get a reset. Otherwise nothing arrives any more, even after the heal.
     pub reset: bool,
+    /// Whether the clients are part of the system, and are treated like its nodes.
+    pub includes_clients: bool,
 }
 
 impl DropConnections {
     fn between(self, node: NodeId, others: &[NodeId]) -> Dropping {
         Dropping {
             node,
+            frees_clients: !self.reset && others.contains(&OUTSIDE),
             others: others.iter().filter(|other| **other != node).map(|other| (*other, self.reset)).collect(),
         }
     }
@@ -49,13 +53,18 @@ impl Definition for DropConnections {
 
     fn effect(&self, nodes: &[NodeId], node: NodeId) -> Box<dyn Effect> {
         let mut dropping = self.between(node, nodes);
-        // The stale connections of the load generator would be charged to the system.
-        dropping.others.push((OUTSIDE, true));
+        // The stale connections of any other client would be charged to the system.
+        dropping.others.push((OUTSIDE, self.reset || !self.includes_clients));
         Box::new(dropping)
     }
 
     fn effect_between(&self, node: NodeId, others: &[NodeId]) -> Option<Box<dyn Effect>> {
         Some(Box::new(self.between(node, others)))
+    }
+
+    fn resolve(&mut self, cluster: &crate::Cluster) -> Result<(), (String, String)> {
+        self.includes_clients = SystemProperties::of(cluster.system).includes_client;
+        Ok(())
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
@@ -65,6 +74,7 @@ impl Definition for DropConnections {
 
     fn draw(&mut self, dice: &mut Dice) {
         self.reset = dice.among([false, false, true]);
+        self.includes_clients = dice.includes_clients;
     }
 
     fn link_needs(&self) -> LinkNeeds {
@@ -89,6 +99,8 @@ struct Dropping {
     node: NodeId,
     /// Each with whether its connections are reset.
     others: Vec<(NodeId, bool)>,
+    /// Whether the heal resets the connections of clients.
+    frees_clients: bool,
 }
 
 impl Effect for Dropping {
@@ -110,7 +122,7 @@ impl Effect for Dropping {
     /// Frees the clients, because the run's probes and final reads are among them.
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         Box::pin(async move {
-            if self.others.contains(&(OUTSIDE, false)) {
+            if self.frees_clients {
                 cluster.drop_connections((self.node, OUTSIDE), true).await?;
             }
             Ok(())
