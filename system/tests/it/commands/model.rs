@@ -1,7 +1,10 @@
-//! Invariants 20 and 21 for random sequences of users' actions: after each step, who can open what equals a small model, and
+//! Invariants 20, 21 and 23 for random sequences of users' actions: after each step, who can open what equals a small model, and
 //! what the owner was told.
 //!
-//! `SEEDS=0..50 STEPS=100 cargo test -p veil --test it commands::model` runs it for longer.
+//! `SEEDS=0..50 STEPS=100 cargo test -p veil --test it commands::model -- --include-ignored` runs it for longer.
+
+mod healing;
+mod router;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,6 +17,7 @@ use rand::{RngExt as _, SeedableRng as _, seq::IteratorRandom as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
+use self::{healing::Peer, router::Router};
 use super::scene::{Ended, VEIL};
 
 const VIEWERS: [&str; 2] = ["ben", "carl"];
@@ -23,6 +27,8 @@ const FORMATS: [&str; 5] = ["webp", "jpg", "gif", "png", "tiff"];
 /// The report after a restore names no more than this.
 const MAX_PHOTOS: usize = 10;
 const DESKTOP: &str = "desktop";
+/// The user who invites the others.
+const HOST: &str = "host";
 
 type Name = &'static str;
 
@@ -136,6 +142,9 @@ struct Trial {
     /// The first client port.
     port: u16,
     nodes: Vec<Child>,
+    router: Router,
+    /// By their home folders.
+    peers: BTreeMap<String, Peer>,
     model: Model,
     backup: Option<Model>,
     /// The id of each photo that was ever sealed.
@@ -157,9 +166,12 @@ fn grant_option(whom: Name) -> String {
 
 impl Trial {
     fn new() -> Self {
+        let port = test_support::ports::reserve().parse().unwrap();
         let mut trial = Self {
             folder: tempfile::tempdir().unwrap(),
-            port: test_support::ports::reserve().parse().unwrap(),
+            port,
+            router: Router::new(port),
+            peers: BTreeMap::new(),
             nodes: Vec::new(),
             model: Model::default(),
             backup: None,
@@ -172,16 +184,23 @@ impl Trial {
         trial.done("", "cluster init cluster");
         for id in 1..=3 {
             let config = trial.folder.path().join(format!("cluster/n{id}/node.toml"));
-            let mut text = fs::read_to_string(&config).unwrap();
+            let text = fs::read_to_string(&config).unwrap();
+            let (own, members) = text.split_once("[[member]]").unwrap();
+            let members = members.replace("127.0.0.1:71", &format!("{}:71", trial.router.host));
+            let mut text = format!("{own}[[member]]{members}");
             for offset in [0, 1, 2, 100, 101, 102] {
-                text = text.replace(&format!(":{}", 7101 + offset), &format!(":{}", trial.port + offset));
+                text = text.replace(
+                    &format!("127.0.0.1:{}", 7101 + offset),
+                    &format!("127.0.0.1:{}", port + offset),
+                );
             }
             fs::write(config, text).unwrap();
         }
         RgbImage::new(256, 128).save(trial.folder.path().join("cover.png")).unwrap();
         trial.start();
+        trial.done(HOST, "register host --no-password");
         for (home, user) in [(DESKTOP, "anna"), ("ben", "ben"), ("carl", "carl")] {
-            trial.done(home, &format!("register {user} --no-password"));
+            trial.join(home, user);
         }
         trial.anna("group create family");
         trial
@@ -191,10 +210,12 @@ impl Trial {
         let mut command = Command::new(VEIL);
         command.args(line.split(' ')).current_dir(&self.folder).env_clear().stdin(Stdio::null());
         if !home.is_empty() {
-            command.args(["--home", home, "--timeout", "60s", "--json"]);
+            command.args(["--home", home, "--json"]);
+            if !line.contains("--timeout") {
+                command.args(["--timeout", "60s"]);
+            }
         }
-        // A laptop has joined by a code.
-        if !home.is_empty() && !home.starts_with("laptop") {
+        if home == HOST {
             command.env("VEIL_NODES", format!("127.0.0.1:{}", self.port)).env("VEIL_CA", "cluster/ca.pem");
         }
         command
@@ -212,6 +233,16 @@ impl Trial {
 
     fn anna(&self, line: &str) -> Value {
         self.done(&self.devices[0], line)
+    }
+
+    /// Registers a user or logs them in, at the cluster's present address.
+    fn join(&self, home: &str, user: &str) {
+        self.done(HOST, "login host");
+        let invited = self.done(HOST, "invite");
+        self.done(
+            home,
+            &format!("join {} {user} --no-password --as home", invited["invitation"].as_str().unwrap()),
+        );
     }
 
     fn start(&mut self) {
@@ -356,7 +387,7 @@ impl Trial {
             self.locked_out.push(laptop);
             self.assert_locked_out();
         } else {
-            self.done(&laptop, &format!("join {}", self.anna("pair")["code"].as_str().unwrap()));
+            self.done(&laptop, &format!("join {} --as home", self.anna("pair")["code"].as_str().unwrap()));
             self.devices.insert(0, laptop);
         }
     }
@@ -369,31 +400,33 @@ impl Trial {
         }
     }
 
-    /// The model becomes that of the backup, changed by nothing but what Anna is told.
-    fn restore(&mut self) {
+    fn restore_nodes(&mut self) {
         self.stop();
         fs::remove_dir_all(self.folder.path().join("cluster")).unwrap();
-        self.done("", "cluster restore backup.tar cluster");
+        self.done("", &format!("cluster restore backup.tar cluster --published-host {}", self.router.host));
         self.start();
         self.model = self.backup.clone().unwrap();
+    }
+
+    /// The model becomes that of the backup, changed by nothing but what Anna is told.
+    fn restore(&mut self) {
+        self.restore_nodes();
         // The desktop first: it has the key of the backup. Again at the end, for photos that the laptop has registered.
         self.devices.sort();
         for device in [&self.devices[..], &self.devices[..1]].concat() {
             let ended = self.run(&device, "login anna");
             assert_eq!(ended.code, Some(0), "{device}: {ended:?}");
-            print!("{}", ended.err);
-            for line in ended.err.lines() {
-                let album = line.split('"').nth(1).map(|album| format!("{album} › ")).unwrap_or_default();
-                for (heading, items) in line.split("; ").filter_map(|list| list.rsplit_once(": ")) {
-                    items.split(", ").for_each(|item| self.believe(heading, &format!("{album}{item}")));
-                }
-            }
+            self.believe_report(&ended.err);
         }
         for viewer in VIEWERS {
             self.done(viewer, &format!("login {viewer}"));
         }
         self.assert_locked_out();
-        for promise in self.promises.keys() {
+        assert_eq!(self.broken_promise(), None, "{:?}", self.model);
+    }
+
+    fn broken_promise(&self) -> Option<&Promise> {
+        self.promises.keys().find(|promise| {
             let photos = &self.model.photos;
             let is_kept = match promise {
                 Promise::Exists(photo) => photos.contains_key(photo),
@@ -403,7 +436,17 @@ impl Trial {
                 }
                 Promise::Removed(viewer) => !self.model.members.contains(viewer),
             };
-            assert!(is_kept, "{promise:?} is undone: {:?}", self.model);
+            !is_kept
+        })
+    }
+
+    fn believe_report(&mut self, report: &str) {
+        print!("{report}");
+        for line in report.lines() {
+            let album = line.split('"').nth(1).map(|album| format!("{album} › ")).unwrap_or_default();
+            for (heading, items) in line.split("; ").filter_map(|list| list.rsplit_once(": ")) {
+                items.split(", ").for_each(|item| self.believe(heading, &format!("{album}{item}")));
+            }
         }
     }
 
@@ -461,6 +504,7 @@ impl Trial {
 
 impl Drop for Trial {
     fn drop(&mut self) {
+        self.peers.clear();
         self.stop();
     }
 }
@@ -481,15 +525,23 @@ const OPENING: [Action; 12] = [
     Action::View { photo: 0, viewer: "ben" },
 ];
 
-#[test]
-fn who_can_open_a_photo_is_what_its_owner_was_told() {
+fn seeds() -> impl Iterator<Item = (u64, ChaCha8Rng)> {
     let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..1".to_owned());
     let (first, end) = seeds.split_once("..").expect("SEEDS is a range, such as 0..50");
-    let steps: u32 = std::env::var("STEPS").map_or(25, |steps| steps.parse().unwrap());
-    for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
+    (first.parse().unwrap()..end.parse().unwrap()).map(|seed: u64| {
         println!("seed {seed}");
+        (seed, ChaCha8Rng::seed_from_u64(seed))
+    })
+}
+
+fn steps() -> u32 {
+    std::env::var("STEPS").map_or(25, |steps| steps.parse().unwrap())
+}
+
+#[test]
+fn who_can_open_a_photo_is_what_its_owner_was_told() {
+    for (seed, mut rng) in seeds() {
         let mut trial = Trial::new();
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         if seed == 0 {
             OPENING.into_iter().for_each(|action| trial.step(action));
             // Whether a backup restores must not depend on a race.
@@ -497,7 +549,7 @@ fn who_can_open_a_photo_is_what_its_owner_was_told() {
                 trial.done("", &format!("cluster restore backup.tar again{number}"));
             }
         }
-        for _ in 0..steps {
+        for _ in 0..steps() {
             trial.step(Action::random(&mut rng, &trial.model));
         }
     }
