@@ -148,6 +148,21 @@ fn linearizable_reads_of_etcd_are_found_to_be_right() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn plain_puts_to_etcd_are_linearizable_when_its_leader_is_paused() {
+    if !is_installed("etcd") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let load = "request_ids = false\nclients = 4\ntimeout = '10s'\nmix = { grant = 1, discover = 1 }\n\
+                stages = [{ for = '8s', rate = 20 }]";
+    let pause = "[[fault]]\nat = '1s'\ndo = 'pause'\ntarget = 'leader'\nheal = '3s'";
+    let (output, summary) = run(folder.path(), "system = 'etcd'", load, pause);
+    assert_eq!(output.status.code(), Some(0), "{summary:#}");
+    assert_eq!(result(&summary, "linearizable"), "pass", "{summary:#}");
+}
+
+#[test]
 fn a_server_that_is_not_installed_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_evaluation"))

@@ -224,7 +224,7 @@ pub struct Load {
 
 convert!(Load = loadgen_scenario::Load {
     clients, generators, from, arrival, max_in_flight, timeout, stages, images, multicast; mix
-} + { flows: BTreeMap::new() });
+} + { flows: BTreeMap::new(), request_ids: true });
 
 impl Load {
     /// The maximum number of load generators.

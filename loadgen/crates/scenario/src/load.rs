@@ -33,6 +33,8 @@ pub struct Load {
     pub images: Images,
     /// Whether users ask all nodes at once, instead of only the leader.
     pub multicast: bool,
+    /// Whether every write has a request ID, so that it can be retried.
+    pub request_ids: bool,
     /// The operations of the mix that are flows.
     pub flows: BTreeMap<OperationId, FlowLoad>,
 }

@@ -32,6 +32,8 @@ properties! {
     has_tls: Veil,
     /// A user can ask all its nodes at once.
     has_multicast: Veil,
+    /// It takes writes without a request ID.
+    has_plain_writes: Etcd,
     /// `[client]` says how its nodes are reached, and how that is secured.
     has_own_client: Custom,
     /// Its scenario may contain passwords and tokens.

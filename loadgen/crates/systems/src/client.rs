@@ -62,9 +62,11 @@ impl StoreClient {
         let first = leader.map_or(op, |leader| leader - 1);
         let (mut doubt, mut reason) = (None, "there was no time left".to_owned());
         let mut timeouts = 0;
+        let is_idempotent = self.store.is_idempotent(call);
         for number in 0.. {
             let node = first.wrapping_add(number) % self.nodes + 1;
             let until = deadline.min(Instant::now() + ATTEMPT * (1 << (timeouts / self.nodes)));
+            let until = if is_idempotent { until } else { deadline };
             match timeout_at(until, self.store.attempt(node, op, call)).await {
                 Ok(Ok(outcome)) => return outcome,
                 Ok(Err(AttemptError::NotDone(why))) => reason = format!("n{node}: {why}"),
@@ -74,7 +76,7 @@ impl StoreClient {
                     doubt = Some(format!("n{node} has not answered in time"));
                 }
             }
-            if Instant::now() + PAUSE >= deadline {
+            if Instant::now() + PAUSE >= deadline || (doubt.is_some() && !is_idempotent) {
                 break;
             }
             sleep(PAUSE).await;

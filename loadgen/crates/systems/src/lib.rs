@@ -42,6 +42,11 @@ pub trait Store: NodeStates {
         call: &'a Call,
     ) -> BoxFuture<'a, Result<Outcome, AttemptError>>;
 
+    /// Whether an attempt may be repeated although its outcome is unknown.
+    fn is_idempotent(&self, _call: &Call) -> bool {
+        true
+    }
+
     /// Whether any node can answer this without the leader.
     fn answers_alone(&self, call: &Call) -> bool;
 
@@ -119,9 +124,22 @@ pub fn connect(
     network: Arc<dyn Network>,
     nodes: &[String],
 ) -> Result<Option<Arc<dyn Store>>, SystemError> {
+    connect_with(system, true, network, nodes)
+}
+
+/// The same, with the setting `load.request_ids`.
+///
+/// # Errors
+/// As for [`connect`].
+pub fn connect_with(
+    system: System,
+    request_ids: bool,
+    network: Arc<dyn Network>,
+    nodes: &[String],
+) -> Result<Option<Arc<dyn Store>>, SystemError> {
     Ok(match system {
         System::Veil | System::Custom => None,
-        System::Etcd(settings) => Some(Arc::new(etcd::Etcd::new(settings, network, nodes))),
+        System::Etcd(settings) => Some(Arc::new(etcd::Etcd::new(settings, request_ids, network, nodes))),
         #[cfg(feature = "sql")]
         System::MariaDb(settings) => {
             let address = nodes.first().map_or("", String::as_str);

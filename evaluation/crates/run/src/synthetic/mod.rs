@@ -128,6 +128,7 @@ pub fn scenario(stages: Vec<Stage>, faults: Vec<Fault>) -> Scenario {
             })),
             images: Images::Photos,
             multicast: false,
+            request_ids: true,
         },
         faults,
         chaos: None,

@@ -39,6 +39,8 @@ table! {
         images: Images = text().read(images).or("photos") => written_images(&load.images);
         /// ask [all nodes at once](../internals/protocol.md#retries)
         multicast: bool = flag().or_omitted(false) => load.multicast;
+        /// with `false`, etcd gets `grant` and `revoke` as [plain puts](../testing/external-systems.md#operations)
+        request_ids: bool = flag().or_omitted(true) => load.request_ids;
     }
 }
 
@@ -74,6 +76,7 @@ pub(super) fn read(keys: &LoadKeys, custom: Option<&Custom>) -> Result<Load, Inv
         mix: custom.map_or_else(|| mix::mix(keys), |custom| mix::custom(keys, custom))?,
         images: keys.images()?,
         multicast: keys.multicast()?,
+        request_ids: keys.request_ids()?,
         flows,
     };
     if let Err(SplitError { generators, expected }) = load.can_be_split(load.generators) {

@@ -124,6 +124,10 @@ pub(crate) fn suits_load(system: System, load: &Load, section: &Section) -> Resu
         let wrong = format!("true cannot be combined with system = \"{}\"", system.name());
         return Err(section.invalid("multicast", wrong, "false: its users ask one node at a time"));
     }
+    if !load.request_ids && !SystemProperties::of(system).has_plain_writes {
+        let wrong = format!("false cannot be combined with system = \"{}\"", system.name());
+        return Err(section.invalid("request_ids", wrong, "true, or system = \"etcd\""));
+    }
     let mut asked = load.mix.iter().filter(|(_, weight)| **weight > 0).filter_map(|(id, _)| id.built_in());
     match asked.find(|kind| SystemProperties::of(system).keeps_directory && !system.offers(*kind)) {
         Some(kind) => {

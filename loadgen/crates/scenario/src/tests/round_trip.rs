@@ -71,6 +71,7 @@ fn load() -> impl Strategy<Value = Load> {
                 mix: mix.into_iter().map(|(kind, weight)| (kind.into(), weight)).collect(),
                 images,
                 multicast,
+                request_ids: true,
             }
         },
     )

@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! | --- | --- |
-//! | `answer/<request>` | the answer to a request that was carried out |
+//! | `answer/<session>` | the answer to the session's last write |
 //! | `grant/<viewer>/<image>` | the views left, or `own` for the owner |
 //! | `image/<image>` | the owner, and the hash of the original |
 //! | `used/<viewer>/<image>` | the views used |
@@ -12,6 +12,7 @@
 
 mod channel;
 mod message;
+mod sessions;
 
 use std::{collections::BTreeMap, str::FromStr, sync::Arc};
 
@@ -27,11 +28,13 @@ use veil_types::{ImageId, Member, NodeId};
 use self::{
     channel::Channel,
     message::{Fields, Message},
+    sessions::{Session, Sessions},
 };
 use crate::{AttemptError, Held, LINES, Store, SystemError, no_grant, ports};
 
 /// Methods of etcd.
 const TXN: &str = "etcdserverpb.KV/Txn";
+const PUT: &str = "etcdserverpb.KV/Put";
 const RANGE: &str = "etcdserverpb.KV/Range";
 const STATUS: &str = "etcdserverpb.Maintenance/Status";
 
@@ -93,6 +96,9 @@ pub(crate) fn servers(
 pub(crate) struct Etcd {
     nodes: Vec<Channel>,
     read: EtcdRead,
+    /// Without them, a grant or a revocation is a plain put.
+    has_request_ids: bool,
+    sessions: Mutex<Sessions>,
     /// The nodes, by their ids in etcd.
     ids: Mutex<BTreeMap<u64, NodeId>>,
     /// The latest consistent pair of term and leader that each node has reported.
@@ -102,11 +108,19 @@ pub(crate) struct Etcd {
 impl Etcd {
     pub(crate) fn new(
         settings: loadgen_scenario::EtcdSettings,
+        has_request_ids: bool,
         network: Arc<dyn Network>,
         nodes: &[String],
     ) -> Self {
         let nodes = nodes.iter().map(|address| Channel::new(network.clone(), address.clone()));
-        Self { nodes: nodes.collect(), read: settings.read, ids: Mutex::default(), settled: Mutex::default() }
+        Self {
+            nodes: nodes.collect(),
+            read: settings.read,
+            has_request_ids,
+            sessions: Mutex::default(),
+            ids: Mutex::default(),
+            settled: Mutex::default(),
+        }
     }
 
     async fn call(&self, node: NodeId, method: &str, request: &Message) -> Result<Bytes, AttemptError> {
@@ -115,15 +129,15 @@ impl Etcd {
         channel.call(method, request).await
     }
 
-    /// Writes these pairs, unless the request `op` was carried out before. Returns whether they were written.
+    /// Writes these pairs, unless the session's request was carried out before. Returns whether they were written.
     async fn put_once(
         &self,
         node: NodeId,
-        op: u64,
+        session: Session,
         unchanged: Option<&Pair>,
         pairs: impl IntoIterator<Item = (String, String)>,
     ) -> Result<bool, AttemptError> {
-        let mut transaction = Message::default().message(1, is_new(op));
+        let mut transaction = Message::default().message(1, is_new(session));
         if let Some(pair) = unchanged {
             transaction = transaction.message(1, is_unchanged(pair));
         }
@@ -142,8 +156,25 @@ impl Etcd {
         pairs: Vec<(String, String)>,
         reply: Reply,
     ) -> Result<Outcome, AttemptError> {
-        let answer = (answer_key(op), String::new());
-        self.put_once(node, op, None, pairs.into_iter().chain([answer])).await?;
+        let session = self.sessions.lock().of(op);
+        let answer = (session.key(), String::new());
+        self.put_once(node, session, None, pairs.into_iter().chain([answer])).await?;
+        self.sessions.lock().release(op, true);
+        Ok(Outcome::Ok(reply))
+    }
+
+    async fn grant(
+        &self,
+        node: NodeId,
+        op: u64,
+        key: String,
+        views_left: u32,
+    ) -> Result<Outcome, AttemptError> {
+        let (value, reply) = (views_left.to_string(), Reply::Granted { views_left });
+        if self.has_request_ids {
+            return self.put(node, op, vec![(key, value)], reply).await;
+        }
+        self.call(node, PUT, &Message::default().bytes(1, key).bytes(2, value)).await?;
         Ok(Outcome::Ok(reply))
     }
 
@@ -156,19 +187,20 @@ impl Etcd {
         image: ImageId,
     ) -> Result<Outcome, AttemptError> {
         let (grant, used) = (grant_key(viewer, image), format!("used/{viewer}/{image}"));
+        let session = self.sessions.lock().of(op);
         let get = |key: &str| Message::default().message(1, Message::default().bytes(1, key));
         let question = Message::default()
-            .message(1, is_new(op))
+            .message(1, is_new(session))
             .message(2, get(&grant))
             .message(2, get(&used))
-            .message(3, get(&answer_key(op)));
+            .message(3, get(&session.key()));
         let viewed = |views_left| Ok(Outcome::Ok(Reply::Viewed { views_left, intact: None }));
         loop {
             let seen = self.call(node, TXN, &question).await.map_err(AttemptError::of_question)?;
             let seen = Answer::read(&seen);
             let pair = |key: &str| seen.pairs.iter().find(|pair| pair.key == key.as_bytes());
             if !seen.succeeded {
-                return viewed(number(pair(&answer_key(op)))?);
+                return viewed(number(pair(&session.key()))?);
             }
             let Some(granted) = pair(&grant) else { return no_grant(viewer, image) };
             let Some(left) = number::<u32>(Some(granted))?.checked_sub(1) else {
@@ -178,9 +210,9 @@ impl Etcd {
             let pairs = [
                 (grant.clone(), left.to_string()),
                 (used.clone(), taken.to_string()),
-                (answer_key(op), left.to_string()),
+                (session.key(), left.to_string()),
             ];
-            if self.put_once(node, op, Some(granted), pairs).await? {
+            if self.put_once(node, session, Some(granted), pairs).await? {
                 return viewed(left);
             }
         }
@@ -276,20 +308,26 @@ impl Store for Etcd {
                     self.put(node, op, pairs, Reply::Sealed { image, intact: None }).await
                 }
                 Call::Grant { image, viewer, views, .. } => {
-                    let pairs = vec![(grant_key(viewer, *image), views.to_string())];
-                    self.put(node, op, pairs, Reply::Granted { views_left: *views }).await
+                    self.grant(node, op, grant_key(viewer, *image), *views).await
                 }
                 Call::Revoke { image, viewer, .. } => {
-                    let pairs = vec![(grant_key(viewer, *image), "0".to_owned())];
-                    self.put(node, op, pairs, Reply::Granted { views_left: 0 }).await
+                    self.grant(node, op, grant_key(viewer, *image), 0).await
                 }
-                Call::View { viewer, image } => self.view(node, op, viewer, *image).await,
+                Call::View { viewer, image } => {
+                    let outcome = self.view(node, op, viewer, *image).await?;
+                    self.sessions.lock().release(op, matches!(outcome, Outcome::Ok(Reply::Viewed { .. })));
+                    Ok(outcome)
+                }
                 Call::Discover { user } => self.list(node, user, Some(0)).await,
                 Call::DiscoverStale { user } => self.list(node, user, None).await,
                 // Scenarios with other operations are refused.
                 other => Err(AttemptError::NotDone(format!("etcd does not offer {}", other.kind().name()))),
             }
         })
+    }
+
+    fn is_idempotent(&self, call: &Call) -> bool {
+        self.has_request_ids || !matches!(call, Call::Grant { .. } | Call::Revoke { .. })
     }
 
     fn answers_alone(&self, call: &Call) -> bool {
@@ -323,17 +361,13 @@ impl Store for Etcd {
     }
 }
 
-fn answer_key(op: u64) -> String {
-    format!("answer/{op}")
-}
-
 fn grant_key(viewer: &str, image: ImageId) -> String {
     format!("grant/{viewer}/{image}")
 }
 
-/// The condition that there is no answer to a request yet: the version of the answer is 0.
-fn is_new(op: u64) -> Message {
-    Message::default().number(1, 0).number(2, 0).bytes(3, answer_key(op)).number(4, 0)
+/// The condition that a request has not taken effect yet: the key of its session has a lower version.
+fn is_new(session: Session) -> Message {
+    Message::default().number(1, 2).number(2, 0).bytes(3, session.key()).number(4, session.version)
 }
 
 /// The condition that a pair has not been changed since it was read: it has the same revision.

@@ -32,7 +32,8 @@ impl LoadTarget {
         nodes: Vec<String>,
         load: &Load,
     ) -> Result<Self, GenerateError> {
-        let Some(store) = loadgen_systems::connect(system, network.clone(), &nodes)? else {
+        let Some(store) = loadgen_systems::connect_with(system, load.request_ids, network.clone(), &nodes)?
+        else {
             let client = Client::new(network, nodes, CONNECTIONS)?;
             if load.multicast {
                 client.multicast();
