@@ -36,7 +36,7 @@ impl FlowFigures {
     pub(crate) fn all(run: &RunDirectory) -> Vec<Self> {
         let load = &run.scenario.load;
         let all = load.flows.keys().filter(|kind| load.sends(**kind)).map(|kind| {
-            let own = run.flows.iter().filter(|flow| flow.kind == *kind).copied();
+            let own = run.flows.rows().iter().filter(|flow| flow.kind == *kind);
             let Tally { offered, ok, shed, latencies, .. } = Tally::count(own, run.precision());
             let [p50_ms, p99_ms, max_ms] = [0.5, 0.99, 1.0].map(|q| latencies.quantile_ms(q));
             let name = run.scenario.operation_name(*kind);
@@ -122,7 +122,7 @@ pub(crate) fn has_expectations(run: &RunDirectory) -> bool {
 
 /// Where the scenario may not do what its author thinks.
 pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
-    let shed = run.flows.iter().filter(|flow| flow.outcome == OutcomeKind::Shed).count() as u64;
+    let shed = run.flows.rows().iter().filter(|flow| flow.outcome == OutcomeKind::Shed).count() as u64;
     let busy = (shed > 0).then(|| {
         format!(
             "{} could not start, as all users were busy; raise load.clients or load.max_in_flight",

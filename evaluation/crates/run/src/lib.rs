@@ -43,6 +43,7 @@ use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use loadgen_record::{
@@ -56,7 +57,7 @@ use loadgen_record::{
     properties::Properties,
     resources::{self, ResourceSample, Resources},
     statuses::{self, StatusCount},
-    table::Storage,
+    table::{Storage, Table},
     traffic::{self, Traffic},
     untrusted,
 };
@@ -174,7 +175,7 @@ pub struct RunDirectory {
     /// The phases and bytes of HTTP requests.
     pub traffic: Traffic,
     /// Each flow as one operation. Its steps are in the history.
-    pub flows: Vec<Operation>,
+    pub flows: Arc<Table<Operation>>,
     /// What became of the user's own rules and commands.
     pub properties: Properties,
 }
@@ -277,6 +278,7 @@ impl RunDirectory {
         if recorded_interruptions.is_empty() {
             problems.iter_mut().for_each(legacy::upgrade);
         }
+        let storage = if let Keep::Operations(storage) = keep { storage } else { &Storage::Memory };
         let logs = log::read_all(path, &manifest);
         let quotes = quotes::read(path, &manifest, &events);
         Ok(Self {
@@ -291,7 +293,7 @@ impl RunDirectory {
             resources: resources::read(path)?,
             statuses: statuses::read(path)?,
             traffic: Traffic::read(path)?,
-            flows: traffic::read_flows(path, &scenario)?,
+            flows: traffic::read_flows(path, &scenario, storage)?.into(),
             properties: Properties::read(path)?,
             problems,
             recorded_interruptions,
@@ -331,7 +333,7 @@ impl RunDirectory {
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),
             traffic: Traffic::default(),
-            flows: Vec::new(),
+            flows: Table::new(&Storage::Memory).into(),
             properties: Properties::default(),
         }
     }

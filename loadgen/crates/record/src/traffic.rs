@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, path::Path};
 use loadgen_scenario::Scenario;
 use serde::{Deserialize, Serialize};
 
-use crate::{Bounds, Operation, Operations, RecordError, file, rows};
+use crate::{
+    Bounds, Operation, Operations, RecordError, file, rows,
+    table::{Storage, Table},
+};
 
 /// No count is higher, so that sums cannot overflow.
 const MAX_COUNT: u64 = 1 << 50;
@@ -33,6 +36,9 @@ pub struct Timing {
     pub connections: u64,
     /// How many requests were repeated because the server had closed an idle connection.
     pub repeats: u64,
+    /// How many timed out after their response had waited for the load generator's memory.
+    #[serde(default)]
+    pub unread: u64,
 }
 
 impl Timing {
@@ -47,6 +53,7 @@ impl Timing {
         self.received_bytes += other.received_bytes;
         self.connections += other.connections;
         self.repeats += other.repeats;
+        self.unread += other.unread;
     }
 
     /// The mean times of queueing, connecting, waiting for the first byte and receiving, ms.
@@ -61,7 +68,14 @@ impl rows::Row for Timing {
     const MAX_BYTES: u64 = 1 << 20;
 
     fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
-        let counts = [self.responses, self.sent_bytes, self.received_bytes, self.connections, self.repeats];
+        let counts = [
+            self.responses,
+            self.sent_bytes,
+            self.received_bytes,
+            self.connections,
+            self.repeats,
+            self.unread,
+        ];
         let times = self.means_ms().map(|ms| if ms >= 0.0 { ms as u64 } else { u64::MAX });
         counts.into_iter().chain(times).try_for_each(|figure| bounds.most("a figure", figure, MAX_COUNT))
     }
@@ -146,10 +160,17 @@ impl Traffic {
 ///
 /// # Errors
 /// If their file is there and cannot be read.
-pub fn read_flows(folder: &Path, scenario: &Scenario) -> Result<Vec<Operation>, RecordError> {
+pub fn read_flows(
+    folder: &Path,
+    scenario: &Scenario,
+    storage: &Storage,
+) -> Result<Table<Operation>, RecordError> {
     let path = folder.join(file::FLOWS);
-    if !path.metadata().is_ok_and(|about| about.len() > 0) {
-        return Ok(Vec::new());
+    let mut flows = Table::new(storage);
+    if path.metadata().is_ok_and(|about| about.len() > 0) {
+        for flow in Operations::open(&path, scenario.operation_names())? {
+            flows.push(flow?);
+        }
     }
-    Operations::open(&path, scenario.operation_names())?.collect()
+    Ok(flows)
 }

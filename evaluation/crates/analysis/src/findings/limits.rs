@@ -54,7 +54,7 @@ pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &Limit
                 let windows = Windows::of(run, failovers);
                 let mut due = windows
                     .select(run, limit.window)
-                    .chain(run.flows.iter().copied().filter(|flow| windows.contains(flow, limit.window)));
+                    .chain(run.flows.rows().iter().filter(|flow| windows.contains(flow, limit.window)));
                 let was_due = due.any(|operation| limit.operation.is_none_or(|kind| kind == operation.kind));
                 finding.variant = (!was_due).then_some(Variant::NothingDue);
             }

@@ -65,8 +65,8 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
     let populations: [[OnceCell<Population>; Exclusions::COUNT]; 2] = Default::default();
     let lateness = OnceCell::new();
     let measure = |limit: &Limit, place: usize, stalls: &Stalls| {
-        let due = run.flows.iter().filter(|flow| windows.contains(flow, limit.window));
-        if let Some(measured) = flows::measure(limit, due, &run.scenario, stalls) {
+        let due = run.flows.rows().iter().filter(|flow| windows.contains(flow, limit.window));
+        if let Some(measured) = flows::measure(limit, due, &run.scenario, stalls, run.precision()) {
             return measured;
         }
         let delays = || Delays { run, generator: lateness.get_or_init(|| Lateness::of(run)), stalls };
@@ -96,7 +96,8 @@ pub(crate) fn measure_all(run: &RunDirectory, failovers: &[Failover]) -> Vec<Lim
 
 fn evaluate_as_recorded(run: &RunDirectory, failovers: &[Failover]) -> Vec<LimitReport> {
     let mut reports = measure_all(run, failovers);
-    flows::excuse_lack_of_users(&mut reports, &run.flows, &run.scenario);
+    flows::excuse_lack_of_users(&mut reports, run.flows.rows(), &run.scenario);
+    flows::excuse_unread(&mut reports, &run.traffic, &run.scenario);
     // A count that is too low might have been reached later, unless the run was aborted because it could not.
     if run.interruptions().first().is_some_and(|first| first.cause != Cause::Aborted) {
         for (limit, report) in run.scenario.pass.limits.iter().zip(&mut reports) {

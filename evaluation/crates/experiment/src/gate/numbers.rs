@@ -150,7 +150,7 @@ fn values(run: &RunDirectory, assessment: &Assessment) -> BTreeMap<Metric, f64> 
         .chain(run.scenario.load.flows.keys())
         .map(|kind| (kind, LatencyRecorder::new(run.precision())))
         .collect();
-    let flows = run.flows.iter().copied().filter(|flow| run.scenario.load.is_measured(flow.due_ns));
+    let flows = run.flows.rows().iter().filter(|flow| run.scenario.load.is_measured(flow.due_ns));
     for operation in run.rows_after_warmup().chain(flows) {
         if let Some(latencies) = each.get_mut(&operation.kind) {
             latencies.add(operation.latency_ns());

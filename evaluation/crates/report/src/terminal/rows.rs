@@ -83,7 +83,8 @@ fn request_rate(run: &RunDirectory, total: &Tally) -> Option<f64> {
         run.phases().warmups().iter().map(|(from_s, to_s)| to_s.min(end_s) - from_s.min(end_s)).sum();
     let in_warmup = run.rows_in_warmup().filter(|operation| operation.outcome != OutcomeKind::Shed).count();
     // Flows go on after the last stage.
-    let late = if run.flows.is_empty() { 0 } else { run.rows().due_between(end_s, f64::MAX).iter().count() };
+    let late =
+        if run.flows.rows().is_empty() { 0 } else { run.rows().due_between(end_s, f64::MAX).iter().count() };
     let sent = (total.ok + total.failed + total.unknown).saturating_sub((in_warmup + late) as u64);
     (sent > 0 && end_s > warmup_s).then(|| sent as f64 / (end_s - warmup_s))
 }

@@ -1,24 +1,25 @@
-//! Limits on flows.
+//! Limits on flows, and those that a lack of users or memory in the load generator has broken.
 
 use loadgen_scenario::{Implied, Limit, Metric, OutcomeKind, Scenario};
 
 use super::{LimitReport, Measured, Population, Stalls};
-use crate::{Operation, statistics::Precision};
+use crate::{Operation, quantity::counted, statistics::Precision, table::Rows, traffic::Traffic};
 
 /// Measures a limit on these flows, if it is about a flow.
-pub fn measure<'a>(
+pub fn measure(
     limit: &Limit,
-    flows: impl Iterator<Item = &'a Operation>,
+    flows: impl Iterator<Item = Operation>,
     scenario: &Scenario,
     stalls: &Stalls,
+    precision: Precision,
 ) -> Option<Measured> {
     let kind = limit.operation.filter(|kind| scenario.load.flows.contains_key(kind))?;
-    let own = flows.filter(|flow| flow.kind == kind).copied();
-    Some(Population::of_scenario(own, scenario, stalls, Precision::Exact).measure(limit))
+    let own = flows.filter(|flow| flow.kind == kind);
+    Some(Population::of_scenario(own, scenario, stalls, precision).measure(limit))
 }
 
 /// Leaves undecided what shed flows may have broken, if the users were too few even for the system at its quickest.
-pub fn excuse_lack_of_users(reports: &mut [LimitReport], flows: &[Operation], scenario: &Scenario) {
+pub fn excuse_lack_of_users(reports: &mut [LimitReport], flows: Rows<'_, Operation>, scenario: &Scenario) {
     let per_request_s = flows.iter().filter_map(|flow| {
         Some(flow.latency_ns()? as f64 / 1e9 / scenario.load.flows.get(&flow.kind)?.steps.len() as f64)
     });
@@ -37,6 +38,25 @@ pub fn excuse_lack_of_users(reports: &mut [LimitReport], flows: &[Operation], sc
         {
             report.undecided = true;
             report.shown.push_str(", but there were too few users for this rate");
+        }
+    }
+}
+
+/// Leaves undecided the limits that the load generator may have broken by not reading responses in time.
+pub fn excuse_unread(reports: &mut [LimitReport], traffic: &Traffic, scenario: &Scenario) {
+    let unread: u64 = traffic.timings.iter().map(|one| one.unread).sum();
+    for report in reports.iter_mut().filter(|report| unread > 0 && !report.holds && !report.undecided) {
+        let limit = scenario.pass.limits.iter().find(|limit| limit.text == report.text);
+        // A timeout changes none of these.
+        if !matches!(
+            limit.map(|limit| limit.metric),
+            Some(Metric::Count(OutcomeKind::Failed) | Metric::Elections | Metric::Resource(_))
+        ) {
+            report.undecided = true;
+            report.shown += &format!(
+                ", but the load generator lacked the memory to read {} in time",
+                counted(unread, "response")
+            );
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     resources::{self, Resources},
     statistics::milliseconds,
     table::{Sorter, Storage},
+    traffic::{Traffic, read_flows},
 };
 
 /// The limits of a run. Those that need an analysis of its faults are not judged.
@@ -77,11 +78,11 @@ impl Judged {
         let is_late = latest_ms > LATEST_MS
             && !stalls.locates(latest_ms)
             && scenario.pass.implied.contains(&Implied::InTime);
-        let ended = crate::traffic::read_flows(folder, scenario)?;
+        let ended = read_flows(folder, scenario, storage)?;
         let judge = |limit: &Limit| {
             let mut report = exclusions.judge(limit, manifest.interrupted.is_some(), |place, stalls| {
-                let due = ended.iter().filter(|flow| scenario.load.is_measured(flow.due_ns));
-                if let Some(measured) = flows::measure(limit, due, scenario, stalls) {
+                let due = ended.rows().iter().filter(|flow| scenario.load.is_measured(flow.due_ns));
+                if let Some(measured) = flows::measure(limit, due, scenario, stalls, storage.precision()) {
                     return measured;
                 }
                 let count = || Population::of_scenario(measured(), scenario, stalls, storage.precision());
@@ -98,7 +99,8 @@ impl Judged {
         };
         let limits = known.into_iter().map(|limit| resources.judge(limit).unwrap_or_else(|| judge(limit)));
         let mut limits = Vec::from_iter(limits);
-        flows::excuse_lack_of_users(&mut limits, &ended, scenario);
+        flows::excuse_lack_of_users(&mut limits, ended.rows(), scenario);
+        flows::excuse_unread(&mut limits, &Traffic::read(folder)?, scenario);
         Ok(Self { limits, not_judged })
     }
 
@@ -172,6 +174,13 @@ limits = ["p50 < 50ms", "ok_ratio >= 0.9", "elections == 0", "max < 50ms @ stead
         let broken: Vec<_> = judged.broken().map(|limit| limit.text.as_str()).collect();
         assert_eq!(broken, ["ok_ratio >= 0.9", "elections == 0"]);
         assert_eq!(judged.not_judged, ["max < 50ms @ steady", "fault[*].elect < 1s"]);
+
+        // Its own timeouts explain errors, but no election.
+        let timings = vec![crate::traffic::Timing { unread: 1, ..Default::default() }];
+        Traffic::write(folder.path(), &[Traffic { timings, matches: Vec::new() }]).unwrap();
+        let judged = Judged::of(folder.path(), &scenario, &manifest).unwrap();
+        assert_eq!(Vec::from_iter(judged.broken().map(|limit| &limit.text)), ["elections == 0"]);
+        std::fs::remove_file(folder.path().join(file::TIMINGS)).unwrap();
 
         // If the load generator stood still at an unknown time, the cluster is not to blame.
         manifest.stood_still_s = Some(2.0);

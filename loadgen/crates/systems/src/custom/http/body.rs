@@ -3,6 +3,7 @@
 use std::{io::Read, sync::Arc};
 
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
+use futures_util::FutureExt as _;
 use http_body_util::BodyExt as _;
 use hyper::{
     body::Incoming,
@@ -10,7 +11,10 @@ use hyper::{
     http::response::Parts,
 };
 use ruzstd::decoding::StreamingDecoder;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    task::unconstrained,
+};
 
 use super::{cookies::Jar, origin::describe, trace::Trace};
 use crate::custom::MAX_ANSWER;
@@ -85,12 +89,14 @@ impl Memory {
                 check_size(length)?;
                 let rest = hyper::body::Body::size_hint(&incoming).exact();
                 let wanted = length.saturating_add(rest.map_or(length, |rest| rest as usize)).min(MAX_ANSWER);
-                trace.end(|timing| &mut timing.receiving_ms);
-                trace.is_held = true;
-                Box::pin(self.reserve(wanted - allowed, &mut lease)).await;
-                trace.is_held = false;
-                let held = trace.end(|timing| &mut timing.queued_ms);
-                trace.held += held;
+                let mut reserving = Box::pin(unconstrained(self.reserve(wanted - allowed, &mut lease)));
+                if reserving.as_mut().now_or_never().is_none() {
+                    trace.end(|timing| &mut timing.receiving_ms);
+                    trace.was_held = true;
+                    reserving.await;
+                    let held = trace.end(|timing| &mut timing.queued_ms);
+                    trace.held += held;
+                }
                 body.reserve_exact(wanted - body.len());
                 allowed = wanted;
             }
@@ -170,8 +176,6 @@ fn unzstd(mut bytes: &[u8]) -> Result<Vec<u8>, String> {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::FutureExt as _;
-
     use super::*;
 
     #[test]

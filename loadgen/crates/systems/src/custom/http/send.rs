@@ -78,6 +78,8 @@ impl Http {
         let exchanging = self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace);
         let exchanged = timeout_at(deadline, exchanging).await;
         let status = if let Ok(Ok(reply)) = &exchanged { Some(reply.head.status.as_u16()) } else { None };
+        let is_unread = exchanged.is_err() && trace.was_held;
+        trace.timing.unread = is_unread.into();
         if turn.due.is_some() {
             self.count(op.f, status, std::mem::take(&mut trace.timing));
         }
@@ -91,7 +93,7 @@ impl Http {
                 let error = self.secrets_of(&sent, &[own]).redact(&error);
                 (Answered::error(self.after_error(trace.is_sent), error), Value::Null)
             }
-            Err(_) if trace.is_held => {
+            Err(_) if is_unread => {
                 let error = "not read in time: other responses filled the load generator's memory";
                 (Answered::error(Answer::Info, error), Value::Null)
             }
@@ -185,10 +187,10 @@ impl Http {
 
     fn count(&self, f: &str, status: Option<u16>, timing: Timing) {
         let mut counts = self.counts[f].lock();
-        let Timing { sent_bytes, received_bytes, connections, repeats, .. } = timing;
+        let Timing { sent_bytes, received_bytes, connections, repeats, unread, .. } = timing;
         counts.timing.merge(&match status {
             Some(_) => Timing { responses: 1, ..timing },
-            None => Timing { sent_bytes, received_bytes, connections, repeats, ..Timing::default() },
+            None => Timing { sent_bytes, received_bytes, connections, repeats, unread, ..Timing::default() },
         });
         if let Some(status) = status {
             *counts.statuses.entry(status).or_default() += 1;

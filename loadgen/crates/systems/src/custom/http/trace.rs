@@ -14,9 +14,9 @@ pub(super) struct Trace {
     pub(super) is_sent: bool,
     /// When its latest phase ended.
     pub(super) at: Instant,
-    /// How long its response has waited for memory, and whether it still does.
+    /// How long its response has waited for memory, and whether it had to.
     pub(super) held: Duration,
-    pub(super) is_held: bool,
+    pub(super) was_held: bool,
     pub(super) timing: Timing,
     /// The lines of its redirects, if a transcript is kept.
     pub(super) transcript: Option<Vec<String>>,
@@ -33,7 +33,7 @@ impl Trace {
             is_sent: false,
             at,
             held: Duration::ZERO,
-            is_held: false,
+            was_held: false,
             timing,
             transcript: None,
         }
