@@ -315,7 +315,7 @@ impl CustomClient {
     pub async fn ask_as(&self, turn: Turn, node: usize, op: &Op, deadline: Instant) -> Answered {
         match &self.transport {
             Transport::Programs(pools) => {
-                let mut answered = pools[node].ask(op, deadline).await;
+                let mut answered = Box::pin(pools[node].ask(op, deadline)).await;
                 for text in answered.error.iter_mut().chain(&mut answered.transcript) {
                     *text = self.secrets.redact(text);
                 }

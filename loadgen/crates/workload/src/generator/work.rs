@@ -284,9 +284,9 @@ impl Generator {
         take_turns(users, (start, end), most, stop, turn).await;
     }
 
-    /// Carries out an operation, and records it.
-    async fn perform(self, planned: Scheduled) -> OutcomeKind {
-        let Self { load, users, recorder, start, .. } = &self;
+    /// Carries out an operation, and records it. Each kind is boxed, so that a task is only as large as its own.
+    async fn perform(&self, planned: Scheduled) -> OutcomeKind {
+        let Self { load, users, recorder, start, .. } = self;
         let due_ns = planned.due_ns as i64;
         let due = *start + Duration::from_nanos(planned.due_ns);
         let number = planned.op * self.stride();
@@ -304,7 +304,7 @@ impl Generator {
                     at_ns: since(*start, Instant::now()),
                     call,
                 });
-                (kind, target.perform(planned.op, operation, state, deadline).await)
+                (kind, Box::pin(target.perform(planned.op, operation, state, deadline)).await)
             }
             Users::Standard(clients) => {
                 if let Some(flows) = self.flows.as_ref().filter(|flows| flows.has(planned.kind)) {
@@ -313,7 +313,6 @@ impl Generator {
                 let mut prepared = clients.prepare(planned, due);
                 prepared.turn.number = number;
                 recorder.invoke(prepared.record(due_ns, since(*start, Instant::now())));
-                // Boxed, so that Veil's operations do not carry its size.
                 (prepared.kind, Box::pin(clients.perform(&prepared, deadline)).await)
             }
         };
