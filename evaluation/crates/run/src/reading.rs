@@ -53,13 +53,13 @@ pub(crate) fn read(
 ) -> Result<(History, Counted), RunDirectoryError> {
     if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
         let mut join = SpillingJoin::new(storage);
-        let counted = for_each_record(path, names, |record| join.add(record))?;
+        let counted = for_each_record(path, names, keep, |record| join.add(record))?;
         return Ok((join.finish(), counted));
     }
     let mut join = Join::new(clock_error_s, names);
     join.skips_standard = matches!(keep, Keep::Operations(_));
     join.events.set_clients(Clients::read(path.parent().unwrap_or(path))?);
-    let counted = for_each_record(path, names, |record| join.add(record))?;
+    let counted = for_each_record(path, names, keep, |record| join.add(record))?;
     Ok((join.finish(), counted))
 }
 
@@ -67,9 +67,11 @@ pub(crate) fn read(
 fn for_each_record(
     path: &Path,
     names: OperationNames,
+    keep: &Keep,
     add: impl FnMut(HistoryRecord) -> Result<(), HistoryError>,
 ) -> Result<Counted, RunDirectoryError> {
-    let reader = HistoryReader::open(path)?.named(names);
+    let reader =
+        HistoryReader::open(path)?.named(names).skimming(matches!(keep, Keep::Operations(Storage::Disk(_))));
     thread::scope(|scope| {
         let (mut decoders, mut decoded) = (Vec::new(), Vec::new());
         for _ in 0..DECODERS {
@@ -108,7 +110,7 @@ pub(crate) fn read_unfinished(
     if let Keep::Operations(storage @ Storage::Disk(_)) = keep {
         let mut join = SpillingJoin::new(storage);
         for path in &paths {
-            for_each_record(path, names, |record| join.add(record))?;
+            for_each_record(path, names, keep, |record| join.add(record))?;
         }
         return Ok(join.finish());
     }

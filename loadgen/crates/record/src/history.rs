@@ -6,7 +6,7 @@
 
 use std::{
     fs::File,
-    io::{BufReader, BufWriter, ErrorKind, Read, Write},
+    io::{BufRead as _, BufReader, BufWriter, ErrorKind, Read, Write},
     path::{Path, PathBuf},
 };
 
@@ -16,7 +16,7 @@ use veil_directory::MAX_GRANTS;
 use veil_types::codec;
 
 use crate::{
-    Bounds, Call, Counted, Operation, Outcome, RecordError,
+    Bounds, Call, Counted, Operation, Outcome, RecordError, Reply,
     bounds::{HISTORY_HEAD, MAX_HISTORY_BYTES, MAX_RECORDS},
     untrusted,
 };
@@ -99,6 +99,7 @@ impl HistoryRecord {
     }
 
     /// Restores a named request that a history before version 3 has as a built-in operation.
+    #[inline]
     fn migrated(self, names: OperationNames) -> Self {
         match self {
             _ if names.own().len() == 0 => self,
@@ -275,6 +276,7 @@ pub struct HistoryReader {
     /// The number of records read.
     records: u64,
     names: OperationNames,
+    skims: bool,
 }
 
 impl HistoryReader {
@@ -302,6 +304,7 @@ impl HistoryReader {
             bytes: Vec::new(),
             records: 0,
             names: OperationNames::default(),
+            skims: false,
         })
     }
 
@@ -309,6 +312,12 @@ impl HistoryReader {
     #[must_use]
     pub fn named(self, names: OperationNames) -> Self {
         Self { names, ..self }
+    }
+
+    /// Leaves out the arguments of named operations and the replies of successful ones, which take most of the time.
+    #[must_use]
+    pub fn skimming(self, skims: bool) -> Self {
+        Self { skims, ..self }
     }
 
     /// The size of the history, as in [`Counted::of`]. Only valid after all records were read.
@@ -330,7 +339,14 @@ impl HistoryReader {
             ends.push(encoded.len());
         }
         self.records += ends.len() as u64;
-        Ok(EncodedRecords { path: self.path.clone(), before, bytes: encoded, ends, names: self.names })
+        Ok(EncodedRecords {
+            path: self.path.clone(),
+            before,
+            bytes: encoded,
+            ends,
+            names: self.names,
+            skims: self.skims,
+        })
     }
 
     fn read(&mut self) -> Result<Option<HistoryRecord>, RecordError> {
@@ -338,14 +354,21 @@ impl HistoryReader {
         if !append_next(&self.path, &mut self.input, &mut self.bytes)? {
             return Ok(None);
         }
-        let record = decode(&self.path, self.records + 1, &self.bytes)?;
+        let record = decode(&self.path, self.records + 1, &self.bytes, self.skims)?;
         self.records += 1;
         Ok(Some(record.migrated(self.names)))
     }
 }
 
 /// Appends the bytes of the next record. Returns whether there was a complete one.
-fn append_next(path: &Path, input: &mut impl Read, bytes: &mut Vec<u8>) -> Result<bool, RecordError> {
+fn append_next(path: &Path, input: &mut BufReader<Hashed>, bytes: &mut Vec<u8>) -> Result<bool, RecordError> {
+    if let Some((length, rest)) = input.buffer().split_first_chunk()
+        && let Some(record) = rest.get(..u32::from_be_bytes(*length) as usize)
+    {
+        bytes.extend_from_slice(record);
+        input.consume(length.len() + record.len());
+        return Ok(true);
+    }
     let mut length = [0; 4];
     if !fill(path, input, &mut length)? {
         return Ok(false);
@@ -371,11 +394,40 @@ fn fill(path: &Path, input: &mut impl Read, bytes: &mut [u8]) -> Result<bool, Re
 }
 
 /// Decodes a record and checks its values. `number` is its place in the file, from 1.
-fn decode(path: &Path, number: u64, bytes: &[u8]) -> Result<HistoryRecord, RecordError> {
-    let record: HistoryRecord = codec::decode(bytes).map_err(|e| RecordError::malformed(path, e))?;
+#[inline]
+fn decode(path: &Path, number: u64, bytes: &[u8], skims: bool) -> Result<HistoryRecord, RecordError> {
+    let record = match skims.then(|| skim(bytes)).flatten() {
+        Some(record) => record,
+        None => codec::decode(bytes).map_err(|e| RecordError::malformed(path, e))?,
+    };
     Bounds::of(path).most("number of records", number, MAX_RECORDS)?;
     record.check(Bounds::part(path, "record", number))?;
     Ok(record)
+}
+
+/// Decodes the first fields of the two records of which a load test mostly consists.
+#[inline]
+fn skim(bytes: &[u8]) -> Option<HistoryRecord> {
+    // The numbers of the variants.
+    const COMPLETE: u8 = 1;
+    const INVOKE_NAMED: u8 = 3;
+    const OK: u32 = 0;
+    fn first<'a, T: bincode::BorrowDecode<'a, ()>>(bytes: &'a [u8]) -> Option<T> {
+        bincode::borrow_decode_from_slice(bytes, bincode::config::standard()).ok().map(|(fields, _)| fields)
+    }
+    match bytes {
+        [COMPLETE, fields @ ..] => match first(fields)? {
+            (op, at_ns, OK) => Some(HistoryRecord::Complete { op, at_ns, outcome: Outcome::Ok(Reply::Done) }),
+            _ => None,
+        },
+        [INVOKE_NAMED, fields @ ..] => {
+            let (op, due_ns, at_ns, _node, kind): (_, _, _, &[u8], _) = first(fields)?;
+            let call =
+                NamedCall { node: String::new(), kind: OperationId(kind), key: None, value: String::new() };
+            Some(HistoryRecord::InvokeNamed { op, due_ns, at_ns, call })
+        }
+        _ => None,
+    }
 }
 
 /// Consecutive records of a history that have been read, but not decoded. Any thread can decode them.
@@ -388,6 +440,7 @@ pub struct EncodedRecords {
     /// Where each record ends in `bytes`.
     ends: Vec<usize>,
     names: OperationNames,
+    skims: bool,
 }
 
 impl EncodedRecords {
@@ -405,7 +458,7 @@ impl EncodedRecords {
         let (mut number, mut from) = (self.before, 0);
         for &to in &self.ends {
             number += 1;
-            records.push(decode(&self.path, number, &self.bytes[from..to])?.migrated(self.names));
+            records.push(decode(&self.path, number, &self.bytes[from..to], self.skims)?.migrated(self.names));
             from = to;
         }
         Ok(records)
@@ -534,12 +587,25 @@ mod tests {
             let call = NamedCall { node: "n1".into(), kind, key: Some(5), value: "2".into() };
             HistoryRecord::InvokeNamed { op: 2, due_ns: 7, at_ns: 9, call }
         };
-        let read = |record| decode(Path::new("history.bin"), 1, &codec::encode(&record).unwrap());
+        let read = |record| decode(Path::new("history.bin"), 1, &codec::encode(&record).unwrap(), false);
         assert_eq!(
             codec::encode(&named(OperationId::own(200))).unwrap(),
             [3, 2, 14, 18, 2, b'n', b'1', 251, 8, 1, 1, 5, 1, b'2']
         );
         assert_eq!(read(named(OperationId::own(999))).unwrap(), named(OperationId::own(999)));
         assert!(matches!(read(named(OperationId::own(1000))), Err(RecordError::Beyond { .. })));
+    }
+
+    #[test]
+    fn skimming_keeps_numbers_times_kinds_and_errors() {
+        let skimmed = |record: &HistoryRecord| skim(&codec::encode(record).unwrap());
+        for kind in OperationId::all() {
+            let call = NamedCall { node: "n1".into(), kind, key: Some(7), value: "1".into() };
+            let whole = HistoryRecord::InvokeNamed { op: 1 << 40, due_ns: -3, at_ns: 1 << 35, call };
+            assert_eq!(skimmed(&whole).map(|part| (part.op(), part.sent())), Some((1 << 40, whole.sent())));
+        }
+        let end = |outcome| HistoryRecord::Complete { op: 300, at_ns: 1 << 35, outcome };
+        assert_eq!(skimmed(&end(Outcome::Ok(Reply::Value("1".into())))), Some(end(Outcome::Ok(Reply::Done))));
+        assert_eq!(skimmed(&end(Outcome::Failed("500".into()))), None);
     }
 }

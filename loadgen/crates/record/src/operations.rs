@@ -20,7 +20,10 @@ impl Operations {
     /// # Errors
     /// As for [`HistoryReader::open`].
     pub fn open(path: &Path, names: OperationNames) -> Result<Self, RecordError> {
-        Ok(Self { records: HistoryReader::open(path)?.named(names), in_flight: BTreeMap::new() })
+        Ok(Self {
+            records: HistoryReader::open(path)?.named(names).skimming(true),
+            in_flight: BTreeMap::new(),
+        })
     }
 }
 

@@ -36,11 +36,11 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let mut rates: Vec<f64> = scheduled.iter().flatten().copied().collect();
     rates.sort_unstable_by(f64::total_cmp);
     rates.dedup_by(|next, kept| *next < *kept * APART);
-    if rates.len() < MIN_RATES {
+    // A closed loop has no rates.
+    if rates.len() < MIN_RATES || rates.last() == Some(&0.0) {
         return Vec::new();
     }
     let points = points(run, assessment, &scheduled);
-    // In a closed loop nothing is offered by itself.
     if points.iter().all(|point| point.offered == 0.0) {
         return Vec::new();
     }
