@@ -102,6 +102,10 @@ impl Jar {
         Ok(jar)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Applies the value of a header `Set-Cookie`. An invalid one is ignored.
     pub(super) fn set(&mut self, header: &str, site: Site) {
         let Ok(cookie) = Cookie::parse(header) else { return };

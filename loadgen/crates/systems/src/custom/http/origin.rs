@@ -70,6 +70,8 @@ pub(super) struct Dialer {
     pub(super) timeout: Duration,
     /// How many users have connections of their own; 1 if all share them.
     pub(super) pools: usize,
+    /// Other bodies are small, and are copied behind their headers: `send` costs less than `writev`.
+    pub(super) sends_files: bool,
 }
 
 /// A server, and the connections to it.
@@ -305,6 +307,7 @@ impl Origin {
             // Some servers wrongly depend on the case of header names, and expect this one.
             let (mut sender, driving) = http1::Builder::new()
                 .title_case_headers(true)
+                .writev(self.dialer.sends_files)
                 .max_headers(MAX_HEADERS)
                 .allow_obsolete_multiline_headers_in_responses(true)
                 .allow_spaces_after_header_name_in_responses(true)

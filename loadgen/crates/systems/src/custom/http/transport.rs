@@ -161,12 +161,16 @@ impl Transport {
         redirected: Option<&Jar>,
         trace: &mut Trace,
     ) -> Result<Reply, String> {
-        let site = self.jars.site(origin, message);
-        let written = message.headers.get(COOKIE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let site = || self.jars.site(origin, message);
+        let written =
+            || message.headers.get(COOKIE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let header = |jar: &Jar| {
+            if jar.is_empty() { None } else { jar.header(site(), written(), redirected.is_some()) }
+        };
         let cookie = match redirected {
             _ if !message.takes_cookies => None,
-            Some(jar) => jar.header(site, written, true),
-            None => self.jars.with(trace.client, |jar| jar.header(site, written, false)),
+            Some(jar) => header(jar),
+            None => self.jars.with(trace.client, header),
         };
         let cookie = cookie.and_then(|text| HeaderValue::try_from(text).ok());
         let (response, connection) = origin.send(message, cookie.as_ref(), trace).await?;
@@ -179,7 +183,7 @@ impl Transport {
             keep_cookies(
                 jars.lock().entry(trace.client).or_insert_with(|| self.jars.initial.clone()),
                 &reply,
-                site,
+                site(),
             );
         }
         Ok(reply)
