@@ -49,7 +49,7 @@ pub(super) struct Data {
 }
 
 /// Operations, by column. Where nothing ended in some way, the list is empty.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(super) struct Operations {
     pub(super) name: &'static str,
     /// When they were due.
@@ -70,7 +70,7 @@ pub(super) struct Operations {
 }
 
 /// A quantile of latency in intervals of equal length.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct Line {
     width_s: f64,
     /// The quantile in each column, ms.
@@ -160,9 +160,8 @@ impl Counts {
             OutcomeKind::Shed => due,
             _ => operation.done_s().map_or(due, column),
         };
-        let place = OutcomeKind::ALL.iter().position(|kind| *kind == operation.outcome).unwrap_or_default();
         self.offered[due] += 1;
-        self.ended[place][ended] += 1;
+        self.ended[operation.outcome as usize][ended] += 1;
         self.heat.add(operation);
         self.lines.iter_mut().flatten().for_each(|line| line.add(operation));
     }
@@ -211,6 +210,8 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
         .map(|kind| (kind, &assessment.by_operation[kind]))
         .map(of_kind)
         .collect();
+    // The only kind has the figures of all.
+    let only = if assessment.by_operation.len() == 1 { kinds.pop_first() } else { None };
     for operation in run.rows() {
         all.add(&operation);
         if let Some(counts) = kinds.get_mut(&operation.kind) {
@@ -218,6 +219,7 @@ fn operations(run: &RunDirectory, assessment: &Assessment, columns: usize, colum
         }
     }
     let mut all: Vec<_> = std::iter::once(all).chain(kinds.into_values()).map(Counts::finish).collect();
+    all.extend(only.map(|(_, kind)| Operations { name: kind.name, ..all[0].clone() }));
     for write in evaluation_check::anomalies(run) {
         let Some(lost) = &write.diagnosis.lost_write else { continue };
         let column = ((write.at_s / column_s) as usize).min(columns - 1);
