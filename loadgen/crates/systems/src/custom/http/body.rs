@@ -65,13 +65,13 @@ impl Memory {
         }
     }
 
-    /// Reads a response to its last byte.
+    /// Reads a response to its last byte. It is boxed, because several futures pass it on.
     pub(super) async fn receive(
         &self,
         response: hyper::Response<Incoming>,
         keeps_body: bool,
         trace: &mut Trace,
-    ) -> Result<Reply, String> {
+    ) -> Result<Box<Reply>, String> {
         let (mut head, mut incoming) = response.into_parts();
         let (mut body, mut lease) = (Vec::new(), Lease::default());
         let mut allowed = SMALL;
@@ -105,7 +105,7 @@ impl Memory {
             }
         }
         trace.end(|timing| &mut timing.receiving_ms);
-        Ok(Reply { head, body, redirected: None, _lease: lease })
+        Ok(Box::new(Reply { head, body, redirected: None, _lease: lease }))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The way of one request: it is filled in, exchanged, counted and examined.
 
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, pin::pin, sync::Arc};
 
 use loadgen_record::traffic::Timing;
 use loadgen_scenario::custom::{Answer, Secrets, Template};
@@ -75,8 +75,12 @@ impl Http {
             && (sent.message.method.is_safe()
                 || request.responses.iter().all(|rule| rule.violation.is_none()));
         trace.transcript = self.keeps_transcript.then(|| vec![self.request_line(&sent)]);
-        let exchanging = self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace);
-        let exchanged = timeout_at(deadline, exchanging).await;
+        let exchanged = {
+            // Pinned here, so that it is neither copied nor stored twice.
+            let exchanging =
+                pin!(self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace));
+            timeout_at(deadline, exchanging).await
+        };
         let status = if let Ok(Ok(reply)) = &exchanged { Some(reply.head.status.as_u16()) } else { None };
         let is_unread = exchanged.is_err() && trace.was_held;
         trace.timing.unread = is_unread.into();
@@ -88,7 +92,7 @@ impl Http {
             Ok(Ok(reply)) if reply.is_large() => {
                 Box::pin(self.examine_aside(sent, own.clone(), reply, reads_body)).await?
             }
-            Ok(Ok(reply)) => self.examine(&sent, own, reply, reads_body)?,
+            Ok(Ok(mut reply)) => self.examine(&sent, own, &mut reply, reads_body)?,
             Ok(Err(error)) => {
                 let error = self.secrets_of(&sent, &[own]).redact(&error);
                 (Answered::error(self.after_error(trace.is_sent), error), Value::Null)
@@ -202,7 +206,7 @@ impl Http {
         self: &Arc<Self>,
         sent: Sent<'_>,
         own: Value,
-        reply: Reply,
+        mut reply: Box<Reply>,
         is_whole: bool,
     ) -> Result<(Answered, Value), Error> {
         let (origin, message) = (Cow::Owned(sent.origin.into_owned()), Cow::Owned(sent.message.into_owned()));
@@ -210,7 +214,7 @@ impl Http {
         let sent = Sent { f, is_conditional, client, node, origin, message, session, random };
         let _turn = self.examiners.acquire().await?;
         let http = self.clone();
-        spawn_blocking(move || http.examine(&sent, &own, reply, is_whole)).await?
+        spawn_blocking(move || http.examine(&sent, &own, &mut reply, is_whole)).await?
     }
 
     /// The outcome, and the values to save.
@@ -218,7 +222,7 @@ impl Http {
         &self,
         sent: &Sent,
         own: &Value,
-        mut reply: Reply,
+        reply: &mut Reply,
         is_whole: bool,
     ) -> Result<(Answered, Value), Error> {
         let request = &self.plans[sent.f].request;
@@ -227,7 +231,7 @@ impl Http {
         if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
             return Ok((Answered::error(self.after_error(true), error), Value::Null));
         }
-        let fields = response::placeholders(request, &reply, || self.transport.jars.values(sent.client));
+        let fields = response::placeholders(request, reply, || self.transport.jars.values(sent.client));
         // It comes last, so that it does not hide a saved value.
         let url = match &reply.redirected {
             _ if !request.expressions().any(|one| one.uses("url")) => Value::Null,
@@ -238,12 +242,12 @@ impl Http {
         let mut random = sent.random;
         let evaluate =
             |expression: &Template| Ok(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?);
-        let Judgement { rule, answer, flaw, value, saved } = match judge(request, &reply, evaluate) {
+        let Judgement { rule, answer, flaw, value, saved } = match judge(request, reply, evaluate) {
             Ok(judgement) => judgement,
             Err(error) => {
                 let secrets = self.secrets_of(sent, &[own]);
                 let error = secrets.redact(&error.to_string());
-                let error = format!("the response was `{}`: {error}", describe(&reply, None, secrets));
+                let error = format!("the response was `{}`: {error}", describe(reply, None, secrets));
                 // One odd response does not end a load test.
                 return match self.is_checked || self.keeps_transcript {
                     true => Err(error.into()),
@@ -257,7 +261,7 @@ impl Http {
         let secrets = || self.secrets_of(sent, &[own, &saved]);
         if let Some(meaning) = rule.and_then(|rule| request.responses[rule].violation.as_ref()) {
             let colon = if meaning.is_empty() { "" } else { ": " };
-            let text = format!("{meaning}{colon}{method} {target} got {}", describe(&reply, None, secrets()));
+            let text = format!("{meaning}{colon}{method} {target} got {}", describe(reply, None, secrets()));
             node.violations.report(sent.f, &secrets().redact(&text))?;
         }
         let status = reply.head.status;
@@ -266,17 +270,17 @@ impl Http {
         let is_declined = answer == Answer::Fail && sent.is_conditional && !is_overloaded;
         let error = (answer != Answer::Ok && !is_declined).then(|| {
             let is_unfollowed = flaw.is_none() && reply.location().is_some();
-            describe(&reply, flaw.as_deref(), secrets())
+            describe(reply, flaw.as_deref(), secrets())
                 + if is_unfollowed { "; --location or client.redirects follows it" } else { "" }
         });
         // Large bodies of a load test would fill the history.
         let is_kept = value.is_some() || reply.body.len() <= SMALL || self.is_checked || sent.f == "status";
         let value =
-            (is_kept && self.needs_results(sent.f)).then(|| value.unwrap_or_else(|| response::body(&reply)));
+            (is_kept && self.needs_results(sent.f)).then(|| value.unwrap_or_else(|| response::body(reply)));
         let mut answered = Answered::new(answer, value.unwrap_or_default(), error);
         answered
             .transcript
-            .extend(self.keeps_transcript.then(|| format!("← {}", describe(&reply, None, secrets()))));
+            .extend(self.keeps_transcript.then(|| format!("← {}", describe(reply, None, secrets()))));
         Ok((answered, saved))
     }
 

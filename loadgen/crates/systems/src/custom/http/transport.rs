@@ -143,7 +143,7 @@ impl Transport {
         message: &Message,
         keeps_body: bool,
         trace: &mut Trace,
-    ) -> Result<Reply, String> {
+    ) -> Result<Box<Reply>, String> {
         let reply = self.fetch(origin, message, keeps_body, None, trace).await?;
         if !message.follows_redirects || reply.location().is_none() {
             return Ok(reply);
@@ -160,7 +160,7 @@ impl Transport {
         keeps_body: bool,
         redirected: Option<&Jar>,
         trace: &mut Trace,
-    ) -> Result<Reply, String> {
+    ) -> Result<Box<Reply>, String> {
         let site = || self.jars.site(origin, message);
         let written =
             || message.headers.get(COOKIE).and_then(|value| value.to_str().ok()).unwrap_or_default();
@@ -194,9 +194,9 @@ impl Transport {
         first: &Origin,
         mut message: Message,
         keeps_body: bool,
-        mut reply: Reply,
+        mut reply: Box<Reply>,
         trace: &mut Trace,
-    ) -> Result<Reply, String> {
+    ) -> Result<Box<Reply>, String> {
         let mut url =
             Url::parse(&format!("{}{}", first.url(), message.target)).map_err(|error| error.to_string())?;
         let mut jar = self.jars.with(trace.client, Jar::clone);
