@@ -2,6 +2,8 @@
 //! rows have
 //! the same height on a logarithmic scale.
 
+use std::sync::LazyLock;
+
 use evaluation_run::Operation;
 
 /// The number of rows for a factor of ten.
@@ -40,7 +42,7 @@ impl HeatMap {
         let last = self.columns.len() - 1;
         let column = &mut self.columns[((operation.due_s() / self.width_s).max(0.0) as usize).min(last)];
         match operation.latency_ns() {
-            Some(ns) => column.answered[row(ns as f64 / 1e6)] += 1,
+            Some(ns) => column.answered[row(ns)] += 1,
             None => column.unanswered += 1,
         }
     }
@@ -53,9 +55,11 @@ impl HeatMap {
 }
 
 /// The row of a latency.
-fn row(ms: f64) -> usize {
-    let row = (ms.max(LOWEST_MS) / LOWEST_MS).log10() * f64::from(ROWS_A_DECADE);
-    (row as usize).min(ROWS - 1)
+fn row(ns: u64) -> usize {
+    // Faster than a logarithm.
+    static EDGES_NS: LazyLock<[u64; ROWS - 1]> =
+        LazyLock::new(|| std::array::from_fn(|row| (edge_ms(row + 1) * 1e6).round() as u64));
+    EDGES_NS.partition_point(|edge| *edge <= ns)
 }
 
 /// The lower edge of a row, ms, which is the upper one of the row below it.
@@ -83,10 +87,10 @@ mod tests {
         let counts: Vec<u32> = map.columns.iter().map(|column| column.answered.iter().sum()).collect();
         assert_eq!(counts, [2, 1, 1]);
         assert_eq!(map.columns[1].unanswered, 1);
-        let twelve = row(12.0);
+        let twelve = row(12_000_000);
         assert!(edge_ms(twelve) <= 12.0 && 12.0 < edge_ms(twelve + 1));
         assert_eq!(map.columns[1].answered[twelve], 1);
         assert_eq!(map.columns[2].answered[ROWS - 1], 1, "slower than the slowest row");
-        assert_eq!(map.used_rows(), Some((row(1.0), ROWS)));
+        assert_eq!(map.used_rows(), Some((row(1_000_000), ROWS)));
     }
 }

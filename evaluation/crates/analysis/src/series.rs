@@ -1,7 +1,7 @@
 //! Counts what happened in each tenth of a second.
 
 use evaluation_run::{Operation, RunDirectory};
-use loadgen_record::statistics::Latencies;
+use loadgen_record::statistics::{milliseconds, nearest_rank};
 use loadgen_scenario::OutcomeKind;
 
 /// The length of a bucket, s. Longer ones hide outages: a gap of 2 s is invisible in 10 s.
@@ -55,9 +55,11 @@ fn buckets_until(operations: impl Iterator<Item = Operation>, last_s: f64) -> Ve
     let count = (last_s / BUCKET_S - 1e-9).ceil().max(1.0) as usize;
     let mut buckets: Vec<Bucket> =
         (0..count).map(|i| Bucket { from_s: i as f64 * BUCKET_S, ..Bucket::default() }).collect();
-    let latency_ms = |latencies_ns: Vec<u64>| {
-        let latencies = Latencies::from(latencies_ns);
-        QUANTILES.map(|q| latencies.quantile_ms(q))
+    let latency_ms = |mut latencies_ns: Vec<u64>| {
+        QUANTILES.map(|q| {
+            nearest_rank(latencies_ns.len(), q)
+                .map(|rank| milliseconds(*latencies_ns.select_nth_unstable(rank).1))
+        })
     };
     let (mut filling, mut latencies_ns) = (0, Vec::new());
     let place = |at_ns: i64| {

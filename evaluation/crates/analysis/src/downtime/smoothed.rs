@@ -31,7 +31,7 @@ pub(crate) fn slots(
 ) -> BTreeMap<Option<OperationId>, Vec<Slot>> {
     let count = (end_s / SLOT_S) as usize;
     let mut kinds: BTreeMap<Option<OperationId>, Vec<Slot>> = BTreeMap::new();
-    let slot = |at_ns: i64| ((at_ns as f64 / 1e9 / SLOT_S) as usize).min(count);
+    let slot = |at_ns: i64| ((at_ns.max(0) / (SLOT_S * 1e9) as i64) as usize).min(count);
     for operation in operations {
         let (Some(sent), Some(done)) = (operation.sent_ns().map(slot), operation.done_ns().map(slot)) else {
             continue;
