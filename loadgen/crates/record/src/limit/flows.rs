@@ -47,11 +47,20 @@ pub fn excuse_unread(reports: &mut [LimitReport], traffic: &Traffic, scenario: &
     let unread: u64 = traffic.timings.iter().map(|one| one.unread).sum();
     for report in reports.iter_mut().filter(|report| unread > 0 && !report.holds && !report.undecided) {
         let limit = scenario.pass.limits.iter().find(|limit| limit.text == report.text);
-        // A timeout changes none of these.
-        if !matches!(
-            limit.map(|limit| limit.metric),
-            Some(Metric::Count(OutcomeKind::Failed) | Metric::Elections | Metric::Resource(_))
-        ) {
+        let is_excused = limit.zip(report.value).is_none_or(|(limit, value)| {
+            // The figure if all of them had succeeded.
+            let best = match limit.metric {
+                Metric::OkRatio => (((value * report.samples as f64).round() + unread as f64)
+                    / report.samples as f64)
+                    .min(1.0),
+                Metric::Count(OutcomeKind::Ok) => value + unread as f64,
+                Metric::Count(OutcomeKind::Unknown) => (value - unread as f64).max(0.0),
+                Metric::Count(OutcomeKind::Failed) | Metric::Elections | Metric::Resource(_) => return false,
+                _ => return true,
+            };
+            limit.comparison.holds(best, limit.value)
+        });
+        if is_excused {
             report.undecided = true;
             report.shown += &format!(
                 ", but the load generator lacked the memory to read {} in time",
