@@ -28,6 +28,7 @@ mod logged_in;
 mod preview;
 mod progress;
 mod queue;
+mod renewals;
 mod requests;
 mod seal;
 #[doc(hidden)]

@@ -133,10 +133,13 @@ impl LoggedIn {
         if u128::from(left_ms) < SESSION_LIFETIME.as_millis() / 2 && left_ms > 0 {
             let lifetime_ms = SESSION_LIFETIME.as_millis() as u64;
             let renew = Renew { user: self.user.clone(), session: self.session.token.id(), lifetime_ms };
+            let deadline = self.short_deadline(RENEWAL).await;
             // If the session is no longer valid, the next request will show it.
-            if let Ok(expires_ms) =
-                self.client.renew(renew).deadline(self.short_deadline(RENEWAL).await).await
+            if let Ok(sessions) = self.client.sessions(self.user.clone()).deadline(deadline).await
+                && let Some((_, before)) = sessions.iter().find(|(id, _)| *id == renew.session)
+                && let Ok(expires_ms) = self.client.renew(renew).deadline(deadline).await
             {
+                self.note_renewal(before.expires_ms, expires_ms)?;
                 let renewed = StoredSession { expires_ms, ..self.session.clone() };
                 // If this fails, it is renewed again the next time.
                 self.home.update_session(&self.user, &renewed)?;

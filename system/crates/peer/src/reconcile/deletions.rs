@@ -110,21 +110,32 @@ impl Deletions {
             }
         }
         // Afterwards, so that the mark vouches for those answers.
-        self.record(me, listed).await?;
+        self.record(me, listed, true).await?;
         unknown.retain(|image| self.seen.images.contains(image));
         Ok(unknown)
     }
 
-    /// Records that these images were listed, and forgets those that this directory may never have had.
-    pub async fn record(&mut self, me: &LoggedIn, listed: &BTreeSet<ImageId>) -> Result<(), ClientError> {
+    /// Records that these images were listed, and forgets those that this directory may never have had. Only a
+    /// whole list shows which those are.
+    pub async fn record(
+        &mut self,
+        me: &LoggedIn,
+        listed: &BTreeSet<ImageId>,
+        is_whole: bool,
+    ) -> Result<(), ClientError> {
         if listed.is_empty() && self.seen.images.is_empty() {
             return Ok(());
         }
         let session = me.session.token.id();
         let sessions = me.client.sessions(me.user.clone()).await?;
-        let sessions =
-            sessions.into_iter().map(|(id, session)| (id.to_string(), session.expires_ms)).collect();
+        let sessions = sessions
+            .into_iter()
+            .map(|(id, session)| (id.to_string(), me.before_renewals(session.expires_ms)))
+            .collect();
         if !self.seen.is_marked(&sessions) {
+            if !is_whole && !self.seen.images.is_empty() {
+                return Ok(());
+            }
             let restores = match me.client.query(Restores).await {
                 Err(error) if error.needs_upgrade() => Vec::new(),
                 restores => restores?,

@@ -164,7 +164,7 @@ impl Observer<'_> {
                     continue;
                 }
                 self.suspicion.raise();
-                self.surveyor.deletions.lock().await.record(&self.surveyor.me, &listed).await?;
+                self.surveyor.deletions.lock().await.record(&self.surveyor.me, &listed, false).await?;
                 let mut newest = lines.split_off(lines.len().saturating_sub(TAIL));
                 tail.after = lines.last().map(|line| line.image).or(tail.after);
                 let before = replace(&mut tail.images, newest.iter().map(|line| line.image).collect());
