@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use veil_client::{Client, ClientError};
 use veil_env::os_error::with_causes;
 use veil_user::{LoggedIn, Relogin, UserError};
@@ -13,6 +13,8 @@ use crate::PeerError;
 const POLL: Duration = Duration::from_secs(1);
 /// The longest pause between logins.
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
+/// How long a refused key is tried again. A locked-out device must not wait for the next restore.
+const MAX_REFUSED: Duration = Duration::from_secs(600);
 /// How often the session is checked, and whether a paired device has changed the key.
 const RENEW: Duration = Duration::from_secs(10);
 /// The same after a file could not be written.
@@ -68,6 +70,7 @@ pub async fn next(
     saw_outage: bool,
 ) -> Result<LoggedIn, PeerError> {
     let mut pause = POLL;
+    let mut refused_at = None;
     loop {
         let is_first = pause == POLL;
         // A restored cluster starts again with low terms, which the old client would ignore.
@@ -76,7 +79,9 @@ pub async fn next(
         }
         match me.relogin(Relogin::IfLost).await {
             Ok(me) => return Ok(me),
-            Err(UserError::Client(ClientError::NotProven)) if saw_outage => {
+            Err(UserError::Client(ClientError::NotProven))
+                if saw_outage && refused_at.get_or_insert_with(Instant::now).elapsed() < MAX_REFUSED =>
+            {
                 if is_first {
                     veil_env::warn!(
                         "the cluster does not accept this device's key, and is asked again. If it was restored, start Veil on \
