@@ -255,14 +255,15 @@ impl Downloads {
         }
         // Or its key lies between those two, and nobody knows it any more. One holder at a time, so that a wrong file is
         // blamed on the right one.
-        if has_new_key && wanted.block.unverified().body.is_some() {
+        if may_have_unknown_signer(&permit) && wanted.block.unverified().body.is_some() {
             for source in with_unknown_signer(&fetched) {
                 let one = vec![dial(&holders[source])];
                 match fetch_signed_by(None, &wanted, &path, &sources(&one), &options, progress).await {
                     Err(FetchError::File(PartialError::NotSealed(error))) => {
                         one[0].failed(&SourceError::Garbage(format!("it sent another file: {error}")));
                     }
-                    failed @ Err(FetchError::NoSource { .. }) => fetched = failed,
+                    // Nobody vouches for its length, so the next holder's file may fit.
+                    failed @ Err(FetchError::NoSource { .. } | FetchError::File(_)) => fetched = failed,
                     ended => {
                         (fetched, dialled) = (ended, one);
                         break;
@@ -445,7 +446,7 @@ impl Source for Dialled {
 
     fn failed(&self, error: &SourceError) {
         // An honest peer may have a manifest that was signed with one of the owner's earlier keys.
-        if self.ticket.sealing_key != self.ticket.owner_key
+        if may_have_unknown_signer(&self.ticket)
             && matches!(error, SourceError::Manifest(BadManifest::Forged))
         {
             return;
@@ -460,6 +461,12 @@ impl Source for Dialled {
             });
         }
     }
+}
+
+/// Whether the owner's key has changed. After a restore, the directory may not know that, and an owner must not lose
+/// the only copy over it.
+fn may_have_unknown_signer(ticket: &Ticket) -> bool {
+    ticket.sealing_key != ticket.owner_key || ticket.fetcher == ticket.owner
 }
 
 /// The first pause before a new leader is asked again. Each one is twice as long as the one before.
