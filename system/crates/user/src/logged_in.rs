@@ -160,12 +160,14 @@ impl LoggedIn {
         self.note_at(intent, None).await
     }
 
-    /// The same, with this time in the request's id, if it is recent.
+    /// The same, with this time in the request's id, or the nearest one that is allowed.
     pub(crate) async fn note_at(&self, intent: Intent<'_>, at_ms: Option<u64>) -> Result<Pending, UserError> {
         self.home.check_version()?;
         let new_id = || {
             let id = self.client.request_id();
-            let at_ms = at_ms.filter(|at_ms| at_ms.abs_diff(id.unix_ms()) < MAX_BACKDATING_MS);
+            let at_ms = at_ms.map(|at_ms| {
+                at_ms.clamp(id.unix_ms().saturating_sub(MAX_BACKDATING_MS), id.unix_ms() + MAX_BACKDATING_MS)
+            });
             at_ms.map_or(id, |at_ms| RequestId::new(at_ms, id.0))
         };
         Pending::note(&self.home.pending(), new_id, intent, self.timeout, &self.on_progress).await

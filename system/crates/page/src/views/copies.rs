@@ -54,6 +54,7 @@ impl<'a> SecondCopies<'a> {
         let keepers = self.copies.keepers.iter().map(|(keeper, seen)| (keeper.as_str(), seen));
         let devices = self.copies.devices.values().map(|seen| (text("copies.device"), seen));
         let mut holders: Vec<_> = keepers.chain(devices).collect();
+        let is_unchecked = holders.iter().any(|(_, seen)| seen.is_partial);
         holders.retain(|(_, seen)| self.copied.iter().any(|image| seen.images.contains(image)));
         let oldest_ms = holders.iter().map(|(_, seen)| seen.at_ms).min();
         holders.dedup_by_key(|(name, _)| *name);
@@ -66,6 +67,7 @@ impl<'a> SecondCopies<'a> {
         html! {
             a.copies href="people#keepers" {
                 (filled(key, &[("whom", &whom), ("count", &count), ("all", &self.photos)]))
+                @if is_unchecked { " · " (text("copies.unchecked")) }
                 @if let Some(at_ms) = oldest_ms.filter(|at_ms| system_clock()().abs_diff(*at_ms) > STALE_MS) {
                     " · " (text("copies.last_seen")) " " (time(at_ms))
                 }
