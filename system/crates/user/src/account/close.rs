@@ -13,8 +13,18 @@ use super::log_out::ABANDONED;
 use crate::{LoggedIn, UserError, keepers::KEEP_FOR, queue::AT_A_TIME};
 
 /// The extensions of a user's files in the folder `users`.
-const FILES: [&str; 9] =
-    ["device", ABANDONED, KEEP_FOR, "answers.toml", "refused", "library", "key.next", "key", "session"];
+const FILES: [&str; 10] = [
+    "device",
+    ABANDONED,
+    KEEP_FOR,
+    "answers.toml",
+    "refused",
+    "renewals",
+    "library",
+    "key.next",
+    "key",
+    "session",
+];
 
 impl LoggedIn {
     /// [Withdraws](Self::withdraw) images. Those that are withdrawn already count as done.
