@@ -15,7 +15,7 @@ fn tag(text: &str) -> Option<&str> {
 }
 
 /// A plain name from these words and the image's tag, without an extension.
-pub(super) fn tagged(image: ImageId, words: &str) -> String {
+fn tagged(image: ImageId, words: &str) -> String {
     let name = file_name(image, words);
     let words = name.rsplit_once(' ').map_or("Photo", |(words, _id)| words);
     format!("{words} {}", tag(&image.to_string()).unwrap_or_default())

@@ -19,7 +19,7 @@ use veil_env::{
 };
 use veil_peer::{Library, Named, newest_to_view, transfer::file_name};
 use veil_types::{ImageId, count_of};
-use veil_user::{Album, LoggedIn, Sight, UserError, split_title};
+use veil_user::{Album, LoggedIn, Sight, UserError};
 
 use super::{
     export::{self, Exported},
@@ -142,8 +142,7 @@ impl SealedPath {
         let stem = Path::new(&title).file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let name = file_name(image, &stem);
         let plain = name.strip_suffix(&format!(" {image}.png")).map(|name| format!("{name}.png"));
-        let plain = plain.filter(|_| !split_title(&title).1.is_empty());
-        let near = PathBuf::from(plain.unwrap_or_else(|| export::tagged(image, &title)));
+        let near = PathBuf::from(plain.unwrap_or(name));
         Ok(Self { sealed, near })
     }
 }

@@ -128,8 +128,6 @@ fn opened_photos_have_readable_names_and_are_recognised_after_the_album_has_chan
     let name = |words: &str, at: usize| format!("{words} {}.opened.png", &images[at][26..]);
     done(&scene, "album view Trip -o out --user ben");
     assert_eq!(scene.names(&scene.at("out")), [name("Trip 001", 0), name("Trip 002", 1), name("lake", 2)]);
-    done(&scene, &format!("view {} --user ben", images[0]));
-    assert!(scene.at(name("Trip", 0)).exists());
 
     let of_earlier_release = scene.at(format!("out/lake {}.opened.png", images[2]));
     fs::rename(scene.at("out").join(name("lake", 2)), of_earlier_release).unwrap();
