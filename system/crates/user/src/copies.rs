@@ -132,11 +132,11 @@ impl LoggedIn {
         let found = devices.others().filter_map(|device| {
             let id = device.id.to_string();
             let last = before.devices.get(&id);
-            let Some(peer) = peers.iter().find(|peer| device.sessions.contains(&peer.session)) else {
-                return Some((id, last?.clone()));
-            };
-            let offers = peer.offers.iter().copied().collect();
-            Some((id, Sighting::after(last, offers, peer.offers.len() >= MAX_OFFERS, system_clock()())))
+            let online = peers.iter().find(|peer| device.sessions.contains(&peer.session)).map(|peer| {
+                let offers = peer.offers.iter().copied().collect();
+                Sighting::after(last, offers, peer.offers.len() >= MAX_OFFERS, system_clock()())
+            });
+            online.or_else(|| last.cloned()).map(|seen| (id, seen))
         });
         Ok(found.collect())
     }

@@ -66,7 +66,7 @@ pub(super) fn make_current(UseArgs { name, nodes, home, json }: &UseArgs) -> any
     let clusters = home.home()?.clusters();
     match nodes.as_ref().zip(clusters.find(Some(name))?) {
         Some((nodes, known)) => {
-            clusters.remember(&JoinedCluster { nodes: nodes.as_slice().to_vec(), ..known })?
+            clusters.remember(&JoinedCluster { nodes: nodes.as_slice().to_vec(), ..known })?;
         }
         None => clusters.make_current(name)?,
     }
