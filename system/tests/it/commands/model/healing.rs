@@ -92,6 +92,12 @@ impl Healing {
         self.at(home, "clusters/home/library").join(if home == KEEPER { KEEPER } else { "anna" })
     }
 
+    /// The session in which the keeper has last recorded what it keeps.
+    fn marked_session(&self) -> Option<String> {
+        let text = fs::read_to_string(self.library(KEEPER).join(".veil/kept")).ok()?;
+        text.split_whitespace().next().map(str::to_owned)
+    }
+
     fn copy(&self, home: &str, photo: usize) -> Option<PathBuf> {
         let mut files = fs::read_dir(self.library(home)).unwrap().map(|entry| entry.unwrap().path());
         files.find(|path| path.to_str().unwrap().ends_with(&format!("{}.png", self.trial.ids[photo])))
@@ -207,7 +213,7 @@ impl Healing {
         self.trial.devices.sort();
         let devices = self.trial.devices.clone();
         let mut read = Vec::from_iter(devices.iter().map(|home| self.log(home, "err").len()));
-        let keeper_logins = self.sessions(KEEPER);
+        let (keeper_logins, marked) = (self.sessions(KEEPER), self.marked_session());
         // The laptop sleeps until the desktop is done, so that their reports have an order.
         let processes = Vec::from_iter(devices.iter().map(|home| Pid::from_child(&self.trial.peers[home].0)));
         signal(&processes[1..], Signal::STOP);
@@ -244,6 +250,9 @@ impl Healing {
             self.trial.broken_promise().is_none()
         });
         until("the keeper is back", || self.sessions(KEEPER) > keeper_logins);
+        until("the keeper can prove deletions again", || {
+            self.trial.model.photos.is_empty() || self.marked_session() != marked
+        });
         self.trial.assert_locked_out();
     }
 
