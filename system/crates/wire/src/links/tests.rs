@@ -72,7 +72,7 @@ impl Router {
                 drop(to.write_all(&bytes[..length]).await);
             }
         }
-        pending().await
+        pending::<()>().await;
     }
 }
 
