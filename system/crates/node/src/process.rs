@@ -33,6 +33,9 @@ const LOOK: Duration = Duration::from_secs(5);
 /// Time between two attempts to return free memory to the system.
 const RELEASE: Duration = Duration::from_secs(2);
 
+/// How many threads serve clients, at most.
+const MAX_CLIENT_THREADS: usize = 2;
+
 /// Why a node does not start, or has stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -121,7 +124,10 @@ pub fn run_published(
     // Raft has its own thread, so that requests of clients never delay its heartbeats.
     let raft = runtime("veil-raft")?;
     let serving = runtime("veil-main")?;
-    let for_clients = [runtime("veil-serve")?, runtime("veil-serve")?];
+    // One core is left to Raft and the log. On two cores, a second thread for clients slows writes down.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let for_clients = (0..(cores - 1).clamp(1, MAX_CLIENT_THREADS)).map(|_| runtime("veil-serve"));
+    let for_clients = for_clients.collect::<Result<Vec<_>, _>>()?;
     let folder = Folder::create(&config.data).and_then(|folder| folder.of(config.id));
     let folder = folder.map_err(|source| ProcessError::Data { path: config.data.clone(), source })?;
     let disk: Arc<dyn Disk> = match config.experiment.sync_delay {
