@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use loadgen_record::{Call, Outcome};
+use loadgen_scenario::Scenario;
 use tokio::{
     sync::{Semaphore, watch},
     task::JoinSet,
@@ -16,12 +17,32 @@ use crate::{AttemptError, Store};
 const ATTEMPT: Duration = Duration::from_millis(500);
 /// The pause after an attempt that failed.
 const PAUSE: Duration = Duration::from_millis(5);
-/// The interval at which each node is asked for the leader, and how long it may take to answer.
-const ASK: Duration = Duration::from_millis(20);
+/// How long a node may take to name the leader.
 const ASK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The latest known term and its leader.
 type Leader = (u64, Option<NodeId>);
+
+/// How quickly a run looks for another leader. Polls and early retries cost the system throughput.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Polling {
+    /// For measuring failovers.
+    Fast,
+    /// For runs without faults. A slow request is sent to another node only after an election.
+    Slow,
+}
+
+impl Polling {
+    /// What this scenario needs.
+    pub fn of(scenario: &Scenario) -> Self {
+        if scenario.faults.is_empty() && scenario.chaos.is_none() { Self::Slow } else { Self::Fast }
+    }
+
+    /// The time until a node is asked for the leader again.
+    pub fn interval(self, has_named_one: bool) -> Duration {
+        Duration::from_millis(if self == Self::Slow && has_named_one { 1_000 } else { 20 })
+    }
+}
 
 /// A client, which all simulated users of a load generator share.
 pub struct StoreClient {
@@ -31,19 +52,26 @@ pub struct StoreClient {
     leader: watch::Receiver<Leader>,
     /// Has a permit for each further operation that may be carried out.
     turns: Semaphore,
+    polling: Polling,
     _following: JoinSet<()>,
 }
 
 impl StoreClient {
     /// Begins to keep track of the leader among this number of nodes. Must be called on a tokio runtime.
     pub fn new(store: Arc<dyn Store>, nodes: usize) -> Self {
+        Self::with_polling(store, nodes, Polling::Fast)
+    }
+
+    /// The same, with a choice of how often the nodes are asked.
+    #[doc(hidden)]
+    pub fn with_polling(store: Arc<dyn Store>, nodes: usize, polling: Polling) -> Self {
         let (sender, leader) = watch::channel((0, None));
         let (nodes, mut following) = (nodes as u64, JoinSet::new());
         for node in 1..=nodes {
-            following.spawn(follow(store.clone(), node, sender.clone()));
+            following.spawn(follow(store.clone(), node, polling, sender.clone()));
         }
         let turns = Semaphore::new(store.most_at_once().unwrap_or(Semaphore::MAX_PERMITS));
-        Self { store, nodes, leader, turns, _following: following }
+        Self { store, nodes, leader, turns, polling, _following: following }
     }
 
     /// Waits until there is a leader.
@@ -66,12 +94,21 @@ impl StoreClient {
         for number in 0.. {
             let node = first.wrapping_add(number) % self.nodes + 1;
             let until = deadline.min(Instant::now() + ATTEMPT * (1 << (timeouts / self.nodes)));
-            let until = if is_idempotent { until } else { deadline };
-            match timeout_at(until, self.store.attempt(node, op, call)).await {
-                Ok(Ok(outcome)) => return outcome,
-                Ok(Err(AttemptError::NotDone(why))) => reason = format!("n{node}: {why}"),
-                Ok(Err(AttemptError::Unknown(why))) => doubt = Some(format!("n{node}: {why}")),
-                Err(_) => {
+            let is_slow = self.polling == Polling::Slow;
+            let until = if is_idempotent && !is_slow { until } else { deadline };
+            let mut elections = self.leader.clone();
+            elections.mark_unchanged();
+            let answer = tokio::select! {
+                biased;
+                answer = timeout_at(until, self.store.attempt(node, op, call)) => answer.ok(),
+                // The old leader may have dropped the request.
+                _ = elections.changed(), if is_idempotent && is_slow => None,
+            };
+            match answer {
+                Some(Ok(outcome)) => return outcome,
+                Some(Err(AttemptError::NotDone(why))) => reason = format!("n{node}: {why}"),
+                Some(Err(AttemptError::Unknown(why))) => doubt = Some(format!("n{node}: {why}")),
+                None => {
                     timeouts += 1;
                     doubt = Some(format!("n{node} has not answered in time"));
                 }
@@ -95,9 +132,10 @@ fn is_question(call: &Call) -> bool {
 }
 
 /// Repeatedly asks a node for the leader.
-async fn follow(store: Arc<dyn Store>, node: NodeId, leader: watch::Sender<Leader>) {
+async fn follow(store: Arc<dyn Store>, node: NodeId, polling: Polling, leader: watch::Sender<Leader>) {
     loop {
-        if let Ok(Some(state)) = timeout(ASK_TIMEOUT, store.state(node)).await {
+        let state = timeout(ASK_TIMEOUT, store.state(node)).await.ok().flatten();
+        if let Some(state) = &state {
             leader.send_if_modified(|known| {
                 let told = (state.term, state.leader);
                 let is_news = state.leader.is_some() && state.term >= known.0 && told != *known;
@@ -107,7 +145,7 @@ async fn follow(store: Arc<dyn Store>, node: NodeId, leader: watch::Sender<Leade
                 is_news
             });
         }
-        sleep(ASK).await;
+        sleep(polling.interval(state.is_some_and(|state| state.leader.is_some()))).await;
     }
 }
 
@@ -122,15 +160,19 @@ mod tests {
     use crate::Held;
 
     /// Three nodes with scripted answers, and a record of which nodes were asked.
+    #[derive(Default)]
     struct Scripted {
         answers: [Option<Result<(), AttemptError>>; 3],
         leader: Option<NodeId>,
         asked: Mutex<Vec<NodeId>>,
+        polls: Mutex<u32>,
+        term: Mutex<u64>,
     }
 
     impl NodeStates for Scripted {
         fn state(&self, _: NodeId) -> BoxFuture<'_, Option<NodeState>> {
-            let state = NodeState { term: 1, leader: self.leader, applied: 0 };
+            *self.polls.lock() += 1;
+            let state = NodeState { term: *self.term.lock(), leader: self.leader, applied: 0 };
             Box::pin(async move { Some(state) })
         }
     }
@@ -171,7 +213,7 @@ mod tests {
         leader: Option<NodeId>,
         call: Call,
     ) -> (Outcome, Vec<NodeId>) {
-        let store = Arc::new(Scripted { answers, leader, asked: Mutex::default() });
+        let store = Arc::new(Scripted { answers, leader, ..Scripted::default() });
         let client = StoreClient::new(store.clone(), 3);
         if leader.is_some() {
             client.led().await;
@@ -204,8 +246,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn without_faults_a_slow_system_gets_few_polls_and_each_request_once() {
+        for (polling, polls, asked) in [(Polling::Fast, 3 * 46, vec![2, 3]), (Polling::Slow, 3, vec![2])] {
+            let store = Arc::new(Scripted { leader: Some(2), ..Scripted::default() });
+            let client = StoreClient::with_polling(store.clone(), 3, polling);
+            client.led().await;
+            client.perform(4, &register(), Instant::now() + Duration::from_millis(910)).await;
+            assert_eq!((*store.polls.lock(), store.asked.lock().clone()), (polls, asked));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_faults_a_request_is_repeated_after_an_election() {
+        let answers = [None, None, Some(Ok(()))];
+        let store = Arc::new(Scripted { answers, leader: Some(2), ..Scripted::default() });
+        let client = StoreClient::with_polling(store.clone(), 3, Polling::Slow);
+        client.led().await;
+        *store.term.lock() += 1;
+        let outcome = client.perform(4, &register(), Instant::now() + Duration::from_secs(2)).await;
+        assert_eq!((outcome, store.asked.lock().clone()), (Outcome::Ok(Reply::Done), vec![2, 3]));
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn operations_that_wait_through_an_outage_do_not_all_ask_at_once() {
-        let store = Arc::new(Scripted { answers: [None, None, None], leader: None, asked: Mutex::default() });
+        let store = Arc::new(Scripted::default());
         let (client, call) = (StoreClient::new(store.clone(), 3), register());
         let perform = |op| client.perform(op, &call, Instant::now() + ATTEMPT / if op < 2 { 1 } else { 2 });
         let outcomes = futures_util::future::join_all((0..100).map(perform)).await;

@@ -22,7 +22,10 @@ use veil_directory::Refusal;
 use veil_env::network::Network;
 use veil_types::{ImageId, NodeId, UserName};
 
-pub use self::{client::StoreClient, held::Held};
+pub use self::{
+    client::{Polling, StoreClient},
+    held::Held,
+};
 use loadgen_cluster::{DriverError, LinkNeeds, NodeStates, Server};
 use loadgen_record::{Call, Outcome};
 use loadgen_scenario::System;

@@ -10,6 +10,7 @@ use std::{
 use loadgen_cluster::{Cluster, NodeStates, Usage};
 use loadgen_record::{Event, EventKind, NodeSample};
 use loadgen_scenario::{Limit, NodeResource};
+use loadgen_systems::Polling;
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 use veil_client::{Client, ClientError};
@@ -22,7 +23,7 @@ use self::resources::Sampler;
 
 /// Connections to each node.
 const CONNECTIONS: usize = 1;
-/// The pause before a node that does not answer is asked again, and between questions to nodes of other systems.
+/// The pause before a node that does not answer is asked again.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often each node is sampled.
 const SAMPLE_PERIOD: Duration = Duration::from_secs(1);
@@ -67,12 +68,21 @@ impl Observer {
 
     /// Begins to observe nodes of another system, by repeatedly asking them for the leader.
     pub fn of_states(states: &Arc<dyn NodeStates>, members: &[Member], start: Instant) -> Self {
+        Self::polling(states, members, start, Polling::Fast)
+    }
+
+    pub(crate) fn polling(
+        states: &Arc<dyn NodeStates>,
+        members: &[Member],
+        start: Instant,
+        polling: Polling,
+    ) -> Self {
         let seen = Arc::new(Mutex::new(Observations::default()));
         let leadership = watch::Sender::new(Leadership::default());
         let (members, mut tasks): (Arc<[Member]>, _) = (members.into(), JoinSet::new());
         for member in members.iter() {
             let news = News { seen: seen.clone(), leadership: leadership.clone(), start };
-            tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news));
+            tasks.spawn(ask_who_leads(states.clone(), member.id, members.clone(), news, polling));
         }
         Self { seen, leadership, tasks, resources: Arc::default() }
     }
@@ -205,13 +215,20 @@ async fn watch_leader(client: Client, address: String, news: News) {
     }
 }
 
-async fn ask_who_leads(states: Arc<dyn NodeStates>, node: NodeId, members: Arc<[Member]>, news: News) {
+async fn ask_who_leads(
+    states: Arc<dyn NodeStates>,
+    node: NodeId,
+    members: Arc<[Member]>,
+    news: News,
+    polling: Polling,
+) {
     loop {
-        if let Ok(Some(state)) = tokio::time::timeout(SAMPLE_TIMEOUT, states.state(node)).await {
+        let state = tokio::time::timeout(SAMPLE_TIMEOUT, states.state(node)).await.ok().flatten();
+        if let Some(state) = &state {
             let leader = members.iter().find(|member| Some(member.id) == state.leader).cloned();
             news.record(&Leadership { term: state.term, leader }, states.has_terms().then_some(state.term));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(polling.interval(state.is_some_and(|state| state.leader.is_some()))).await;
     }
 }
 

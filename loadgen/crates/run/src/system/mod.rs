@@ -10,6 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, access::NodeAccess};
 use loadgen_record::{Readback, StageSample, problems::NodeProblem};
 use loadgen_scenario::{Load, System};
+use loadgen_systems::Polling;
 use tokio::time::Instant;
 use veil_client::ClientError;
 use veil_env::network::Network;
@@ -66,9 +67,7 @@ pub(crate) trait SystemUnderTest: Send + Sync {
     }
 
     /// Begins to observe the nodes. Times are relative to `start`.
-    fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
-        Ok(self.nodes().observe(start))
-    }
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError>;
 
     /// Asks which node is at which address.
     fn ids(&self) -> LocalBoxFuture<'_, NodeIds> {
@@ -128,9 +127,9 @@ impl Nodes {
     }
 
     /// Follows the leader, if the driver can ask for it.
-    fn observe(&self, start: Instant) -> Observer {
+    fn observe(&self, start: Instant, polling: Polling) -> Observer {
         let observe = |cluster: &Arc<dyn Cluster>| {
-            Some(Observer::of_states(&cluster.states()?, cluster.members(), start))
+            Some(Observer::polling(&cluster.states()?, cluster.members(), start, polling))
         };
         self.cluster.as_ref().and_then(observe).unwrap_or_else(Observer::without_leader)
     }

@@ -5,10 +5,14 @@ use std::{path::Path, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::DriverError;
 use loadgen_record::Readback;
+use loadgen_systems::Polling;
+use tokio::time::Instant;
+use veil_client::ClientError;
 
 use super::{NodeIds, Nodes, SystemUnderTest};
 use crate::{
     RunError, RunOptions, Started,
+    observe::Observer,
     readback::read_back_store,
     start::{driver_options, start_store},
 };
@@ -16,6 +20,7 @@ use crate::{
 pub(super) struct StoreSystem {
     nodes: Nodes,
     started: Started,
+    polling: Polling,
     /// For convergence.
     timeout: Duration,
 }
@@ -28,12 +33,17 @@ impl SystemUnderTest for StoreSystem {
         Ok(Self {
             nodes: Nodes::of(started.cluster.clone()),
             started,
+            polling: Polling::of(&options.scenario),
             timeout: options.scenario.load.settle_timeout(),
         })
     }
 
     fn nodes(&self) -> &Nodes {
         &self.nodes
+    }
+
+    fn observe(&self, start: Instant) -> Result<Observer, ClientError> {
+        Ok(self.nodes.observe(start, self.polling))
     }
 
     fn read_back<'a>(&'a self, _: &'a NodeIds) -> LocalBoxFuture<'a, Readback> {

@@ -82,6 +82,8 @@ pub(crate) fn servers(
             // Otherwise it keeps every revision, and a long run measures their cost.
             ("auto-compaction-mode", "periodic".to_owned()),
             ("auto-compaction-retention", "1m".to_owned()),
+            // Otherwise it keeps 100,000 entries in memory.
+            ("snapshot-count", "10000".to_owned()),
             ("logger", "zap".to_owned()),
             ("log-level", "warn".to_owned()),
         ];

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use loadgen_record::Outcome;
 use loadgen_scenario::{Load, System};
-use loadgen_systems::StoreClient;
+use loadgen_systems::{Polling, StoreClient};
 use tokio::time::{Instant, timeout};
 use veil_client::Client;
 use veil_env::network::Network;
@@ -31,6 +31,7 @@ impl LoadTarget {
         network: Arc<dyn Network>,
         nodes: Vec<String>,
         load: &Load,
+        polling: Polling,
     ) -> Result<Self, GenerateError> {
         let Some(store) = loadgen_systems::connect_with(system, load.request_ids, network.clone(), &nodes)?
         else {
@@ -41,7 +42,7 @@ impl LoadTarget {
             wait_for_leader_within(&client, load.settle_timeout()).await?;
             return Ok(Self::Veil(client));
         };
-        let client = StoreClient::new(store, nodes.len());
+        let client = StoreClient::with_polling(store, nodes.len(), polling);
         match timeout(load.settle_timeout(), client.led()).await {
             Ok(()) => Ok(Self::Other(Arc::new(client))),
             Err(_) => Err(SetUpError::NobodyLeads { waited: load.settle_timeout() }.into()),

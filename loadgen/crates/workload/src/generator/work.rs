@@ -170,14 +170,14 @@ async fn register(
 ) -> Result<(Users, Operations, Vec<setup::SetUp>), GenerateError> {
     let Task { part, nodes, routes, security, names, registrar, libraries, .. } = task;
     let transport = Arc::new(Routed { network: transport, routes: routes.into_iter().collect() });
-    let system = scenario.cluster.system;
+    let (system, polling) = (scenario.cluster.system, loadgen_systems::Polling::of(&scenario));
     let (load, plan, photos) = draw(scenario, part).await?;
     let registrar = registrar.map(|operator| -> Result<Client, GenerateError> {
         let network = security.over(transport.clone(), Some(operator.certificate()?))?;
         Ok(Client::new(network, nodes.clone(), CONNECTIONS)?)
     });
     let registrar = registrar.transpose()?;
-    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, &load).await?;
+    let target = LoadTarget::connect(system, security.over(transport, None)?, nodes, &load, polling).await?;
     let changes_keys = load.sends(OperationKind::Session);
     let state = WorkloadState::new(population(&load), part, names, photos).registered_by(registrar);
     let state = Box::new(state.with_libraries(libraries, changes_keys));
