@@ -34,7 +34,9 @@ SCENARIOS = {
     "cut": CUT,
     "distance": ["discover.p50", "grant.p50", *PAUSE],
     "throughput": ["goodput", "p99", "cpu", "generator cpu"],
+    "throughput-puts": ["goodput", "p99", "cpu", "generator cpu"],
     "sustained": ["goodput", "last minute", "p99", "cpu", "node RSS"],
+    "sustained-puts": ["goodput", "last minute", "p99", "cpu", "node RSS"],
 }
 PLOTS = "figures/experiment-ecdf*.png"
 # What reports/reference keeps of a run directory; the rest is large.
