@@ -187,8 +187,7 @@ pub fn run_all(run: &RunDirectory) -> Vec<CheckReport> {
         // A scenario without a list of checks has all of them, and that is also how it is recorded.
         let is_named = required && run.scenario.pass.history.len() < HistoryCheck::ALL.len();
         if is_named && report.is_idle() && run.release().is_none() {
-            let reason =
-                format!("{NOT_EXERCISED}: the scenario asks for it, but the run gave it nothing to examine");
+            let reason = "the scenario asks for it, but the run gave it nothing to examine".to_owned();
             report.result = CheckResult::Inconclusive { reason };
         }
         report

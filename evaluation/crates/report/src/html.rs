@@ -232,8 +232,9 @@ fn limits(assessment: &Assessment) -> Markup {
                 } } }
             } }
             p.quiet {
-                "Limits exclude the warm-up. " code { "@ steady" } " also excludes faults and the recovery from them, and "
-                code { "@ unstalled" } " excludes stalls of the host. A request that timed out counts as at least its "
+                "Limits exclude the warm-up. " code { "@ steady" } " also excludes faults and the recovery from them. "
+                @if let Some(note) = words::unstalled_note(assessment) { (note) " " }
+                "A request that timed out counts as at least its "
                 "timeout. A limit without samples is not met. Implied limits apply unless the scenario turns them off."
             }
         }

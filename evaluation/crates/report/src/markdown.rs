@@ -48,6 +48,7 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
 pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> String {
     let mut out = String::new();
     list(&mut out, &crate::properties::table(&assessment.properties, 10 * FEW), Property::FILE);
+    out.extend(words::overload_note(assessment).map(|note| format!("{note}\n\n")));
     let kinds = words::kinds(&assessment.kinds);
     if !kinds.is_empty() {
         table(&mut out, &words::KINDS, 2);
@@ -104,6 +105,7 @@ pub(crate) fn measurements(run: &RunDirectory, assessment: &Assessment) -> Strin
         }
         out.push('\n');
     }
+    out.extend(words::unstalled_note(assessment).map(|note| format!("{note}\n\n")));
     list(&mut out, &crate::traffic::flows(run), loadgen_record::file::FLOWS);
     for warning in crate::traffic::warnings(run) {
         out.push_str(&format!("Warning: {}.\n\n", plain(&warning)));

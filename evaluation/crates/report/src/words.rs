@@ -6,6 +6,7 @@ pub use evaluation_analysis::failover::words::{
 use evaluation_analysis::{
     assessment::{Assessment, Tally},
     failover::{Elect, Failover, KindFigures, Unavailable, words::participle},
+    growth,
     limit::LimitReport,
 };
 use evaluation_check::{CheckReport, CheckResult};
@@ -17,7 +18,7 @@ use loadgen_record::{
     quantity::{percent, thousands},
     statistics::Distribution,
 };
-use loadgen_scenario::HistoryCheck;
+use loadgen_scenario::{HistoryCheck, NodeResource};
 
 /// Lists of more faults than this are folded, or left out where nothing can be folded.
 pub const MANY_FAULTS: usize = 12;
@@ -69,7 +70,8 @@ pub fn stalls(assessment: &Assessment) -> Option<String> {
     let stalls = &assessment.stalls;
     let length = time(stalls.excluded_s() * 1e3);
     let share = percent(stalls.share());
-    let excluded = if assessment.excludes_stalls { "; some limits leave that time out" } else { "" };
+    let excluded =
+        if assessment.excludes_stalls { "; limits with \"@ unstalled\" leave that time out" } else { "" };
     (stalls.excluded_s() > 0.0)
         .then(|| format!("the machine stalled for {length} in total ({share} of the run){excluded}"))
 }
@@ -168,6 +170,31 @@ pub(crate) fn follows_overload(assessment: &Assessment, outage: &Unavailable) ->
         .failovers
         .iter()
         .any(|fault| fault.stretches().any(|one| one == outage) && assessment.was_overloaded(fault))
+}
+
+/// What readers of a table of downtimes must know, if that applies to any fault.
+pub(crate) fn overload_note(assessment: &Assessment) -> Option<String> {
+    let first = assessment.failovers.iter().find(|fault| assessment.was_overloaded(fault))?;
+    Some(format!(
+        "The system was {OVERLOADED} at {:.1} s, so the downtime from then on may have another cause.",
+        first.injected_s
+    ))
+}
+
+/// Explains `@ unstalled`, if a limit has it.
+pub(crate) fn unstalled_note(assessment: &Assessment) -> Option<&'static str> {
+    (assessment.excludes_stalls)
+        .then_some("Limits with \"@ unstalled\" leave out the time in which the test machine itself stalled.")
+}
+
+/// The resources that grow steadily, each with a description that tells a likely leak from other growth.
+pub(crate) fn growth(run: &RunDirectory) -> impl Iterator<Item = (NodeResource, String)> {
+    let leaks = growth::leaks(run);
+    growth::steady(run).into_iter().map(move |growth| {
+        let is_leak = leaks.iter().any(|leak| leak.resource == growth.resource);
+        let doubt = if is_leak { "" } else { "; this need not be a leak: stored data and caches grow too" };
+        (growth.resource, format!("{growth}{doubt}"))
+    })
 }
 
 /// The result of a check.
@@ -304,8 +331,28 @@ mod tests {
     fn an_outage_that_began_earlier_is_not_charged_to_the_fault() {
         let mut plan = SyntheticRun::leader_kill();
         plan.outages = vec![(13.5, 16.0)];
-        let text = outline(&assess(&plan.run()));
+        let run = plan.run();
+        let assessment = assess(&run);
+        let text = outline(&assessment);
         assert!(text.starts_with("leader killed, overloaded or down before the fault"), "{text}");
+        for page in pages(&run, &assessment) {
+            assert!(page.contains("overloaded or down before the fault at 15.0 s"));
+        }
+        assert_eq!(overload_note(&assess(&SyntheticRun::leader_kill().run())), None);
+    }
+
+    fn pages(run: &RunDirectory, assessment: &Assessment) -> [String; 2] {
+        [crate::markdown::render(run, assessment), crate::html::render(run, assessment, &[], &[], &[])]
+    }
+
+    #[test]
+    fn unstalled_is_explained_only_where_a_limit_has_it() {
+        let run = SyntheticRun::leader_kill().run();
+        for excludes_stalls in [false, true] {
+            for page in pages(&run, &Assessment { excludes_stalls, ..assess(&run) }) {
+                assert_eq!(page.contains("the test machine itself stalled"), excludes_stalls);
+            }
+        }
     }
 
     #[test]

@@ -89,7 +89,7 @@ fn a_check_that_is_asked_for_by_name_must_examine_something() {
     let (code, printed) = Folder::new().evaluation("run tiny.toml -q --set pass.history=['sessions']");
     assert_eq!(code, 3, "{printed}");
     assert!(
-        printed.starts_with("inconclusive: check sessions could not be completed: not exercised"),
+        printed.starts_with("inconclusive: check sessions could not be completed: the scenario asks for it"),
         "{printed}"
     );
 }

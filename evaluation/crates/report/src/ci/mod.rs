@@ -136,7 +136,7 @@ pub fn tell(suites: &[Suite], junit: Option<&Path>, about: Option<&Path>) -> Res
 pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
     let checks = assessment.checks.iter().map(|check| {
         let outcome = match &check.result {
-            CheckResult::Pass if check.is_idle() => Outcome::Skipped(check.status().to_owned()),
+            CheckResult::Pass if check.is_idle() => Outcome::Skipped(crate::words::status(check).to_owned()),
             CheckResult::Pass => Outcome::Passed,
             CheckResult::Fail { violations, examples } => {
                 let first = examples.first().map(String::as_str).unwrap_or_default();
@@ -206,7 +206,7 @@ mod tests {
         let run = SyntheticRun::leader_kill().run();
         let cases = of_run(&run, &assess(&run)).cases;
         let sessions = cases.iter().find(|case| case.name == "check sessions").unwrap();
-        assert_eq!(sessions.outcome, Outcome::Skipped("not exercised".into()));
+        assert_eq!(sessions.outcome, Outcome::Skipped("nothing to check".into()));
     }
 
     #[test]

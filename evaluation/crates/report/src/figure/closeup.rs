@@ -49,13 +49,10 @@ pub(super) fn sketch(run: &RunDirectory, assessment: &Assessment) -> Vec<Sketch>
     let sketch = |(place, which): (usize, Option<&str>)| {
         let fault = &assessment.failovers[place];
         let which = which.map_or_else(String::new, |which| format!(", fault {place}: {which}"));
-        let caption = format!(
-            "Every operation around the {} of {}{which}: {}.",
-            fault.kind,
-            fault.victim(),
-            effect(fault)
-        );
-        Sketch::new(format!("fault-{place}"), caption, draw(run, fault, &which))
+        let effect = effect(assessment, fault);
+        let caption =
+            format!("Every operation around the {} of {}{which}: {effect}.", fault.kind, fault.victim());
+        Sketch::new(format!("fault-{place}"), caption, draw(run, fault, title(assessment, fault, &which)))
     };
     closeups(&assessment.failovers).into_iter().map(sketch).collect()
 }
@@ -72,8 +69,7 @@ fn closeups(failovers: &[Failover]) -> Vec<(usize, Option<&'static str>)> {
     CLOSEUPS.map(|(q, why)| (places[nearest_rank(places.len(), q).unwrap_or_default()], Some(why))).into()
 }
 
-/// `which` says which of several faults it is; it may be empty.
-fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
+fn draw(run: &RunDirectory, fault: &Failover, title: String) -> Drawing {
     let start = fault.injected_s;
     let (from, to) = range(fault);
     let x = Scale::linear(((from - start) * 1e3, (to - start) * 1e3), (LEFT, RIGHT));
@@ -81,7 +77,7 @@ fn draw(run: &RunDirectory, fault: &Failover, which: &str) -> Drawing {
     let seen = run.rows().due_between(from, to.next_up());
     let every = seen.len().div_ceil(MAX_POINTS).max(1);
     let mut drawing = Drawing::new();
-    drawing.head(title(fault, which), (LEFT, 28.0), 15.0);
+    drawing.head(title, (LEFT, 28.0), 15.0);
     let sampled = match every {
         1 => "Latency per request".to_owned(),
         n => format!("Latency per request (1 in {n} sampled)"),
@@ -171,7 +167,8 @@ pub(super) fn range(fault: &Failover) -> (f64, f64) {
     (from - length.max(0.2), to + length.max(0.3) * 1.5)
 }
 
-fn title(fault: &Failover, which: &str) -> String {
+/// `which` says which of several faults it is; it may be empty.
+fn title(assessment: &Assessment, fault: &Failover, which: &str) -> String {
     let nodes = fault.node_names();
     let mut title = format!("{} of {}", fault.kind, fault.victim());
     if fault.victim() != nodes {
@@ -180,15 +177,18 @@ fn title(fault: &Failover, which: &str) -> String {
     title.push_str(", close-up");
     title.push_str(which);
     let main = fault.main_stretch();
-    title.push_str(&format!("; {}", effect(fault)));
-    if main.stretch.from_s > fault.injected_s + FAR_S {
+    title.push_str(&format!("; {}", effect(assessment, fault)));
+    if main.stretch.from_s > fault.injected_s + FAR_S && !assessment.was_overloaded(fault) {
         title.push_str(&format!(", {:.1} s later", main.stretch.from_s - fault.injected_s));
     }
     title
 }
 
 /// The effect of the fault on waiting users.
-fn effect(fault: &Failover) -> String {
+fn effect(assessment: &Assessment, fault: &Failover) -> String {
+    if assessment.was_overloaded(fault) {
+        return crate::words::OVERLOADED.to_owned();
+    }
     let main = fault.main_stretch();
     words::insignificance(main).unwrap_or_else(|| words::label(main))
 }

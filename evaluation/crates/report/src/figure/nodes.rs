@@ -1,6 +1,6 @@
 //! The state of the nodes, second by second: CPU, memory, open files, disk use, replication lag, sealing tasks.
 
-use evaluation_analysis::{assessment::Assessment, failover::Failover, growth};
+use evaluation_analysis::{assessment::Assessment, failover::Failover};
 use evaluation_drawing::{
     drawing::Drawing,
     palette::{self, Ink},
@@ -82,7 +82,8 @@ fn caption(run: &RunDirectory, samples: &[(&NodeSample, u64)]) -> String {
     };
     let nodes: Vec<String> = run.node_ids().into_iter().filter_map(of_node).collect();
     let what = if has_log { ", memory and replication lag (log entries)" } else { " and memory" };
-    let growth: Vec<String> = growth::steady(run).iter().map(|growth| format!(" The {growth}.")).collect();
+    let growth: Vec<String> =
+        crate::words::growth(run).map(|(_, growth)| format!(" The {growth}.")).collect();
     format!("CPU{what} of every node. At most: {}.{}", nodes.join("; "), growth.concat())
 }
 

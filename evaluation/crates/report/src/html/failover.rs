@@ -30,6 +30,7 @@ pub(super) fn failovers(run: &RunDirectory, assessment: &Assessment, near: &[&Fi
         @if failovers.is_empty() {
             p { "No fault was injected during this run." }
         } @else {
+            @if let Some(note) = words::overload_note(assessment) { p { (note) } }
             (kinds(&assessment.kinds))
             (folded(failovers.len() > words::MANY_FAULTS, &each, &each_fault(run, failovers, near)))
             dl.quiet { @for (term, meaning) in DEFINITIONS { dt { b { (term) } } dd { (meaning) } } }

@@ -188,20 +188,21 @@ fn faults(assessment: &Assessment, detail: Detail, names: OperationNames) -> Vec
     kinds.sort_by(|a, b| longest(b).total_cmp(&longest(a)));
     let entries = kinds.into_iter().map(|kind| {
         let own = assessment.failovers.iter().filter(|fault| fault.kind == kind.kind);
+        let (overloaded, own): (Vec<_>, Vec<_>) = own.partition(|fault| assessment.was_overloaded(fault));
         let (endless, ended): (Vec<_>, Vec<_>) =
-            own.clone().map(|fault| fault.unavailable.figure_ms()).partition(|ms| ms.is_infinite());
+            own.iter().map(|fault| fault.unavailable.figure_ms()).partition(|ms| ms.is_infinite());
         let mut parts = Vec::new();
         if !ended.is_empty() {
+            let is_all = endless.is_empty() && overloaded.is_empty();
             let finite = ended.into_iter().collect();
-            let [median, max] = [0.5, 1.0]
-                .map(|q| words::spread(if endless.is_empty() { &kind.unavailable } else { &finite }, q));
+            let [median, max] =
+                [0.5, 1.0].map(|q| words::spread(if is_all { &kind.unavailable } else { &finite }, q));
             let noise = if kind.distinguishable + kind.unknown == 0 { " (may be chance)" } else { "" };
             parts.push(format!("downtime median {median}, max {max}{noise}"));
         }
-        let overloaded = own.filter(|fault| assessment.was_overloaded(fault)).count();
         parts.extend(nonzero(&[
             (endless.len() as u64, "still down at the end"),
-            (overloaded as u64, words::OVERLOADED),
+            (overloaded.len() as u64, words::OVERLOADED),
         ]));
         format!("{} × {}: {}", kind.faults, kind.kind, parts.join("; "))
     });
@@ -221,12 +222,12 @@ fn fault(assessment: &Assessment, fault: &Failover, names: OperationNames) -> St
     }
     if assessment.was_overloaded(fault) {
         parts.push(format!("{}, so its own downtime is unknown", words::OVERLOADED));
-        return parts.join("; ");
+    } else {
+        parts.push(downtime(&fault.unavailable, names));
+        parts.extend(
+            words::healing_outage(fault).map(|outage| format!("during healing, {}", downtime(outage, names))),
+        );
     }
-    parts.push(downtime(&fault.unavailable, names));
-    parts.extend(
-        words::healing_outage(fault).map(|outage| format!("during healing, {}", downtime(outage, names))),
-    );
     if fault.recover == Recover::Never {
         parts.push("not recovered".to_owned());
     }
@@ -245,14 +246,8 @@ fn evidence(run: &RunDirectory, detail: Detail) -> Vec<String> {
 
 /// Every store fills its disk, so a brief summary leaves that out.
 fn growth(run: &RunDirectory, detail: Detail) -> Vec<String> {
-    let mut all = evaluation_analysis::growth::steady(run);
-    all.retain(|growth| detail != Detail::Brief || growth.resource != loadgen_scenario::NodeResource::Disk);
-    let leaks = evaluation_analysis::growth::leaks(run);
-    let entries = all.iter().map(|growth| match leaks.iter().any(|leak| leak.resource == growth.resource) {
-        true => growth.to_string(),
-        false => format!("{growth}; this need not be a leak: stored data and caches grow too"),
-    });
-    entries.collect()
+    let is_shown = |resource| detail != Detail::Brief || resource != loadgen_scenario::NodeResource::Disk;
+    words::growth(run).filter_map(|(resource, text)| is_shown(resource).then_some(text)).collect()
 }
 
 fn downtime(outage: &Unavailable, names: OperationNames) -> String {
