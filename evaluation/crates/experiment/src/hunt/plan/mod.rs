@@ -337,7 +337,8 @@ impl Planner {
         }
         // A later restart or reset would hide a dead connection. With its clients, a system has many more.
         let turn = if SystemProperties::of(self.base.cluster.system).includes_client { 2 } else { 13 };
-        if self.count % ROUND == turn && !self.settings.is_random {
+        let may_drop = kinds.iter().any(|kind| kind.name() == "drop_connections");
+        if self.count % ROUND == turn && may_drop && !self.settings.is_random {
             let faults = self.repeat(episode::forget_connections, &kinds, Duration::ZERO);
             if !faults.is_empty() {
                 return faults;
