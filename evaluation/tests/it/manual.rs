@@ -30,8 +30,8 @@ fn the_page_of_scenario_keys_is_up_to_date() {
     for table in loadgen_scenario::schema::tables() {
         body += &format!("\n## {}\n\n| key | default | description |\n| --- | --- | --- |\n", table.title);
         for key in &table.keys {
-            let is_value =
-                key.default.starts_with(|c: char| !c.is_alphabetic()) || key.default.parse::<bool>().is_ok();
+            let is_value = key.default.starts_with(|c: char| !c.is_alphabetic() && c != '`')
+                || key.default.parse::<bool>().is_ok();
             let default = if is_value { format!("`{}`", key.default) } else { key.default.clone() };
             let names = key.schema["enum"].as_array().filter(|names| names.len() < 10).into_iter().flatten();
             let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();

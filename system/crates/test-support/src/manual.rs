@@ -122,7 +122,10 @@ fn reference(helps: &[Help]) -> String {
                     links.push(link);
                 }
             }
-            if group.entries.is_empty() {
+            if let Some(topic) = help_topic(&group.heading) {
+                let program = &helps[0].command;
+                links.push(format!("[{topic}](#{program}-{topic})"));
+            } else if group.entries.is_empty() {
                 usage.push_str(&group.heading);
             } else if !kept.is_empty() {
                 usage += &format!("{}{}\n\n", group.heading, kept.trim_end());
@@ -134,6 +137,11 @@ fn reference(helps: &[Help]) -> String {
         }
     }
     format!("Every command takes {}.\n\n{sections}", global.join(", "))
+}
+
+/// The topic in a line such as "`veil help connection` lists the options for …".
+fn help_topic(line: &str) -> Option<&str> {
+    Some(line.strip_prefix('`')?.split_once("` lists the options")?.0.split_once(" help ")?.1)
 }
 
 /// The long name of an option, or else its short one. `None` for other entries.

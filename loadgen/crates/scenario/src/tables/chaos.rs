@@ -19,7 +19,7 @@ table! {
         between = list(text()).by_default(REQUIRED) => chaos.between.to_vec();
         /// mean of the exponential gaps
         every: Duration = positive_duration().or("12s") => chaos.every;
-        /// the types, equally likely; `groups` and `ring` only if listed
+        /// the types, equally likely; some, such as `ring` and `drop_connections`, only if listed
         faults = list(kind::name()).by_default("all that are possible").written_after("recovery")
             => chaos.faults.as_ref().map(|kinds| Vec::from_iter(kinds.iter().map(|kind| kind.name())));
         /// range of the uniform durations, at most 1 min

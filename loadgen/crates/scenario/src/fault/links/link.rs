@@ -78,7 +78,12 @@ impl Definition for Link {
                 duration().or_omitted("0s"),
                 "random delay up to this for each chunk of data",
             ),
-            FaultKey::field("loss", loss, portion(), "fraction of chunks that arrive 200 ms late"),
+            FaultKey::field(
+                "loss",
+                loss,
+                portion(),
+                "fraction of packets that are dropped; the link proxy delays as many chunks by 200 ms",
+            ),
             FaultKey::field("resets", resets, portion(), "fraction of chunks at which the connection breaks"),
             FaultKey::new(
                 "rate",
