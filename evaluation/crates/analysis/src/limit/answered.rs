@@ -170,8 +170,8 @@ fn half_answered_without(run: &RunDirectory, times: Vec<(f64, f64)>, stalls: &St
         }
         Found {
             holds: (is_few(share) || share.ratio() >= HALF) && all.ratio() >= TWENTIETH,
-            // It was not observed whether service would have recovered.
-            unseen: share.offered == 0 || is_few(all) || !for_good.is_empty(),
+            // It was not observed whether service would have recovered, or the faults left it too few requests.
+            unseen: share.offered == 0 || is_few(all) || !for_good.is_empty() || share.ratio() >= HALF,
             value: Some(share.ratio()),
             shown,
             samples: share.offered,

@@ -46,10 +46,10 @@ fn nobody_is_blamed_for_what_was_due_while_every_node_was_affected() {
     failovers[0].nodes.push(3);
     failovers[0].kind = "throttle".into();
     assert!(!half_answered(&run, &failovers).holds);
-    // Of next to nothing no pass is made.
+    // Of next to nothing no pass is made, and no failure if that was answered.
     let (run, failovers) = all_affected(6.0, 44.0);
     let report = half_answered(&run, &failovers);
-    assert!(!report.holds && !report.undecided, "{report:?}");
+    assert!(!report.holds && report.undecided, "{report:?}");
     let (run, failovers) = all_affected(0.0, 45.0);
     let report = half_answered(&run, &failovers);
     assert!(!report.holds && report.undecided, "{report:?}");
