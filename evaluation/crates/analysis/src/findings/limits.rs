@@ -30,21 +30,23 @@ pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &Limit
             Some(format!("fewer than half of the requests succeeded: {shown}"))
         }
         (Kind::Unavailable, _) => Some(format!("requests never succeeded in a stage of the load: {shown}")),
-        (Kind::NotRecovered, _) => Some(
-            match failovers
-                .iter()
-                .find(|fault| fault.settle == Recover::Never && fault.again == Again::NotSeen)
-            {
-                Some(fault) => format!(
-                    "the service did not recover from the {} at {:.1} s",
-                    fault_name(fault),
-                    fault.injected_s
-                ),
-                None => format!("the service did not keep answering: {shown}"),
-            },
-        ),
+        (Kind::NotRecovered, _) => Some(match unrecovered(failovers) {
+            Some(fault) => format!(
+                "the service did not recover from the {} at {:.1} s",
+                fault_name(fault),
+                fault.injected_s
+            ),
+            None => format!("the service did not keep answering: {shown}"),
+        }),
         _ => None,
     };
+    if kind == Kind::NotRecovered
+        && unrecovered(failovers).is_some_and(|fault| fault.kind == "drop_connections")
+    {
+        finding.text.push_str(
+            "; a heal does not restore dropped connections, so clients must time out and reconnect",
+        );
+    }
     if let Some(limit) =
         run.scenario.pass.limits.iter().find(|limit| implied.is_none() && limit.text == *text)
     {
@@ -62,6 +64,14 @@ pub(super) fn not_met(run: &RunDirectory, failovers: &[Failover], report: &Limit
         }
     }
     Some(finding)
+}
+
+/// The fault from which the service did not recover. If it was down for good before, the fault at which that began.
+fn unrecovered(failovers: &[Failover]) -> Option<&Failover> {
+    let unanswered = || failovers.iter().filter(|fault| fault.again == Again::NotSeen);
+    unanswered().find(|fault| fault.settle == Recover::Never)?;
+    unanswered()
+        .find(|fault| fault.settle == Recover::Never || fault.stretches().any(|one| one.stretch.is_endless()))
 }
 
 /// In a load test without faults, the error says more than the implied limits that it breaks.
@@ -88,4 +98,24 @@ pub(super) fn name_the_error(run: &RunDirectory, findings: &mut Vec<Finding>) {
 
 fn lacks_answers(finding: &Finding) -> bool {
     finding.members.is_empty() && matches!(finding.kind, Kind::Unavailable | Kind::NotRecovered)
+}
+
+#[cfg(test)]
+mod tests {
+    use evaluation_run::synthetic::SyntheticRun;
+
+    use super::*;
+
+    #[test]
+    fn a_lasting_outage_belongs_to_the_fault_at_which_it_began() {
+        let mut first = crate::failover::analyse(&SyntheticRun::leader_kill().run()).remove(0);
+        (first.again, first.settle) = (Again::NotSeen, Recover::Undecided { seen_ms: 100.0 });
+        let second = Failover { index: 1, settle: Recover::Never, ..first.clone() };
+        let mut faults = [first, second];
+        assert_eq!(unrecovered(&faults).unwrap().index, 1);
+        let outage = &mut faults[0].unavailable.stretch;
+        (outage.open_ended, outage.to_s, outage.next_answer_s) = (true, 45.0, 45.0);
+        assert_eq!(unrecovered(&faults).unwrap().index, 0);
+        assert!(unrecovered(&faults[..1]).is_none());
+    }
 }
