@@ -69,7 +69,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         None => Ok(ExitCode::from(3)),
         Some(Ok(())) => {
             console::print(&format!(
-                "ok: every operation got the expected response; next: `evaluation run {}`\n",
+                "ok: every operation got the expected response; next: `evaluation run {0}` or `evaluation hunt {0}`\n",
                 file.display()
             ))?;
             Ok(ExitCode::SUCCESS)

@@ -70,7 +70,7 @@ impl Checker {
             match execution.ending {
                 Ending::Ok => {}
                 Ending::Failed if self.check.is_invariant => {}
-                Ending::Failed if is_last => detail = format!("after {limit:?} without faults, {detail}"),
+                Ending::Failed if is_last => detail = format!("{detail} (after {limit:?} without faults)"),
                 _ if is_last || *stop.borrow() || execution.code == Some(*CANNOT_RUN.end()) => {
                     let hint = match execution.code {
                         Some(1) => " (if exit code 1 means a violation, set violation_codes = [1])",
