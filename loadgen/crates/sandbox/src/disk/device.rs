@@ -78,6 +78,8 @@ pub(super) struct Device {
     faults: Vec<Fault>,
     blocked: Vec<Blocked>,
     handles: BTreeMap<u64, Handle>,
+    /// Up to where programs have reserved space in each file.
+    preallocated: BTreeMap<Inode, u64>,
     mounted: Instant,
     /// How often the sentinel has yet to be armed again. Meanwhile, a `syncfs` would go unseen.
     trips: usize,
@@ -99,6 +101,7 @@ impl Device {
             faults: Vec::new(),
             blocked: Vec::new(),
             handles: BTreeMap::new(),
+            preallocated: BTreeMap::new(),
             mounted: Instant::now(),
             trips: 0,
             syncfs_until: Instant::now(),
@@ -251,12 +254,21 @@ impl Device {
     }
 
     /// Fails if the disk is full, and the file needs another block.
-    pub(super) fn reserve_until(&mut self, inode: Inode, end: u64) -> io::Result<()> {
-        if self.has(Fault::Full) && end > allocated(&self.volume.tree.metadata(inode)?) {
+    fn reserve_until(&mut self, inode: Inode, end: u64) -> io::Result<()> {
+        let preallocated = self.preallocated.get(&inode).copied().unwrap_or(0);
+        if self.has(Fault::Full) && end > allocated(&self.volume.tree.metadata(inode)?, preallocated) {
             self.reserve()
         } else {
             Ok(())
         }
+    }
+
+    /// The same for `fallocate`, whose space stays available when the disk is full.
+    pub(super) fn preallocate(&mut self, inode: Inode, end: u64) -> io::Result<()> {
+        self.reserve_until(inode, end)?;
+        let known = self.preallocated.entry(inode).or_default();
+        *known = end.max(*known);
+        Ok(())
     }
 
     fn fail(&mut self) -> io::Result<()> {
@@ -328,8 +340,9 @@ impl Device {
 }
 
 /// The end of a file's last block, or of the space that was reserved beyond it.
-fn allocated(file: &fs::Metadata) -> u64 {
-    file.len().next_multiple_of(PAGE).max(file.blocks() * 512)
+fn allocated(file: &fs::Metadata, preallocated: u64) -> u64 {
+    // Truncation frees a reservation. The blocks alone say too much: they include those of ext4's extent tree.
+    file.len().max(preallocated.min(file.blocks() * 512)).next_multiple_of(PAGE)
 }
 
 /// The kernel interrupts a request only once, often for a harmless signal, and then waits even after `SIGKILL`.
@@ -341,4 +354,20 @@ fn is_killed(thread: u32) -> bool {
         .filter_map(|line| line.strip_prefix("SigPnd:").or_else(|| line.strip_prefix("ShdPnd:")))
         .filter_map(|mask| u128::from_str_radix(mask.trim(), 16).ok())
         .any(|mask| mask & (1 << (libc::SIGKILL - 1)) != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::fs::{FallocateFlags, fallocate};
+
+    use super::*;
+
+    #[test]
+    fn blocks_that_the_program_has_not_reserved_are_no_room_to_grow() {
+        let file = tempfile::tempfile().unwrap();
+        file.set_len(10).unwrap();
+        fallocate(&file, FallocateFlags::KEEP_SIZE, 0, 4 * PAGE).unwrap();
+        let file = file.metadata().unwrap();
+        assert_eq!([allocated(&file, 0), allocated(&file, 3 * PAGE)], [PAGE, 3 * PAGE]);
+    }
 }

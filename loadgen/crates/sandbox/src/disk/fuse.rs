@@ -416,7 +416,7 @@ impl Filesystem for Adapter {
         let mode = FallocateFlags::from_bits_retain(mode.cast_unsigned());
         let allocated = self.with(|device| {
             if !mode.contains(FallocateFlags::PUNCH_HOLE) {
-                device.reserve_until(inode.0, offset + length)?;
+                device.preallocate(inode.0, offset + length)?;
             }
             device.volume.allocate(inode.0, offset, length, mode)
         });
