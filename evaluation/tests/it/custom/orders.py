@@ -44,11 +44,16 @@ def check(url: str) -> None:
             print("lost", operation["result"]["id"])
 
 
-def client() -> None:
+def client(url: str = "") -> None:
     print('Assertion output will be sent to: "there"\n', flush=True)
     report("a client retries", False, "sometimes")
     for operation in map(json.loads, sys.stdin):
         outcome = {"pay": "ok", "audit": "violation"}[operation["f"]]
+        try:
+            if url:
+                urlopen(url).close()
+        except OSError:
+            outcome = "fail"
         print(json.dumps({"id": operation["id"], "type": outcome, "message": "3 cents are missing"}), flush=True)
 
 

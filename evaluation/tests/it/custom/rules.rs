@@ -226,7 +226,8 @@ fn output_is_bounded_and_redacted_and_a_malformed_line_names_its_source() {
 #[ignore = "slow: .ci/run --all runs it"]
 fn a_hunt_judges_rules_and_lists_what_it_never_reached() {
     let limits = "client.http.audit.request = 'GET /audit'\npass.limits = ['failed == 0']";
-    let client = "client = { command = ['python3', 'orders.py', 'client'], operations = { pay = 1 } }";
+    let client = "client.command = ['python3', 'orders.py', 'client', 'http://{{ host }}:{{ port.client }}/audit']\n\
+                  client.operations.pay = 1";
     for (tables, option, code, path, expected) in [
         (RULES, "--set=vars.bug=forgets", 1, "/findings", "wrong_answer/"),
         (limits, "--set=workload.assertions=false", 3, "/reasons", "violation"),
