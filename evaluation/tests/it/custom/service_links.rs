@@ -139,11 +139,12 @@ fn a_delay_outlasts_the_restart_of_either_end() {
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn only_a_pool_with_a_timeout_recovers_from_a_silent_drop() {
-    for (timeout_ms, code) in [(500, 0), (0, 1)] {
+    // A system gets a minute to notice a dead connection.
+    for (timeout_ms, duration, code) in [(500, "--duration=15s", 0), (0, "--duration=75s", 1)] {
         let Some(project) = project(3, true, timeout_ms) else { return };
         let _shared = crate::ENGINE.blocking_read();
         let options = [
-            "--duration=15s",
+            duration,
             "--set=pass.implied=['recovered']",
             "--set=client.timeouts={ convergence = '5s', final_read = '5s' }",
             "--fault=drop_connections:db@2s+1s",

@@ -38,7 +38,9 @@ fn hunt(options: &[&str], code: i32) -> Option<Value> {
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn a_hunt_finds_nothing_in_the_correct_shop() {
-    let Some(summary) = hunt(&["--time-limit=2m"], 0) else { return };
+    // A hunt only passes if half of its fault types took effect.
+    let options = ["--time-limit=4m", "--only=kill,power_cut,pause,drop_connections"];
+    let Some(summary) = hunt(&options, 0) else { return };
     assert!(summary["hunt"]["faults"].as_object().unwrap().len() > 1, "{summary:#}");
 }
 
