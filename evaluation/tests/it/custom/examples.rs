@@ -113,15 +113,22 @@ fn databases_lose_writes_in_a_power_cut_unless_they_sync() {
         ("etcd", "scenario.toml", "vars.fsync=false", "vars.fsync=true", None),
     ] {
         let project = example(name);
+        // PostgreSQL syncs every file after a crash, and the second cut waits for that.
+        let duration = if name == "postgres" { "30s" } else { "12s" };
         let run = |setting| {
-            project.run_file(file, &options(&["--duration", "12s", "--set", cuts, "--set", setting]))
+            project.run_file(file, &options(&["--duration", duration, "--set", cuts, "--set", setting]))
         };
         let unsynced = run(unsafe_setting);
         unsynced.has_evidence("lost_bytes");
         match anomaly {
             Some(anomaly) => unsynced.is_inconsistent(anomaly),
-            // etcd does not recover, so no read can show the loss.
-            None => unsynced.exits(1).shows("reasons", "no longer serves"),
+            // The damage decides whether enough members of etcd come back for a read to show the loss.
+            None => {
+                let signatures = unsynced.exits(1).values("findings.signature");
+                let kind = signatures[0].as_str().unwrap().split('/').next().unwrap();
+                assert!(["wrong_answer", "crash"].contains(&kind), "{signatures:?}");
+                &unsynced
+            }
         };
         run(safe_setting).is_consistent("operations checked").shows("faults.kind", "power_cut");
     }

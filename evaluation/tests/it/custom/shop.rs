@@ -27,11 +27,12 @@ fn shop() -> Option<Project> {
 /// Hunts, and returns the summary if the shop can run here.
 #[track_caller]
 fn hunt(options: &[&str], code: i32) -> Option<Value> {
-    let _shared = crate::ENGINE.blocking_read();
+    // Several shops at once starve a small machine, and their runs are undecided.
+    let _alone = crate::ENGINE.blocking_write();
     let project = shop()?;
     let mut command = project.command(&["hunt", "scenario.toml", "--json", "--shrink-limit=0s"]);
     let output = command.args(options).output().unwrap();
-    assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
     Some(serde_json::from_slice(&output.stdout).unwrap())
 }
 
