@@ -169,8 +169,9 @@ fn a_run_is_judged_and_leaves_nothing_however_it_ends() {
     let run = std::fs::read_dir(whole.path().join(REPORTS)).unwrap().next().unwrap().unwrap().path();
     let manifest = loadgen::record::Manifest::read(&run.join(loadgen::record::file::MANIFEST)).unwrap();
     let bytes = manifest.containers.unwrap().image_bytes;
-    // One executable without debug information, hardly optimised here: about 85 MB.
-    assert!(bytes < 120_000_000, "the image has {bytes} bytes");
+    // Only the executable, without its symbols, which are a third of it.
+    let executable = std::fs::metadata(env!("CARGO_BIN_EXE_evaluation")).unwrap().len();
+    assert!(bytes < executable / 4 * 3, "the image has {bytes} bytes");
     assert!(run.join("nodes/g1.txt").exists() && run.join("nodes/g2.txt").exists());
     assert!(!run.join("nodes/key").exists(), "the cluster's key is left");
     assert_nothing_is_left(whole.path());

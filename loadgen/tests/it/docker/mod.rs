@@ -124,7 +124,10 @@ async fn a_cut_outlasts_the_restart_of_who_is_behind_it() {
     cluster.change_links(&silence, &|shape| shape.cuts += 1).await.unwrap();
     assert!(cluster.client.node(cluster.address(3)).status(SHORT).await.is_err());
     cluster.change_links(&silence, &|shape| shape.cuts -= 1).await.unwrap();
-    cluster.client.node(cluster.address(3)).status(TIMEOUT).await.unwrap();
+    // The old connection is in TCP's back-off, and the client may close it as dead.
+    let client =
+        veil::client::Client::new(cluster.network().unwrap(), vec![cluster.address(3).to_owned()], 1);
+    client.unwrap().node(cluster.address(3)).status(TIMEOUT).await.unwrap();
 
     cluster.change_links(&[(2, 3)], &|shape| shape.cuts += 1).await.unwrap();
     cluster.kill(3).await.unwrap();
