@@ -3,7 +3,7 @@
 
     reports/campaign.py [--output DIR] [--resume RUNS] [--only SCENARIO]
 
-It takes 50 minutes, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
+It takes an hour, and needs `etcd` in PATH and a machine that does nothing else. The scenarios are in
 loadgen/scenarios/campaign, and docs/performance.md explains the method.
 """
 
