@@ -32,7 +32,6 @@ mod sample;
 mod sort;
 #[doc(hidden)]
 pub mod standard;
-#[cfg(any(test, feature = "synthetic"))]
 #[doc(hidden)]
 pub mod synthetic;
 pub mod totals;
@@ -211,7 +210,6 @@ impl RunDirectory {
     ///
     /// # Errors
     /// As for [`Self::open`].
-    #[cfg(any(test, feature = "synthetic"))]
     #[doc(hidden)]
     pub fn open_as_long(path: &Path) -> Result<Self, RunDirectoryError> {
         Self::open_keeping(path, |_, _| Keep::Operations(Storage::Disk(path.to_owned())))

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a step that fails is the test's failure")]
 
-#[cfg(feature = "browser")]
 pub mod browser;
 pub mod delays;
 pub mod manual;

@@ -84,11 +84,10 @@ fn formats_generators_and_reports_know_no_driver_and_the_platform_no_page() {
     }
 }
 
-/// The crates that Cargo builds for these packages, each with its features.
-fn built_for(packages: &[&str]) -> BTreeSet<String> {
+/// The crates that Cargo builds for a selection of packages, each with its features.
+fn built_for(selection: &str, edges: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--frozen", "--edges=normal,build", "--prefix=none", "--format={p} {f}"])
-        .args(packages.iter().map(|package| format!("--package={package}")))
+        .args(["tree", "--frozen", "--prefix=none", "--format={p} {f}", selection, "--edges", edges])
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -97,15 +96,13 @@ fn built_for(packages: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_programs_share_one_build() {
-    let programs = ["veil", "loadgen", "evaluation"];
-    let together = built_for(&programs);
-    for program in programs {
-        let rebuilt = &built_for(&[program]) - &together;
-        assert!(
-            rebuilt.is_empty(),
-            "{program} lacks features of these; add them to veil-features: {rebuilt:#?}"
-        );
+fn the_programs_and_the_tests_of_each_crate_share_one_build() {
+    let together = built_for("--workspace", "normal,build,dev");
+    let programs = ["veil", "loadgen", "evaluation"].map(|name| (name.to_owned(), "normal,build"));
+    let tests = crates().into_keys().map(|name| (name, "normal,build,dev"));
+    for (name, edges) in tests.chain(programs) {
+        let rebuilt = &built_for(&format!("--package={name}"), edges) - &together;
+        assert!(rebuilt.is_empty(), "{name} lacks features of these; add them to veil-features: {rebuilt:#?}");
     }
 }
 
