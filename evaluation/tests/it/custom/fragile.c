@@ -1,6 +1,6 @@
 /* fragile [DATABASE]: answers HTTP on port 8080, and as PID 1 ignores SIGTERM. It exits if it cannot connect to the
    database's address, when that connection ends, and after $REQUESTS requests. With $ONCE, it only starts once.
-   With $JOB, it completes at once. */
+   With $JOB or the argument "-", it completes at once. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -18,6 +18,7 @@ static int listen_at(int port) {
 
 int main(int count, char **words) {
     int database = -1, left = getenv("REQUESTS") ? atoi(getenv("REQUESTS")) : -1;
+    if (count > 1 && *words[1] == '-') return 0;
     dprintf(1, "start\n");
     if (getenv("JOB")) return 0;
     if (getenv("ONCE") && open("/started", O_CREAT | O_EXCL, 0600) < 0) return 2;

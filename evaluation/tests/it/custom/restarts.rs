@@ -95,3 +95,14 @@ fn a_service_that_keeps_exiting_after_the_heal_has_not_recovered() {
         run.exits(1).shows("findings.signature", "not_recovered/restarts@worker");
     });
 }
+
+#[test]
+fn pauses_heal_although_checks_and_health_checks_keep_starting() {
+    let pauses = Vec::from_iter((0..6).map(|n| format!("--fault=pause:db@{}ms+200ms", 500 + 1013 * n)));
+    let check = r#"--set=check.often={ when = "always", every = "100ms", service = "db", command = ["/fragile", "-"] }"#;
+    let options = Vec::from_iter(pauses.iter().map(String::as_str).chain([check]));
+    run("db: { healthcheck: { test: [CMD, /fragile, '-'], interval: 100ms } }", &options, |run| {
+        let events = fs::read_to_string(run.exits(0).folder.join("events.csv")).unwrap();
+        assert_eq!(events.lines().filter(|line| line.starts_with("heal,")).count(), pauses.len());
+    });
+}

@@ -9,7 +9,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use bollard::{
@@ -38,6 +38,7 @@ use crate::{
     definition::{PERIOD, quota},
     engine::{Engine, has_exited, how_it_ended},
     error::failed,
+    order::Order,
     policy::Policy,
 };
 
@@ -65,6 +66,10 @@ pub(crate) struct Container {
     pub(crate) remote: Option<SocketAddr>,
     /// Whether it should run. Locked while it is started, ended or replaced.
     pub(crate) should_run: Arc<tokio::sync::Mutex<bool>>,
+    /// Taken after `should_run`.
+    pub(crate) order: Order,
+    /// When its last pause ended.
+    pub(crate) resumed: Mutex<Option<SystemTime>>,
     pub(crate) clock: NodeClock,
     pub(crate) incarnation: Mutex<Incarnation>,
     /// What faults have done to it that has not been reported yet.
@@ -97,6 +102,8 @@ impl Container {
             name,
             folder,
             remote: None,
+            order: Order::default(),
+            resumed: Mutex::default(),
             clock: NodeClock::default(),
             should_run: Arc::default(),
             incarnation: Mutex::new(Incarnation::FIRST),
@@ -144,6 +151,7 @@ impl Container {
     /// and only then can it be started again. After the limit, it is killed. Returns whether it ended in time.
     pub(crate) async fn end_with(&self, signal: String, limit: Duration) -> Result<bool, DriverError> {
         let mut should_run = self.should_run.clone().lock_owned().await;
+        let turn = self.order.fault().await;
         let failed = |reason| DriverError::from(LocalError::Signal { node: self.id, reason });
         let pid = match self.engine.state(&self.name).await? {
             Some(state) if state.running == Some(true) => state.pid,
@@ -159,7 +167,9 @@ impl Container {
         let engine = self.engine.clone();
         let name = self.name.clone();
         let noticed = tokio::spawn(async move {
-            let ended = engine.end_with(&name, &signal).await;
+            engine.signal(&name, &signal).await?;
+            drop(turn);
+            let ended = engine.until_ended(&name, if is_killed { Duration::ZERO } else { limit }).await;
             drop(should_run);
             ended
         });
@@ -174,12 +184,21 @@ impl Container {
         tokio::select! {
             () = gone => Ok(true),
             ended = noticed => ended.map_err(DriverError::new)?.and(Ok(true)),
-            () = sleep(limit) => self.engine.end_with(&self.name, KILL).await.and(Ok(false)),
+            () = sleep(limit) => {
+                let _turn = self.order.fault().await;
+                // It may have exited while this waited.
+                if self.engine.is_up(&self.name).await? {
+                    self.engine.signal(&self.name, KILL).await?;
+                }
+                self.engine.until_ended(&self.name, Duration::ZERO).await.and(Ok(false))
+            }
         }
     }
 
     /// Limits it to a share of one CPU. `None` restores its own limit.
     pub(crate) async fn throttle(&self, share: Option<f64>) -> Result<(), DriverError> {
+        // The heal does not wait, because the throttle is what makes a start slow.
+        let _turn = if share.is_some() { self.order.fault().await } else { None };
         let saved = *self.own_cpus.lock();
         let own = match (saved, share) {
             (Some(own), _) => own,

@@ -260,19 +260,11 @@ impl NodeControl for ContainerCluster {
     }
 
     fn pause(&self, id: NodeId) -> DriverFuture<'_> {
-        Box::pin(async move {
-            let Container { engine, name, .. } = self.container(id)?;
-            let done = engine.docker.pause_container(name).await.map_err(failed(format!("pause {name}")));
-            self.excuse(id, done).await
-        })
+        Box::pin(async move { self.excuse(id, self.container(id)?.pause().await).await })
     }
 
     fn resume(&self, id: NodeId) -> DriverFuture<'_> {
-        Box::pin(async move {
-            let Container { engine, name, .. } = self.container(id)?;
-            let done = engine.docker.unpause_container(name).await.map_err(failed(format!("resume {name}")));
-            self.excuse(id, done).await
-        })
+        Box::pin(async move { self.excuse(id, self.container(id)?.resume().await).await })
     }
 
     fn wipe(&self, id: NodeId) -> DriverFuture<'_> {

@@ -2,12 +2,13 @@
 
 mod context;
 pub(crate) mod secure;
+mod transport;
 pub(crate) mod tunnel;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bollard::{
-    Docker,
+    API_DEFAULT_VERSION, Docker,
     errors::Error,
     models::{ContainerState, ContainerStateStatusEnum, SystemInfo},
     query_parameters::{
@@ -20,7 +21,7 @@ use loadgen_cluster::{DriverError, Host};
 use tokio::process::Command;
 use veil_env::os_error::with_causes;
 
-use self::{context::Endpoint, secure::SecureEngine, tunnel::Tunnel};
+use self::{context::Endpoint, secure::SecureEngine, transport::Transport, tunnel::Tunnel};
 use crate::error::{EngineError, failed};
 
 /// The status if an object does not exist.
@@ -30,8 +31,10 @@ const CONFLICT: u16 = 409;
 /// The status if an object is already in the requested state.
 const NOT_MODIFIED: u16 = 304;
 
-/// How long the engine of another host may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a request to the engine of this machine may make no progress.
+const LOCAL_TIMEOUT: Duration = Duration::from_secs(120);
+/// The same for another host, which may be lost.
+const REMOTE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long an engine may take to answer a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -43,6 +46,7 @@ pub(crate) struct Engine {
     pub(crate) description: String,
     /// Where it listens.
     pub(crate) endpoint: Endpoint,
+    transport: Transport,
     /// Kept open for as long as the engine is in use.
     _tunnel: Option<Arc<Tunnel>>,
 }
@@ -58,24 +62,25 @@ impl Engine {
             }
             .into());
         }
-        let connected = match &endpoint.certificates {
-            Some(folder) => SecureEngine::new(&host, folder)?.connect(ANSWER_TIMEOUT),
-            None => Docker::connect_with_host(&host),
+        let transport = match &endpoint.certificates {
+            Some(folder) => Ok(Transport::Tls(SecureEngine::new(&host, folder)?)),
+            None => Transport::plain(&host),
         };
-        let none = |error: Error| EngineError::NoEngine { reason: format!("{host}: {error}") };
-        Ok(Self::greet(connected, endpoint).await.map_err(none)?)
+        let none =
+            |error: Error| EngineError::NoEngine { reason: format!("{host}: {}", with_causes(&error)) };
+        Ok(Self::greet(transport, endpoint, LOCAL_TIMEOUT).await.map_err(none)?)
     }
 
     /// The engine of another host.
     pub(crate) async fn at(host: &Host) -> Result<Self, DriverError> {
         let Host { engine: address, certificates, .. } = host;
-        let (connected, tunnel) = if address.starts_with("ssh://") {
+        let (transport, tunnel) = if address.starts_with("ssh://") {
             let tunnel = Tunnel::open(Command::new("ssh"), host).await?;
-            (Docker::connect_with_host(&tunnel.address()), Some(Arc::new(tunnel)))
+            (Transport::plain(&tunnel.address()), Some(Arc::new(tunnel)))
         } else if let Some(folder) = certificates {
-            (SecureEngine::new(address, folder)?.connect(ANSWER_TIMEOUT), None)
+            (Ok(Transport::Tls(SecureEngine::new(address, folder)?)), None)
         } else {
-            (Docker::connect_with_host(address), None)
+            (Transport::plain(address), None)
         };
         let none = |error: Error| {
             // `ssh` only learns that it may not forward when the socket is used.
@@ -86,9 +91,8 @@ impl Engine {
             );
             EngineError::NoAnswer { engine: address.clone(), reason }
         };
-        let connected = connected.map(|docker| docker.with_timeout(ANSWER_TIMEOUT));
         let endpoint = Endpoint { host: address.clone(), certificates: certificates.clone() };
-        let greeted = Self::greet(connected, endpoint).await.map_err(none)?;
+        let greeted = Self::greet(transport, endpoint, REMOTE_TIMEOUT).await.map_err(none)?;
         greeted.ensure_reachable().await?;
         Ok(Self { _tunnel: tunnel, ..greeted })
     }
@@ -99,15 +103,26 @@ impl Engine {
         isolation(&info).map_or(Ok(()), |reason| Err(EngineError::Isolated { reason }.into()))
     }
 
-    async fn greet(connected: Result<Docker, Error>, endpoint: Endpoint) -> Result<Self, Error> {
-        let docker = connected?.negotiate_version().await?;
+    async fn greet(
+        transport: Result<Transport, Error>,
+        endpoint: Endpoint,
+        idle: Duration,
+    ) -> Result<Self, Error> {
+        let transport = transport?;
+        let docker = transport.client(idle, API_DEFAULT_VERSION)?.negotiate_version().await?;
         let version = docker.version().await?;
         let description = format!(
             "Docker {}, API {}",
             version.version.unwrap_or_else(|| "of unknown version".to_owned()),
             docker.client_version()
         );
-        Ok(Self { docker, description, endpoint, _tunnel: None })
+        Ok(Self { docker, description, endpoint, transport, _tunnel: None })
+    }
+
+    /// The same engine, for requests that may make no progress for this long.
+    pub(crate) fn with_idle_timeout(&self, idle: Duration) -> Result<Self, DriverError> {
+        let docker = self.transport.client(idle, &self.docker.client_version()).map_err(DriverError::new)?;
+        Ok(Self { docker, ..self.clone() })
     }
 
     /// Whether the engine still answers. If not, its host is lost.
@@ -130,13 +145,18 @@ impl Engine {
         Ok(state.is_some_and(|state| state.running == Some(true)))
     }
 
-    /// Sends a signal and waits until the engine knows that the container has ended.
-    pub(crate) async fn end_with(&self, container: &str, signal: &str) -> Result<(), DriverError> {
+    /// Sends a signal to the first process of a container.
+    pub(crate) async fn signal(&self, container: &str, signal: &str) -> Result<(), DriverError> {
         let kill = KillContainerOptionsBuilder::default().signal(signal).build();
         let killed = self.docker.kill_container(container, Some(kill)).await;
-        killed.map_err(failed(format!("send {signal} to {container}")))?;
+        killed.map_err(failed(format!("send {signal} to {container}")))
+    }
+
+    /// Waits until the engine knows that a container has ended, which may take its grace period.
+    pub(crate) async fn until_ended(&self, container: &str, grace: Duration) -> Result<(), DriverError> {
+        let engine = self.with_idle_timeout(grace.saturating_add(LOCAL_TIMEOUT))?;
         let until = WaitContainerOptionsBuilder::default().condition("not-running").build();
-        let mut ended = self.docker.wait_container(container, Some(until));
+        let mut ended = engine.docker.wait_container(container, Some(until));
         match ended.next().await {
             // A nonzero exit code is reported as an error.
             None | Some(Ok(_) | Err(Error::DockerContainerWaitError { .. })) => Ok(()),

@@ -1,9 +1,10 @@
 //! The errors of the container engine.
 
-use std::{io, net::IpAddr, path::PathBuf};
+use std::{io, net::IpAddr, path::PathBuf, time::Duration};
 
 use bollard::errors::Error;
 use loadgen_cluster::DriverError;
+use veil_env::os_error::with_causes;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum EngineError {
@@ -30,7 +31,11 @@ pub(crate) enum EngineError {
     Agent { container: String, reason: String },
     #[error("the engine behind this socket is not the one that has started this container")]
     OtherEngine,
-    #[error("cannot {what}: {source}")]
+    #[error("a command or health check in {container} is still starting after {limit:?}")]
+    ExecStart { container: String, limit: Duration },
+    #[error("a container is frozen, and the engine cannot resume it; as root, run: echo {value} > {file}")]
+    Frozen { file: PathBuf, value: &'static str },
+    #[error("cannot {what}: {}", with_causes(source))]
     Refused { what: String, source: Error },
     #[error(
         "{path} is linked dynamically, and its libraries cannot be listed: {reason}. Build it with -C target-feature=+crt-static, as .cargo/config.toml does unless RUSTFLAGS is set"

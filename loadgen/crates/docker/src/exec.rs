@@ -18,12 +18,19 @@ use loadgen_cluster::{
     DriverError, DriverFuture,
     exec::{Exec, Host, Invocation, Sink, Stream},
 };
-use tokio::{io::AsyncWriteExt as _, time::sleep};
+use tokio::{
+    io::AsyncWriteExt as _,
+    sync::oneshot,
+    time::{sleep, timeout},
+};
 use veil_types::NodeId;
 
-use crate::{cluster::ContainerCluster, container::Container, error::failed};
+use crate::{cluster::ContainerCluster, container::Container, engine::Engine, error::failed};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause between requests for the state of an exec.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long the engine may take to start an exec.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The engine cannot kill what it has executed. This kills the processes whose environment has `$1`, with built-in
 /// commands only. The second round is for those that were forked during the first.
 const ABORT: &str = r#"
@@ -44,6 +51,36 @@ fn marker(invocation: u64) -> String {
     format!("VEIL_INVOCATION={}-{invocation}.", std::process::id())
 }
 
+/// Starts an exec in its turn. Returns its ID and its streams.
+async fn start(container: &Container, config: ExecConfig) -> Result<(String, StartExecResults), Error> {
+    let turn = container.order.command().await;
+    let (engine, name) = (container.engine.clone(), container.name.clone());
+    let id = engine.docker.create_exec(&name, config).await?.id;
+    let (sender, started) = oneshot::channel();
+    // The engine responds before the process runs, and goes on if the caller gives up. So a task holds the turn.
+    tokio::spawn(async move {
+        let streams = engine.docker.start_exec(&id, None).await;
+        let is_accepted = streams.is_ok();
+        let _ = sender.send(streams.map(|streams| (id.clone(), streams)));
+        if is_accepted {
+            let _ = timeout(START_TIMEOUT, until_started(&engine, &name, &id)).await;
+        }
+        drop(turn);
+    });
+    started.await.map_err(io::Error::other)?
+}
+
+/// Waits until an exec has a process, or will get none.
+async fn until_started(engine: &Engine, container: &str, id: &str) {
+    while let Ok(exec) = engine.docker.inspect_exec(id).await
+        && exec.pid <= Some(0)
+        && exec.exit_code.is_none()
+        && (exec.running == Some(true) || engine.is_up(container).await.unwrap_or(false))
+    {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
 impl Exec for ContainerCluster {
     fn hosts(&self) -> Vec<Host> {
         let project = self.resources.project.iter();
@@ -58,7 +95,7 @@ impl Exec for ContainerCluster {
 
     fn run<'a>(&'a self, host: NodeId, command: Invocation<'a>, sink: Sink<'a>) -> DriverFuture<'a, i32> {
         Box::pin(async move {
-            let container @ Container { engine, name, .. } = self.container(host)?;
+            let container @ Container { engine, .. } = self.container(host)?;
             let what = || failed(format!("run a command in {}", container.label()));
             let mut env = Vec::from_iter(command.env.iter().map(|(name, value)| format!("{name}={value}")));
             env.push(marker(command.id));
@@ -70,8 +107,7 @@ impl Exec for ContainerCluster {
                 attach_stderr: Some(true),
                 ..ExecConfig::default()
             };
-            let id = engine.docker.create_exec(name, config).await.map_err(what())?.id;
-            let started = engine.docker.start_exec(&id, None).await.map_err(what())?;
+            let (id, started) = start(container, config).await.map_err(what())?;
             if let StartExecResults::Attached { mut output, mut input } = started {
                 let writing = async {
                     // A command need not read its input.
@@ -106,6 +142,8 @@ impl Exec for ContainerCluster {
 
     fn abort(&self, host: NodeId, invocation: u64) -> DriverFuture<'_> {
         Box::pin(async move {
+            // The command may still be starting, and would not be found.
+            drop(self.container(host)?.order.fault().await);
             let words = ["/bin/sh", "-c", ABORT, "sh", &marker(invocation)].map(str::to_owned);
             let command = Invocation { id: u64::MAX, words: &words, env: &BTreeMap::new(), input: &[] };
             match self.run(host, command, &|_, _| {}).await? {

@@ -16,6 +16,7 @@ use crate::{engine::Engine, owner::RUN};
 /// can still appear for a moment.
 const SCRIPT: &str = r#"
 read -r line && exit
+command -v timeout && docker() { timeout -s KILL 60 docker "$@"; }
 for attempt in 1 2 3 4 5; do
     sleep 1
     docker rm --force --volumes $(docker ps --all --quiet --filter "$1") || [ $attempt = 1 ] || break

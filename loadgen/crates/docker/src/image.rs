@@ -25,8 +25,8 @@ const RECIPE: &str = include_str!("../../../../docker/Dockerfile");
 const COPY_LIBRARIES: &str = "COPY libraries /\n";
 /// The name of all images that are built here. The tag is the hash of their content.
 const NAME: &str = "veil-node";
-/// How long it may take to send an image to another host.
-const LOAD_TIMEOUT: Duration = Duration::from_secs(3600);
+/// How long another host may take to unpack an image, during which it is silent.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// An image that the engine has.
 #[derive(Debug, Clone)]
@@ -87,8 +87,7 @@ pub(crate) async fn send(tag: &str, from: &Engine, to: &[Engine]) -> Result<(), 
 
 /// Loads a saved image.
 async fn load(engine: &Engine, tag: &str, saved: Bytes) -> Result<(), DriverError> {
-    // This may take long on a slow network.
-    let docker = engine.docker.clone().with_timeout(LOAD_TIMEOUT);
+    let docker = engine.with_idle_timeout(LOAD_TIMEOUT)?.docker;
     let options = ImportImageOptionsBuilder::default().quiet(true).build();
     let mut steps = docker.import_image(options, bollard::body_full(saved), None);
     while let Some(step) = steps.next().await {

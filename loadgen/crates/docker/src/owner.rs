@@ -3,17 +3,20 @@
 use std::{
     collections::{HashMap, HashSet},
     fs,
+    time::Duration,
 };
 
 use bollard::query_parameters::{
     ListContainersOptionsBuilder, ListImagesOptionsBuilder, ListNetworksOptionsBuilder,
     ListVolumesOptionsBuilder, RemoveImageOptions,
 };
+use futures_util::future::join_all;
 use loadgen_cluster::DriverError;
 
 use crate::{
     engine::{Engine, filter},
     error::failed,
+    freezer::Freezer,
 };
 
 /// The label of everything that a run creates. Its value is the name of the run.
@@ -22,6 +25,8 @@ pub(crate) const RUN: &str = "veil.run";
 const OWNER: &str = "veil.owner";
 /// The label of a run's watchdog on another host.
 pub(crate) const WATCHDOG: &str = "veil.watchdog";
+/// How long a run waits for the removal of an earlier run's container. The engine goes on with it afterwards.
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The labels of everything that this process creates for a run.
 pub(crate) fn labels(run: &str) -> HashMap<String, String> {
@@ -97,7 +102,7 @@ pub(crate) async fn sweep(engine: &Engine) -> Result<usize, DriverError> {
         let is_watched = labels.get(RUN).is_some_and(|run| watched.contains(run));
         owner.is_some_and(|owner| owner.is_gone(is_watched))
     };
-    remove(engine, is_left).await
+    remove(engine, &engine.with_idle_timeout(SWEEP_TIMEOUT)?, is_left).await
 }
 
 /// Removes everything that a run has created, except the watchdog, which calls this.
@@ -105,7 +110,7 @@ pub(crate) async fn remove_run(engine: &Engine, run: &str) -> Result<usize, Driv
     let is_left = |labels: &HashMap<String, String>| {
         labels.get(RUN).is_some_and(|name| name == run) && !labels.contains_key(WATCHDOG)
     };
-    remove(engine, is_left).await
+    remove(engine, engine, is_left).await
 }
 
 /// The runs that have a watchdog on this engine.
@@ -116,18 +121,20 @@ pub(crate) async fn watched(engine: &Engine) -> Result<HashSet<String>, DriverEr
 }
 
 /// Removes what the runs with these labels have created, also through Compose. Returns the number of objects. Failures
-/// are logged.
+/// are logged. `remover` is the same engine, with the timeout for removing a container.
 async fn remove(
     engine: &Engine,
+    remover: &Engine,
     is_left: impl Fn(&HashMap<String, String>) -> bool,
 ) -> Result<usize, DriverError> {
     let left = |labels: Option<&HashMap<String, String>>| labels.is_some_and(&is_left);
     let all = ListContainersOptionsBuilder::default().all(true).filters(&filter(RUN)).build();
     let containers = engine.docker.list_containers(Some(all)).await.map_err(failed("list containers"))?;
-    let mut removed = Vec::new();
+    let mut removing = Vec::new();
     for container in containers.iter().filter(|container| left(container.labels.as_ref())) {
-        removed.push(engine.remove_container(container.id.as_deref().unwrap_or_default()).await);
+        removing.push(thaw_and_remove(remover, container.id.as_deref().unwrap_or_default()));
     }
+    let mut removed = join_all(removing).await;
     let ours = ListVolumesOptionsBuilder::default().filters(&filter(RUN)).build();
     let volumes = engine.docker.list_volumes(Some(ours)).await.map_err(failed("list volumes"))?;
     for volume in volumes.volumes.iter().flatten().filter(|volume| left(Some(&volume.labels))) {
@@ -154,6 +161,11 @@ async fn remove(
     }
     let swept = removed.iter().filter(|removed| removed.is_ok()).count();
     Ok(swept)
+}
+
+async fn thaw_and_remove(engine: &Engine, id: &str) -> Result<(), DriverError> {
+    let thawed = Freezer::of(id).await.map_or(Ok(()), |freezer| freezer.release());
+    engine.remove_container(id).await.map_err(|error| thawed.err().map_or(error, Into::into))
 }
 
 #[cfg(test)]

@@ -1,24 +1,14 @@
-//! Sends requests to an engine that uses TLS and requires a client certificate.
+//! Connects to an engine that uses TLS and requires a client certificate.
 //!
 //! The TLS support of `bollard` would add another cryptography library, and trust every public authority.
-//!
-//! Each request has its own connection. An interrupted run cleans up on a new runtime, which could not use the
-//! connections of the old one.
 
-use std::{fmt::Display, io, path::Path, sync::Arc, time::Duration};
+use std::{fmt::Display, io, path::Path, sync::Arc};
 
-use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker, errors::Error};
-use hyper::{
-    Response, Uri,
-    body::Incoming,
-    client::conn::http1::handshake,
-    header::{HOST, HeaderValue},
-};
-use hyper_util::rt::TokioIo;
 use loadgen_cluster::DriverError;
 use tokio::net::TcpStream;
 use tokio_rustls::{
     TlsConnector,
+    client::TlsStream,
     rustls::{
         ClientConfig, RootCertStore,
         crypto::ring,
@@ -30,13 +20,13 @@ use tokio_rustls::{
 use crate::error::EngineError;
 
 /// How an engine is reached, and how both sides identify themselves.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct SecureEngine {
     /// Its host and port.
-    address: String,
+    pub(super) address: String,
     /// The host name that its certificate must contain.
     name: ServerName<'static>,
-    connector: TlsConnector,
+    config: Arc<ClientConfig>,
 }
 
 impl SecureEngine {
@@ -66,39 +56,11 @@ impl SecureEngine {
             .with_root_certificates(roots)
             .with_client_auth_cert(read(&own)?, secret)
             .map_err(|error| unusable(&own, &error))?;
-        Ok(Self { address: address.to_owned(), name, connector: Arc::new(config).into() })
+        Ok(Self { address: address.to_owned(), name, config: Arc::new(config) })
     }
 
-    /// A client for this engine, which may take so long to answer. Nothing is sent yet.
-    pub(crate) fn connect(self, timeout: Duration) -> Result<Docker, Error> {
-        let address = format!("tcp://{}", self.address);
-        let transport = move |request: BollardRequest| {
-            let engine = self.clone();
-            async move { engine.send(request).await }
-        };
-        Docker::connect_with_custom_transport(
-            transport,
-            Some(address),
-            timeout.as_secs(),
-            API_DEFAULT_VERSION,
-        )
-    }
-
-    async fn send(&self, mut request: BollardRequest) -> Result<Response<Incoming>, Error> {
-        let stream = TcpStream::connect(&self.address).await?;
-        // Load generators get short messages, and the round-trip time limits how precisely their clocks can be
-        // compared.
-        stream.set_nodelay(true)?;
-        let stream = self.connector.connect(self.name.clone(), stream).await?;
-        let host = HeaderValue::from_str(&self.address).map_err(io::Error::other)?;
-        request.headers_mut().insert(HOST, host);
-        let path = request.uri().path_and_query().cloned();
-        *request.uri_mut() = path.map(Uri::from).unwrap_or_default();
-        let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
-        let answer = sender.send_request(request);
-        // This task ends with the connection. Its errors are also returned to the caller that waits for the answer.
-        tokio::spawn(connection.with_upgrades());
-        Ok(answer.await?)
+    pub(super) async fn handshake(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        TlsConnector::from(self.config.clone()).connect(self.name.clone(), stream).await
     }
 }
 
@@ -130,6 +92,7 @@ mod tests {
     use veil_env::network::{BoxedStream, Listener, Tcp};
 
     use super::*;
+    use crate::engine::{REMOTE_TIMEOUT, Transport};
 
     /// The head of the next request, and the connection on which it arrived.
     async fn request(listener: &mut dyn Listener) -> (String, BufReader<BoxedStream>) {
@@ -179,11 +142,11 @@ mod tests {
             stream.read_exact(&mut beat).await.unwrap();
             answer(&mut stream, &beat).await;
         };
+        let client = |engine| Transport::Tls(engine).client(REMOTE_TIMEOUT, bollard::API_DEFAULT_VERSION);
         let asking = async {
-            let refused =
-                unnamed.connect(Duration::from_secs(60)).unwrap().ping().await.unwrap_err().to_string();
+            let refused = client(unnamed).unwrap().ping().await.unwrap_err().to_string();
             assert!(refused.contains("not valid for name"), "{refused}");
-            let docker = named.connect(Duration::from_secs(60)).unwrap();
+            let docker = client(named).unwrap();
             assert_eq!(docker.ping().await.unwrap(), "OK");
             let attached = docker.attach_container("n1", None).await.unwrap();
             let AttachContainerResults { mut output, mut input } = attached;

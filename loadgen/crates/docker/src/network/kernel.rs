@@ -30,7 +30,7 @@ use super::{
     blackhole::Blackhole,
     probe,
 };
-use crate::{container::Container, error::failed};
+use crate::container::Container;
 
 /// How long the engine may take to notice that a container has exited.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -140,7 +140,7 @@ impl Kernel {
 
     /// Starts a container. Its new namespace has no agent at first, so the other ends disturb its links until then.
     pub(crate) async fn start(&self, container: &Container) -> Result<(), DriverError> {
-        let Container { id, engine, name, .. } = container;
+        let Container { id, .. } = container;
         let mut turn = None;
         if self.links_of(*id).any(|link| self.links.shape(link).has_fault()) {
             turn = Some(self.starting.lock().await);
@@ -149,10 +149,10 @@ impl Kernel {
         let blackholes = self.hide_from_clients(*id).await;
         container.start().await?;
         // The next best thing. It fails if the container has exited already.
-        let is_paused = blackholes.is_none() && engine.docker.pause_container(name).await.is_ok();
+        let is_paused = blackholes.is_none() && container.pause().await.is_ok();
         let applied = self.apply().await;
         if is_paused {
-            engine.docker.unpause_container(name).await.map_err(failed(format!("resume {name}")))?;
+            container.resume().await?;
         }
         drop((blackholes, turn));
         applied
