@@ -70,11 +70,71 @@ services:
     let (code, printed) = project.output(&init);
     assert!(code == 0 && printed.contains("GET / at my.shop_1:7001"), "{printed}");
     let text = fs::read_to_string(project.path().join("own.toml")).unwrap();
-    for expected in [r#""sub/compose.yaml""#, r#"["my.shop_1", "my.shop_1"]"#, r#"external = "copy""#] {
+    for expected in
+        [r#""sub/compose.yaml""#, r#"["my.shop_1", "my.shop_1"]"#, r#"external = "copy""#, "\negress = false"]
+    {
         assert!(text.contains(expected), "{text}");
     }
     for (line, expected) in [(&init[..], "own.toml exists"), (&init[..2], "has no compose.yaml")] {
         let (code, printed) = project.output(line);
         assert!(code == 2 && printed.contains(expected), "{printed}");
     }
+}
+
+const LEAKY_SCENARIO: &str = r#"
+version = 1
+client.http.probe.request = "GET /"
+load = { generators = 2, stages = [{ for = "3s", rate = 20 }] }
+[node]
+prepare = ["cc", "-w", "-static", "-o", "image/leaky", "leaky.c"]
+compose = "compose.yaml"
+egress = false
+services = ["app"]
+ports = { client = 8080 }
+[check.network]
+when = "always"
+command = ["sh", "-c", "docker network inspect ${0%_app}_default > new && mv new network.json", "{{ nodes[0].container }}"]
+"#;
+
+const LEAKY_PROJECT: &str = r#"
+services:
+  app:
+    build: image
+    command: /leaky --password hush-flag
+    env_file: app.env
+    environment: { ANSWERS: "${ANSWERS:-20}" }
+    secrets: [key]
+secrets: { key: { file: key.txt } }
+"#;
+
+#[test]
+fn a_closed_copy_has_an_internal_network_and_its_secrets_are_neither_stored_nor_printed() {
+    if !has(&["cc", "docker-compose"]) || !can_cut_containers() {
+        return;
+    }
+    let _shared = crate::ENGINE.blocking_read();
+    let project = Project::empty();
+    fs::create_dir(project.path().join("image")).unwrap();
+    for (name, text) in [
+        ("scenario.toml", LEAKY_SCENARIO),
+        ("compose.yaml", LEAKY_PROJECT),
+        ("leaky.c", include_str!("leaky.c")),
+        ("image/Dockerfile", "FROM scratch\nCOPY leaky /"),
+        ("app.env", "CHAT_TOKEN=hush-variable"),
+        ("key.txt", "hush-file"),
+    ] {
+        fs::write(project.path().join(name), text).unwrap();
+    }
+    for (answers, expected) in [(20, 1), (0, 2)] {
+        let setting = format!("--set=node.env.ANSWERS='{answers}'");
+        let (code, printed) = project.output(&["run", "scenario.toml", "--output=runs", &setting]);
+        assert_eq!(code, expected, "{printed}");
+        assert!(printed.contains("with [redacted]") && !printed.contains("hush"), "{printed}");
+        assert_eq!(printed.contains("node.egress = true"), answers == 0, "{printed}");
+    }
+    let leaks =
+        Command::new("grep").args(["-rl", "hush", "runs"]).current_dir(project.path()).output().unwrap();
+    assert_eq!(leaks.status.code(), Some(1), "{leaks:?}");
+    let networks = fs::read(project.path().join("network.json")).unwrap();
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&networks).unwrap()[0]["Internal"], true);
 }

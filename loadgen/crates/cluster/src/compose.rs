@@ -1,8 +1,15 @@
 //! What a scenario says about its Compose project, and what a run finds out about its services.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use veil_types::NodeId;
+
+use crate::DriverError;
 
 /// The Compose project of which a run starts a private copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +28,53 @@ pub struct ComposeOptions {
     pub local_ports: Vec<u16>,
     /// How long each command of Compose, and each copy, may take.
     pub timeout: Duration,
+    /// Whether the copy can reach other hosts.
+    pub egress: Egress,
+    /// Where the driver leaves the resolved configuration, so that its secrets are known even if the start fails.
+    pub resolved: Arc<OnceLock<serde_json::Value>>,
+}
+
+/// Whether the containers of a run can reach other hosts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Egress {
+    /// They can, and the user may not know.
+    #[default]
+    Unset,
+    /// The scenario allows it.
+    Allowed,
+    /// The scenario forbids it.
+    Denied,
+    /// `VEIL_DOCKER_INTERNAL` forbids it, whatever the scenario says.
+    Confined,
+}
+
+impl Egress {
+    /// What the user is told if it is unset.
+    pub const WARNING: &str = "the copy of the project has your keys and can reach the same hosts as your own stack, \
+        so the load may send real mail or payments; set node.egress = false to close its networks, or true to accept this";
+
+    /// What the environment imposes on all runs.
+    pub fn imposed() -> Option<Self> {
+        std::env::var_os("VEIL_DOCKER_INTERNAL").is_some_and(|value| value == "1").then_some(Self::Confined)
+    }
+
+    /// The setting that closes the networks, if one does.
+    pub fn closed_by(self) -> Option<&'static str> {
+        match self {
+            Self::Unset | Self::Allowed => None,
+            Self::Denied => Some("node.egress is false"),
+            Self::Confined => Some("VEIL_DOCKER_INTERNAL=1 overrides node.egress"),
+        }
+    }
+
+    /// Adds closed networks as a possible cause to the error of a service that did not start.
+    pub fn explain(self, error: DriverError) -> DriverError {
+        let Some(why) = self.closed_by() else { return error };
+        DriverError::new(format!(
+            "{error}\nnote: the services cannot reach other hosts, because {why}; one that downloads something when \
+             it starts needs node.egress = true"
+        ))
+    }
 }
 
 /// What a run gets for writable bind mounts, and for external volumes and networks.

@@ -33,6 +33,7 @@ pub mod problems;
 pub mod properties;
 pub mod quantity;
 mod readback;
+pub mod redaction;
 #[doc(hidden)]
 pub mod resources;
 mod rows;

@@ -169,7 +169,10 @@ impl Manifest {
         path: &Path,
         interruptions: Vec<Interruption>,
     ) -> Result<(), RecordError> {
-        let stored = StoredManifest { manifest: self.clone(), rules: RULES, interruptions };
+        let mut stored = StoredManifest { manifest: self.clone(), rules: RULES, interruptions };
+        let secrets = crate::redaction::secrets(path);
+        let details = stored.interruptions.iter_mut().map(|interruption| &mut interruption.detail);
+        details.chain(&mut stored.manifest.interrupted).for_each(|text| *text = secrets.redact(text));
         let text = serde_json::to_string_pretty(&stored).map_err(|e| RecordError::malformed(path, e))?;
         std::fs::write(path, text + "\n").map_err(|e| RecordError::io(path, e))
     }

@@ -1,10 +1,10 @@
 //! Tables of a run directory: CSV files with a header.
 
-use std::{collections::BTreeSet, fs::File, io::ErrorKind, path::Path};
+use std::{collections::BTreeSet, fs, io::ErrorKind, path::Path};
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Bounds, RecordError, bounds::MAX_NODES, untrusted};
+use crate::{Bounds, RecordError, bounds::MAX_NODES, redaction, untrusted};
 
 /// A row of a table.
 pub(crate) trait Row: Serialize + DeserializeOwned {
@@ -18,12 +18,13 @@ pub(crate) trait Row: Serialize + DeserializeOwned {
 }
 
 pub(crate) fn write<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> {
-    let file = File::create(path).map_err(|e| RecordError::io(path, e))?;
-    let mut writer = csv::Writer::from_writer(file);
+    let mut writer = csv::Writer::from_writer(Vec::new());
     for row in rows {
         writer.serialize(row).map_err(|e| RecordError::malformed(path, e))?;
     }
-    writer.flush().map_err(|e| RecordError::io(path, e))
+    let table = writer.into_inner().map_err(|e| RecordError::malformed(path, e))?;
+    let table = redaction::table::<T>(path, table).map_err(|e| RecordError::malformed(path, e))?;
+    fs::write(path, table).map_err(|e| RecordError::io(path, e))
 }
 
 pub(crate) fn read<T: Row>(path: &Path) -> Result<Vec<T>, RecordError> {

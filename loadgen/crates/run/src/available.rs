@@ -26,12 +26,13 @@ pub async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, Ru
     let folder = tempfile::TempDir::with_prefix("veil-survey-").map_err(at_path(&std::env::temp_dir()))?;
     let quiet = Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() }.settle()?;
     let options = RunOptions::new(quiet, String::new(), folder.path().to_owned(), program.to_owned());
+    let redaction = Redaction::new(scenario, folder.path());
     let system = match system::start(&options, folder.path()).await {
         Ok(system) => system,
         Err(error) => {
             // The error may point to a log.
-            drop(Redaction::new(scenario, &folder.keep()));
-            return Err(error);
+            let _ = folder.keep();
+            return Err(redaction.error(error));
         }
     };
     let Some(cluster) = system.nodes().cluster.clone() else { return Ok(inventory) };

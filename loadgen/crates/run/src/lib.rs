@@ -134,7 +134,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
         folder::begin(&folder, &scenario.to_redacted_toml()).inspect_err(|_| folder::discard(&folder))?;
     let redaction = redaction::Redaction::new(scenario, &folder);
     let ready = tokio::select! {
-        ready = get_ready(&options, &folder) => ready,
+        ready = get_ready(&options, &folder) => ready.map_err(|error| redaction.error(error)),
         _ = interrupted.wait_for(|stop| *stop) => Err(RunError::Interrupted),
     };
     let Ready { peers, system, mut pool, parts } = ready.inspect_err(|error| match error {
@@ -203,7 +203,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     ended.failures.splice(..0, supervisor.report(&mut ended.events, &mut ended.evidence));
     drop(supervisor);
     let services = cluster.as_ref().map(|cluster| cluster.services()).unwrap_or_default();
-    let mut file_operations = match &cluster {
+    let file_operations = match &cluster {
         Some(cluster) => injection::crash_point::count(&**cluster).await,
         None => Vec::new(),
     };
@@ -228,8 +228,9 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     }
     // Before they are cut short, which could leave a part of a secret.
     let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
-    for text in crashes.iter_mut().map(|crash| &mut crash.evidence).chain(details) {
-        *text = redaction.secrets.redact(text);
+    for text in crashes.iter_mut().flat_map(|crash| [&mut crash.evidence, &mut crash.message]).chain(details)
+    {
+        *text = redaction.text(text);
     }
     // The signal that has stopped the run may also have reached its nodes.
     if !*stop.borrow() {
@@ -239,15 +240,7 @@ pub async fn run(mut options: RunOptions, stop: watch::Receiver<bool>) -> Result
     let crashes = Vec::from_iter(crashes.iter().map(|crash| failures::of_crash(crash, &ended.failures)));
     ended.failures.retain(|one| one.cause != Cause::Crash || one.fault.is_some());
     ended.failures.splice(..0, crashes);
-    // These quote logs.
-    let details = ended.failures.iter_mut().map(|failure| &mut failure.detail);
-    for text in problems.iter_mut().map(|problem| &mut problem.detail).chain(details) {
-        *text = redaction.secrets.redact(text);
-    }
     NodeProblem::write(&folder, &problems)?;
-    for row in &mut file_operations {
-        row.files = redaction.secrets.redact(&row.files);
-    }
     loadgen_record::file_operations::write(&folder, &file_operations)?;
 
     readback.write(&folder.join(file::READBACK))?;
@@ -340,7 +333,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Ready, RunErro
     });
     let task = |part| Task {
         part,
-        scenario: scenario.to_toml(),
+        scenario: system.for_generators(scenario.clone()).to_toml(),
         nodes: addresses.clone(),
         routes: access.routes.clone().into_iter().collect(),
         security: access.security.clone(),

@@ -92,6 +92,9 @@ pub fn replay(mut args: ReplayArgs, detail: Detail) -> anyhow::Result<ExitCode> 
         needed: args.runs.unwrap_or(needed(failed, runs)),
         ..Replay::default()
     };
+    if let Some(warning) = scenario.cluster.custom.as_ref().and_then(|custom| custom.egress_warning()) {
+        loadgen_console::aside(format_args!("warning: {warning}"));
+    }
     let pool = Pool::new(&args.common.run)?;
     pool.block_on(replay.run(&args, &scenario, &Findings::new(hunt.accept), &pool))?;
     let Replay { passed, needed, undecided, .. } = replay;

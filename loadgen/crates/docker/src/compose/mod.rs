@@ -21,7 +21,7 @@ use bollard::query_parameters::ListNetworksOptions;
 use ipnet::IpNet;
 use loadgen_cluster::{
     DriverError,
-    compose::{ComposeOptions, External, MissingPart},
+    compose::{ComposeOptions, MissingPart},
     sdk,
     spec::DriverOptions,
 };
@@ -78,7 +78,8 @@ impl Project {
         let scratch = guard.scratch().to_owned();
         let cli = Cli::find(engine, options, &driver.program, &driver.folder, &name, &scratch).await?;
         let (mut config, profiles) = cli.resolve().await?;
-        describe_external_networks(engine, options, &mut config).await;
+        options.resolved.get_or_init(|| config.clone());
+        describe_external_networks(engine, &mut config).await;
         let mut retries = 0..RETRIES;
         let (mut plan, store, (data, storage)) = loop {
             let store = Store::create(engine, &name, &labels).await?;
@@ -89,6 +90,7 @@ impl Project {
                 nodes: &options.services,
                 profiles: &profiles,
                 external: options.external,
+                egress: options.egress,
                 store: &store.path,
                 is_special: store::is_special,
                 resolve: store::resolve,
@@ -121,7 +123,7 @@ impl Project {
                 {
                     owner::remove_run(engine, run).await?;
                 }
-                Err(error) => return Err(with_logs(error, engine, &plan).await),
+                Err(error) => return Err(options.egress.explain(with_logs(error, engine, &plan).await)),
             }
         };
         guard.is_starting = false;
@@ -203,13 +205,12 @@ fn project_name(run: &str) -> String {
     format!("veil-{}", &blake3::hash(run.as_bytes()).to_hex()[..12])
 }
 
-/// Adds the settings of the external networks that will be replaced, since services may have fixed addresses in them.
-async fn describe_external_networks(engine: &Engine, options: &ComposeOptions, config: &mut Value) {
+/// Adds the settings of external networks. They may be replaced, and services may have fixed addresses in them.
+async fn describe_external_networks(engine: &Engine, config: &mut Value) {
     let services = config["services"].clone();
     let Some(networks) = config.get_mut("networks").and_then(Value::as_object_mut) else { return };
     for (key, network) in networks {
-        let Some(name) = plan::external_name(key, network).filter(|_| options.external != External::Shared)
-        else {
+        let Some(name) = plan::external_name(key, network) else {
             continue;
         };
         // A private one needs no original.

@@ -77,7 +77,7 @@ impl Subnet {
                 name: name.to_owned(),
                 driver: Some("bridge".to_owned()),
                 // Not the default, because an internal network publishes no ports.
-                internal: Some(std::env::var_os("VEIL_DOCKER_INTERNAL").is_some_and(|value| value == "1")),
+                internal: Some(loadgen_cluster::compose::Egress::imposed().is_some()),
                 ipam: Some(Ipam { config: Some(vec![addresses]), ..Ipam::default() }),
                 labels: Some(labels.clone()),
                 ..NetworkCreateRequest::default()

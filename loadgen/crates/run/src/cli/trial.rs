@@ -54,6 +54,7 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
     let options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
+    let redaction = Redaction::new(&options.scenario, folder.path());
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
         let inventory = available::on_this_machine(&options.scenario.cluster, &options.program).await;
@@ -77,9 +78,11 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         Some(Err(error)) => {
             // It may quote a server.
             console::error(
-                console::sentence(&error).replace(|c| c != '\n' && veil_types::is_unprintable(c), " "),
+                redaction
+                    .text(&console::sentence(&error))
+                    .replace(|c| c != '\n' && veil_types::is_unprintable(c), " "),
             );
-            drop(Redaction::new(&options.scenario, folder.path()));
+            drop(redaction);
             if !custom.node.is_running() || !matches!(custom.client.driving, Driving::Http(_)) {
                 console::aside(format_args!(
                     "the files and logs of the nodes are in {}",

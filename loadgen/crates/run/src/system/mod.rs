@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, future::ready, path::Path, sync::Arc};
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::{Cluster, access::NodeAccess};
 use loadgen_record::{Readback, StageSample, problems::NodeProblem};
-use loadgen_scenario::{Load, System};
+use loadgen_scenario::{Load, Scenario, System};
 use loadgen_systems::Polling;
 use tokio::time::Instant;
 use veil_client::ClientError;
@@ -49,6 +49,11 @@ pub(crate) trait SystemUnderTest: Send + Sync {
     /// Makes nodes that listen ready for load.
     fn set_up(&self) -> LocalBoxFuture<'_, Result<(), RunError>> {
         Box::pin(ready(Ok(())))
+    }
+
+    /// The scenario, with what the start has found out about the system.
+    fn for_generators(&self, scenario: Scenario) -> Scenario {
+        scenario
     }
 
     /// The user's own rules and test commands.

@@ -1,8 +1,8 @@
 //! The Compose project of a scenario.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use loadgen_cluster::compose::{ComposeOptions, External};
+use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 
 use super::{Custom, TemplateError};
 
@@ -30,6 +30,19 @@ impl Custom {
         text.split(|c: char| !c.is_ascii_alphanumeric()).filter_map(|word| word.parse().ok()).collect()
     }
 
+    /// Whether the services of its Compose project can reach other hosts.
+    #[doc(hidden)]
+    pub fn egress(&self) -> Egress {
+        let stated = self.node.compose.as_ref().map(|read| read.egress);
+        self.node.source.project().and(Egress::imposed().or(stated)).unwrap_or_default()
+    }
+
+    /// The warning about egress, for a command that does not show those of its runs.
+    #[doc(hidden)]
+    pub fn egress_warning(&self) -> Option<&'static str> {
+        (self.node.source.project().is_some() && self.egress() == Egress::Unset).then_some(Egress::WARNING)
+    }
+
     /// The Compose project, if the nodes are its services.
     ///
     /// # Errors
@@ -48,6 +61,8 @@ impl Custom {
             local_ports: self.local_ports(),
             external: read.map_or(External::Shared, |read| read.external),
             timeout: read.map_or(TIMEOUT, |read| read.timeout),
+            egress: self.egress(),
+            resolved: Arc::default(),
         }))
     }
 }

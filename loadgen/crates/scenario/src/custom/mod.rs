@@ -196,7 +196,8 @@ fn resolve(key: &str, value: &Value) -> Result<Value, TemplateError> {
 
 /// The same for a table. A value whose environment variable is not set is undefined.
 fn resolved(vars: &Table) -> Table {
-    vars.iter().filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?))).collect()
+    let own = vars.iter().filter(|(name, _)| *name != secrets::DISCOVERED);
+    own.filter_map(|(name, value)| Some((name.clone(), resolve(name, value).ok()?))).collect()
 }
 
 /// Reads the custom system of the scenario with this `text`, if it has one.

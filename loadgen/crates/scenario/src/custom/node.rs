@@ -8,7 +8,7 @@ use std::{
 
 use loadgen_cluster::{
     Driver,
-    compose::{ComposeOptions, External},
+    compose::{ComposeOptions, Egress, External},
     spec::NodeSpec,
 };
 use toml::Table;
@@ -50,6 +50,8 @@ table! {
             .by_default("all for a hunt, the nodes for chaos").only_for(Scope::Compose);
         /// what the run gets for Compose's writable bind mounts and external resources
         external: External = named(compose::EXTERNAL).or("shared").only_for(Scope::Compose);
+        /// whether Compose's services can [reach other hosts](../testing/compose.md#outbound-traffic)
+        egress: Option<bool> = flag().optional().by_default("true, with a warning").only_for(Scope::Compose);
         /// how long Compose may take to build, and to start the services
         compose_timeout: Duration = positive_duration().or(compose::TIMEOUT).only_for(Scope::Compose);
         /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
@@ -462,6 +464,12 @@ fn project(keys: &NodeKeys) -> Result<Option<ComposeOptions>, Invalid> {
         local_ports: Vec::new(),
         external: keys.external()?,
         timeout: keys.compose_timeout()?,
+        egress: match keys.egress()? {
+            None => Egress::Unset,
+            Some(true) => Egress::Allowed,
+            Some(false) => Egress::Denied,
+        },
+        resolved: Default::default(),
     }))
 }
 

@@ -1,5 +1,7 @@
 //! Turns a resolved configuration into that of a private copy, which can run beside the original. No I/O.
 
+mod discovery;
+mod egress;
 mod mounts;
 mod networks;
 mod ports;
@@ -15,7 +17,7 @@ use std::{
 };
 
 use ipnet::IpNet;
-use loadgen_cluster::compose::External;
+use loadgen_cluster::compose::{Egress, External};
 use serde_json::{Value, json};
 
 pub(super) use self::{
@@ -40,6 +42,7 @@ pub(super) struct Inputs<'a> {
     /// The active profiles; `*` stands for all.
     pub(super) profiles: &'a [String],
     pub(super) external: External,
+    pub(super) egress: Egress,
     /// The folder for private copies of data.
     pub(super) store: &'a Path,
     /// Whether a path is a socket, a device or the like, which cannot be copied.
@@ -142,10 +145,12 @@ impl Plan {
         take(&mut plan.config, "name");
         let mut services = services::active(table(&config["services"]), inputs)?;
         ports::isolate(&mut services, inputs, &mut plan.warnings)?;
+        discovery::hide(&mut services, inputs, &mut plan.warnings);
         plan.tags = services::tag_builds(&mut services, inputs);
         mounts::isolate(&mut plan, &mut services, inputs);
         plan.others = services::isolate(&mut services, inputs, &mut plan.warnings);
         networks::isolate(&mut plan, &mut services, inputs)?;
+        egress::warn(&mut plan, &services, inputs.egress);
         plan.config["services"] = json!(services);
         for service in inputs.nodes {
             let index = plan.others.iter().position(|container| container.service == *service);

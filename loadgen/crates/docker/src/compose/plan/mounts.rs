@@ -42,7 +42,7 @@ fn target(mount: &Value) -> Option<&Path> {
 }
 
 /// The path or the key of the volume that is mounted, and whether it is writable. Compose 1 prints the short syntax.
-fn source(mount: &Value) -> Option<(&str, bool)> {
+pub(super) fn source(mount: &Value) -> Option<(&str, bool)> {
     let Some(short) = mount.as_str() else {
         return Some((mount["source"].as_str()?, mount["read_only"] != true));
     };

@@ -23,15 +23,24 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) ->
     for endpoints in services.values_mut().filter_map(|service| service.get_mut("networks")) {
         for (key, _) in entries(endpoints) {
             let network = plan.config["networks"][key].clone();
-            if let Some(name) = external_name(key, &network).filter(|_| inputs.external == External::Shared) {
-                plan.warnings.insert(format!(
-                    "the run joins the external network {name}, where it can reach other containers and answer to their \
-                     names; set node.external to \"copy\" or \"empty\" for a private one"
-                ));
-                shared.insert(key.clone(), network);
-            } else {
-                private.insert(key.clone(), network);
+            let external = external_name(key, &network).filter(|_| inputs.external == External::Shared);
+            match (external, inputs.egress.closed_by().filter(|_| network["internal"] != true)) {
+                (Some(name), None) => {
+                    plan.warnings.insert(format!(
+                        "the run joins the external network {name}, where it can reach other containers and answer to their \
+                         names; set node.external to \"copy\" or \"empty\" for a private one"
+        ));
+                    shared.insert(key.clone(), json!({ "external": true, "name": name }));
+                    continue;
+                }
+                (Some(name), Some(why)) => {
+                    plan.warnings.insert(format!(
+                        "the external network {name} is replaced by a private one, because {why}"
+                    ));
+                }
+                (None, _) => {}
             }
+            private.insert(key.clone(), network);
         }
         if entries(endpoints).all(|(key, _)| shared.contains_key(key)) {
             endpoints[ACCESS] = json!({});
@@ -43,6 +52,9 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) ->
     for (key, network) in &mut private {
         inputs.own(key, network);
         make_bridge(plan, key, network);
+        if inputs.egress.closed_by().is_some() {
+            network["internal"] = true.into();
+        }
         choose_subnets(plan, key, network, services, &mut taken, inputs)?;
         for pool in items_mut(&mut network["ipam"], "config") {
             assign(plan, key, pool, services).ok_or_else(|| PlanError::SubnetFull(key.clone()))?;

@@ -24,14 +24,17 @@ pub(super) fn isolate(
     inputs: &Inputs,
     warnings: &mut BTreeSet<String>,
 ) -> Result<(), PlanError> {
-    let is_shared = inputs.external == External::Shared;
+    // An internal network publishes nothing.
+    let obstacle = (inputs.external != External::Shared)
+        .then_some("node.external is not \"shared\"")
+        .or(inputs.egress.closed_by());
     let mut dropped = BTreeSet::new();
     for service in services.values_mut() {
         let mut kept = Vec::new();
         for entry in items(&take(service, "ports")) {
             let Some(ports) = published(entry) else { continue };
             let is_udp = entry["protocol"] == "udp" || text(entry).ends_with("/udp");
-            if is_shared && ports.clone().all(|port| (inputs.is_free)(port, is_udp)) {
+            if obstacle.is_none() && ports.clone().all(|port| (inputs.is_free)(port, is_udp)) {
                 kept.push(entry.clone());
             } else {
                 dropped.extend(ports);
@@ -41,7 +44,7 @@ pub(super) fn isolate(
             service["ports"] = kept.into();
         }
     }
-    let why = if is_shared { "it is in use" } else { "node.external is not \"shared\"" };
+    let why = obstacle.unwrap_or("it is in use");
     if let Some(&port) = inputs.local_ports.iter().find(|port| dropped.contains(port)) {
         return Err(PlanError::ClientUsesPublishedPort { port, why });
     }

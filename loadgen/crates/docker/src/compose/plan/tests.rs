@@ -2,6 +2,10 @@ use super::*;
 use crate::compose::config::parse;
 
 fn plan_with(yaml: &str, nodes: &[&str], external: External) -> Result<Plan, PlanError> {
+    plan_for(yaml, nodes, external, Egress::Allowed)
+}
+
+fn plan_for(yaml: &str, nodes: &[&str], external: External, egress: Egress) -> Result<Plan, PlanError> {
     let inputs = Inputs {
         project: "run",
         original: "shop",
@@ -9,6 +13,7 @@ fn plan_with(yaml: &str, nodes: &[&str], external: External) -> Result<Plan, Pla
         nodes: &nodes.iter().map(|node| (*node).to_owned()).collect::<Vec<_>>(),
         profiles: &["on".to_owned()],
         external,
+        egress,
         store: Path::new("/store"),
         is_special: |path| path.ends_with("socket"),
         resolve: |path| if path.ends_with("link") { "/real".into() } else { path.into() },
@@ -174,4 +179,54 @@ fn a_read_only_folder_is_copied_only_if_it_lacks_a_mount_point() {
         assert!(!plan.seeds[1].is_empty && plan.seeds[1].mount_points == [Path::new("missing")]);
         assert_eq!(plan_with(&yaml.replace("missing", "data"), &["app"], external).unwrap().seeds.len(), 1);
     }
+}
+
+#[test]
+fn a_closed_copy_has_only_internal_networks_and_no_published_ports() {
+    let yaml = "
+services: {app: {networks: {lan: null, open: null, closed: null}, ports: ['2000:80']}, db: {network_mode: bridge}}
+networks: {lan: {driver: macvlan, internal: false}, open: {external: true}, closed: {external: true, internal: true}}";
+    for egress in [Egress::Denied, Egress::Confined] {
+        let config = plan_for(yaml, &["app"], External::Shared, egress).unwrap().config;
+        for key in ["lan", "open", "default"] {
+            assert_eq!(config["networks"][key]["internal"], true);
+            assert_eq!(config["networks"][key]["name"], format!("run_{key}"));
+        }
+        assert_eq!(config["networks"]["closed"], json!({ "external": true, "name": "closed" }));
+        assert!(config["services"]["app"]["ports"].is_null());
+    }
+}
+
+#[test]
+fn each_way_out_gets_a_warning_unless_the_scenario_allows_egress() {
+    let warnings = |yaml: &str, egress| {
+        let plan = plan_for(yaml, &["app"], External::Copy, egress).unwrap();
+        plan.warnings.iter().filter(|warning| warning.contains("node.egress")).count()
+    };
+    for (rest, expected) in [
+        ("}", [1, 0, 0]),
+        ("}\nnetworks: {default: {internal: true}}", [0, 0, 0]),
+        (", a: {network_mode: host}}\nnetworks: {default: {internal: true}}", [1, 0, 1]),
+        (", a: {network_mode: 'container:x'}, b: {network_mode: 'service:app'}}", [1, 0, 1]),
+        (", a: {privileged: true, volumes: ['/run/docker.sock:/s:ro', '/var/run/:/r:ro']}}", [1, 0, 3]),
+    ] {
+        let yaml = format!("services: {{app: {{}}{rest}");
+        let settings = [Egress::Unset, Egress::Allowed, Egress::Denied];
+        assert_eq!(settings.map(|egress| warnings(&yaml, egress)), expected, "{yaml}");
+    }
+}
+
+#[test]
+fn labels_for_a_proxy_stay_only_if_the_load_goes_through_it() {
+    let yaml = "
+services:
+  app: {labels: {traefik.enable: 'true', traefik.http.routers.a.rule: a, caddy_0.tls: b, team: c}}
+  edge: {image: 'traefik:3', volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']}";
+    let labels =
+        |node| plan_with(yaml, &[node], External::Copy).unwrap().config["services"]["app"]["labels"].take();
+    assert_eq!(labels("app"), json!({ "traefik.enable": "false", "team": "c", "veil.run": "1" }));
+    assert_eq!(
+        labels("edge"),
+        json!({ "traefik.enable": "true", "traefik.http.routers.a.rule": "a", "team": "c", "veil.run": "1" })
+    );
 }

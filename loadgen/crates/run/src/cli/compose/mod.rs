@@ -6,11 +6,12 @@ use std::{
     collections::BTreeMap,
     env, iter,
     path::{Component, Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
-use loadgen_cluster::compose::{ComposeOptions, External};
+use loadgen_cluster::compose::{ComposeOptions, Egress, External};
 use loadgen_console as console;
 use loadgen_docker::{DEFAULT_FILES, ServiceOutline};
 use toml::Value;
@@ -68,6 +69,8 @@ fn survey(file: &Path) -> anyhow::Result<Vec<ServiceOutline>> {
         external: External::Copy,
         local_ports: Vec::new(),
         timeout: Duration::from_secs(120),
+        egress: Egress::Denied,
+        resolved: Arc::default(),
     };
     let program = env::current_exe().context("cannot find this executable")?;
     let services = super::runtime()?.block_on(loadgen_docker::survey(&options, &program));

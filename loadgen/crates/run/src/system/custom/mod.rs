@@ -19,7 +19,7 @@ use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::DriverError;
 use loadgen_record::{Readback, problems::NodeProblem};
 use loadgen_scenario::{
-    Load,
+    Load, Scenario,
     custom::{Answer, Custom, ModelSpec, Route},
 };
 use loadgen_systems::custom::{Answered, ClientOptions, CustomClient, Leaders, Op, log_of, shown};
@@ -186,7 +186,7 @@ impl CustomSystem {
                 continue;
             };
             witness((node, &answered));
-            return result.map_err(DriverError::new);
+            return result.map_err(|why| self.custom.egress().explain(DriverError::new(why)));
         }
         Err(DriverError::new("there is no node to ask"))
     }
@@ -222,6 +222,11 @@ fn last_lines(log: &Path) -> String {
 impl SystemUnderTest for CustomSystem {
     async fn start(options: &RunOptions, run: &Path) -> Result<Self, RunError> {
         start::start(options, run).await
+    }
+
+    fn for_generators(&self, mut scenario: Scenario) -> Scenario {
+        scenario.cluster.custom = Some(Box::new(self.custom.clone()));
+        scenario
     }
 
     fn nodes(&self) -> &Nodes {

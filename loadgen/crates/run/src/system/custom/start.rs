@@ -9,7 +9,7 @@ use std::{
 use loadgen_cluster::{
     Cluster, DriverError, NodeStates, ProgramStage,
     access::NodeAccess,
-    error::at_path,
+    error::{LocalError, at_path},
     operator::Operator,
     spec::{Blueprint, Incarnation, Layout, NodeSpec, Placement, Routing},
 };
@@ -105,9 +105,10 @@ impl Blueprint for CustomNodes {
     }
 }
 
-/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults.
+/// Has a driver start the nodes. Also returns the placeholders of each, for the commands of faults. `custom` gets the
+/// secrets of a Compose project.
 async fn launch_nodes(
-    custom: &Custom,
+    custom: &mut Custom,
     options: &RunOptions,
     run: &Path,
     attached: Arc<Attached>,
@@ -130,7 +131,15 @@ async fn launch_nodes(
         Source::Compose { .. } => custom.compose().map_err(DriverError::new)?.map(Origin::Compose),
     };
     let blueprint = Arc::new(CustomNodes::new(custom, options.scenario.cluster.nodes, attached)?);
-    let cluster = launch(driver_options(options, run), origin, blueprint.clone()).await?;
+    let launched = launch(driver_options(options, run), origin.clone(), blueprint.clone()).await;
+    if let Some(Origin::Compose(project)) = &origin {
+        custom.discover_secrets(project);
+        loadgen_record::redaction::register(run, custom.secrets());
+    }
+    let cluster = launched.map_err(|error| match LocalError::of(&error) {
+        Some(_) => custom.egress().explain(error),
+        None => error,
+    })?;
     // This tells the blueprint where the nodes are.
     cluster.access();
     let placements = blueprint.placements.lock().clone();
@@ -168,11 +177,12 @@ fn probe(custom: &Custom, scenario: &Scenario) -> Op {
 /// Starts the nodes for a run in this directory, or finds those that are running.
 pub(super) async fn start(options: &RunOptions, run: &Path) -> Result<CustomSystem, RunError> {
     let wanted = &options.scenario.cluster;
-    let custom = wanted.custom.as_deref().ok_or_else(|| DriverError::new("there is no [node]"))?;
+    let mut custom = wanted.custom.clone().ok_or_else(|| DriverError::new("there is no [node]"))?;
     custom.check_vars().map_err(DriverError::new)?;
-    prepare(custom, &options.program, run).await?;
+    prepare(&custom, &options.program, run).await?;
     let attached = Arc::new(Attached::default());
-    let (cluster, nodes) = launch_nodes(custom, options, run, attached.clone()).await?;
+    let (cluster, nodes) = launch_nodes(&mut custom, options, run, attached.clone()).await?;
+    let custom = &*custom;
     let probe = probe(custom, &options.scenario);
     let seed = options.scenario.seed;
     let options = ClientOptions {

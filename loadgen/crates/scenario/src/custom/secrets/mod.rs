@@ -2,6 +2,7 @@
 //!
 //! A copy of the scenario takes each secret from an environment variable instead, so it can still be run.
 
+mod compose;
 mod embedded;
 mod outline;
 
@@ -25,6 +26,9 @@ const WORDS: &str = "auth bearer jwt pass pw pwd sig";
 /// A name that ends with one of these words is that of a setting, such as `token_url` or `auth_mode`.
 const SETTINGS: &str = "algorithm count dir enabled endpoint file length limit mechanism method mode name path plugin \
                         port provider rate scheme size timeout ttl type uri url user username";
+
+/// The entry of `[vars]` that takes the secrets of a Compose project to load generators. Templates do not see it.
+pub(super) const DISCOVERED: &str = "veil.secrets";
 
 /// The tables whose keys are the user's names. Elsewhere, a marked name such as `key` is one of the scenario's own keys.
 const OWN_KEYS: [&str; 4] = ["headers", "env", "form", "values"];
@@ -80,6 +84,9 @@ pub struct Secrets {
 }
 
 impl Secrets {
+    /// What stands for one.
+    pub const MASK: &str = REDACTED;
+
     /// Whether a variable, header or field of this name holds one.
     pub fn is_name(&self, name: &str) -> bool {
         self.names.contains(name)

@@ -1,0 +1,84 @@
+//! The secrets of the run directories that this process is writing. Every table and manifest is stored without them, whoever
+//! writes it.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use csv::StringRecord;
+use loadgen_scenario::custom::Secrets;
+
+use crate::{Bounds, rows::Row};
+
+/// The columns that refer to the scenario or to other tables. A weak password must not break these references.
+const REFERENCES: [&str; 5] = ["operation", "kind", "member", "origin", "what"];
+
+fn runs() -> MutexGuard<'static, BTreeMap<PathBuf, Secrets>> {
+    static RUNS: Mutex<BTreeMap<PathBuf, Secrets>> = Mutex::new(BTreeMap::new());
+    RUNS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Sets the secrets of a run directory.
+pub fn register(run: &Path, secrets: Secrets) {
+    runs().insert(run.to_owned(), secrets);
+}
+
+/// Forgets the secrets of a run directory, and returns them.
+pub fn release(run: &Path) -> Secrets {
+    runs().remove(run).unwrap_or_default()
+}
+
+/// The secrets of the run directory that contains this path.
+pub fn secrets(path: &Path) -> Secrets {
+    path.ancestors().find_map(|run| runs().get(run).cloned()).unwrap_or_default()
+}
+
+/// The table for this path without secrets. It can still be read: numbers and keywords stay.
+pub(crate) fn table<T: Row>(path: &Path, table: Vec<u8>) -> csv::Result<Vec<u8>> {
+    let secrets = secrets(path);
+    if secrets.is_empty() || table.is_empty() {
+        return Ok(table);
+    }
+    let mut reader = csv::Reader::from_reader(&table[..]);
+    let header = reader.headers()?.clone();
+    let is_valid = |row: &StringRecord| {
+        row.deserialize::<T>(Some(&header)).is_ok_and(|row| row.check(Bounds::of(path)).is_ok())
+    };
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(&header)?;
+    for row in reader.records() {
+        let mut row = row?;
+        for column in (0..header.len()).filter(|column| !REFERENCES.contains(&&header[*column])) {
+            let redacted = secrets.redact(&row[column]);
+            if redacted == row[column] {
+                continue;
+            }
+            // The masks may have made the text too long.
+            let choices = [redacted.as_str(), Secrets::MASK].map(|text| {
+                row.iter().enumerate().map(|(at, cell)| if at == column { text } else { cell }).collect()
+            });
+            row = choices.into_iter().find(is_valid).unwrap_or(row);
+        }
+        writer.write_record(&row)?;
+    }
+    writer.into_inner().map_err(|error| error.into_error().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::problems::{NodeProblem, Symptom};
+
+    #[test]
+    fn a_table_loses_its_secrets_but_not_its_numbers_and_keywords() {
+        let run = tempfile::tempdir().unwrap();
+        let mut secrets = Secrets::default();
+        ["hu\"sh", "1001", "crash"].into_iter().for_each(|secret| secrets.add(secret));
+        register(run.path(), secrets);
+        let rows = |detail| [NodeProblem::new(Some(1001), Symptom::Crashed, detail)];
+        NodeProblem::write(run.path(), &rows("a hu\"sh,\n1001")).unwrap();
+        assert_eq!(NodeProblem::read(run.path()).unwrap(), rows("a [redacted],\n[redacted]"));
+    }
+}

@@ -1,0 +1,268 @@
+//! Finds the secrets of a Compose project: in its variables, command lines and secret files.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
+
+use loadgen_cluster::compose::ComposeOptions;
+use serde_json::Value;
+
+use super::{Custom, DISCOVERED, Names, embedded};
+
+/// In a project, a name that ends with one of these words is that of a secret too.
+const LAST_WORDS: &str = "key keys salt pepper requirepass masterauth";
+/// The value of a name that ends with one of these is public, even if it also serves as a password.
+const PUBLIC_WORDS: &str = "user username db database host domain";
+/// Settings and stock passwords. Hiding these would garble logs, and protect nothing.
+const COMMON: &str = "true false none null enabled disabled required optional default local localhost basic trust \
+                      admin root guest user test example pass password secret changeme postgres mysql redis";
+/// Programs, by the start of their names, and their short option for a password.
+const SHORT_OPTIONS: [(&str, &str); 6] = [
+    ("mysql", "-p"),
+    ("mariadb", "-p"),
+    ("mongo", "-p"),
+    ("redis-cli", "-a"),
+    ("valkey-cli", "-a"),
+    ("sqlcmd", "-P"),
+];
+/// This many letters and digits in a row are a token under any name.
+const MIN_TOKEN: usize = 20;
+/// Numbers below this are settings, such as a token's lifetime.
+const MIN_NUMBER: u32 = 100_000;
+/// Shorter lines of a secret with several are only its syntax, bytes.
+const MIN_LINE: usize = 8;
+/// A larger file is data, bytes.
+const MAX_FILE: u64 = 64 << 10;
+
+impl Custom {
+    /// Adds the secrets of its Compose project to its [own](Self::secrets).
+    #[doc(hidden)]
+    pub fn discover_secrets(&mut self, project: &ComposeOptions) {
+        let found = Search { names: self.secrets().names, ..Search::default() }.run(project);
+        let vars = self.verbatim.entry("vars").or_insert_with(|| toml::Table::new().into());
+        if let Some(vars) = vars.as_table_mut() {
+            vars.insert(DISCOVERED.to_owned(), found.into());
+        }
+    }
+}
+
+#[derive(Default)]
+struct Search {
+    names: Names,
+    found: BTreeSet<String>,
+    public: BTreeSet<String>,
+}
+
+impl Search {
+    fn run(mut self, project: &ComposeOptions) -> Vec<String> {
+        let config = project.resolved.get().unwrap_or(&Value::Null);
+        let folder = project.files[0].with_file_name("");
+        // A variable may be interpolated where nothing names it.
+        let mut variables = BTreeMap::from_iter(read(&folder.join(".env")).lines().filter_map(assignment));
+        variables.iter().chain(&project.env).for_each(|(name, value)| self.variable(name, value));
+        let whole = config.to_string();
+        for (name, value) in std::env::vars_os() {
+            let (Ok(name), Ok(value)) = (name.into_string(), value.into_string()) else { continue };
+            if self.is_name(&name)
+                && whole.contains(Value::from(value.as_str()).to_string().trim_matches('"'))
+            {
+                self.variable(&name, &value);
+            }
+            variables.insert(name, value);
+        }
+        variables.extend(project.env.clone());
+        for (name, service) in entries(&config["services"]) {
+            self.public.extend(name.split(['-', '_', '.']).chain([name.as_str()]).map(str::to_owned));
+            self.public.extend(text(&service["image"]).split(['/', ':', '-']).map(str::to_owned));
+            for (name, value) in entries(&service["environment"]).chain(entries(&service["build"]["args"])) {
+                self.variable(name, &text(value));
+            }
+            self.command(&[words(&service["entrypoint"]), words(&service["command"])].concat());
+            self.command(&words(&service["healthcheck"]["test"]));
+        }
+        for (_, secret) in entries(&config["secrets"]) {
+            let variable = variables.get(&text(&secret["environment"])).cloned();
+            self.secret(&variable.unwrap_or_else(|| read(&folder.join(text(&secret["file"])))));
+        }
+        entries(&config["configs"]).for_each(|(_, file)| self.embedded(&text(&file["content"])));
+        let is_plain = |value: &str| {
+            value.is_empty()
+                || is_among(COMMON, value)
+                || value.parse().is_ok_and(|number: u32| number < MIN_NUMBER)
+        };
+        self.found.difference(&self.public).filter(|value| !is_plain(value)).cloned().collect()
+    }
+
+    fn is_name(&self, name: &str) -> bool {
+        self.names.contains(name) || is_among(LAST_WORDS, last_word(name))
+    }
+
+    fn variable(&mut self, name: &str, value: &str) {
+        if self.names.marked.iter().any(|marked| marked.eq_ignore_ascii_case(name)) {
+            self.secret(value);
+        } else if is_among(PUBLIC_WORDS, last_word(name)) && !self.names.contains(name) {
+            self.public.insert(value.to_owned());
+        } else if name != "PWD" && name != "OLDPWD" {
+            self.named(name, value);
+        }
+        let is_token = |word: &&str| {
+            word.len() >= MIN_TOKEN && word.contains(char::is_numeric) && word.contains(char::is_alphabetic)
+        };
+        self.found
+            .extend(value.split(|c: char| !c.is_ascii_alphanumeric()).filter(is_token).map(str::to_owned));
+        // Such as `JAVA_OPTS`.
+        self.command(&[value.to_owned()]);
+    }
+
+    fn named(&mut self, name: &str, value: &str) {
+        // Base64 may begin with a slash too, but has capitals.
+        let is_path = value.starts_with('/') && !value.contains(char::is_uppercase);
+        if self.is_name(name) && !is_path {
+            self.secret(value);
+        }
+    }
+
+    fn command(&mut self, words: &[String]) {
+        let mut short = None;
+        for (index, word) in words.iter().enumerate() {
+            self.embedded(word);
+            // Such as the script of `sh -c`.
+            let inner = split(word);
+            if inner.len() > 1 {
+                self.command(&inner);
+            }
+            let program = word.rsplit('/').next().unwrap_or_default();
+            short = SHORT_OPTIONS.iter().find(|(name, _)| program.starts_with(name)).or(short);
+            let next = words.get(index + 1).filter(|next| !next.starts_with('-')).map_or("", String::as_str);
+            let (name, value) = word.split_once('=').unwrap_or((word, next));
+            if let Some(attached) = short.and_then(|(_, option)| word.strip_prefix(option)) {
+                self.secret(if attached.is_empty() { next } else { attached });
+            } else if matches!(name, "-u" | "--user") {
+                self.secret(value.split_once(':').unwrap_or_default().1);
+            } else if inner.len() == 1
+                && (word.starts_with('-') || word.contains('=') || word.ends_with(':') || word == "Bearer")
+                && value != "Bearer"
+            {
+                self.named(name, value);
+            }
+        }
+    }
+
+    fn embedded(&mut self, text: &str) {
+        let fields = embedded::find(text, false, &self.names);
+        self.found.extend(fields.into_iter().map(|(_, range)| text[range].to_owned()));
+    }
+
+    /// Logs are redacted line by line, so each line counts by itself.
+    fn secret(&mut self, value: &str) {
+        self.found.insert(value.trim().to_owned());
+        for line in
+            value.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE && !line.starts_with("-----"))
+        {
+            self.found.insert(line.to_owned());
+            self.found
+                .extend(assignment(line).map(|(_, value)| value).filter(|value| value.len() >= MIN_LINE));
+        }
+    }
+}
+
+fn is_among(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
+}
+
+fn last_word(name: &str) -> &str {
+    name.rsplit(['_', '-', '.']).next().unwrap_or(name)
+}
+
+fn entries(table: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    table.as_object().into_iter().flatten()
+}
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// Empty unless it is a small text file.
+fn read(path: &Path) -> String {
+    let small = path.metadata().ok().filter(|file| file.is_file() && file.len() <= MAX_FILE);
+    small.and_then(|_| fs::read_to_string(path).ok()).unwrap_or_default()
+}
+
+/// A line of an environment file.
+fn assignment(line: &str) -> Option<(String, String)> {
+    let (name, value) = line.trim().trim_start_matches("export ").split_once('=')?;
+    let value = value.trim();
+    let value = match value.chars().next()? {
+        quote @ ('"' | '\'') => value[1..].split(quote).next()?,
+        _ => value.split(" #").next()?.trim_end(),
+    };
+    (!name.starts_with('#')).then(|| (name.trim().to_owned(), value.to_owned()))
+}
+
+/// A command, which is a list or a line.
+fn words(command: &Value) -> Vec<String> {
+    command.as_array().map_or_else(|| split(&text(command)), |list| list.iter().map(text).collect())
+}
+
+/// The words of a line, roughly as a shell sees them.
+fn split(line: &str) -> Vec<String> {
+    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    for c in line.chars() {
+        match quote {
+            Some(open) if c == open => quote = None,
+            None if matches!(c, '"' | '\'') => quote = Some(c),
+            None if c.is_whitespace() || c == ';' => words.push(std::mem::take(&mut word)),
+            _ => word.push(c),
+        }
+    }
+    words.into_iter().chain([word]).filter(|word| !word.is_empty()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::Scenario;
+
+    #[test]
+    fn a_generator_hides_the_secrets_of_a_project_but_not_its_settings() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join(".env"), "export CHAT_TOKEN='hushA' # why\nOTHER=hushB").unwrap();
+        fs::write(folder.path().join("pem"), "-----BEGIN KEY-----\nhushLine1\nhushLine2\n").unwrap();
+        let text = "version = 1\nnode = { compose = 'c.yaml', services = ['shop'], ports.client = 80 }\n\
+            client = { secrets = ['pin'], http.probe.request = 'GET /' }\nload.stages = [{ for = '1s', rate = 1 }]";
+        let mut scenario = Scenario::parse(text, "test").unwrap();
+        let custom = scenario.cluster.custom.as_mut().unwrap();
+        custom.folder = folder.path().to_owned();
+        let project = custom.compose().unwrap().unwrap();
+        project.resolved.get_or_init(|| json!({
+            "services": { "shop": {
+                "environment": {
+                    "URL": "pg://anna:hushC@db", "STRIPE_KEY": "hushD", "PIN": "hushE", "UNSET_TOKEN": null,
+                    "HOOK": "https://chat.invalid/hush0123456789abcdefgh", "OPTS": "-v --password hushF",
+                    "DB_USER": "anna", "DB_PASSWORD": "anna", "ADMIN_PASSWORD": "shop", "AUTH": "true",
+                    "TOKEN_EXPIRY": 3600, "TLS_KEY": "/etc/key.pem", "MODE": "production",
+                },
+                "build": { "args": { "NPM_TOKEN": "hushG" } },
+                "command": "sh -c 'mkdir -p folder; db --requirepass \"hushH\" --api-key=hushI'",
+                "healthcheck": { "test": ["CMD-SHELL", "mysqladmin -phushJ; curl -u a:hushK -H 'X-Token: hushL'"] },
+            } },
+            "secrets": { "a": { "file": "pem" }, "b": { "environment": "OTHER" }, "c": { "external": true } },
+        }));
+        custom.discover_secrets(&project);
+        assert!(custom.vars().is_empty() && !scenario.to_redacted_toml().contains("hush"));
+        let secrets = Scenario::parse(&scenario.to_toml(), "test").unwrap().cluster.custom.unwrap().secrets();
+        for end in "A B C D E F G H I J K L Line1 Line2 0123456789abcdefgh".split(' ') {
+            assert_eq!(secrets.redact(&format!("hush{end}")), "[redacted]");
+        }
+        let plain = "anna shop true 3600 /etc/key.pem production folder";
+        assert_eq!(secrets.redact(plain), plain);
+    }
+}
