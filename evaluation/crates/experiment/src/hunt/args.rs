@@ -1,4 +1,4 @@
-//! The command line of a hunt. Each option is honoured or refused.
+//! The command line of a hunt. An option that has no effect gets a warning: releases have accepted it.
 
 use std::{
     path::{Path, PathBuf},
@@ -8,7 +8,7 @@ use std::{
 use clap::Args;
 use loadgen_console as console;
 use loadgen_run::{cli::RunArgs, live::DisplayMode};
-use loadgen_scenario::{Accepted, Edit, Implied, Limit, Metric, Scenario, ScenarioChange, custom::Driving};
+use loadgen_scenario::{Accepted, Edit, Implied, Metric, Scenario, ScenarioChange, custom::Driving};
 
 use super::{faults::FaultArgs, plan::Settings};
 use crate::search::{Progress, parse_limit};
@@ -52,16 +52,15 @@ pub(super) struct CommonArgs {
 }
 
 impl CommonArgs {
-    /// Refuses the options that only a single run can honour.
+    /// Points out the options that only a single run can honour.
     pub(super) fn check(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             self.run.nodes.is_none(),
             "--nodes: a hunt only takes running nodes from node.address or --url"
         );
-        anyhow::ensure!(
-            self.run.watch.clone().options().prometheus.is_none(),
-            "--prometheus: these runs overlap, and are too short to be scraped; use `evaluation run`"
-        );
+        if self.run.watch.clone().options().prometheus.is_some() {
+            console::aside("warning: --prometheus has no effect: these runs are too short to be scraped");
+        }
         Ok(())
     }
 
@@ -95,10 +94,11 @@ impl HuntArgs {
         let options = &self.common.run.scenario;
         let (mut base, hunt, mut changes) = options.scenario_for_hunt()?;
         changes.retain(|change| change.edit != Edit::Remove);
-        if let Some((change, why)) = changes.iter().find_map(|change| Some((change, refusal(change, &base)?)))
-        {
-            anyhow::bail!("{}: {why}", change.option);
-        }
+        changes.retain(|change| {
+            let Some(why) = why_ignored(change) else { return true };
+            console::aside(format_args!("warning: {} has no effect: {why}", change.option));
+            false
+        });
         if base.chaos.take().is_some() | !std::mem::take(&mut base.faults).is_empty() {
             console::remark(
                 "note: the hunt draws its own faults instead of the scenario's; see --only and --exclude",
@@ -107,7 +107,7 @@ impl HuntArgs {
         let drops_limits = base.pass.limits.iter().any(|limit| limit.resource().is_none());
         let has_dropped_checks = drops_limits && !judges_answers(&base);
         if drops_limits {
-            console::aside(format_args!("warning: {ONLY_RESOURCES}"));
+            console::aside("warning: a hunt only judges limits on resources; `evaluation run` judges all");
         }
         base.pass.limits.retain(|limit| limit.resource().is_some());
         base.pass.implied = vec![Implied::WholeHistory];
@@ -127,10 +127,8 @@ impl HuntArgs {
     }
 }
 
-const ONLY_RESOURCES: &str = "a hunt only judges limits on resources; `evaluation run` judges all";
-
 /// Why a hunt cannot honour an option.
-fn refusal(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static str> {
+fn why_ignored(change: &ScenarioChange) -> Option<&'static str> {
     match &change.edit {
         Edit::Set(toml::Value::Array(list)) if list.is_empty() => None,
         _ if change.is_within("fault") || change.is_within("chaos") => {
@@ -138,10 +136,6 @@ fn refusal(change: &ScenarioChange, scenario: &Scenario) -> Option<&'static str>
         }
         _ if change.is_within("pass.implied") => {
             Some("a hunt has no implied limits, because dense faults break them")
-        }
-        Edit::Add(text) if change.is_within("pass.limits") => {
-            let limit = Limit::parse(text.as_str()?, scenario.faults.len(), scenario.operation_names());
-            limit.ok().and_then(|limit| limit.resource()).is_none().then_some(ONLY_RESOURCES)
         }
         _ => None,
     }

@@ -54,6 +54,11 @@ impl FaultArgs {
                 _ if self.exclude.contains(&name) || (!self.only.is_empty() && !is_asked) => {
                     Some("excluded by an option")
                 }
+                // 0.1.3 accepted it.
+                Some(why) if is_asked && inventory.common_obstacle(&kind) == Some(Obstacle::Alone) => {
+                    loadgen_console::aside(format_args!("warning: {name} is left out: {why}"));
+                    Some(why)
+                }
                 Some(why) if is_asked => anyhow::bail!("cannot inject {name}: {why}"),
                 Some(why) => Some(why),
                 None if self.one_node && kind.own_targets(cluster.nodes).is_some() => {

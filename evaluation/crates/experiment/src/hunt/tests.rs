@@ -282,11 +282,8 @@ fn options_hold_in_every_run_and_listed_variables_are_drawn() {
 }
 
 #[test]
-fn what_a_hunt_cannot_honour_is_refused() {
+fn wrong_settings_of_a_hunt_are_refused() {
     for (tables, options, expected) in [
-        ("", "--fault kill:n1@1s+1s", "--fault kill:n1@1s+1s: a hunt draws its own faults"),
-        ("", "--limit failed==0", "--limit failed==0: a hunt only judges limits on resources"),
-        ("", "--prometheus 127.0.0.1:1", "--prometheus"),
         ("hunt.vars.a = [1]", "", "hunt.vars.a: is not in [vars]"),
         ("hunt.accept = [{ signature = 'a' }]", "", "reason: missing"),
         ("hunt.accept = [{ signature = 'a', reason = 'b', faults = ['kil'] }]", "", "is unknown"),
@@ -294,7 +291,21 @@ fn what_a_hunt_cannot_honour_is_refused() {
         let error = request(tables, options).err().unwrap();
         assert!(error.contains(expected), "{error}");
     }
-    assert!(request("", "--no-faults --limit memory<1GB").is_ok());
+}
+
+#[test]
+fn options_that_a_hunt_cannot_honour_change_nothing() {
+    let base = |options| request("", &format!("--seed 1 --limit memory<1GB {options}")).unwrap().base;
+    assert_eq!(base("").pass.limits.len(), 1);
+    for options in [
+        "--no-faults",
+        "--fault kill:n1@1s+1s",
+        "--limit failed==0",
+        "--prometheus 127.0.0.1:1",
+        "--set pass.implied=['recovered']",
+    ] {
+        assert_eq!(base(options).to_toml(), base("").to_toml(), "{options}");
+    }
 }
 
 #[test]
