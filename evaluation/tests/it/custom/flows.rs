@@ -84,6 +84,17 @@ fn a_rule_that_never_matched_is_pointed_out_and_a_grpc_error_fails() {
 }
 
 #[test]
+fn a_failure_with_cookies_that_nobody_asked_for_names_their_setting() {
+    let server = Server::start(None);
+    let project = project(
+        "load = { clients = 2, timeout = '60s' }\nclient.http.a = { request = 'POST /enter', expect = 200 }",
+    );
+    run(&project, &server, &[]).shows("warnings", "client.cookies = false");
+    let asked = run(&project, &server, &["--set=client.cookies=true"]);
+    assert!(!asked.summary["warnings"].to_string().contains("client.cookies"));
+}
+
+#[test]
 fn curls_options_upload_a_file_read_cookies_and_remove_a_header() {
     let server = Server::start(None);
     let project = Project::empty();

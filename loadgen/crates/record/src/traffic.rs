@@ -39,6 +39,9 @@ pub struct Timing {
     /// How many timed out after their response had waited for the load generator's memory.
     #[serde(default)]
     pub unread: u64,
+    /// How many were rejected while they had cookies that the scenario has not asked for.
+    #[serde(default)]
+    pub rejected_with_cookies: u64,
 }
 
 impl Timing {
@@ -54,6 +57,7 @@ impl Timing {
         self.connections += other.connections;
         self.repeats += other.repeats;
         self.unread += other.unread;
+        self.rejected_with_cookies += other.rejected_with_cookies;
     }
 
     /// The mean times of queueing, connecting, waiting for the first byte and receiving, ms.
@@ -75,6 +79,7 @@ impl rows::Row for Timing {
             self.connections,
             self.repeats,
             self.unread,
+            self.rejected_with_cookies,
         ];
         let times = self.means_ms().map(|ms| if ms >= 0.0 { ms as u64 } else { u64::MAX });
         counts.into_iter().chain(times).try_for_each(|figure| bounds.most("a figure", figure, MAX_COUNT))
@@ -144,15 +149,22 @@ impl Traffic {
         rows::write_optional(&folder.join(file::MATCHES), &Vec::from_iter(matches.into_values()))
     }
 
-    /// Points out the success rules that never matched, while responses succeeded without them.
+    /// Points out cookies that may have caused errors, and success rules that never matched while responses succeeded.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.matches.iter().filter(|one| one.matched == 0 && one.unmatched > 0).map(|one| {
+        let cookies = self.timings.iter().find(|one| one.rejected_with_cookies > 0).map(|one| {
+            format!(
+                "{} failed with cookies from earlier responses; client.cookies = false sends none, as up to 0.1.3",
+                one.operation
+            )
+        });
+        let rules = self.matches.iter().filter(|one| one.matched == 0 && one.unmatched > 0).map(|one| {
             format!(
                 "the rule client.http.{}.responses[{}] never matched, and any 2xx counted as ok; use `expect` to \
                  require it",
                 one.operation, one.rule
             )
-        })
+        });
+        cookies.into_iter().chain(rules)
     }
 }
 

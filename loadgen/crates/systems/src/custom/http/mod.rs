@@ -392,10 +392,16 @@ fn jars(
     }
     let mut headers = plans.values().flat_map(|plan| &plan.request.headers);
     let is_manual = headers.any(|(name, _)| name.eq_ignore_ascii_case("cookie"));
-    let is_usual = !client.flows.is_empty()
-        || client.http.cookie_file.is_some()
-        || (client.named.is_some() && !is_manual);
-    Ok(Jars { initial, by_user: client.http.cookies.unwrap_or(is_usual).then(Mutex::default), nodes })
+    let are_needed = !client.flows.is_empty() || client.http.cookie_file.is_some();
+    let is_usual = are_needed || (client.named.is_some() && !is_manual);
+    let are_implicit =
+        client.http.cookies.is_none() && !are_needed && !plans.values().any(|plan| plan.sends_cookies);
+    Ok(Jars {
+        initial,
+        by_user: client.http.cookies.unwrap_or(is_usual).then(Mutex::default),
+        are_implicit,
+        nodes,
+    })
 }
 
 /// Names the template, unless the error does.

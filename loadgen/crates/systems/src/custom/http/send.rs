@@ -35,6 +35,11 @@ struct Sent<'a> {
     random: u64,
 }
 
+/// Whether a status is about the server's state, and not about the request.
+fn is_overload(status: u16) -> bool {
+    matches!(status, 408 | 429 | 500..600)
+}
+
 impl Http {
     /// `own` has the placeholders of its flow, or is null. It gets the rows that are drawn, and the saved values.
     pub(in crate::custom) async fn send(
@@ -105,6 +110,10 @@ impl Http {
             Err(_) => (Answered::error(Answer::Fail, "no connection in time"), Value::Null),
         };
         answered.status = status;
+        let is_rejected = answered.answer != Answer::Ok && status.is_some_and(|status| !is_overload(status));
+        if is_rejected && trace.has_cookies && self.transport.jars.are_implicit {
+            self.counts[op.f].lock().timing.rejected_with_cookies += 1;
+        }
         // A checker takes the order of the records for that of their times.
         answered.ended = (status.is_some() && !self.is_checked).then(|| trace.at - trace.held);
         if let Some((mut secrets, lines)) = secrets.zip(trace.transcript) {
@@ -266,8 +275,7 @@ impl Http {
         }
         let status = reply.head.status;
         let answer = answer.unwrap_or(self.after_error(true));
-        let is_overloaded = status.is_server_error() || matches!(status.as_u16(), 408 | 429);
-        let is_declined = answer == Answer::Fail && sent.is_conditional && !is_overloaded;
+        let is_declined = answer == Answer::Fail && sent.is_conditional && !is_overload(status.as_u16());
         let error = (answer != Answer::Ok && !is_declined).then(|| {
             let is_unfollowed = flaw.is_none() && reply.location().is_some();
             describe(reply, flaw.as_deref(), secrets())

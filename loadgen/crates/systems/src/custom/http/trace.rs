@@ -12,6 +12,8 @@ pub(super) struct Trace {
     pub(super) may_repeat: bool,
     /// Whether a server may have processed it.
     pub(super) is_sent: bool,
+    /// Whether it was sent with cookies from its user's jar.
+    pub(super) has_cookies: bool,
     /// When its latest phase ended.
     pub(super) at: Instant,
     /// How long its response has waited for memory, and whether it had to.
@@ -31,6 +33,7 @@ impl Trace {
             client,
             may_repeat: false,
             is_sent: false,
+            has_cookies: false,
             at,
             held: Duration::ZERO,
             was_held: false,

@@ -38,6 +38,8 @@ pub(super) struct Jars {
     pub(super) initial: Jar,
     /// `None` if cookies only last for the redirects of one request.
     pub(super) by_user: Option<Mutex<HashMap<u32, Jar>>>,
+    /// Whether nothing in the scenario asks for them. It may be from a release that had none.
+    pub(super) are_implicit: bool,
     /// The hosts of the nodes. They are one service, so they share cookies.
     pub(super) nodes: Vec<String>,
 }
@@ -173,6 +175,7 @@ impl Transport {
             None => self.jars.with(trace.client, header),
         };
         let cookie = cookie.and_then(|text| HeaderValue::try_from(text).ok());
+        trace.has_cookies |= cookie.is_some() && redirected.is_none();
         let (response, connection) = origin.send(message, cookie.as_ref(), trace).await?;
         let reply = self.memory.receive(response, keeps_body, trace).await?;
         origin.release(trace.client, connection);
