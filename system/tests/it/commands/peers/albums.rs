@@ -131,10 +131,16 @@ fn opened_photos_have_readable_names_and_are_recognised_after_the_album_has_chan
 
     let of_earlier_release = scene.at(format!("out/lake {}.opened.png", images[2]));
     fs::rename(scene.at("out").join(name("lake", 2)), of_earlier_release).unwrap();
+    fs::write(scene.at("out").join(name("Trip 002", 1)), "edited").unwrap();
     done(&scene, "withdraw a.png --user anna");
     done(&scene, "album rename Trip Alps --user anna");
     done(&scene, "album view Alps -o out --user ben");
+    done(&scene, "album view Alps -o out --names id --user ben");
     assert_eq!(scene.images("ben"), [Some(2); 2]);
+
+    done(&scene, "album view Alps -o ids --names id --user ben");
+    let expected = [format!("{}.opened.png", images[1]), format!("lake {}.opened.png", images[2])];
+    assert_eq!(scene.names(&scene.at("ids")), expected);
 }
 
 #[test]
