@@ -69,7 +69,7 @@ impl Assessment {
         inner
     }
 
-    /// The inner run and assessment. This type has no room for findings, so they are found again.
+    /// The inner run and assessment. This type has no room for findings and properties, so they are found again.
     pub(super) fn with_run(
         &self,
         run: &RunDirectory,
@@ -77,6 +77,7 @@ impl Assessment {
         let mut inner = self.without_run(run.names());
         let run = run.to_inner();
         inner.findings = findings::find(&run, &inner.failovers, &inner.checks, &inner.limits);
+        inner.properties.clone_from(&run.properties.all);
         (run, inner)
     }
 }
