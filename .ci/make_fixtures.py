@@ -10,6 +10,7 @@ and protect nothing. `system/tests/it/released/mod.rs` describes the archive.
 import fcntl
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import tarfile
 import time
+import urllib.request
 import zlib
 from collections.abc import Callable
 from pathlib import Path
@@ -37,6 +39,7 @@ def has_command(name: str) -> bool:
 
 # The first release has no peers, and no invitations.
 FIRST = not has_command("peer")
+VERSION = tuple(map(int, subprocess.check_output([VEIL, "--version"]).split()[1].split(b".")))
 COVER = [] if FIRST else ["--cover", "cover.png"]
 Process = subprocess.Popen[bytes]
 running: list[Process] = []
@@ -208,6 +211,17 @@ def back_up(suffix: str) -> None:
     operator("directory", "dump", "-o", f"albums/dump{suffix}.json")
 
 
+def agree_to_keep(keeper: str, owner: str) -> None:
+    """Only the page stores this."""
+    base, ticket = start(keeper, "open", "--print").communicate()[0].decode().split()[0].split("open#")
+    browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+    headers = {"Content-Type": "application/json"}
+    browser.open(urllib.request.Request(f"{base}session", json.dumps({"ticket": ticket}).encode(), headers))
+    page = browser.open(f"{base}mine").read().decode()
+    [headers["X-Veil-Change"]] = re.findall(r'name="change" content="(.*?)"', page)
+    browser.open(urllib.request.Request(f"{base}keep-for", json.dumps({"whom": owner}).encode(), headers))
+
+
 def share_album() -> None:
     """Leaves a cluster with an album, a WebP photo, a paired device, a keeper, and backups."""
     ENV["VEIL_HOME"] = "home-of-albums"
@@ -242,6 +256,10 @@ def share_album() -> None:
     ENV.update(cluster)
     libraries = [Path("home-of-albums/library/carl"), Path("paired/clusters/friends/library/anna")]
     until(lambda: all(len(list(library.glob("*.png"))) == 3 for library in libraries))
+    if VERSION >= (0, 1, 4):
+        kept = libraries[0] / ".veil/kept"
+        until(lambda: kept.exists() and len(kept.read_text().split()[2:]) == 3)
+        agree_to_keep("carl", "anna")
     for peer in peers:
         peer.terminate()
         peer.wait()

@@ -67,6 +67,7 @@ def faults(*each: str) -> str:
 
 
 VEIL, STORE, NAMED = "run veil.toml", "run store.toml", "run named.toml"
+FLOWS, COMMANDS, CHECK = "run flows.toml", "run commands.toml", "--set check.stocked.command"
 DEFECT, WORKLOAD = "--set vars.defect", "--set workload.name"
 KILL, CUT = "--fault kill:n1@500ms+200ms", "--fault partition:n1@500ms+500ms"
 OWN = "--fault own:n1@500ms --set node.faults.own.inject"
@@ -84,6 +85,8 @@ RUNS = {
     "pass-no-implied-limits": Case(f"{NAMED} {DEFECT}=errors --set pass.implied=[]"),
     "pass-named": Case(f"{NAMED} {KILL} --duration 4s --limit 'search.p50 < 1s' --limit 'memory < 1GiB'"),
     "pass-many-names": Case(f"{NAMED} {MANY_NAMES} --rate 40"),
+    "pass-flows": Case(f"{FLOWS} --fault pause:n1@500ms+300ms --limit 'visit.p50 < 2s'"),
+    "pass-commands": Case(COMMANDS),
     "pass-queue": Case(f"{STORE} {WORKLOAD}=queue --fault pause:n1@500ms+300ms"),
     "pass-own-fault": Case(f"""{STORE} {OWN}='["true"]'"""),
     "pass-disk-faults": Case(
@@ -132,7 +135,15 @@ RUNS = {
         f"""{STORE} {DEFECT}=stuck --set 'load.stages=[{{for="2s",rate=10}},{{for="2s",rate=10}}]'""", "every stage"
     ),
     "fail-named-errors": Case(f"{NAMED} {DEFECT}=errors", "too many requests failed"),
+    "fail-flow-limit": Case(f"{FLOWS} --set client.http.list.expect=404 --limit 'visit.failed == 0'", "visit.failed"),
+    "fail-violation": Case(f"{FLOWS} {DEFECT}=forgets", "the shelf is empty"),
+    "fail-check": Case(f"""{FLOWS} {CHECK}='["echo", "none"]' --set check.stocked.when=always""", "stocked"),
+    "fail-log-pattern": Case(f"{FLOWS} {DEFECT}=no-restart {KILL} --set logs.patterns.stale-lock=locked", "stale-lock"),
+    "fail-command": Case(f"{COMMANDS} {DEFECT}=exit", "exit"),
+    "fail-assertion": Case(f"{COMMANDS} {DEFECT}=assertion", "stocked"),
     "fail-hunt": Case(f"hunt store.toml {DEFECT}=no-restart --only kill --shrink-limit 0s --jobs 1", "did not start again"),
+    "inconclusive-own-check": Case(f"""{FLOWS} {CHECK}='["false"]'""", "stocked"),
+    "inconclusive-command": Case(f"{COMMANDS} --set workload.timeout=100ms"),
     "inconclusive-interrupted": Case(f"{STORE} --duration 9s", "stopped by the user", (signal.SIGINT,)),
     "inconclusive-killed": Case(f"{STORE} --duration 9s", "the run is not complete", (signal.SIGKILL,)),
     "inconclusive-late": Case(f"{NAMED} --duration 7s --set load.timeout=9s", "fell behind", (signal.SIGSTOP, signal.SIGCONT)),
@@ -164,10 +175,10 @@ RUNS = {
 
 PORTABLE = "kill,stop,restart,pause,throttle,ignore,partition,halves,one_way,bridge,flapping,link,groups,ring"
 MACHINE = "clock,power_cut,disk_full,disk_hang,disk_error,bit_rot,slow_sync"
-HUNTS = {
-    "hunt-leader": f"--seed 1 --only {PORTABLE},own --set client.status=true",
-    "hunt-one-node": f"--seed 2 --only {PORTABLE} --one-node",
-    "hunt-disks-and-clocks": f"--seed 3 --only {PORTABLE},{MACHINE},replace --set client.status=true",
+# Only what these print is kept. The schedules that a hunt draws may change.
+SEARCHES = {
+    "search-accept": "hunt accept.toml --only kill --jobs 1 --time-limit 40s --shrink-limit 0s --keep-going",
+    "search-replay": f"replay store.toml {DEFECT}=no-restart {KILL} --jobs 1 --runs 1",
 }
 CHAOS = '[chaos]\nbetween = ["1m", "9m"]\nevery = "8s"\n'
 LISTED = f"{CHAOS}faults = {json.dumps(f'{PORTABLE},{MACHINE}'.split(','))}\n"
@@ -241,14 +252,16 @@ def record_run(name: str, folder: Path, to: Path) -> None:
         raise ValueError(f"{result['verdict']}: {result.get('reasons') or result.get('reason')}")
 
 
-def record_hunt(name: str, folder: Path, to: Path) -> None:
-    command = f"hunt draws.toml --jobs 1 --time-limit 1h {HUNTS[name]}"
-    evaluation(folder, command)
-    if not (folder / "drawn/17.toml").exists():
-        raise ValueError("the hunt has ended early")
+def record_search(name: str, folder: Path, to: Path) -> None:
+    evaluation(folder, f"{SEARCHES[name]} --json")
     hide_machine(folder)
-    shutil.copytree(folder / "drawn", to / "drawn")
-    (to / "arguments").write_text("\n".join(shlex.split(command)))
+    arguments = shlex.split(SEARCHES[name])
+    printed = json.dumps({arguments[0]: json.loads((folder / "stdout").read_text())[arguments[0]]})
+    if "the data folder is locked" not in printed:
+        raise ValueError(f"it has found nothing: {printed}")
+    to.mkdir()
+    (to / "printed.json").write_text(printed)
+    (to / "arguments").write_text("\n".join(arguments))
 
 
 def record_schedules(name: str, folder: Path, to: Path) -> None:
@@ -265,7 +278,7 @@ def record_schedules(name: str, folder: Path, to: Path) -> None:
 
 
 def record(to: Path) -> bool:
-    recorder = record_run if to.name in RUNS else record_hunt if to.name in HUNTS else record_schedules
+    recorder = record_run if to.name in RUNS else record_search if to.name in SEARCHES else record_schedules
     for _ in range(ATTEMPTS):
         with tempfile.TemporaryDirectory() as scratch:
             folder = shutil.copytree(SYSTEM, Path(scratch, "system"))
@@ -292,7 +305,7 @@ def pack(folders: list[Path]) -> bytes:
 
 
 def main(work: Path) -> None:
-    names = [name for name in (*RUNS, *HUNTS, *SCHEDULES) if any(fnmatch(name, case) for case in sys.argv[3:] or ["*"])]
+    names = [name for name in (*RUNS, *SEARCHES, *SCHEDULES) if any(fnmatch(name, case) for case in sys.argv[3:] or ["*"])]
     folders, long = [work / name for name in names], work / "pass-long"
     with ThreadPoolExecutor(3) as pool:
         if failed := [name for name, is_done in zip(names, pool.map(record, folders), strict=True) if not is_done]:

@@ -28,8 +28,8 @@ use veil_env::network::BoxedStream;
 pub(super) type Seen = Arc<Mutex<Vec<Request<Bytes>>>>;
 
 /// It ends when it is dropped.
-pub(super) struct Server {
-    pub(super) url: String,
+pub(crate) struct Server {
+    pub(crate) url: String,
     pub(super) seen: Seen,
     _runtime: Runtime,
 }
@@ -89,7 +89,7 @@ impl Identity {
 }
 
 impl Server {
-    pub(super) fn start(tls: Option<ServerConfig>) -> Self {
+    pub(crate) fn start(tls: Option<ServerConfig>) -> Self {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();

@@ -1,6 +1,7 @@
 //! A program that was written against a release still compiles. `.ci/api.py` guards the releases after these two.
 #![allow(deprecated, unused_imports, reason = "released names are only named, and may be deprecated")]
 
+mod command_lines;
 mod program;
 mod recorded;
 mod runs;

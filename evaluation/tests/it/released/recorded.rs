@@ -6,7 +6,8 @@
 //! | --- | --- |
 //! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt` has a `least.toml`, and `pass-capacity` is a whole search |
 //! | `chaos-*` | `given.toml`, and `drawn/SEED.toml` |
-//! | `hunt-*` | `drawn/N.toml`, the scenario of each run of a hunt |
+//! | `hunt-*` | `drawn/N.toml`, the scenario of each run of a hunt; only of 0.1.3 |
+//! | `search-*` | `printed.json`, what a hunt or a replay has printed about itself |
 //! | `*/arguments` | the command that made the folder, unless it was interrupted or edited |
 //! | `system` | the folder in which these commands ran |
 
@@ -25,6 +26,8 @@ use test_support::released::{copy, entries, name};
 use super::has_python;
 
 const ARCHIVE: &str = "1bb21084.tar.gz";
+/// It has the cases that 0.1.4 has added, and a few others.
+const WITH_RULES: &str = "23d34971.tar.gz";
 const LONG_RUN: &str = "1bb21084-long.tar.xz";
 const DERIVED: [&str; 6] =
     ["summary.json", "failover.csv", "timeseries.csv", "waits.csv", "errors.csv", "anomalies.csv"];
@@ -44,6 +47,15 @@ impl Recorded {
             Command::new("tar").arg("-xmf").arg(archive).current_dir(&folder).status().unwrap().success()
         );
         Self { folder, compared: 0, differences: Vec::new() }
+    }
+
+    /// Each archive without what the library's types cannot hold: more than 20 named requests, and the table `hunt`.
+    fn for_library() -> [Self; 2] {
+        let newer = Self::unpack(WITH_RULES);
+        fs::remove_dir_all(newer.at("pass-many-names")).unwrap();
+        let least = newer.at("fail-hunt/least.toml");
+        fs::write(&least, fs::read_to_string(&least).unwrap().split_once("[hunt.").unwrap().0).unwrap();
+        [Self::unpack(ARCHIVE), newer]
     }
 
     fn at(&self, path: &str) -> PathBuf {
@@ -115,7 +127,7 @@ fn corrected(file: &Path) -> Value {
     if file.ends_with("pass-long/summary.json") {
         recorded["sentence"] = json!("n1 paused, overloaded or down before the fault (1.0 s of downtime)");
     }
-    if name(file) == "failover.csv" {
+    if name(file) == "failover.csv" && read(&file.with_file_name("run.json"))["version"] == "0.1.3" {
         let sent = &read(&file.with_file_name("summary.json"))["operations"];
         for other in
             ["register", "seal", "discover", "view", "grant"].iter().filter(|name| sent[name].is_null())
@@ -176,12 +188,13 @@ fn only_added_fields_are_tolerated() {
 
 #[test]
 fn the_library_gives_the_recorded_summaries() {
-    let mut recorded = Recorded::unpack(ARCHIVE);
-    for summary in find(recorded.folder.path(), "summary.json") {
-        let run = RunDirectory::open(summary.parent().unwrap()).unwrap();
-        recorded.compare(&summary, &summary_json(&run, &assess(&run)).parse().unwrap());
+    for mut recorded in Recorded::for_library() {
+        for summary in find(recorded.folder.path(), "summary.json") {
+            let run = RunDirectory::open(summary.parent().unwrap()).unwrap();
+            recorded.compare(&summary, &summary_json(&run, &assess(&run)).parse().unwrap());
+        }
+        recorded.assert_same();
     }
-    recorded.assert_same();
 }
 
 #[test]
@@ -223,12 +236,15 @@ fn assert_reports_as_recorded(archive: &str, cases: &[&str]) {
 #[test]
 fn a_report_of_each_verdict_has_the_recorded_tables() {
     assert_reports_as_recorded(ARCHIVE, &["pass-named", "fail-queue", "inconclusive-killed"]);
+    assert_reports_as_recorded(WITH_RULES, &["pass-flows"]);
 }
 
 #[test]
-#[ignore = "slow: draws the figures of sixty runs"]
+#[ignore = "slow: draws the figures of eighty runs"]
 fn every_report_has_the_recorded_tables() {
-    assert_reports_as_recorded(ARCHIVE, &[""]);
+    for archive in [ARCHIVE, WITH_RULES] {
+        assert_reports_as_recorded(archive, &[""]);
+    }
 }
 
 #[test]
@@ -239,24 +255,26 @@ fn the_report_of_a_long_run_has_the_recorded_tables() {
 
 #[test]
 fn recorded_scenarios_are_written_as_they_were_read() {
-    let mut recorded = Recorded::unpack(ARCHIVE);
-    for file in ["scenario.toml", "least.toml"].map(|file| find(recorded.folder.path(), file)).concat() {
-        recorded.compare(&file, &scenario(&Scenario::load(&file).unwrap().to_toml()));
+    for mut recorded in Recorded::for_library() {
+        for file in ["scenario.toml", "least.toml"].map(|file| find(recorded.folder.path(), file)).concat() {
+            recorded.compare(&file, &scenario(&Scenario::load(&file).unwrap().to_toml()));
+        }
+        recorded.assert_same();
     }
-    recorded.assert_same();
 }
 
 #[test]
 fn seeds_draw_the_recorded_schedules() {
-    let mut recorded = Recorded::unpack(ARCHIVE);
-    for given in find(recorded.folder.path(), "given.toml") {
-        for drawn in entries(&given.with_file_name("drawn")) {
-            let seed = read(&drawn)["seed"].as_u64().unwrap();
-            let now = Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap();
-            recorded.compare(&drawn, &scenario(&now.to_toml()));
+    for mut recorded in Recorded::for_library() {
+        for given in find(recorded.folder.path(), "given.toml") {
+            for drawn in entries(&given.with_file_name("drawn")) {
+                let seed = read(&drawn)["seed"].as_u64().unwrap();
+                let now = Scenario { seed, ..Scenario::load(&given).unwrap() }.settle().unwrap();
+                recorded.compare(&drawn, &scenario(&now.to_toml()));
+            }
         }
+        recorded.assert_same();
     }
-    recorded.assert_same();
 }
 
 fn assert_hunt_draws_as_recorded(case: &str) {
@@ -285,16 +303,48 @@ fn hunts_draw_the_recorded_schedules() {
 }
 
 #[test]
-#[ignore = "slow: a real run"]
+#[ignore = "slow: real runs"]
 fn the_recorded_finding_of_a_hunt_is_reproduced() {
     if !has_python() {
         return;
     }
-    let recorded = Recorded::unpack(ARCHIVE);
-    fs::copy(recorded.at("fail-hunt/least.toml"), recorded.at("system/least.toml")).unwrap();
-    let output = evaluation(&recorded.at("system"), ["run", "least.toml", "--json"]);
-    let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-    assert_eq!(now["reasons"][0], read(&recorded.at("fail-hunt/summary.json"))["reasons"][0]);
+    for (archive, command) in [(ARCHIVE, "run"), (WITH_RULES, "replay")] {
+        let recorded = Recorded::unpack(archive);
+        fs::copy(recorded.at("fail-hunt/least.toml"), recorded.at("system/least.toml")).unwrap();
+        let output = evaluation(&recorded.at("system"), [command, "least.toml", "--json"]);
+        let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        assert_eq!(now["reasons"][0], read(&recorded.at("fail-hunt/summary.json"))["reasons"][0]);
+    }
+}
+
+#[test]
+#[ignore = "slow: a hunt and a replay"]
+fn an_accepted_finding_stays_accepted_and_searches_print_the_recorded_fields() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(WITH_RULES);
+    for (case, fails) in [("search-accept", false), ("search-replay", true)] {
+        let (_folder, output) = recorded.repeat(case);
+        assert_eq!(output.status.code() == Some(1), fails, "{output:?}");
+        let now: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        let then = read(&recorded.at(case).join("printed.json"));
+        assert_eq!(differences(case, &fields(&then), &fields(&now)), [""; 0]);
+    }
+}
+
+#[test]
+#[ignore = "slow: five runs"]
+fn recorded_flows_checks_and_commands_find_the_same_again() {
+    if !has_python() {
+        return;
+    }
+    let recorded = Recorded::unpack(WITH_RULES);
+    for case in ["fail-flow-limit", "fail-violation", "fail-check", "fail-command", "fail-assertion"] {
+        let now = crate::printed::summary(&recorded.repeat(case).1);
+        let then = read(&recorded.at(case).join("summary.json"));
+        assert_eq!(now["findings"][0]["signature"], then["findings"][0]["signature"], "{case}");
+    }
 }
 
 /// These outputs take too long for the list of a release's surface.

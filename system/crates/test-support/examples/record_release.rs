@@ -4,7 +4,8 @@
 //! cargo run -p test-support --example record_release -- NAME EXECUTABLES SOURCE [PROGRAM]
 //! ```
 //!
-//! Runs that are there already are kept. With a program, only its list is made.
+//! Runs that are there already are kept. With a program, only its list is made. Build the executables without
+//! `VEIL_COMMIT`, or the lists demand a commit of every later build.
 
 #![expect(clippy::unwrap_used, reason = "a step that fails ends the recording")]
 

@@ -109,6 +109,13 @@ async fn a_keeper_is_still_named_and_holds_the_photos() {
     }
 }
 
+#[test]
+fn a_keeper_still_agrees() {
+    let release = Release::unpack("23d34971");
+    let owners = Home::new(release.at("home-of-albums")).keeps_for(&"carl".parse().unwrap()).unwrap();
+    assert_eq!(Vec::from_iter(owners.iter().map(|owner| owner.as_str())), ["anna"]);
+}
+
 /// Restores `albums/backup{suffix}.tar`, which has these photos.
 async fn assert_restores_whole(suffix: &str, photos: &[&str]) {
     for release in with_albums() {

@@ -30,6 +30,8 @@
 //! | `devices`, `home-of-devices` | a cluster of three nodes with its `backup.tar`, and anna's first device |
 //! | `kept`, `lost` | two paired devices. She has locked out the second, and the first has not fetched the new key yet |
 //! | `devices/cancelled-code`, `devices/recovery-code` | her recovery codes from before and after the lock-out |
+//!
+//! Since 0.1.4, carl has agreed on his page to keep anna's photos, and his library lists them in `.veil/kept`.
 
 mod albums;
 mod devices;

@@ -185,6 +185,16 @@ mod tests {
     }
 
     #[test]
+    fn the_record_of_a_release_is_read() {
+        let folder = tempfile::tempdir().unwrap();
+        test_support::stored::unpack("23d34971", folder.path());
+        let library = Library::at(folder.path().join("home-of-albums/library/carl"));
+        let held = BTreeSet::from_iter(library.items().unwrap().iter().map(|item| item.image));
+        assert_eq!(held.len(), 3);
+        assert_eq!(Deletions::of(&library).seen.images, held);
+    }
+
+    #[test]
     fn a_directory_that_was_restored_or_rolled_back_lacks_the_mark() {
         let seen = Seen::parse("ab 7").unwrap();
         for (session, expires_ms, expected) in
