@@ -4,6 +4,7 @@ mod capacity;
 #[cfg(target_arch = "x86_64")]
 mod clocks;
 mod compose;
+mod compose_hunt;
 mod container_disks;
 mod containers;
 mod crash_points;
@@ -23,7 +24,7 @@ mod recovery;
 mod resources;
 mod restarts;
 mod rules;
-mod server;
+pub(crate) mod server;
 mod service_links;
 mod services;
 mod shop;
