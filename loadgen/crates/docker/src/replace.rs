@@ -74,8 +74,8 @@ impl ContainerCluster {
             None => node.incarnation.lock().is_replacement = true,
         }
         let spec = self.spec(node)?;
-        let wiped_disks =
-            self.resources.disks().filter(|_| stage.is_none() && self.resources.options.faulty_disks);
+        let storage = self.resources.storage.get().filter(|storage| stage.is_none() && storage.has(id));
+        let wiped_disks = storage.map(|storage| &storage.disks);
         if let Some(disks) = wiped_disks {
             disks.wipe(id).await?;
         }

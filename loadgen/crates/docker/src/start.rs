@@ -190,9 +190,9 @@ impl ContainerCluster {
             try_join_all(group).await?;
         }
         // A service has to finish its set-up before its disk can fail.
-        for (id, name) in self.services() {
-            if self.resources.options.faulty_services.contains(&name) {
-                self.restart(id).await?;
+        for (id, _) in self.services() {
+            if self.resources.storage.get().is_some_and(|storage| storage.has(id)) {
+                self.wait_until_started(self.container(id)?).await?;
             }
         }
         Ok(())

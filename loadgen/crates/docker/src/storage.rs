@@ -106,6 +106,11 @@ impl Storage {
         Ok(Self { disks: Disks::mount(options, folders.clone()).await?, folders })
     }
 
+    /// Whether a member has a faulty disk.
+    pub(crate) fn has(&self, member: NodeId) -> bool {
+        self.folders.iter().any(|(id, _)| *id == member)
+    }
+
     /// Lets the engine remove the volumes. Running containers keep their disks.
     pub(crate) fn detach(&self) {
         for (_, folder) in &self.folders {

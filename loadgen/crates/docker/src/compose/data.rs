@@ -61,7 +61,7 @@ pub(super) async fn prepare(
         targets.extend(ids.iter().zip(&plan.nodes).map(|(id, node)| (*id, node, options.faulty_disks)));
     }
     for (id, other) in (FIRST_SERVICE..).zip(&plan.others) {
-        if options.faulty_services.contains(&other.service) {
+        if options.faulty_services.iter().any(|name| name == "*" || *name == other.service) {
             targets.push((id, other, true));
         }
     }
@@ -72,17 +72,10 @@ pub(super) async fn prepare(
     cli.apply(&plan.config, &["up", "--no-start", "--no-build"]).await?;
     let mounts = writers(engine, plan).await?;
     let mut faulty = Vec::new();
-    let has_disk = |name| of_service(name, &mounts, plan, store, true).is_ok();
-    let any_node_has_disk = plan.nodes.iter().any(|node| has_disk(&node.name));
-    for (id, target, is_wanted) in targets {
+    for (id, target, is_faulty) in targets {
         let name = &target.name;
-        // Disk faults choose among the nodes that have a disk.
-        let is_faulty = is_wanted && (id >= FIRST_SERVICE || !any_node_has_disk || has_disk(name));
-        if !is_faulty && !options.wipes {
-            continue;
-        }
-        let folders = of_service(name, &mounts, plan, store, is_faulty)
-            .map_err(|refusal| DriverError::new(format!("the service {name}: {refusal}")))?;
+        // The run learns of this from `missing_parts`, and refuses a fault that needs this member.
+        let Ok(folders) = of_service(name, &mounts, plan, store, false) else { continue };
         if !folders.is_empty() {
             fs::read_dir(store).map_err(|error| DriverError::new(format!(
                 "the faults change the volumes of {name}, which cannot be opened ({error}); run as root, on the machine of the Docker engine"
