@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Inputs, Table, egress};
-use crate::compose::config::text;
+use super::{Inputs, Table, egress, ports};
+use crate::compose::config::{items, text};
 
 /// Each is the first word of its labels.
 const PROXIES: [&str; 7] = ["traefik", "caddy", "easyhaproxy", "reproxy", "tsdproxy", "dockflare", "swag"];
@@ -14,9 +14,12 @@ const PROXIES: [&str; 7] = ["traefik", "caddy", "easyhaproxy", "reproxy", "tsdpr
 pub(super) fn hide(services: &mut Table, inputs: &Inputs, warnings: &mut BTreeSet<String>) {
     for proxy in PROXIES {
         let mut is_needed = false;
-        for (name, _) in services.iter().filter(|(name, service)| runs(proxy, name, service)) {
+        for (name, service) in services.iter().filter(|(name, service)| runs(proxy, name, service)) {
             let calls = |other: &Value| other["environment"].to_string().contains(&format!("//{name}"));
-            warnings.insert(if inputs.nodes.contains(name) || services.values().any(calls) {
+            let mut published = items(&service["ports"]).iter().filter_map(ports::published).flatten();
+            let has_clients =
+                inputs.nodes.contains(name) || published.any(|port| inputs.local_ports.contains(&port));
+            warnings.insert(if has_clients || services.values().any(calls) {
                 is_needed = true;
                 format!(
                     "the copy keeps its {proxy} labels, because {name} routes the load by them; stop any other {proxy} \

@@ -29,7 +29,7 @@ pub(super) fn isolate(plan: &mut Plan, services: &mut Table, inputs: &Inputs) ->
                     plan.warnings.insert(format!(
                         "the run joins the external network {name}, where it can reach other containers and answer to their \
                          names; set node.external to \"copy\" or \"empty\" for a private one"
-        ));
+                    ));
                     shared.insert(key.clone(), json!({ "external": true, "name": name }));
                     continue;
                 }

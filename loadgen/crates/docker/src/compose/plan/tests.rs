@@ -229,4 +229,8 @@ services:
         labels("edge"),
         json!({ "traefik.enable": "true", "traefik.http.routers.a.rule": "a", "team": "c", "veil.run": "1" })
     );
+    for (port, expected) in [(8080, "true"), (9090, "false")] {
+        let yaml = yaml.replace("edge: {", &format!("edge: {{ports: ['{port}:80'], "));
+        assert_eq!(plan(&yaml).config["services"]["app"]["labels"]["traefik.enable"], expected);
+    }
 }

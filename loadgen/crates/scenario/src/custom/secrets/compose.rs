@@ -15,6 +15,9 @@ use super::{Custom, DISCOVERED, Names, embedded};
 const LAST_WORDS: &str = "key keys salt pepper requirepass masterauth";
 /// The value of a name that ends with one of these is public, even if it also serves as a password.
 const PUBLIC_WORDS: &str = "user username db database host domain";
+/// A name that ends with these words is that of a setting, as in `AUTH_LOG_LEVEL`. Hiding its value would change signatures.
+const SETTINGS: &str = "level host domain addr address issuer audience aud realm scope scopes prefix samesite \
+                        strategy routing_key partition_key sort_key cache_key queue_key stream_key";
 /// Settings and stock passwords. Hiding these would garble logs, and protect nothing.
 const COMMON: &str = "true false none null enabled disabled required optional default local localhost basic trust \
                       admin root guest user test example pass password secret changeme postgres mysql redis";
@@ -53,6 +56,8 @@ struct Search {
     names: Names,
     found: BTreeSet<String>,
     public: BTreeSet<String>,
+    /// The values of the names that the user has marked. They are hidden even if they look like settings.
+    marked: BTreeSet<String>,
 }
 
 impl Search {
@@ -92,17 +97,24 @@ impl Search {
                 || is_among(COMMON, value)
                 || value.parse().is_ok_and(|number: u32| number < MIN_NUMBER)
         };
-        self.found.difference(&self.public).filter(|value| !is_plain(value)).cloned().collect()
+        self.found
+            .retain(|value| self.marked.contains(value) || !(self.public.contains(value) || is_plain(value)));
+        Vec::from_iter(self.found)
     }
 
     fn is_name(&self, name: &str) -> bool {
-        self.names.contains(name) || is_among(LAST_WORDS, last_word(name))
+        let words = format!("_{}", name.to_ascii_lowercase().replace(['-', '.'], "_"));
+        let is_setting = SETTINGS.split(' ').any(|end| words.ends_with(&format!("_{end}")));
+        self.is_marked(name)
+            || (!is_setting && (self.names.contains(name) || is_among(LAST_WORDS, last_word(name))))
+    }
+
+    fn is_marked(&self, name: &str) -> bool {
+        self.names.marked.iter().any(|marked| marked.eq_ignore_ascii_case(name.trim_start_matches('-')))
     }
 
     fn variable(&mut self, name: &str, value: &str) {
-        if self.names.marked.iter().any(|marked| marked.eq_ignore_ascii_case(name)) {
-            self.secret(value);
-        } else if is_among(PUBLIC_WORDS, last_word(name)) && !self.names.contains(name) {
+        if is_among(PUBLIC_WORDS, last_word(name)) && !self.names.contains(name) {
             self.public.insert(value.to_owned());
         } else if name != "PWD" && name != "OLDPWD" {
             self.named(name, value);
@@ -117,9 +129,10 @@ impl Search {
     }
 
     fn named(&mut self, name: &str, value: &str) {
-        // Base64 may begin with a slash too, but has capitals.
-        let is_path = value.starts_with('/') && !value.contains(char::is_uppercase);
-        if self.is_name(name) && !is_path {
+        if self.is_marked(name) {
+            self.marked.insert(value.trim().to_owned());
+            self.secret(value);
+        } else if self.is_name(name) && !is_path(value) {
             self.secret(value);
         }
     }
@@ -133,13 +146,15 @@ impl Search {
             if inner.len() > 1 {
                 self.command(&inner);
             }
+            // Another program follows, whose `-p` is no password.
+            short = short.filter(|_| !is_among("; && || | -- mkdir", word));
             let program = word.rsplit('/').next().unwrap_or_default();
             short = SHORT_OPTIONS.iter().find(|(name, _)| program.starts_with(name)).or(short);
             let next = words.get(index + 1).filter(|next| !next.starts_with('-')).map_or("", String::as_str);
             let (name, value) = word.split_once('=').unwrap_or((word, next));
             if let Some(attached) = short.and_then(|(_, option)| word.strip_prefix(option)) {
                 self.secret(if attached.is_empty() { next } else { attached });
-            } else if matches!(name, "-u" | "--user") {
+            } else if matches!(name, "-u" | "--user") && !value.contains("://") {
                 self.secret(value.split_once(':').unwrap_or_default().1);
             } else if inner.len() == 1
                 && (word.starts_with('-') || word.contains('=') || word.ends_with(':') || word == "Bearer")
@@ -166,6 +181,11 @@ impl Search {
                 .extend(assignment(line).map(|(_, value)| value).filter(|value| value.len() >= MIN_LINE));
         }
     }
+}
+
+/// Base64 may begin with a slash too, but has capitals.
+fn is_path(value: &str) -> bool {
+    value.starts_with('/') && !value.contains(char::is_uppercase)
 }
 
 fn is_among(list: &str, word: &str) -> bool {
@@ -217,7 +237,8 @@ fn split(line: &str) -> Vec<String> {
         match quote {
             Some(open) if c == open => quote = None,
             None if matches!(c, '"' | '\'') => quote = Some(c),
-            None if c.is_whitespace() || c == ';' => words.push(std::mem::take(&mut word)),
+            None if c == ';' => words.extend([std::mem::take(&mut word), c.to_string()]),
+            None if c.is_whitespace() => words.push(std::mem::take(&mut word)),
             _ => word.push(c),
         }
     }
@@ -237,7 +258,7 @@ mod tests {
         fs::write(folder.path().join(".env"), "export CHAT_TOKEN='hushA' # why\nOTHER=hushB").unwrap();
         fs::write(folder.path().join("pem"), "-----BEGIN KEY-----\nhushLine1\nhushLine2\n").unwrap();
         let text = "version = 1\nnode = { compose = 'c.yaml', services = ['shop'], ports.client = 80 }\n\
-            client = { secrets = ['pin'], http.probe.request = 'GET /' }\nload.stages = [{ for = '1s', rate = 1 }]";
+            client = { secrets = ['pin', 'code'], http.probe.request = 'GET /' }\nload.stages = [{ for = '1s', rate = 1 }]";
         let mut scenario = Scenario::parse(text, "test").unwrap();
         let custom = scenario.cluster.custom.as_mut().unwrap();
         custom.folder = folder.path().to_owned();
@@ -249,6 +270,8 @@ mod tests {
                     "HOOK": "https://chat.invalid/hush0123456789abcdefgh", "OPTS": "-v --password hushF",
                     "DB_USER": "anna", "DB_PASSWORD": "anna", "ADMIN_PASSWORD": "shop", "AUTH": "true",
                     "TOKEN_EXPIRY": 3600, "TLS_KEY": "/etc/key.pem", "MODE": "production",
+                    "CODE": 4821, "AUTH_LOG_LEVEL": "error", "ROUTING_KEY": "orders", "JWT_AUDIENCE": "users",
+                    "START": "mysqladmin ping; celery -p threads -u http://queue",
                 },
                 "build": { "args": { "NPM_TOKEN": "hushG" } },
                 "command": "sh -c 'mkdir -p folder; db --requirepass \"hushH\" --api-key=hushI'",
@@ -262,7 +285,9 @@ mod tests {
         for end in "A B C D E F G H I J K L Line1 Line2 0123456789abcdefgh".split(' ') {
             assert_eq!(secrets.redact(&format!("hush{end}")), "[redacted]");
         }
-        let plain = "anna shop true 3600 /etc/key.pem production folder";
+        assert_eq!(secrets.redact("4821"), "[redacted]");
+        let plain =
+            "anna shop true 3600 /etc/key.pem production folder error orders users threads http://queue";
         assert_eq!(secrets.redact(plain), plain);
     }
 }
