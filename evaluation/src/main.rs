@@ -20,11 +20,11 @@ use evaluation_experiment::{
     capacity,
     experiment::{self, ResumeArgs},
     history,
-    hunt::{self, AttemptArgs, HuntArgs, ReplayArgs},
     overlay::{self, MAX_RUNS, MIN_RUNS},
     regress::{self, JudgingArgs, RegressArgs},
     simulate::{self, SeedArgs, SimulateArgs},
 };
+use evaluation_hunt::{self as hunt, AttemptArgs, HuntArgs, ReplayArgs};
 use evaluation_report::{
     Made, ci, summary_json,
     terminal::{self, Detail},
@@ -341,9 +341,11 @@ fn execute(command: Command, detail: Detail) -> anyhow::Result<ExitCode> {
         Command::Resume(args) => experiment::resume(*args, RESEED),
         Command::Compare { base, head, judging } => regress::compare([&base, &head], &judging),
         Command::Regress(args) => regress::main(*args),
-        Command::Hunt(args) => hunt::main(&args, detail),
-        Command::Replay(args) => hunt::replay(*args, detail),
-        Command::Attempt(args) => hunt::attempt(&args, RESEED),
+        Command::Hunt(args) => Ok(hunt::main(&args, detail)?),
+        Command::Replay(args) => Ok(hunt::replay(*args, detail)?),
+        Command::Attempt(args) => {
+            evaluation_experiment::child::reply(hunt::attempt(&args, RESEED).map_err(Into::into))
+        }
         Command::Simulate(args) => simulate::main(&args),
         Command::Seed(args) => simulate::run_seed(&args, RESEED),
         Command::History { folder } => append_history(&folder),

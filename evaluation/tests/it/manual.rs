@@ -25,6 +25,28 @@ fn the_page_of_checks_is_up_to_date() {
 }
 
 #[test]
+fn the_page_of_strategies_is_up_to_date() {
+    let mut body = "A [hunt](../testing/hunt.md) divides its time among the strategies that apply, in proportion to their \
+                    shares.\n\n| strategy | tries | share in an application | in a data store |\n| --- | --- | --- | --- |\n"
+        .to_owned();
+    for one in evaluation_hunt::STRATEGIES {
+        body += &format!("| `{}` | {} | {} | {} |\n", one.name, one.about, one.application, one.store);
+    }
+    generated("strategies", "Strategies of a hunt", "the table in `evaluation/crates/hunt`", &body);
+}
+
+#[test]
+fn the_page_of_doubts_is_up_to_date() {
+    let mut body = "For these reasons, a failure may not be the system's. It is still reported, but the \
+                    [verdict](verdict.md) is *inconclusive*.\n\n| reason | applies if |\n| --- | --- |\n"
+        .to_owned();
+    for reason in evaluation_analysis::findings::doubt::REASONS {
+        body += &format!("| `{}` | {} |\n", reason.name, reason.about);
+    }
+    generated("doubts", "Doubts", "the table in `evaluation/crates/analysis`", &body);
+}
+
+#[test]
 fn the_page_of_scenario_keys_is_up_to_date() {
     let mut body = "[Scenarios](scenarios.md) explains what they do.\n".to_owned();
     for table in loadgen_scenario::schema::tables() {

@@ -58,6 +58,7 @@ use loadgen_record::{
     statuses::{self, StatusCount},
     table::{Storage, Table},
     traffic::{self, Traffic},
+    trials::TrialRecord,
     untrusted,
 };
 use loadgen_scenario::Scenario;
@@ -165,6 +166,8 @@ pub struct RunDirectory {
     pub has_earlier_rules: bool,
     /// The nodes that crashed, or were not back after the last heal.
     pub problems: Vec<NodeProblem>,
+    /// The start and the trials, if faults have waited for the steady state.
+    pub trials: Vec<TrialRecord>,
     /// Why members exited, as far as their logs say.
     pub exits: BTreeMap<u64, exits::Exit>,
     /// What `run.json` has of [`Self::interruptions`].
@@ -204,6 +207,14 @@ impl RunDirectory {
                 false => Keep::Operations(Storage::for_run(path, scenario, manifest)),
             }
         })
+    }
+
+    /// Reads what a run in progress has recorded so far. It is only good for a guess at the verdict.
+    ///
+    /// # Errors
+    /// If a file is missing, or is just being written.
+    pub fn peek(path: &Path) -> Result<Self, RunDirectoryError> {
+        Self::read_records(path, load_scenario(&path.join(file::SCENARIO))?.0, &Keep::Everything)
     }
 
     /// Opens a run of any length as if it were long.
@@ -294,6 +305,7 @@ impl RunDirectory {
             flows: traffic::read_flows(path, &scenario, storage)?.into(),
             properties: Properties::read(path)?,
             problems,
+            trials: TrialRecord::read(path)?,
             recorded_interruptions,
             ..Self::from_parts(scenario, manifest, history, events, nodes, readback)
         })
@@ -327,6 +339,7 @@ impl RunDirectory {
             resources: Vec::new(),
             has_earlier_rules: false,
             problems: Vec::new(),
+            trials: Vec::new(),
             exits: BTreeMap::new(),
             recorded_interruptions: Vec::new(),
             statuses: Vec::new(),

@@ -39,10 +39,9 @@ fn hunt(options: &[&str], code: i32) -> Option<Value> {
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
 fn a_hunt_finds_nothing_in_the_correct_shop() {
-    // A hunt only passes if half of its fault types took effect.
-    let options = ["--time-limit=4m", "--only=kill,power_cut,pause,drop_connections"];
+    let options = ["--time-limit=10m"];
     let Some(summary) = hunt(&options, 0) else { return };
-    assert!(summary["hunt"]["faults"].as_object().unwrap().len() > 1, "{summary:#}");
+    assert!(summary["hunt"]["faults"].as_object().unwrap().len() > 12, "{summary:#}");
 }
 
 #[test]
@@ -59,7 +58,7 @@ fn a_hunt_finds_the_pool_without_a_timeout() {
     let options = ["--time-limit=10m", "--set=vars.bug=pool-without-timeout"];
     let Some(summary) = hunt(&options, 1) else { return };
     assert!(summary["faults"].to_string().contains("drop_connections"), "{:#}", summary["faults"]);
-    assert!(summary["reasons"].to_string().contains("no longer serves"), "{:#}", summary["reasons"]);
+    assert!(summary["reasons"].to_string().contains("keeps failing"), "{:#}", summary["reasons"]);
 }
 
 #[test]

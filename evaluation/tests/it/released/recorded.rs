@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | `pass-*`, `fail-*`, `inconclusive-*` | a run for each way to get that verdict, with its `summary.json` and tables. `fail-hunt` has a `least.toml`, and `pass-capacity` is a whole search |
 //! | `chaos-*` | `given.toml`, and `drawn/SEED.toml` |
-//! | `hunt-*` | `drawn/N.toml`, the scenario of each run of a hunt; only of 0.1.3 |
+//! | `hunt-*` | `drawn/N.toml`, the runs of a hunt of 0.1.3. A seed need not draw them again |
 //! | `search-*` | `printed.json`, what a hunt or a replay has printed about itself |
 //! | `*/arguments` | the command that made the folder, unless it was interrupted or edited |
 //! | `system` | the folder in which these commands ran |
@@ -275,31 +275,6 @@ fn seeds_draw_the_recorded_schedules() {
         }
         recorded.assert_same();
     }
-}
-
-fn assert_hunt_draws_as_recorded(case: &str) {
-    if !has_python() {
-        return;
-    }
-    let mut recorded = Recorded::unpack(ARCHIVE);
-    let (folder, output) = recorded.repeat(case);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    if case == "hunt-disks-and-clocks" && errors.contains("cannot inject") {
-        return test_support::skip(&errors);
-    }
-    eprintln!("{errors}");
-    for drawn in entries(&recorded.at(case).join("drawn")) {
-        recorded.compare(&drawn, &read(&folder.path().join("drawn").join(name(&drawn))));
-    }
-    recorded.assert_same();
-}
-
-#[test]
-#[ignore = "slow: starts fifty runs"]
-fn hunts_draw_the_recorded_schedules() {
-    ["hunt-leader", "hunt-one-node", "hunt-disks-and-clocks"]
-        .into_iter()
-        .for_each(assert_hunt_draws_as_recorded);
 }
 
 #[test]

@@ -89,7 +89,7 @@ pub enum External {
 }
 
 /// A part of a member on which faults act.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Part {
     /// A process that keeps running.
     Process,
@@ -102,7 +102,7 @@ pub enum Part {
 }
 
 /// A part that a member lacks.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct MissingPart {
     /// The node or service.
     pub member: NodeId,

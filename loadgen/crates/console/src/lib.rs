@@ -6,6 +6,7 @@ use std::{
     fmt::Display,
     io::{self, Write as _},
     process::ExitCode,
+    sync::OnceLock,
 };
 
 #[doc(hidden)]
@@ -31,8 +32,19 @@ impl From<io::Error> for PrintError {
     }
 }
 
+type Listener = Box<dyn Fn(String) + Send + Sync>;
+
+static LISTENER: OnceLock<Listener> = OnceLock::new();
+
+/// Also passes each line of [`aside`] to `listener`, for a process whose standard error nobody sees. Only the first call counts.
+#[doc(hidden)]
+pub fn listen(listener: Listener) {
+    LISTENER.get_or_init(|| listener);
+}
+
 /// Writes a line to standard error. Errors while writing are ignored.
 pub fn aside(line: impl Display) {
+    LISTENER.get().inspect(|listener| listener(line.to_string()));
     // Written at once, so that lines of other threads do not get mixed up with it.
     stderr::write(format!("{line}\n").as_bytes());
 }

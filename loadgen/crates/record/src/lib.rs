@@ -44,6 +44,7 @@ pub mod statuses;
 #[doc(hidden)]
 pub mod table;
 pub mod traffic;
+pub mod trials;
 pub mod untrusted;
 
 use bounds::Bounds;

@@ -2,11 +2,7 @@
 
 use std::path::Path;
 
-use loadgen_cluster::{
-    Driver, DriverError,
-    compose::{MissingPart, Part},
-    error::at_path,
-};
+use loadgen_cluster::{Driver, DriverError, error::at_path};
 use loadgen_drivers::{clock, disks, isolated};
 use loadgen_scenario::{Cluster, Inventory, Obstacle, Scenario, custom::Source, fault::Capability};
 
@@ -17,7 +13,7 @@ use crate::{RunError, RunOptions, progress::Step, redaction::Redaction, system};
 ///
 /// # Errors
 /// If the project does not start.
-pub async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, RunError> {
+async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, RunError> {
     let inventory = on_this_machine(&scenario.cluster, program).await;
     if !inventory.has_project() {
         return Ok(inventory);
@@ -43,7 +39,7 @@ pub async fn survey(scenario: &Scenario, program: &Path) -> Result<Inventory, Ru
 }
 
 /// What can be told without a start.
-pub(crate) async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
+pub async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
     let mut inventory = Inventory::new(cluster);
     let mut checked = Vec::new();
     for kind in cluster.fault_types() {
@@ -68,15 +64,7 @@ pub(crate) async fn with_services(
     inventory: Inventory,
     cluster: &dyn loadgen_cluster::Cluster,
 ) -> Result<Inventory, DriverError> {
-    let services = cluster.services();
-    let mut missing = cluster.missing_parts().to_vec();
-    for (member, _) in &services {
-        if cluster.has_exited(*member).await {
-            let reason = "it exits before the load".to_owned();
-            missing.push(MissingPart { member: *member, part: Part::Process, reason });
-        }
-    }
-    inventory.with_services(&services, &missing).map_err(DriverError::new)
+    crate::search::Members::of(cluster).await.complete(inventory).map_err(DriverError::new)
 }
 
 /// Fits the schedule that chaos has drawn to the members of a custom system.

@@ -1,12 +1,14 @@
 //! Loads the cluster while faults are injected, and decides when both end.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use loadgen_record::{
     Counted, Event,
     evidence::EvidenceRow,
     interruption::{Cause, Interruption},
+    trials::TrialRecord,
 };
+use loadgen_scenario::Scenario;
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -18,12 +20,18 @@ use crate::{
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
+    rules::Rules,
     supervision::Supervisor,
+    trials::{Course, Steady, Trials},
     watching::{Sources, Watching},
 };
 
 /// The results of a finished load.
 pub(crate) struct Ended {
+    /// The scenario as it was carried out.
+    pub(crate) scenario: Scenario,
+    /// Empty unless faults have waited for the steady state.
+    pub(crate) trials: Vec<TrialRecord>,
     /// When faults were injected and healed.
     pub(crate) events: Vec<Event>,
     /// What the faults did.
@@ -36,18 +44,31 @@ pub(crate) struct Ended {
     pub(crate) clock_error: Option<Duration>,
 }
 
+/// What watches and records a load.
+pub(crate) struct Loading<'a> {
+    pub(crate) options: &'a RunOptions,
+    /// The run directory.
+    pub(crate) folder: &'a Path,
+    pub(crate) observer: &'a Observer,
+    pub(crate) journal: &'a Journal,
+    pub(crate) supervisor: &'a Arc<Supervisor>,
+    pub(crate) rules: Option<&'a Rules>,
+    pub(crate) watching: &'a Watching,
+    pub(crate) start: Instant,
+}
+
 /// Lets the generators load the cluster while faults are injected, until both are over.
 pub(crate) async fn load(
-    options: &RunOptions,
+    loading: Loading<'_>,
     targets: Option<Targets>,
     pool: Pool,
-    (observer, journal, supervisor): (&Observer, &Journal, &Arc<Supervisor>),
-    watching: &Watching,
-    start: Instant,
     stop: &watch::Receiver<bool>,
 ) -> Ended {
+    let Loading { options, folder, observer, journal, supervisor, rules, watching, start } = loading;
     let scenario = &options.scenario;
-    let (halt, stop) = halted(stop.clone(), watching.broken());
+    let (ending, halted) = watch::channel(false);
+    let (halt, stop) = (halt(stop.clone(), watching.broken(), &ending), halted);
+    let (controls, to_generators) = mpsc::unbounded_channel();
     let (told, mut happened) = mpsc::unbounded_channel::<Event>();
     let (forward, injected) = mpsc::unbounded_channel();
     let recording = async {
@@ -61,6 +82,28 @@ pub(crate) async fn load(
     let recorder = Recorder::default();
     let tally = pool.tally();
     let faults = async {
+        let scheduled = |injected| Course { scenario: scenario.clone(), trials: Vec::new(), injected };
+        let Some(targets) = targets else {
+            drop(told);
+            return scheduled(Injected::default());
+        };
+        let (cluster, evidence) = (targets.nodes.clone(), recorder.clone());
+        let injector = Injector::new(
+            targets,
+            observer.leadership(),
+            start,
+            seen.clone(),
+            told,
+            recorder.clone(),
+            Some(supervisor.clone()),
+        );
+        if options.has_trials() {
+            let steady = Steady { tally, controls, rules, supervisor, period: 0.into() };
+            let course =
+                Box::pin(Trials { options, folder, cluster, injector, evidence, steady, start }.run()).await;
+            ending.send_replace(true);
+            return course;
+        }
         let awaits_writes = options.awaits_writes && !scenario.runs_commands();
         while awaits_writes
             && *seen.borrow() == Progress::Running
@@ -68,26 +111,7 @@ pub(crate) async fn load(
         {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        match targets {
-            Some(targets) => {
-                let leadership = observer.leadership();
-                Injector::new(
-                    targets,
-                    leadership,
-                    start,
-                    seen,
-                    told,
-                    recorder.clone(),
-                    Some(supervisor.clone()),
-                )
-                .run(&scenario.faults, scenario.seed)
-                .await
-            }
-            None => {
-                drop(told);
-                Injected::default()
-            }
-        }
+        scheduled(injector.run(&scenario.faults, scenario.seed).await)
     };
     let sources = Sources {
         tally: pool.tally(),
@@ -105,12 +129,12 @@ pub(crate) async fn load(
                 // If the user ends the run, do not wait for operations that a fault delays,
                 Ok(_) = stopped.wait_for(|stop| *stop) => progress.send_replace(Progress::CutShort),
                 // nor after the end of the load: operations may be unanswered because of the fault.
-                () = tokio::time::sleep_until(end) => progress.send_replace(Progress::Over),
+                () = tokio::time::sleep_until(end), if !options.has_trials() => progress.send_replace(Progress::Over),
             };
             std::future::pending().await
         };
         let finished = tokio::select! {
-            finished = pool.finish(stop.clone()) => finished,
+            finished = pool.finish_under(to_generators, stop.clone()) => finished,
             never = over => never,
         };
         // If all generators have ended early, the load is over, too.
@@ -122,12 +146,15 @@ pub(crate) async fn load(
         finished
     };
     let over = async { tokio::join!(loading, faults, recording) };
-    let (Finished { wrong, counted, clock_error }, Injected { events, failures }, ()) = tokio::select! {
+    let (Finished { wrong, counted, clock_error }, course, ()) = tokio::select! {
         ended = watching.until(over, sources) => ended,
         never = halt => never,
     };
     let generators = wrong.into_iter().map(|failure| Interruption::new(Cause::GeneratorFailed, failure));
+    let Course { scenario, trials, injected: Injected { events, failures } } = course;
     Ended {
+        scenario,
+        trials,
         events,
         evidence: recorder.take(),
         failures: generators.chain(failures).collect(),
@@ -137,20 +164,17 @@ pub(crate) async fn load(
 }
 
 /// Signals the end of the load when the user requests it, or a limit can no longer hold. The future never completes.
-fn halted<T>(
+async fn halt<T>(
     mut user: watch::Receiver<bool>,
     mut broken: watch::Receiver<Option<String>>,
-) -> (impl Future<Output = T>, watch::Receiver<bool>) {
-    let (halt, stop) = watch::channel(false);
-    let halting = async move {
-        tokio::select! {
-            Ok(_) = user.wait_for(|stop| *stop) => {}
-            Ok(_) = broken.wait_for(Option::is_some) => {}
-            // The sender is gone, so wait forever.
-            else => std::future::pending().await,
-        }
-        halt.send_replace(true);
-        std::future::pending().await
-    };
-    (halting, stop)
+    ending: &watch::Sender<bool>,
+) -> T {
+    tokio::select! {
+        Ok(_) = user.wait_for(|stop| *stop) => {}
+        Ok(_) = broken.wait_for(Option::is_some) => {}
+        // The sender is gone, so wait forever.
+        else => std::future::pending().await,
+    }
+    ending.send_replace(true);
+    std::future::pending().await
 }

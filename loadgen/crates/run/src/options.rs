@@ -1,11 +1,11 @@
 //! The options of a run.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use loadgen_cluster::{access::NodeAccess, retention::Retention};
 use loadgen_scenario::Scenario;
 
-use crate::WatchOptions;
+use crate::{WatchOptions, search::Search};
 
 /// What to run, and where to record it.
 #[derive(Debug, Clone)]
@@ -31,6 +31,8 @@ pub struct RunOptions {
     pub latencies: bool,
     /// How the load is watched.
     pub watch: WatchOptions,
+    /// The search of which the run is a part.
+    pub search: Option<Arc<dyn Search>>,
 }
 
 impl RunOptions {
@@ -47,6 +49,17 @@ impl RunOptions {
             awaits_writes: false,
             latencies: true,
             watch: WatchOptions::default(),
+            search: None,
         }
+    }
+
+    /// The search, if it chooses the trials.
+    pub(crate) fn chooser(&self) -> Option<&Arc<dyn Search>> {
+        self.search.as_ref().filter(|search| search.chooses_trials())
+    }
+
+    /// Whether faults wait for the steady state.
+    pub(crate) fn has_trials(&self) -> bool {
+        self.chooser().is_some() || self.scenario.faults.iter().any(loadgen_scenario::Fault::begins_trial)
     }
 }

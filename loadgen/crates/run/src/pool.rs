@@ -1,7 +1,7 @@
 //! All load generators of a run. They are prepared together, and begin and end at the same time.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
@@ -12,12 +12,13 @@ use loadgen_cluster::pool::{Handle, Launched, Launcher};
 use loadgen_record::{Counted, interval::Interval};
 use loadgen_scenario::{OperationId, OutcomeKind};
 use loadgen_workload::generator::{
-    Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task, clock,
+    AnyReport, Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task, clock,
+    feedback::{Control, Observed},
 };
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    sync::watch,
+    sync::{mpsc, watch},
     time::MissedTickBehavior,
 };
 
@@ -89,6 +90,8 @@ pub struct Tally {
     recent: Arc<Mutex<Interval>>,
     /// The operations that have succeeded at least once.
     succeeded: Arc<Mutex<BTreeSet<OperationId>>>,
+    /// The latest answers of each generator, if the run watches them.
+    observed: Arc<Mutex<BTreeMap<usize, Observed>>>,
 }
 
 impl Tally {
@@ -105,6 +108,16 @@ impl Tally {
     /// Whether one of these operations has succeeded.
     pub(crate) fn has_succeeded(&self, which: impl Fn(OperationId) -> bool) -> bool {
         self.succeeded.lock().iter().copied().any(which)
+    }
+
+    /// What all generators have reported of this period.
+    pub(crate) fn observed(&self, period: u64) -> Observed {
+        let mut all = Observed { period, ..Observed::default() };
+        for one in self.observed.lock().values().filter(|one| one.period == period) {
+            all.answers.extend_from_slice(&one.answers);
+            all.slowest_s = all.slowest_s.max(one.slowest_s);
+        }
+        all
     }
 
     fn add(&self, interval: &Interval) {
@@ -206,7 +219,16 @@ impl Pool {
 
     /// Waits until all generators are done. After a `stop`, or when one of them fails, they begin no further
     /// operations.
-    pub async fn finish(self, mut stop: watch::Receiver<bool>) -> Finished {
+    pub async fn finish(self, stop: watch::Receiver<bool>) -> Finished {
+        self.finish_under(mpsc::unbounded_channel().1, stop).await
+    }
+
+    /// The same, and passes `controls` on to them meanwhile.
+    pub(crate) async fn finish_under(
+        self,
+        mut controls: mpsc::UnboundedReceiver<Control>,
+        mut stop: watch::Receiver<bool>,
+    ) -> Finished {
         let Self { generators, tally } = self;
         let (mut orders, mut listening) = (Vec::new(), FuturesUnordered::new());
         let mut finished = Finished { counted: vec![None; generators.len()], ..Finished::default() };
@@ -234,6 +256,13 @@ impl Pool {
                 _ = comparisons.tick(), if has_other_clocks => {
                     for writer in &mut orders {
                         let _ = writer.say(&Order::Clock { sent_ns: clocks::now_ns() }).await;
+                    }
+                    false
+                }
+                Some(control) = controls.recv() => {
+                    for writer in &mut orders {
+                        // If this fails, the generator has ended, and its listener reports that.
+                        let _ = writer.say(&control).await;
                     }
                     false
                 }
@@ -320,7 +349,18 @@ impl Listener {
     ) -> Result<Report, GeneratorError> {
         loop {
             let generator = || self.name.clone();
-            match tokio::time::timeout(HEARTBEAT_TIMEOUT, self.reports.next::<Report>()).await {
+            let next = async {
+                while let Some(message) = self.reports.next().await? {
+                    match message {
+                        AnyReport::Report(report) => return Ok(Some(report)),
+                        AnyReport::Observed(observed) => {
+                            _ = tally.observed.lock().insert(self.index, observed)
+                        }
+                    }
+                }
+                Ok(None)
+            };
+            match tokio::time::timeout(HEARTBEAT_TIMEOUT, next).await {
                 Ok(Ok(Some(Report::Counts(counts)))) => tally.set(self.index, counts),
                 Ok(Ok(Some(Report::Interval(interval)))) => tally.add(&interval),
                 Ok(Ok(Some(Report::Failed { reason }))) => {

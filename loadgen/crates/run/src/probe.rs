@@ -260,7 +260,7 @@ impl Counters {
     }
 }
 
-fn number_after(text: &str, label: &str) -> Option<u64> {
+pub(crate) fn number_after(text: &str, label: &str) -> Option<u64> {
     text.split_once(label)?.1.split_whitespace().next()?.parse().ok()
 }
 

@@ -43,7 +43,11 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
     if cluster.distance.round_trips().next().is_some() {
         links = links.max(LinkNeeds::Shapes);
     }
-    let (faulty_disks, faulty_services) = scenario.faulty_disks();
+    let (faulty_disks, mut faulty_services) = scenario.faulty_disks();
+    if faulty_disks && options.chooser().is_some() {
+        let targets = loadgen_scenario::Inventory::new(cluster).named_targets().map(<[String]>::to_vec);
+        faulty_services = targets.unwrap_or_else(|| vec!["*".to_owned()]);
+    }
     // A power cut silences links, which takes the link proxy.
     let cuts_power = scenario.faults.iter().any(|fault| fault.kind.capability() == Capability::Power);
     if faulty_disks && cuts_power && scenario.system().works_behind_proxy {

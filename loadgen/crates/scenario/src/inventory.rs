@@ -37,6 +37,18 @@ pub struct MemberInfo {
     missing: Vec<MissingPart>,
 }
 
+impl MemberInfo {
+    /// What it shares with the members that run the same program: its service, or `node`.
+    pub fn role(&self) -> &str {
+        self.service.as_deref().unwrap_or("node")
+    }
+
+    /// Whether it has a place to keep data.
+    pub fn has_volume(&self) -> bool {
+        self.missing.iter().all(|missing| missing.part != loadgen_cluster::compose::Part::Volume)
+    }
+}
+
 /// Why a fault cannot hit a member.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Obstacle {

@@ -70,6 +70,18 @@ impl Scenario {
         Ok(self)
     }
 
+    /// Lengthens the last stage, if a fault would otherwise be due or healed too late for a scenario file.
+    pub fn fit_load_to_faults(&mut self) {
+        let ends = self.faults.iter().map(|fault| {
+            let beyond = fault.heal.unwrap_or_default().saturating_sub(crate::tables::fault::HEAL_GRACE);
+            fault.at + beyond + Duration::from_millis(1)
+        });
+        let missing = ends.max().unwrap_or_default().saturating_sub(self.load.length());
+        if let Some(last) = self.load.stages.last_mut() {
+            last.length += missing;
+        }
+    }
+
     /// The keys that are set, and that the driver does not use, in words.
     #[doc(hidden)]
     pub fn ignored_keys(&self) -> BTreeSet<String> {

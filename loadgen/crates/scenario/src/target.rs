@@ -139,6 +139,16 @@ impl Fault {
             heal: None,
         }
     }
+
+    /// Whether it waits for the steady state.
+    pub fn begins_trial(&self) -> bool {
+        self.trigger.is_some_and(|trigger| trigger.after == After::Steady)
+    }
+
+    /// Splits a schedule into its trials.
+    pub fn trials(faults: &[Self]) -> impl DoubleEndedIterator<Item = &[Self]> {
+        faults.chunk_by(|_, next| !next.begins_trial())
+    }
 }
 
 /// An event for which a fault waits.
@@ -152,10 +162,13 @@ pub enum After {
     Heal,
     /// All earlier faults were healed.
     AllHealed,
+    /// All earlier faults were healed, and the system works again. The fault begins a trial.
+    Steady,
 }
 
 impl After {
-    pub(crate) const ALL: [Self; 4] = [Self::Injection, Self::Election, Self::Heal, Self::AllHealed];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Injection, Self::Election, Self::Heal, Self::AllHealed, Self::Steady];
 
     /// The name used in scenarios.
     pub fn name(self) -> &'static str {
@@ -164,7 +177,13 @@ impl After {
             Self::Election => "election",
             Self::Heal => "heal",
             Self::AllHealed => "all_healed",
+            Self::Steady => "steady",
         }
+    }
+
+    /// Whether it is an event of the previous fault alone.
+    pub fn is_of_previous(self) -> bool {
+        !matches!(self, Self::AllHealed | Self::Steady)
     }
 }
 

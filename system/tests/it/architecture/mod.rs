@@ -102,7 +102,10 @@ fn the_programs_and_the_tests_of_each_crate_share_one_build() {
     let tests = crates().into_keys().map(|name| (name, "normal,build,dev"));
     for (name, edges) in tests.chain(programs) {
         let rebuilt = &built_for(&format!("--package={name}"), edges) - &together;
-        assert!(rebuilt.is_empty(), "{name} lacks features of these; add them to veil-features: {rebuilt:#?}");
+        assert!(
+            rebuilt.is_empty(),
+            "{name} lacks features of these; add them to veil-features: {rebuilt:#?}"
+        );
     }
 }
 

@@ -48,6 +48,7 @@ pub fn run_fields(root: &Path) -> String {
         ("evidence.csv", "EvidenceRow"),
         ("file-operations.csv", "FileOperationCount"),
         ("problems.csv", "NodeProblem"),
+        ("trials.csv", "TrialRecord"),
         ("properties.csv", "Property"),
         ("commands.csv", "Execution"),
         ("nodes.csv", "NodeSample"),

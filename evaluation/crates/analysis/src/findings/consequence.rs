@@ -47,7 +47,7 @@ impl Finding {
     fn unavailability(&self) -> Option<u8> {
         match (self.kind, &self.rule) {
             (_, Rule::NoCrash | Rule::Restarts) => Some(0),
-            (_, Rule::Serves) => Some(1),
+            (_, Rule::Serves | Rule::Steady) => Some(1),
             (Kind::NotRecovered, _) => Some(2),
             (Kind::Outage, _) => Some(3),
             (Kind::Unavailable | Kind::CommandFailed, _) => Some(4),

@@ -105,6 +105,8 @@ pub enum Rule {
     Restarts,
     /// Every node serves after the last heal.
     Serves,
+    /// Every request works again after a trial.
+    Steady,
     /// The final reads of all nodes agree.
     ReplicasAgree,
     /// There is no outage without a fault.
@@ -126,6 +128,7 @@ impl Rule {
             Self::NoCrash => "no_crash",
             Self::Restarts => "restarts",
             Self::Serves => "serves",
+            Self::Steady => "steady",
             Self::ReplicasAgree => "replicas_agree",
             Self::NoOutage => "no_outage",
             Self::NoLeak => "no_leak",
@@ -145,6 +148,8 @@ pub enum Variant {
     FaultType(String),
     /// The name of a property.
     Property(String),
+    /// The name of a request.
+    Request(String),
     /// No request that a limit covers was due.
     NothingDue,
 }
@@ -155,7 +160,7 @@ impl Variant {
         match self {
             Self::Anomaly(name) => (*name).to_owned(),
             Self::Interruption(cause) => cause.name(),
-            Self::FaultType(name) | Self::Property(name) => name.clone(),
+            Self::FaultType(name) | Self::Property(name) | Self::Request(name) => name.clone(),
             Self::NothingDue => "nothing_due".to_owned(),
         }
     }
@@ -186,6 +191,17 @@ impl Member {
     }
 }
 
+/// Why a failure may not be the system's.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Doubt {
+    /// Its name in the [table of reasons](super::doubt::REASONS).
+    pub reason: &'static str,
+    /// The fault whose mechanism may have caused the failure.
+    pub fault: Option<usize>,
+    /// The doubt in words.
+    pub text: String,
+}
+
 /// A reason why a run does not pass.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Finding {
@@ -208,7 +224,9 @@ pub struct Finding {
     /// Counter-examples, measurements, errors or lines of a log.
     pub evidence: Vec<String>,
     /// Why a failure is not charged to the system.
-    pub excuse: Option<String>,
+    pub doubt: Option<Doubt>,
+    /// The index of the trial in or after which it showed, if the run has trials and that is known.
+    pub trial: Option<usize>,
     /// The finding in a sentence. It is only for people: no decision depends on it.
     pub text: String,
     /// What the headline says instead of the text.
@@ -228,19 +246,39 @@ impl Finding {
             fault: None,
             violations: 0,
             evidence: Vec::new(),
-            excuse: None,
+            doubt: None,
+            trial: None,
             text,
         }
     }
 
     /// Whether it fails the run. Otherwise, it makes it inconclusive.
     pub fn is_failure(&self) -> bool {
-        self.kind < Kind::Incomplete && self.excuse.is_none()
+        self.kind < Kind::Incomplete && self.doubt.is_none()
     }
 
-    /// The text with the excuse.
+    /// Whether something did not happen in time, as opposed to something wrong that has happened.
+    pub fn is_lateness(&self) -> bool {
+        let is_late =
+            matches!(self.kind, Kind::NotRecovered | Kind::Outage | Kind::Unavailable | Kind::Diverged);
+        is_late || matches!(self.rule, Rule::Property(_, Modality::Eventually))
+    }
+
+    /// The signatures under which runs without trials report the same failure.
+    pub fn other_signatures(&self) -> &'static [&'static str] {
+        match (self.kind, &self.rule) {
+            (Kind::NotRecovered, Rule::Steady) => {
+                &["not_recovered/recovered", "not_recovered/serves", "outage/no_outage"]
+            }
+            _ => &[],
+        }
+    }
+
+    /// The text with the doubt.
     pub fn reason(&self) -> String {
-        self.excuse.as_ref().map_or_else(|| self.text.clone(), |why| format!("{}, but {why}", self.text))
+        self.doubt
+            .as_ref()
+            .map_or_else(|| self.text.clone(), |doubt| format!("{}, but {}", self.text, doubt.text))
     }
 
     /// The finding in one line: how often, at which member, and when.

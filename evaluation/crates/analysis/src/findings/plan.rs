@@ -1,6 +1,7 @@
 //! Where a run has not carried out its scenario, and so proves less than it was meant to.
 
 use evaluation_run::RunDirectory;
+use loadgen_record::trials::State;
 use loadgen_scenario::When;
 
 use super::{Finding, Kind, Member, Rule, Variant};
@@ -40,7 +41,10 @@ pub(super) fn no_requests(run: &RunDirectory) -> Option<Finding> {
 }
 
 pub(super) fn not_injected(run: &RunDirectory, failovers: &[Failover]) -> impl Iterator<Item = Finding> {
-    let faults = run.scenario.faults.iter().enumerate();
+    // No trial follows one that has failed.
+    let failed = run.trials.last().filter(|last| !last.subject.is_empty() || last.state == State::Violated);
+    let faults =
+        run.scenario.faults.iter().enumerate().take(failed.map_or(usize::MAX, |last| last.first_fault));
     faults.filter(|(index, _)| failovers.iter().all(|failover| failover.index != *index)).map(
         |(index, fault)| {
             let cause = match fault.when {

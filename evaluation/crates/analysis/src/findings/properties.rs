@@ -17,7 +17,8 @@ const MAX_QUOTED: usize = 240;
 
 /// A finding for each property that is violated or undecided, the earliest first.
 pub(super) fn find(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
-    let mut findings = Vec::from_iter(run.properties.all.iter().filter_map(|one| of(run, failovers, one)));
+    let mut findings =
+        Vec::from_iter(run.properties.all.iter().filter_map(|one| of(run.manifest.complete, failovers, one)));
     let onset = |finding: &Finding| finding.span_s.map_or(f64::INFINITY, |span| span.0);
     findings.sort_by(|a, b| onset(a).total_cmp(&onset(b)));
     let has_rules = run.scenario.cluster.custom.as_ref().is_some_and(|custom| custom.has_rules());
@@ -28,14 +29,19 @@ pub(super) fn find(run: &RunDirectory, failovers: &[Failover]) -> Vec<Finding> {
     findings
 }
 
-fn of(run: &RunDirectory, failovers: &[Failover], property: &Property) -> Option<Finding> {
+/// The signature that a violation of this property has.
+pub fn signature(property: &Property) -> Option<String> {
+    Some(of(true, &[], property)?.signature())
+}
+
+fn of(is_complete: bool, failovers: &[Failover], property: &Property) -> Option<Finding> {
     let Property { source, name, at_s, .. } = property;
     let (title, is_eventual) = (property.title(), property.kind == Modality::Eventually);
     let (kind, what) = match (property.status(), source) {
         (Status::Pass | Status::NotReached, _) => return None,
         (Status::Inconclusive, _) => (Kind::Undecided, format!("{title} could not be decided")),
         // A fault may not have been healed.
-        _ if is_eventual && !run.manifest.complete => {
+        _ if is_eventual && !is_complete => {
             (Kind::Undecided, format!("{title} fails in a run that is not complete"))
         }
         (_, Source::Response) => (Kind::WrongAnswer, format!("wrong answer to {name}")),

@@ -26,11 +26,9 @@ use tokio::{
     time::timeout,
 };
 
+pub(crate) use self::interrupt::{Interrupted, Interrupts};
 use self::reply::ErrorReply;
-pub(crate) use self::{
-    interrupt::{Interrupted, Interrupts},
-    reply::{options, record, reply},
-};
+pub use self::reply::{options, record, reply};
 
 /// The interval between the signals that end a child. At the second one, a run removes its nodes and mounts, and exits.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(200);
@@ -43,7 +41,8 @@ const QUOTED_LINES: usize = 30;
 
 /// Why a child has no result.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ChildError {
+pub enum ChildError {
+    /// It did not start.
     #[error("cannot start a process")]
     Io(#[from] io::Error),
     /// It has replied that the run cannot be made.
@@ -54,7 +53,12 @@ pub(crate) enum ChildError {
     Killed(ExitStatus),
     /// It has crashed, or is a command or release that does not reply with its errors.
     #[error("its process ended with {status}{}", quote(stderr))]
-    NoReply { status: ExitStatus, stderr: String },
+    NoReply {
+        /// How it has ended.
+        status: ExitStatus,
+        /// What it has printed there.
+        stderr: String,
+    },
 }
 
 fn quote(stderr: &str) -> String {
@@ -64,7 +68,7 @@ fn quote(stderr: &str) -> String {
 
 /// A child that has exited.
 #[derive(Debug)]
-pub(crate) struct Exited {
+pub struct Exited {
     status: ExitStatus,
     stdout: Vec<u8>,
     stderr: Vec<u8>,
@@ -72,12 +76,12 @@ pub(crate) struct Exited {
 
 impl Exited {
     /// What it has replied. The exit code may be a verdict, so it does not count.
-    pub(crate) fn result<T: DeserializeOwned>(self) -> Result<T, ChildError> {
+    pub fn result<T: DeserializeOwned>(self) -> Result<T, ChildError> {
         serde_json::from_slice(&self.stdout).map_err(|_| self.error())
     }
 
     /// Why there is no result.
-    pub(crate) fn error(self) -> ChildError {
+    pub fn error(self) -> ChildError {
         let Self { status, stdout, stderr } = self;
         if let Ok(ErrorReply { error }) = serde_json::from_slice(&stdout) {
             ChildError::Unusable(error)
@@ -90,7 +94,7 @@ impl Exited {
 }
 
 /// The program that runs now, even if a new build has replaced its file.
-pub(crate) fn this_program() -> Command {
+pub fn this_program() -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.arg0("evaluation");
     command
@@ -98,9 +102,18 @@ pub(crate) fn this_program() -> Command {
 
 /// Runs a command to its end. If `cancel` completes first, ends the child, and returns `None` once that has cleaned up.
 /// Dropping the future kills the child.
-pub(crate) async fn run(mut command: Command, cancel: impl Future) -> Result<Option<Exited>, ChildError> {
+pub async fn run(command: Command, cancel: impl Future) -> Result<Option<Exited>, ChildError> {
+    run_with_input(command, Stdio::null(), cancel).await
+}
+
+/// The same with this standard input.
+pub async fn run_with_input(
+    mut command: Command,
+    input: Stdio,
+    cancel: impl Future,
+) -> Result<Option<Exited>, ChildError> {
     let (stdout, stderr) = (buffer()?, buffer()?);
-    command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
+    command.stdin(input).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
 
     let mut child = command.kill_on_drop(true).spawn()?;
     let Some(status) = wait(&mut child, cancel).await? else { return Ok(None) };

@@ -22,7 +22,7 @@ pub(super) struct ErrorReply {
 }
 
 /// Prints a result or an error as a line of JSON. The error is also returned.
-pub(crate) fn reply(result: anyhow::Result<impl Serialize>) -> anyhow::Result<ExitCode> {
+pub fn reply(result: anyhow::Result<impl Serialize>) -> anyhow::Result<ExitCode> {
     let json = match &result {
         Ok(value) => serde_json::to_string(value),
         Err(error) => serde_json::to_string(&ErrorReply { error: escape::lines(&console::sentence(error)) }),
@@ -32,7 +32,7 @@ pub(crate) fn reply(result: anyhow::Result<impl Serialize>) -> anyhow::Result<Ex
 }
 
 /// The options for a run of a scenario file, which names it. With `is_prepared`, it leaves out `node.prepare`.
-pub(crate) fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<RunOptions> {
+pub fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::Result<RunOptions> {
     let mut scenario = Scenario::load(file)?;
     if let Some(custom) = scenario.cluster.custom.as_mut().filter(|_| is_prepared) {
         custom.node.skip_prepare();
@@ -42,7 +42,7 @@ pub(crate) fn options(file: &Path, out: PathBuf, is_prepared: bool) -> anyhow::R
 }
 
 /// Makes a run, which stops if the parent dies. Returns the run directory.
-pub(crate) fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
+pub fn record(options: RunOptions, reseed: Option<Reseed>) -> anyhow::Result<PathBuf> {
     set_parent_process_death_signal(Some(Signal::TERM))?;
     match execute(options, reseed) {
         Ok(recorded) if !recorded.stopped => Ok(recorded.folder),

@@ -81,7 +81,7 @@ fn name(layer: &Layer, folder: &Path) -> Markup {
 }
 
 /// The relative path from a folder to a file, if the file exists and the path is valid in a link.
-pub(crate) fn link(folder: &Path, file: &Path) -> Option<String> {
+pub fn link(folder: &Path, file: &Path) -> Option<String> {
     let (from, to) = (folder.canonicalize().ok()?, file.canonicalize().ok()?);
     let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
     let mut way: PathBuf = from.components().skip(shared).map(|_| "..").collect();

@@ -1,6 +1,6 @@
 //! What `hunt` and `simulate` share: they make runs in child processes until one fails, and then shrink its faults.
 
-pub(crate) mod shrink;
+pub mod shrink;
 
 use std::time::{Duration, Instant};
 
@@ -9,22 +9,26 @@ use indicatif::ProgressBar;
 use loadgen_console as console;
 use tokio::time::timeout;
 
+pub use crate::overlay::page::link;
+
 /// The scenario with the fewest faults, in the run directory.
-pub(crate) const LEAST: &str = "least.toml";
+pub const LEAST: &str = "least.toml";
 /// How often a search is asked for another run while none ends.
 const TICK: Duration = Duration::from_millis(250);
 
 /// The runs in progress.
-pub(crate) struct Runs<F>(FuturesUnordered<F>);
+pub struct Runs<F>(FuturesUnordered<F>);
 
-impl<F: Future> Runs<F> {
-    pub(crate) fn new() -> Self {
+impl<F> Default for Runs<F> {
+    fn default() -> Self {
         Self(FuturesUnordered::new())
     }
+}
 
+impl<F: Future> Runs<F> {
     /// Waits for the next result, and meanwhile begins the runs that `begin` returns. That gets the number of runs in
     /// progress. `None` if there are none left.
-    pub(crate) async fn next(&mut self, mut begin: impl FnMut(usize) -> Option<F>) -> Option<F::Output> {
+    pub async fn next(&mut self, mut begin: impl FnMut(usize) -> Option<F>) -> Option<F::Output> {
         loop {
             while let Some(run) = begin(self.0.len()) {
                 self.0.push(run);
@@ -37,7 +41,7 @@ impl<F: Future> Runs<F> {
 }
 
 /// Shows progress on standard error until it is dropped.
-pub(crate) struct Progress {
+pub struct Progress {
     spinner: ProgressBar,
     /// The interval between lines without a terminal.
     period: Duration,
@@ -45,18 +49,20 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn begin(period: Duration) -> Self {
+    /// Shows a spinner on a terminal, and elsewhere a line in each `period`.
+    pub fn begin(period: Duration) -> Self {
         let spinner = if console::is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
         spinner.enable_steady_tick(TICK);
         Self { spinner, period, last_line: Instant::now() }
     }
 
     /// The same without a spinner, even on a terminal.
-    pub(crate) fn in_lines(period: Duration) -> Self {
+    pub fn in_lines(period: Duration) -> Self {
         Self { spinner: ProgressBar::hidden(), period, last_line: Instant::now() }
     }
 
-    pub(crate) fn show(&mut self, state: String) {
+    /// Replaces what is shown.
+    pub fn show(&mut self, state: String) {
         if self.spinner.is_hidden() && self.last_line.elapsed() >= self.period {
             self.last_line = Instant::now();
             console::remark(&state);
@@ -65,7 +71,7 @@ impl Progress {
     }
 
     /// Prints a line that stays.
-    pub(crate) fn remark(&self, line: &str) {
+    pub fn remark(&self, line: &str) {
         self.spinner.suspend(|| console::remark(line));
     }
 }
@@ -77,12 +83,13 @@ impl Drop for Progress {
 }
 
 /// Reads a time limit on the command line.
-pub(crate) fn parse_limit(text: &str) -> Result<Duration, &'static str> {
+pub fn parse_limit(text: &str) -> Result<Duration, &'static str> {
     veil_types::text::quantity::duration(text)
         .filter(|limit| *limit < Duration::MAX)
         .ok_or("expected a time such as 30s")
 }
 
-pub(crate) fn cpus() -> usize {
+/// How many CPUs this process may use.
+pub fn cpus() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }

@@ -1,12 +1,12 @@
 //! Finds the fewest faults that still fail.
 
-use loadgen_scenario::{After, Fault, Target};
+use loadgen_scenario::{Fault, Target};
 
 /// Removes faults for as long as `find_failing` returns one of the smaller schedules that it is offered.
-pub(crate) async fn shrink(
+pub async fn shrink<E>(
     mut faults: Vec<Fault>,
-    mut find_failing: impl AsyncFnMut(Vec<Vec<Fault>>) -> anyhow::Result<Option<Vec<Fault>>>,
-) -> anyhow::Result<Vec<Fault>> {
+    mut find_failing: impl AsyncFnMut(Vec<Vec<Fault>>) -> Result<Option<Vec<Fault>>, E>,
+) -> Result<Vec<Fault>, E> {
     let mut offered = candidates(&faults);
     offered.insert(0, Vec::new());
     while !faults.is_empty() && !offered.is_empty() {
@@ -18,10 +18,10 @@ pub(crate) async fn shrink(
 }
 
 /// Splits a schedule into episodes: a fault, and those that refer to it.
-pub(crate) fn episodes(faults: &[Fault]) -> impl Iterator<Item = &[Fault]> {
+pub fn episodes(faults: &[Fault]) -> impl Iterator<Item = &[Fault]> {
     faults.chunk_by(|_, next| {
         matches!(next.target, Target::Same | Target::Others)
-            || next.trigger.is_some_and(|trigger| trigger.after != After::AllHealed)
+            || next.trigger.is_some_and(|trigger| trigger.after.is_of_previous())
     })
 }
 
@@ -76,12 +76,12 @@ mod tests {
     use std::time::Duration;
 
     use evaluation_run::synthetic;
-    use loadgen_scenario::{Target, Trigger, fault::FaultKind};
+    use loadgen_scenario::{After, Target, Trigger, fault::FaultKind};
 
     use super::*;
 
     async fn least(faults: Vec<Fault>, fails: impl Fn(&Vec<Fault>) -> bool) -> Vec<Fault> {
-        shrink(faults, async |offered| Ok(offered.into_iter().find(&fails))).await.unwrap()
+        shrink(faults, async |offered| anyhow::Ok(offered.into_iter().find(&fails))).await.unwrap()
     }
 
     #[tokio::test]

@@ -172,7 +172,7 @@ async fn run_seeds(
         (seed, result.with_context(|| format!("seed {seed} cannot be run")))
     };
     let jobs = cpus();
-    let mut runs = Runs::new();
+    let mut runs = Runs::default();
     // Seeds are counted in order, so that the result does not depend on which ends first.
     let mut ended = BTreeMap::new();
     while let Some((seed, result)) = runs
@@ -213,7 +213,7 @@ async fn keep(
         for faults in offered {
             let fewer = Scenario { faults, ..least.clone() };
             if simulator.run_seed(&fewer, fewer.seed).await?.is_broken_like(result) {
-                return Ok(Some(fewer.faults));
+                return anyhow::Ok(Some(fewer.faults));
             }
         }
         Ok(None)

@@ -26,6 +26,7 @@ pub(super) fn of(run: &RunDirectory, finding: &Finding) -> String {
         Rule::NoCrash => "no process exits by itself".into(),
         Rule::Restarts => "every process starts again after a fault, without manual repair".into(),
         Rule::Serves => "every node serves once all faults are healed".into(),
+        Rule::Steady => "every request works again once a fault is healed".into(),
         Rule::ReplicasAgree => "all nodes return the same data once all faults are healed".into(),
         Rule::NoOutage => "requests succeed while there is no fault".into(),
         Rule::NoLeak => "a node's use of resources levels off under steady load".into(),

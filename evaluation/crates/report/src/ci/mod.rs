@@ -151,7 +151,7 @@ pub fn of_run(run: &RunDirectory, assessment: &Assessment) -> Suite {
         let rule = Rule::Limit { text: text.clone(), implied: *implied };
         let outcome = match assessment.findings.iter().find(|finding| finding.rule == rule) {
             _ if *holds => Outcome::Passed,
-            Some(finding) if finding.excuse.is_some() => Outcome::Undecided(finding.reason()),
+            Some(finding) if finding.doubt.is_some() => Outcome::Undecided(finding.reason()),
             Some(finding) if !finding.is_failure() => Outcome::Undecided(shown.clone()),
             // Several implied limits may share a finding.
             _ => Outcome::Failed(format!("measured: {shown}")),

@@ -49,7 +49,7 @@ impl Finding {
             to_s: finding.span_s.map(|span| rounded(span.1)),
             fault: finding.fault,
             evidence: finding.evidence.clone(),
-            excuse: finding.excuse.clone(),
+            excuse: finding.doubt.as_ref().map(|doubt| doubt.text.clone()),
             text: finding.reason(),
             headline: finding.headline(),
         }

@@ -90,6 +90,11 @@ impl Recorder {
         }
     }
 
+    /// Whether this was observed of one of these faults.
+    pub(crate) fn has(&self, faults: std::ops::Range<usize>, what: &str) -> bool {
+        self.0.lock().iter().any(|row| faults.contains(&row.fault) && row.what == what)
+    }
+
     /// The evidence for the faults that have been healed.
     pub(crate) fn take(&self) -> Vec<EvidenceRow> {
         std::mem::take(&mut self.0.lock())

@@ -22,7 +22,7 @@ use loadgen_scenario::{Fault, Target, When, fault::Topology};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::{
-    sync::{Mutex, mpsc, watch},
+    sync::{Mutex, Notify, mpsc, watch},
     task::JoinSet,
     time::{Instant, sleep_until, timeout},
 };
@@ -121,6 +121,10 @@ pub(crate) struct Injector {
     told: mpsc::UnboundedSender<Event>,
     recorder: Recorder,
     supervisor: Option<Arc<Supervisor>>,
+    /// The number of its first fault in the scenario.
+    first: usize,
+    /// Told when a fault has failed.
+    on_failure: Arc<Notify>,
 }
 
 /// The claims of a fault, with the time from which its duration counts; `None` if the load has ended first.
@@ -149,7 +153,29 @@ impl Injector {
             told,
             recorder,
             supervisor,
+            first: 0,
+            on_failure: Arc::default(),
         }
+    }
+
+    /// An injector for the faults from the number `first` on, which are healed when `trial` ends.
+    pub(crate) fn for_trial(
+        &self,
+        first: usize,
+        trial: watch::Receiver<Progress>,
+        on_failure: Arc<Notify>,
+    ) -> Self {
+        let Self { targets, leadership, start, told, recorder, supervisor, .. } = self;
+        let fresh = Self::new(
+            targets.clone(),
+            leadership.clone(),
+            *start,
+            trial,
+            told.clone(),
+            recorder.clone(),
+            supervisor.clone(),
+        );
+        Self { first, on_failure, ..fresh }
     }
 
     /// See [`inject_all`].
@@ -160,7 +186,7 @@ impl Injector {
         }
         let injector = Arc::new(self);
         let mut running = JoinSet::new();
-        for (number, fault) in faults.iter().enumerate() {
+        for (number, fault) in (injector.first..).zip(faults) {
             running.spawn(injector.clone().run_one(number, fault.clone(), seed));
         }
         let mut log = Injected::default();
@@ -225,6 +251,7 @@ impl Injector {
 
     /// What a fault has just run into.
     fn failure(&self, fault: usize, cause: Cause, detail: String) -> Interruption {
+        self.on_failure.notify_one();
         Interruption {
             fault: Some(fault),
             at_s: Some(self.start.elapsed().as_secs_f64()),
@@ -237,8 +264,10 @@ impl Injector {
             let footprint = Footprint::of(number, fault);
             let mut due = self.start + fault.at;
             if let Some(trigger) = fault.trigger {
-                choice.previous =
-                    self.triggers.wait(number, trigger, &self.claims, self.leadership.clone()).await;
+                choice.previous = self
+                    .triggers
+                    .wait(self.first..number, trigger, &self.claims, self.leadership.clone())
+                    .await;
                 due = due.max(Instant::now());
             }
             sleep_until(due).await;
@@ -294,7 +323,7 @@ impl Injector {
     }
 
     /// Waits until the load is over, and returns how it ended.
-    async fn load_ended(&self) -> Progress {
+    pub(crate) async fn load_ended(&self) -> Progress {
         let mut load = self.load.clone();
         // The sender is only dropped at the end of the run. Then the load is over as well.
         load.wait_for(|now| *now != Progress::Running).await.map_or(Progress::CutShort, |now| *now)

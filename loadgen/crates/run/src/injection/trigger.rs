@@ -18,17 +18,16 @@ impl Triggers {
         self.0.send_modify(|claimed| _ = claimed.insert(fault, nodes));
     }
 
-    /// Waits until the fault with this number may be injected. Returns the nodes of the previous one.
+    /// Waits until the fault that follows those with these numbers may be injected. Returns the nodes of the previous one.
     pub(super) async fn wait(
         &self,
-        fault: usize,
+        Range { start: first, end: fault }: Range<usize>,
         trigger: Trigger,
         claims: &Claims,
         mut leadership: watch::Receiver<Leadership>,
     ) -> Vec<NodeId> {
         let previous = fault.saturating_sub(1);
-        let awaited: Range<usize> =
-            if trigger.after == After::AllHealed { 0..fault } else { previous..fault };
+        let awaited = if trigger.after.is_of_previous() { previous..fault } else { first..fault };
         // These waits cannot fail, because the senders are borrowed.
         let _ = self
             .0
@@ -40,7 +39,8 @@ impl Triggers {
             After::Injection => {
                 _ = claims.subscribe().wait_for(|active| !active.is_injecting(previous)).await;
             }
-            After::Heal | After::AllHealed => healed.await,
+            // A trial only gets its injector in the steady state.
+            After::Heal | After::AllHealed | After::Steady => healed.await,
             After::Election => {
                 let leader = |seen: &Leadership| seen.leader.as_ref().map(|leader| leader.id);
                 let old = leader(&leadership.borrow());

@@ -171,6 +171,9 @@ impl Model {
             _ if self.now.stopping => "stopping",
             Some((stage, _)) if stage.warmup => "warm-up",
             Some(_) => "load",
+            None if self.planned.iter().any(Fault::begins_trial) => {
+                return format!("trials, {} s", at.as_secs());
+            }
             None => "draining",
         };
         let rate = match self.load.arrival {

@@ -91,7 +91,23 @@ impl Checker {
         }
     }
 
-    fn record(&self, runner: &Runner, execution: Execution, detail: &str) {
+    /// Whether it holds now. Nothing is recorded, so this may run during a fault.
+    pub(super) async fn holds(&self, runner: &Runner, stop: &Signal) -> bool {
+        self.execute(runner, stop).await.0.ending == Ending::Ok
+    }
+
+    /// Executes it after a trial. Unless it holds, returns how it has ended, and why.
+    pub(super) async fn attempt(&self, runner: &Runner, stop: &Signal) -> Option<(Execution, String)> {
+        let (execution, detail) = self.execute(runner, stop).await;
+        if execution.ending == Ending::Ok || (execution.ending == Ending::Failed && self.check.is_invariant) {
+            self.record(runner, execution, &detail);
+            return None;
+        }
+        runner.ledger().entry(self.key()).ignored += 1;
+        Some((execution, detail))
+    }
+
+    pub(super) fn record(&self, runner: &Runner, execution: Execution, detail: &str) {
         let mut ledger = runner.ledger();
         match execution.ending {
             Ending::Ok => ledger.entry(self.key()).passes += 1,

@@ -83,6 +83,13 @@ impl Ledger {
         self.executions.push(execution);
     }
 
+    /// The properties that are violated so far.
+    pub(super) fn violated(&self) -> impl Iterator<Item = &Property> {
+        self.properties
+            .values()
+            .filter(|property| property.status() == loadgen_record::properties::Status::Fail)
+    }
+
     /// Makes all times relative to this one.
     pub(super) fn shift(&mut self, zero_s: f64) {
         let spans = self.executions.iter_mut().flat_map(|one| [&mut one.from_s, &mut one.to_s]);

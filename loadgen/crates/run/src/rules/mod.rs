@@ -11,6 +11,7 @@ mod ledger;
 mod logs;
 mod runner;
 mod schedule;
+mod steady;
 #[cfg(test)]
 mod tests;
 

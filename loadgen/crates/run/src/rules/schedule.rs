@@ -30,6 +30,8 @@ pub(super) struct Schedule {
     pub(super) settings: Commands,
     pub(super) commands: Vec<Command>,
     rng: ChaCha8Rng,
+    /// While it is true, no command is started again.
+    pub(super) is_paused: watch::Sender<bool>,
 }
 
 impl Schedule {
@@ -47,7 +49,7 @@ impl Schedule {
                 ));
             }
         }
-        Ok(Self { settings: settings.clone(), commands, rng })
+        Ok(Self { settings: settings.clone(), commands, rng, is_paused: watch::Sender::default() })
     }
 
     fn of(&self, role: Role) -> impl Iterator<Item = &Command> {
@@ -118,6 +120,7 @@ impl Schedule {
         let turn = RwLock::new(());
         let workers = (0..workers).map(|_| async {
             loop {
+                while *self.is_paused.borrow() && pause(PAUSE, over).await {}
                 let Some(command) = deck.borrow_mut().next() else { return };
                 let guard = match command.role {
                     Role::Serial => (Some(turn.write().await), None),

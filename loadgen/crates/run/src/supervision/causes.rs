@@ -25,7 +25,7 @@ pub(super) struct Hit {
 
 impl Hit {
     pub(super) fn ends_process(&self) -> bool {
-        matches!(self.kind.process_state(), Killed | Stopped)
+        self.kind.ends_process()
     }
 
     pub(super) fn is_on_disk(&self) -> bool {

@@ -189,6 +189,11 @@ impl Supervisor {
             .is_some_and(|member| member.phase != Phase::Idle)
     }
 
+    /// Whether a member has crashed, or did not start again.
+    pub(crate) fn has_failures(&self) -> bool {
+        !self.log.lock().failures.is_empty()
+    }
+
     /// The exits that no fault explains.
     pub(crate) fn crashes(&self) -> Vec<Crash> {
         let log = self.log.lock();

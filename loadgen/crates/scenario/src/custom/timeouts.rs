@@ -15,7 +15,7 @@ table! {
         status: Duration = positive_duration().or("10s");
         /// for one final read
         final_read: Duration = positive_duration().or("2m");
-        /// how long final reads that fail or differ are repeated
+        /// how long the system gets to recover: final reads, checks, and the steady state after a trial
         convergence: Duration = positive_duration().or("1m");
     }
 }

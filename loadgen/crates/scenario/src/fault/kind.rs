@@ -115,6 +115,17 @@ impl FaultKind {
         (&*self.0 as &dyn Any).downcast_ref()
     }
 
+    /// How long after the fault its connections may stay dead, if only a timeout reveals them.
+    pub fn dead_connection_timeout(&self) -> Option<std::time::Duration> {
+        let is_silent = self.downcast::<super::DropConnections>().is_some_and(|drop| !drop.reset);
+        is_silent.then_some(std::time::Duration::from_secs(60))
+    }
+
+    /// Whether its heal starts a new process.
+    pub fn ends_process(&self) -> bool {
+        matches!(self.process_state(), super::ProcessState::Killed | super::ProcessState::Stopped)
+    }
+
     /// The fault of that name, with its default settings.
     pub fn named(name: &str) -> Option<Self> {
         Self::each().into_iter().find(|kind| kind.name() == name)

@@ -127,10 +127,11 @@ fn trigger(keys: &FaultKeys, cluster: &Cluster) -> Result<Option<Trigger>, Inval
 fn check_chains(list: &Item, faults: &[Fault]) -> Result<(), Invalid> {
     for (index, fault) in faults.iter().enumerate() {
         let is_relative = matches!(fault.target, Target::Same | Target::Others);
-        if !is_relative && fault.trigger.is_none_or(|trigger| trigger.after == After::AllHealed) {
+        if !is_relative && fault.trigger.is_none_or(|trigger| !trigger.after.is_of_previous()) {
             continue;
         }
         let expected = match faults[..index].last() {
+            _ if fault.begins_trial() => "a target of its own, since it begins a trial",
             None => "a fault that is due before it",
             Some(previous) if previous.at + previous.spread > fault.at => "no spread that can reorder them",
             Some(previous) if is_relative && !previous.target.is_nodes() => "that one to target nodes",

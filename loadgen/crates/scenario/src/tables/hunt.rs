@@ -30,8 +30,8 @@ table! {
         signature: String = words(SIGNATURE);
         /// why it is acceptable
         reason: String = words("why the finding is acceptable, or a link to its issue");
-        /// it is accepted only in runs with one of these types of faults
-        faults = list(text()).by_default("in any run");
+        /// it is accepted only in trials with one of these types of faults
+        faults = list(text()).by_default("in any trial");
     }
 }
 
@@ -57,6 +57,18 @@ pub struct HuntSettings {
     /// The findings that do not fail a hunt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub accept: Vec<Accepted>,
+    /// The scenario as the user has written it, with the changes of the options.
+    #[serde(skip)]
+    pub written: Table,
+}
+
+impl HuntSettings {
+    /// Whether the user has set a key such as `workload.keys`. A hunt does not vary those.
+    pub fn is_set(&self, key: &str) -> bool {
+        let mut names = key.split('.');
+        let first = names.next().and_then(|name| self.written.get(name));
+        first.and_then(|first| names.try_fold(first, |table, name| table.get(name))).is_some()
+    }
 }
 
 /// A finding that does not fail a hunt.
@@ -94,16 +106,17 @@ fn words(expected: &'static str) -> Format<String> {
 pub(super) fn read(root: &Section, text: &str, cluster: &Cluster) -> Result<HuntSettings, Invalid> {
     let keys = HuntKeys::within(root, "hunt")?;
     let list = keys.accept().map(|list| list.array("[[hunt.accept]], in double brackets")).transpose()?;
+    let written: Table = text.parse().unwrap_or_default();
     Ok(HuntSettings {
-        vars: keys.vars().map(|table| vars(&table, text)).transpose()?.unwrap_or_default(),
+        vars: keys.vars().map(|table| vars(&table, &written)).transpose()?.unwrap_or_default(),
         finding: keys.finding().as_ref().map(finding).transpose()?,
         accept: list.iter().flatten().map(|item| accepted(item, cluster)).collect::<Result<_, _>>()?,
+        written,
     })
 }
 
-fn vars(table: &Item, text: &str) -> Result<BTreeMap<String, Vec<Value>>, Invalid> {
+fn vars(table: &Item, all: &Table) -> Result<BTreeMap<String, Vec<Value>>, Invalid> {
     const EXPECTED: &str = "a list of values, such as [100, 5000]";
-    let all: Table = text.parse().unwrap_or_default();
     let mut vars = BTreeMap::new();
     for item in table.entries("a table with a list of values for each variable")? {
         let name = item.name_in(table);

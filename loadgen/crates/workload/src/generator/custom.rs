@@ -23,7 +23,12 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{GenerateError, SetUpError, Task, steering::Steering, tokens::Tokens};
+use super::{
+    GenerateError, SetUpError, Task,
+    feedback::{Feedback, Sent},
+    steering::Steering,
+    tokens::Tokens,
+};
 use crate::{Done, Scheduled, standard};
 
 /// The clients of a custom system in one generator.
@@ -46,6 +51,7 @@ pub(super) struct Clients {
     run: PathBuf,
     /// The number of each operation, with the client process that got it.
     assigned: Mutex<Vec<[u64; 2]>>,
+    feedback: Arc<Feedback>,
 }
 
 /// An operation that is about to be sent.
@@ -85,6 +91,7 @@ impl Clients {
         load: &Load,
         task: &Task,
         out: &Path,
+        feedback: Arc<Feedback>,
     ) -> Result<Self, GenerateError> {
         let failed = |reason: String| SetUpError::NotDone { kind: "client", reason };
         let run = out.ancestors().nth(if out.join(file::SCENARIO).exists() { 0 } else { 2 }).unwrap_or(out);
@@ -133,6 +140,7 @@ impl Clients {
         let tokens = spec.has_tokens.then(Mutex::default);
         Ok(Self {
             tokens,
+            feedback,
             run: run.to_owned(),
             assigned: Mutex::default(),
             named: custom.client.named.clone().unwrap_or_default(),
@@ -147,12 +155,15 @@ impl Clients {
     }
 
     /// Draws an operation.
-    pub(super) fn prepare(&self, planned: Scheduled, due: Instant) -> Prepared {
+    pub(super) fn prepare(&self, planned: Scheduled, due: Instant, keeps_kind: bool) -> Prepared {
         let mut rng = ChaCha8Rng::seed_from_u64(planned.draw);
         let (kind, mut op) = match planned.built_in() {
             Some(planned) => {
-                let planned =
-                    if self.thins_reads { standard::thin_reads(planned, &mut rng) } else { planned };
+                let planned = if self.thins_reads && !keeps_kind {
+                    standard::thin_reads(planned, &mut rng)
+                } else {
+                    planned
+                };
                 (planned.kind.into(), standard::draw(&self.workload, planned, &mut rng))
             }
             None => (
@@ -183,11 +194,12 @@ impl Clients {
 
     pub(super) async fn perform(
         &self,
-        Prepared { turn, node, op, .. }: &Prepared,
+        Prepared { turn, node, op, kind }: &Prepared,
         deadline: Instant,
     ) -> Done {
+        let sent = self.feedback.begin((*kind, Some(*node)));
         let answered = self.client.ask_as(*turn, *node, op, deadline).await;
-        self.conclude(turn, op, answered)
+        self.conclude(sent, turn, op, answered)
     }
 
     /// The placeholders with which a flow starts.
@@ -198,14 +210,15 @@ impl Clients {
     /// Sends a step of a flow.
     pub(super) async fn step(
         &self,
-        Prepared { turn, node, op, .. }: &Prepared,
+        Prepared { turn, node, op, kind }: &Prepared,
         values: &mut Value,
         deadline: Instant,
     ) -> Done {
-        self.conclude(turn, op, self.client.step(*turn, *node, op, values, deadline).await)
+        let sent = self.feedback.begin((*kind, Some(*node)));
+        self.conclude(sent, turn, op, self.client.step(*turn, *node, op, values, deadline).await)
     }
 
-    fn conclude(&self, turn: &Turn, op: &Op, answered: Answered) -> Done {
+    fn conclude(&self, sent: Option<Sent>, turn: &Turn, op: &Op, answered: Answered) -> Done {
         let at = answered.ended.unwrap_or_else(Instant::now);
         // Only a checker needs them.
         if let Some(client) = answered.client.filter(|_| ModelSpec::of(self.workload.model).is_checked()) {
@@ -223,6 +236,7 @@ impl Clients {
         if let Some(tokens) = &self.tokens {
             tokens.lock().observe(op, &outcome);
         }
+        self.feedback.end(sent, &outcome, at - turn.due.unwrap_or(at));
         Done { outcome, at }
     }
 

@@ -94,7 +94,7 @@ impl Flows {
         let since_start = |at: Instant| (at - start).as_nanos() as i64;
         let (flow, kinds) = &self.all[&planned.kind];
         let mut due = start + Duration::from_nanos(planned.due_ns);
-        let mut prepared = clients.prepare(planned, due);
+        let mut prepared = clients.prepare(planned, due, true);
         let mut values = clients.begin(flow, &prepared);
         let mut rng = ChaCha8Rng::seed_from_u64(prepared.turn.seed);
         let mut sent = Instant::now();

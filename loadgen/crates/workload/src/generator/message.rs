@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::codec::{FramedRead, FramedWrite, LinesCodec};
 
+use super::feedback::{Control, Observed};
 use crate::Names;
 
 /// Maximum length of a line, bytes. The longest one contains a scenario.
@@ -91,6 +92,34 @@ pub enum Report {
         /// The error message.
         reason: String,
     },
+}
+
+/// Any message to a load generator. [`Order`] is released, and cannot grow.
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+pub(super) enum AnyOrder {
+    Order(Box<Order>),
+    Control(Control),
+}
+
+/// Any message from a load generator. [`Report`] is released, and cannot grow.
+#[derive(Debug)]
+pub enum AnyReport {
+    /// One that every run gets.
+    Report(Report),
+    /// One for a run that watches.
+    Observed(Observed),
+}
+
+impl<'de> Deserialize<'de> for AnyReport {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // `untagged` cannot read the numeric keys of histograms.
+        let message = serde_json::Value::deserialize(deserializer)?;
+        let observed = Observed::deserialize(&message).map(Self::Observed);
+        observed
+            .or_else(|_| Report::deserialize(&message).map(Self::Report))
+            .map_err(serde::de::Error::custom)
+    }
 }
 
 /// The numbers of operations of the load.

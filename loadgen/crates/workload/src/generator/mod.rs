@@ -8,6 +8,7 @@ pub mod child;
 pub mod clock;
 mod closed;
 mod custom;
+pub mod feedback;
 mod fire;
 mod flows;
 mod launch;
@@ -40,14 +41,14 @@ use veil_wire::tls::TlsError;
 pub use fire::fire;
 pub use launch::{InProcess, Processes};
 pub use leader::{SetUpError, wait_for_leader, wait_for_leader_within};
-pub use message::{Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
+pub use message::{AnyReport, Counts, MessageReader, MessageWriter, Order, Report, TalkError, Task};
 
 use loadgen_photos::PhotoError;
 use loadgen_record::{Counted, RecordError};
 use loadgen_scenario::ScenarioError;
 use loadgen_systems::SystemError;
 
-use self::{clock::ClockMismatch, recorder::Counters};
+use self::{clock::ClockMismatch, feedback::Feedback, message::AnyOrder, recorder::Counters};
 
 /// The interval between reports of the counts.
 pub const REPORT_PERIOD: Duration = Duration::from_millis(200);
@@ -119,9 +120,10 @@ pub async fn serve(
     let mut orders = MessageReader::new(orders);
     let (reporter, outgoing) = mpsc::unbounded_channel();
     let counters = Arc::new(Counters::default());
+    let feedback = Arc::new(Feedback::default());
     // Separate tasks, so that neither slow reading nor many messages of the run can delay an operation.
     let mut tasks = JoinSet::new();
-    tasks.spawn(report(MessageWriter::new(reports), outgoing, counters.clone()));
+    tasks.spawn(report(MessageWriter::new(reports), outgoing, counters.clone(), feedback.clone()));
     let counting = counters.clone();
     let served = async {
         let task = match orders.next().await? {
@@ -132,8 +134,8 @@ pub async fn serve(
         let (start_sender, start) = oneshot::channel();
         let (stop_sender, stop) = watch::channel(false);
         let mut listening = JoinSet::new();
-        listening.spawn(receive(orders, start_sender, stop_sender, reporter.clone()));
-        let signals = work::Signals { start, stop, reporter: reporter.clone() };
+        listening.spawn(receive(orders, start_sender, stop_sender, reporter.clone(), feedback.clone()));
+        let signals = work::Signals { start, stop, reporter: reporter.clone(), feedback };
         tokio::select! {
             done = work::generate(task, transport, out, counting, signals) => done,
             gone = listening.join_next() => match gone {
@@ -161,18 +163,22 @@ async fn receive(
     start: oneshot::Sender<u64>,
     stop: watch::Sender<bool>,
     reporter: mpsc::UnboundedSender<Report>,
+    feedback: Arc<Feedback>,
 ) -> GenerateError {
     let mut start = Some(start);
     loop {
         match orders.next().await {
-            // The receiver may have ended already.
-            Ok(Some(Order::Start { at_ns })) => drop(start.take().map(|start| start.send(at_ns))),
-            Ok(Some(Order::Stop)) => drop(stop.send(true)),
-            Ok(Some(Order::Clock { sent_ns })) => {
-                let at_ns = clock::machine_ns(Instant::now());
-                drop(reporter.send(Report::Clock { sent_ns, at_ns }));
-            }
-            Ok(Some(again @ Order::Prepare(_))) => return GenerateError::NoTask(Box::new(again)),
+            Ok(Some(AnyOrder::Order(order))) => match *order {
+                // The receiver may have ended already.
+                Order::Start { at_ns } => drop(start.take().map(|start| start.send(at_ns))),
+                Order::Stop => drop(stop.send(true)),
+                Order::Clock { sent_ns } => {
+                    let at_ns = clock::machine_ns(Instant::now());
+                    drop(reporter.send(Report::Clock { sent_ns, at_ns }));
+                }
+                Order::Prepare(_) => return GenerateError::NoTask(order),
+            },
+            Ok(Some(AnyOrder::Control(control))) => feedback.obey(control),
             Ok(None) => return GenerateError::Orphaned,
             Err(error) => return error.into(),
         }
@@ -184,6 +190,7 @@ async fn report(
     mut writer: MessageWriter<impl AsyncWrite + Unpin>,
     mut outgoing: mpsc::UnboundedReceiver<Report>,
     counters: Arc<Counters>,
+    feedback: Arc<Feedback>,
 ) {
     let mut ticks = tokio::time::interval(REPORT_PERIOD);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -194,6 +201,11 @@ async fn report(
                 None => return,
             },
             _ = ticks.tick() => {
+                if let Some(observed) = feedback.observed()
+                    && writer.say(&observed).await.is_err()
+                {
+                    return;
+                }
                 vec![Report::Counts(counters.now()), Report::Interval(counters.take_interval())]
             }
         };

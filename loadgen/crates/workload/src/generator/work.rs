@@ -22,6 +22,7 @@ use super::{
     clock::instant_of,
     closed::take_turns,
     custom::Clients,
+    feedback::{Admission, Feedback},
     fire::fire,
     flows::{Flows, Times},
     recorder::{Counters, Recorder},
@@ -43,6 +44,7 @@ pub(super) struct Signals {
     pub stop: watch::Receiver<bool>,
     /// Where the generator sends its reports.
     pub reporter: mpsc::UnboundedSender<Report>,
+    pub feedback: Arc<Feedback>,
 }
 
 /// Prepares the load, waits for the start, and starts every operation of its part when it is due. Returns how much was
@@ -59,7 +61,7 @@ pub(super) async fn generate(
     if scenario.runs_commands() {
         return idle(&scenario.load, &out, latencies, signals).await;
     }
-    let Signals { start, stop, reporter } = signals;
+    let Signals { start, stop, reporter, feedback } = signals;
     let load = scenario.load.clone();
     let names = scenario.operation_names();
     let max_operations = scenario.max_operations();
@@ -68,7 +70,7 @@ pub(super) async fn generate(
     let with_flows = custom.filter(|_| !load.flows.is_empty()).cloned();
     let (users, operations, before) = match custom {
         Some(custom) => {
-            let clients = Clients::connect(custom, &load, &task, &out).await?;
+            let clients = Clients::connect(custom, &load, &task, &out, feedback.clone()).await?;
             (Users::Standard(clients), Operations::standard(&load, scenario.seed, part), Vec::new())
         }
         None => register(task, scenario, transport).await?,
@@ -109,6 +111,7 @@ pub(super) async fn generate(
         users: Arc::new(users),
         flows,
         recorder,
+        feedback,
         start,
         drain_timeout,
     };
@@ -235,6 +238,7 @@ struct Generator {
     users: Arc<Users>,
     flows: Option<Arc<Flows>>,
     recorder: Recorder,
+    feedback: Arc<Feedback>,
     start: Instant,
     /// How long after the last stage operations can still be answered, whatever their timeout is.
     drain_timeout: Duration,
@@ -285,8 +289,14 @@ impl Generator {
     }
 
     /// Carries out an operation, and records it. Each kind is boxed, so that a task is only as large as its own.
-    async fn perform(&self, planned: Scheduled) -> OutcomeKind {
-        let Self { load, users, recorder, start, .. } = self;
+    async fn perform(&self, mut planned: Scheduled) -> OutcomeKind {
+        let Self { load, users, recorder, feedback, start, .. } = self;
+        let admission = feedback.admit();
+        match admission {
+            Admission::Send => {}
+            Admission::Replace(kind) => planned.kind = kind,
+            Admission::Skip => return OutcomeKind::Shed,
+        }
         let due_ns = planned.due_ns as i64;
         let due = *start + Duration::from_nanos(planned.due_ns);
         let number = planned.op * self.stride();
@@ -304,13 +314,16 @@ impl Generator {
                     at_ns: since(*start, Instant::now()),
                     call,
                 });
-                (kind, Box::pin(target.perform(planned.op, operation, state, deadline)).await)
+                let sent = feedback.begin((planned.kind, None));
+                let done = Box::pin(target.perform(planned.op, operation, state, deadline)).await;
+                feedback.end(sent, &done.outcome, done.at - due);
+                (kind, done)
             }
             Users::Standard(clients) => {
                 if let Some(flows) = self.flows.as_ref().filter(|flows| flows.has(planned.kind)) {
                     return Box::pin(flows.perform(planned, clients, recorder)).await;
                 }
-                let mut prepared = clients.prepare(planned, due);
+                let mut prepared = clients.prepare(planned, due, admission != Admission::Send);
                 prepared.turn.number = number;
                 recorder.invoke(prepared.record(due_ns, since(*start, Instant::now())));
                 (prepared.kind, Box::pin(clients.perform(&prepared, deadline)).await)

@@ -1,0 +1,163 @@
+//! One run of a hunt, in a child process. It is judged, but gets no report.
+//!
+//! Its standard input is a socket. There it sends each [`Message`] as a line of JSON.
+
+use std::{
+    fs::File,
+    io::{self, BufRead as _, BufReader, Write as _},
+    os::fd::AsFd as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Instant,
+};
+
+use clap::Args;
+use evaluation_analysis::findings::{checks, properties};
+use evaluation_experiment::child;
+use evaluation_run::RunDirectory;
+use loadgen_record::properties::Property;
+use loadgen_run::{
+    Retention, RunOptions,
+    cli::Reseed,
+    live::DisplayMode,
+    search::{Search, Status},
+};
+use loadgen_scenario::{Fault, Scenario};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    error::{HuntError, Result},
+    outcome::Outcome,
+};
+
+/// The history so far is checked for at most one part in this many of the time.
+const CHECK_PARTS: u32 = 20;
+
+/// The command line of the hidden subcommand that makes one run of a hunt.
+#[derive(Debug, Clone, Args)]
+pub struct AttemptArgs {
+    /// The scenario file, which names the run. The run directory is created beside it.
+    scenario: PathBuf,
+    /// An earlier run has done `node.prepare`.
+    #[arg(long)]
+    prepared: bool,
+    /// Keep the data folders of the nodes, however large they are.
+    #[arg(long)]
+    keep_data: bool,
+    /// The signature of a finding whose data is already kept.
+    #[arg(long)]
+    known: Vec<String>,
+    /// The signature of a violation after which the trials go on.
+    #[arg(long)]
+    tolerated: Vec<String>,
+    /// Ask the hunt for each trial.
+    #[arg(long)]
+    ask: bool,
+    /// The rate is above that of the user's scenario.
+    #[arg(long)]
+    raised_rate: bool,
+}
+
+/// What a run tells its hunt before it has an outcome.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Message {
+    /// A warning for the user.
+    Notice(String),
+    /// The system works. The answer is a line with the next trial as a scenario, or `null`.
+    Steady(Status),
+}
+
+/// The hunt, as a run sees it.
+#[derive(Debug)]
+struct Parent {
+    args: AttemptArgs,
+    socket: Mutex<File>,
+    /// When the history may next be checked; `None` if it is only checked at the end.
+    next_check: Mutex<Option<Instant>>,
+    error: Mutex<Option<HuntError>>,
+}
+
+impl Parent {
+    /// Whether the history so far seems to have an anomaly. That only ends the run: the whole history decides.
+    fn suspects_anomaly(&self, folder: &Path) -> bool {
+        let (began, mut next) = (Instant::now(), self.next_check.lock());
+        if next.is_none_or(|next| began < next) {
+            return false;
+        }
+        let found = RunDirectory::peek(folder)
+            .map(|run| checks::violations(&run, &[], &evaluation_check::run_all(&run)));
+        *next = Some(began + began.elapsed() * CHECK_PARTS);
+        found.iter().flatten().any(|one| !self.args.tolerated.contains(&one.signature()))
+    }
+
+    fn send(&self, message: &Message) -> Result<()> {
+        Ok(self.socket.lock().write_all((serde_json::to_string(message)? + "\n").as_bytes())?)
+    }
+
+    fn ask(&self, status: Status) -> Result<Option<Vec<Fault>>> {
+        self.send(&Message::Steady(status))?;
+        let mut line = String::new();
+        BufReader::new(&*self.socket.lock()).read_line(&mut line)?;
+        let Some(text) = serde_json::from_str::<Option<String>>(&line)? else { return Ok(None) };
+        Ok(Some(Scenario::parse(&text, "the drawn trial")?.faults))
+    }
+}
+
+impl Search for Parent {
+    fn chooses_trials(&self) -> bool {
+        self.args.ask
+    }
+
+    fn next_trial(&self, run: &Path, status: Status) -> Option<Vec<Fault>> {
+        if status.trial.faults > 0 && self.suspects_anomaly(run) {
+            return None;
+        }
+        self.ask(status).map_err(|error| *self.error.lock() = Some(error)).ok()?
+    }
+
+    fn tolerates(&self, property: &Property) -> bool {
+        properties::signature(property).is_some_and(|signature| self.args.tolerated.contains(&signature))
+    }
+
+    fn has_raised_rate(&self) -> bool {
+        self.args.raised_rate
+    }
+}
+
+/// Makes the run, and returns the reply for its hunt.
+///
+/// # Errors
+/// If the run cannot be made or read.
+pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serialize, HuntError> {
+    let usual = child::options(&args.scenario, args.scenario.with_file_name(""), args.prepared);
+    let usual = usual.map_err(|error| HuntError::Run(error.into()))?;
+    // No program that the run starts is to inherit the socket.
+    let socket = Mutex::new(io::stdin().as_fd().try_clone_to_owned()?.into());
+    rustix::stdio::dup2_stdin(File::open("/dev/null")?).map_err(io::Error::from)?;
+    // The checks of built-in systems need the final state.
+    let can_peek = usual.scenario.checks_history() && usual.scenario.cluster.custom.is_some();
+    let next_check = can_peek.then(Instant::now).into();
+    let parent = Arc::new(Parent { args: args.clone(), socket, next_check, error: Mutex::default() });
+    // It ends with the run, whose error is in the reply.
+    let listener = Arc::downgrade(&parent);
+    loadgen_console::listen(Box::new(move |line| {
+        _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)))
+    }));
+    let mut options = RunOptions {
+        retention: Retention::keep_if(args.keep_data),
+        flush: false,
+        awaits_writes: true,
+        search: Some(parent.clone()),
+        ..usual
+    };
+    options.watch.shown = DisplayMode::Not;
+    let held = options.retention.hold();
+    let folder = child::record(options, reseed).map_err(|error| HuntError::Run(error.into()))?;
+    parent.error.lock().take().map_or(Ok(()), Err)?;
+    let outcome = Outcome::of(&RunDirectory::open_lean(&folder)?);
+    if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
+        held.keep();
+    }
+    Ok(Outcome { folder: folder.file_name().unwrap_or_default().into(), ..outcome })
+}

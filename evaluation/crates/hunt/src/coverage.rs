@@ -1,0 +1,122 @@
+//! Which types of faults took effect on which members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use loadgen_scenario::{Inventory, MemberInfo, fault::FaultKind};
+use maud::{Markup, html};
+use serde::Serialize;
+
+use crate::outcome::Hit;
+
+/// The members at which faults are drawn.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Coverage(Vec<MemberCoverage>);
+
+#[derive(Debug, Serialize)]
+struct MemberCoverage {
+    /// As a scenario names it.
+    member: String,
+    #[serde(skip)]
+    label: String,
+    /// Each type that applies, and how often it took effect in a decided run.
+    faults: BTreeMap<&'static str, u64>,
+    /// Whether its absence has changed an answer or a check; `None` if it was never away for long enough.
+    exercised: Option<bool>,
+}
+
+impl MemberCoverage {
+    /// `-` marks a type that does not apply.
+    fn cell(&self, kind: &str) -> String {
+        self.faults.get(kind).map_or("-".to_owned(), u64::to_string)
+    }
+}
+
+impl Coverage {
+    pub(crate) fn new(inventory: &Inventory, kinds: &[FaultKind]) -> Self {
+        let of = |info: &MemberInfo| {
+            let kinds = kinds.iter().filter(|kind| inventory.obstacle(kind, info).is_none());
+            let faults = kinds.map(|kind| (kind.name(), 0)).collect();
+            MemberCoverage {
+                member: info.member.to_string(),
+                label: info.label.clone(),
+                faults,
+                exercised: None,
+            }
+        };
+        let targets = inventory.members().iter().filter(|info| inventory.is_target(info));
+        Self(targets.map(of).filter(|one| !one.faults.is_empty()).collect())
+    }
+
+    pub(crate) fn add(&mut self, hit: &Hit) {
+        let members = self.0.iter_mut().filter(|one| hit.members.contains(&one.member));
+        members.filter_map(|one| one.faults.get_mut(&*hit.kind)).for_each(|count| *count += 1);
+    }
+
+    /// Leaves out the members that can no longer take a fault, such as jobs that have ended.
+    pub(crate) fn restrict(&mut self, inventory: &Inventory, kinds: &[FaultKind]) {
+        let left = Self::new(inventory, kinds);
+        self.0.retain(|one| left.0.iter().any(|other| other.member == one.member));
+    }
+
+    /// Takes note of whether the absence of a service was noticed.
+    pub(crate) fn note_absence(&mut self, service: &str, was_noticed: bool) {
+        if let Some(one) = self.0.iter_mut().find(|one| one.member == service) {
+            one.exercised = one.exercised.max(Some(was_noticed));
+        }
+    }
+
+    /// The services whose absence has changed nothing.
+    pub(crate) fn unexercised(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|one| one.exercised == Some(false)).map(|one| &*one.label)
+    }
+
+    /// The members on which no fault took effect.
+    fn missed(&self) -> Vec<&str> {
+        self.0
+            .iter()
+            .filter(|one| one.faults.values().all(|count| *count == 0))
+            .map(|one| &*one.label)
+            .collect()
+    }
+
+    fn kinds(&self) -> BTreeSet<&'static str> {
+        self.0.iter().flat_map(|one| one.faults.keys().copied()).collect()
+    }
+
+    /// What is missing for a pass, and how many times as long a hunt would have to be for that.
+    pub(crate) fn gap(&self) -> Option<(String, f64)> {
+        let (missed, kinds) = (self.missed(), self.kinds());
+        let tried =
+            kinds.iter().filter(|kind| self.0.iter().any(|one| one.faults.get(*kind) > Some(&0))).count();
+        let text = match missed[..] {
+            [] if 2 * tried >= kinds.len() => return None,
+            [] => format!("only {tried} of {} types of faults took effect", kinds.len()),
+            _ => format!("no fault took effect on {}", missed.join(", ")),
+        };
+        // Later draws repeat earlier ones, so each missing type or member takes about twice the mean so far.
+        let for_kinds = kinds.len() as f64 / tried.max(1) as f64;
+        let for_members = 2.0 * self.0.len() as f64 / (self.0.len() - missed.len()).max(1) as f64;
+        Some((text, for_kinds.max(for_members)))
+    }
+
+    pub(crate) fn html(&self) -> Markup {
+        html! {
+            div.wide tabindex="0" role="group" aria-label="Faults by member" { table {
+                thead { tr { th scope="col" { "fault" } @for one in &self.0 { th.n scope="col" { (one.label) } } } }
+                tbody { @for kind in self.kinds() { tr { td { (kind) } @for one in &self.0 { td.n { (one.cell(kind)) } } } } }
+            } }
+        }
+    }
+
+    /// A table with a row for each type, and a column for each member.
+    pub(crate) fn table(&self) -> Vec<String> {
+        let kinds = self.kinds();
+        let width = kinds.iter().map(|kind| kind.len()).max().unwrap_or_default();
+        let row = |head: &str, cell: &dyn Fn(&MemberCoverage) -> String| {
+            let cells = self.0.iter().map(|one| format!("{:>1$}", cell(one), one.label.len().max(3)));
+            format!("{head:width$}  {}", Vec::from_iter(cells).join("  "))
+        };
+        let counts = |kind: &str| row(kind, &|one| one.cell(kind));
+        std::iter::once(row("", &|one| one.label.clone())).chain(kinds.into_iter().map(counts)).collect()
+    }
+}

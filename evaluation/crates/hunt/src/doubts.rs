@@ -1,0 +1,96 @@
+//! Follows up doubtful findings. Each is tried again without the reason for its doubt, or keeps the hunt from passing.
+
+use std::time::Duration;
+
+use loadgen_scenario::{Fault, Scenario, Stage};
+use serde::Serialize;
+
+use crate::{
+    outcome::{Finding, Outcome},
+    plan::{Plan, peak_rate, stage},
+    planner::Run,
+};
+
+/// How many trials up to that of the finding are repeated.
+const TRIALS: usize = 3;
+
+/// What has become of a doubtful finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Resolution {
+    Open,
+    /// It has occurred again beyond doubt, and is among the findings.
+    Confirmed,
+    /// The system was only late, and was in time when it was tried again.
+    Cleared,
+}
+
+/// A finding that may not be the system's.
+#[derive(Debug, Serialize)]
+pub(crate) struct Doubt {
+    signature: String,
+    pub(crate) text: String,
+    pub(crate) resolution: Resolution,
+    /// Something wrong that has happened may be a rare race, so no later run clears it.
+    #[serde(skip)]
+    can_be_cleared: bool,
+}
+
+/// In the order in which they came.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Doubts(pub(crate) Vec<Doubt>);
+
+impl Doubts {
+    /// Adds one, and returns its index. `None` if the same is open already, which no retry then clears.
+    pub(crate) fn add(&mut self, Finding { signature, text, is_lateness, .. }: &Finding) -> Option<usize> {
+        if let Some(open) =
+            self.0.iter_mut().find(|one| one.signature == *signature && one.resolution == Resolution::Open)
+        {
+            open.can_be_cleared = false;
+            return None;
+        }
+        self.0.push(Doubt {
+            signature: signature.clone(),
+            text: text.clone(),
+            resolution: Resolution::Open,
+            can_be_cleared: *is_lateness,
+        });
+        Some(self.0.len() - 1)
+    }
+
+    /// Takes note of the run that has tried the one with this index again.
+    pub(crate) fn resolve(&mut self, index: usize, run: &Run, outcome: &Outcome) {
+        let doubt = &mut self.0[index];
+        if outcome.find(&doubt.signature).is_some() {
+            doubt.resolution = Resolution::Confirmed;
+        } else if doubt.can_be_cleared && outcome.is_clean() && run.plan.trials.is_empty() {
+            doubt.resolution = Resolution::Cleared;
+        }
+    }
+
+    pub(crate) fn first_open(&self) -> Option<&Doubt> {
+        self.0.iter().find(|doubt| doubt.resolution == Resolution::Open)
+    }
+}
+
+/// The run that tries a finding again: at the rate of the user's scenario, and without the fault that is doubted.
+pub(crate) fn retry(finding: &Finding, run: &Run, outcome: &Outcome, base: &Scenario) -> Plan {
+    let until = finding.trial.map_or(outcome.trials.len(), |trial| trial + 1);
+    let trials =
+        outcome.trials[until.saturating_sub(TRIALS)..until].iter().map(|trial| trial.fault_numbers());
+    let trials =
+        trials.filter(|faults| finding.doubted_fault.is_none_or(|doubted| !faults.contains(&doubted)));
+    let faults: Vec<Fault> = trials.filter_map(|faults| run.faults.get(faults)).flatten().cloned().collect();
+    let mut plan = Plan::only(base, &faults);
+    let stages = std::mem::replace(&mut plan.scenario, run.plan.scenario.clone()).load.stages;
+    if run.has_raised_rate {
+        plan.scenario.load.stages = stages;
+        if !finding.is_lateness {
+            // It may take as many operations.
+            let rate = peak_rate(&base.load);
+            let aging = stage(Duration::from_secs((outcome.operations as f64 / rate) as u64 + 1), rate);
+            plan.set_stages(&[Stage { warmup: true, ..aging }, stage(Duration::from_secs(1), rate)]);
+        }
+    }
+    plan
+}

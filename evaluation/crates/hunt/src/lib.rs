@@ -1,0 +1,64 @@
+//! Searches a live system for bugs, trial after trial.
+//!
+//! Each run is a child process that starts the system, and keeps it under load. Whenever the system works, the run asks for
+//! a trial, which one of the strategies proposes. A run ends at its first failure, and is judged like any other. Its finding
+//! is then tried alone on a fresh copy.
+
+mod args;
+mod attempt;
+mod coverage;
+mod doubts;
+mod error;
+mod explore;
+mod faults;
+mod findings;
+mod growth;
+mod jobs;
+mod outcome;
+mod output;
+mod page;
+mod plan;
+mod planner;
+mod pool;
+mod properties;
+mod reduce;
+mod replay;
+mod search;
+mod strategy;
+mod summary;
+#[cfg(test)]
+mod tests;
+mod trial;
+
+use std::process::ExitCode;
+
+use evaluation_report::terminal::Detail;
+
+pub use self::{
+    args::HuntArgs,
+    attempt::{AttemptArgs, attempt},
+    error::HuntError,
+    replay::{ReplayArgs, replay},
+    strategy::{STRATEGIES, StrategyEntry},
+};
+use self::{output::Conclusion, pool::Pool};
+
+/// Hunts, and prints the result. It does so even if a signal ends the hunt early.
+///
+/// # Errors
+/// If the scenario cannot be run on this machine, or the result cannot be written.
+pub fn main(args: &HuntArgs, detail: Detail) -> Result<ExitCode, HuntError> {
+    let request = args.request()?;
+    let pool = Pool::new(&args.common.run)?;
+    let summary = pool.block_on(explore::hunt(args, request, &pool))?;
+    let (verdict, reason) = summary.verdict();
+    let first = summary.findings.failures().next();
+    let conclusion = Conclusion {
+        verdict,
+        reason,
+        success: summary.success(),
+        failure: first.and_then(|entry| Some((entry.folder.as_deref()?, &*entry.signature))),
+        cases: if args.keep_going { summary.findings.cases() } else { Vec::new() },
+    };
+    conclusion.print(&args.common, ("hunt", &summary), detail)
+}

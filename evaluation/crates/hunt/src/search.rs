@@ -1,0 +1,162 @@
+//! The state of a search: what it has tried and found, and what follows from that. No I/O.
+
+use std::time::Duration;
+
+use loadgen_run::search::{Members, Status};
+use loadgen_scenario::{
+    Fault, Inventory,
+    custom::Route,
+    fault::{FaultKind, Kill},
+};
+
+use crate::{
+    args::Request,
+    coverage::Coverage,
+    doubts,
+    error::Result,
+    faults::FaultArgs,
+    findings::Findings,
+    growth::Leak,
+    outcome::{Finding, Outcome},
+    plan::{peak_rate, warmup},
+    planner::{Planner, Purpose, Run},
+    strategy::Knowledge,
+    summary::Summary,
+};
+
+/// A search in progress.
+pub(crate) struct Search {
+    pub(crate) planner: Planner,
+    pub(crate) summary: Summary,
+    faults: FaultArgs,
+    /// What was known of the members before any had started.
+    inventory: Inventory,
+    /// What they have shown since.
+    members: Option<Members>,
+    /// When the system first worked, s. Building and pulling images is no part of the time limit.
+    pub(crate) ready_s: Option<f64>,
+}
+
+impl Search {
+    pub(crate) fn new(request: Request, faults: FaultArgs, inventory: Inventory) -> Result<Self> {
+        let Request { base, settings, has_dropped_checks } = request;
+        let mut summary = Summary::default();
+        (summary.seed, summary.has_dropped_checks) = (base.seed, has_dropped_checks);
+        summary.findings = Findings::new(settings.hunt.accept.clone());
+        let known = Knowledge {
+            leak: Leak::new(&base),
+            sustained_rate: peak_rate(&base.load),
+            base,
+            settings,
+            inventory: inventory.clone(),
+            kinds: Vec::new(),
+            elections_s: Vec::new(),
+        };
+        let mut search =
+            Self { planner: Planner::new(known), summary, faults, inventory, members: None, ready_s: None };
+        search.choose_faults(!search.inventory.has_project())?;
+        Ok(search)
+    }
+
+    /// The time that is left.
+    pub(crate) fn left(&self) -> Duration {
+        let spent_s = self.ready_s.map_or(0.0, |ready_s| self.summary.seconds - ready_s);
+        self.planner.known.settings.time_limit.saturating_sub(Duration::from_secs_f64(spent_s))
+    }
+
+    fn choose_faults(&mut self, knows_members: bool) -> Result<()> {
+        let known = &mut self.planner.known;
+        let (kinds, mut not_tried) = self.faults.choose(&known.inventory, knows_members)?;
+        let mut add = |what: &str, why: &str| _ = not_tried.insert(what.to_owned(), why.to_owned());
+        kinds.iter().for_each(|kind| add(kind.name(), "in no decided run; raise --time-limit"));
+        let cluster = &known.base.cluster;
+        if known.is_store() && !cluster.names_leader() && cluster.nodes > 1 {
+            add("aiming at the leader", "the client has no `status`");
+        }
+        if cluster.custom.as_ref().is_some_and(|custom| custom.client.route == Route::Leader) {
+            add(
+                "requests to followers",
+                "client.route is \"leader\"; set it to \"any\" if every node must answer correctly",
+            );
+        }
+        (self.summary.not_tried, self.summary.coverage) =
+            (not_tried, Coverage::new(&known.inventory, &kinds));
+        known.kinds = kinds;
+        Ok(())
+    }
+
+    /// Takes note of the services of a project. A job that has once ended is never a target again.
+    fn see(&mut self, members: &Members) -> Result<()> {
+        let is_first = self.members.is_none();
+        let seen = self.members.get_or_insert_with(|| members.clone());
+        seen.missing.extend(Vec::from_iter(
+            members.missing.iter().filter(|one| !seen.missing.contains(one)).cloned(),
+        ));
+        self.planner.known.inventory = seen.complete(self.inventory.clone())?;
+        if is_first {
+            self.choose_faults(true)?;
+        }
+        let Knowledge { inventory, kinds, .. } = &self.planner.known;
+        self.summary.coverage.restrict(inventory, kinds);
+        for info in inventory.members().iter().filter(|info| info.member.service().is_some()) {
+            // What keeps a member from being killed keeps every fault from it.
+            let obstacle = inventory.obstacle(&FaultKind::from(Kill), info);
+            self.summary
+                .not_tried
+                .extend(obstacle.map(|why| (format!("the service {}", info.label), why.to_string())));
+        }
+        Ok(())
+    }
+
+    /// The next trial of a run that is steady; `None` if it is to end.
+    pub(crate) fn next_trial(&mut self, run: &mut Run, status: &Status) -> Result<Option<Vec<Fault>>> {
+        self.ready_s.get_or_insert(self.summary.seconds);
+        if self.inventory.has_project() {
+            self.see(&status.members)?;
+        }
+        if let (Some(was_noticed), [only]) = (status.trial.noticed, run.last_trial())
+            && !only.target.is_nodes()
+        {
+            self.summary.coverage.note_absence(&only.target.to_string(), was_noticed);
+        }
+        let avoided = self.summary.findings.avoided(self.summary.seconds);
+        let trial = self.planner.next_trial(run, status, self.left(), &avoided);
+        self.summary.trials += u64::from(trial.is_some());
+        Ok(trial)
+    }
+
+    /// Counts a run. Returns whether it was decided, and its new findings with their indexes.
+    pub(crate) fn add(&mut self, run: &mut Run, outcome: &mut Outcome) -> (bool, Vec<(usize, Finding)>) {
+        let left = self.left();
+        let Self { planner, summary, .. } = self;
+        // The run may have ended before a trial that it had been given.
+        run.faults.truncate(outcome.trials.last().map_or(0, |last| last.fault_numbers().end));
+        planner.learn(run, Some(outcome));
+        if run.purpose == Purpose::Isolation {
+            let why = outcome.findings.first().map(|one| &one.text).or(outcome.undecided.as_ref());
+            summary.not_tried.extend(why.map(|why| ("isolated nodes".to_owned(), why.clone())));
+            return (true, Vec::new());
+        }
+        summary.findings.uncover(outcome, &run.faults);
+        summary.growth = planner.known.leak.suspicion.clone();
+        if warmup(&run.plan.scenario.load) > warmup(&planner.known.base.load) {
+            summary.aged_operations = summary.aged_operations.max(outcome.operations);
+        }
+        if let Purpose::Retry(index) = run.purpose {
+            summary.doubts.resolve(index, run, outcome);
+        }
+        for finding in &outcome.doubts {
+            let retry = doubts::retry(finding, run, outcome, &planner.known.base);
+            let is_due = !matches!(run.purpose, Purpose::Retry(_)) && retry.scenario.load.length() < left;
+            if let Some(index) = summary.doubts.add(finding).filter(|_| is_due) {
+                planner.queue.push_front((Purpose::Retry(index), retry));
+            }
+        }
+        let cost_s = 2.0 * run.start.as_secs_f64()
+            + outcome.trials.last().map_or(0.0, |last| last.ended_s - last.began_s);
+        (
+            summary.add(outcome, &run.faults),
+            summary.findings.add(outcome, &run.faults, summary.seconds, cost_s),
+        )
+    }
+}

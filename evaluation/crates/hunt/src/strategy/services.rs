@@ -1,0 +1,114 @@
+//! Gives each member each type of fault, in the order of how common they are in production.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use loadgen_scenario::{
+    Fault, Member,
+    fault::{Capability, DropConnections, FaultKind},
+};
+
+use super::{Context, Knowledge, News, Proposal, Strategy};
+
+/// A type of fault, how often it is drawn relative to the others, and its length in seconds. Several seconds outlast the
+/// timeouts of most requests and locks.
+type Row = (&'static str, f64, Range<f64>);
+
+const COMMON: [Row; 10] = [
+    ("kill", 6.0, 1.0..1.5),
+    ("pause", 5.0, 3.0..6.0),
+    ("power_cut", 3.5, 0.2..0.8),
+    ("stop", 3.0, 3.0..6.0),
+    ("drop_connections", 3.0, 1.0..2.0),
+    ("partition", 2.5, 2.0..6.0),
+    ("restart", 2.0, 1.0..2.0),
+    ("link", 1.5, 1.5..3.0),
+    ("throttle", 1.5, 1.0..2.0),
+    // It goes unnoticed until a file needs another block.
+    ("disk_full", 0.7, 4.0..6.0),
+];
+const RARE: Row = ("", 0.7, 1.5..3.0);
+
+#[derive(Default)]
+pub(super) struct Services {
+    /// How often each type has been drawn for each member.
+    draws: BTreeMap<(&'static str, String), u32>,
+    /// The types that any strategy has tried.
+    tried: BTreeSet<&'static str>,
+}
+
+fn row(kind: &FaultKind) -> Row {
+    COMMON.into_iter().find(|row| row.0 == kind.name()).unwrap_or(RARE)
+}
+
+impl Services {
+    /// How often this type was drawn for this member; `None` stands for all.
+    fn count(&self, kind: Option<&FaultKind>, member: Option<&Member>) -> u32 {
+        let (kind, member) = (kind.map(|kind| kind.name()), member.map(Member::to_string));
+        let is_meant = |(name, at): &(&str, String)| {
+            kind.is_none_or(|kind| kind == *name) && member.as_ref().is_none_or(|member| member == at)
+        };
+        self.draws.iter().filter(|(key, _)| is_meant(key)).map(|(_, count)| count).sum()
+    }
+
+    /// The members that have yet to get their first fault: a restart, as at every deployment.
+    fn untouched<'a>(&self, known: &'a Knowledge) -> Vec<(&'a FaultKind, &'a Member)> {
+        let mut pairs = known.pairs(&["restart"]);
+        pairs.retain(|(_, member)| self.count(None, Some(member)) == 0);
+        pairs
+    }
+
+    fn draw(&self, context: &mut Context, kind: &FaultKind, member: &Member) -> Vec<Fault> {
+        let mut faults = vec![context.fault(kind, member, row(kind).2)];
+        // Restarts close connections too, so the silent drop comes first.
+        if let Some(drawn) = faults[0].kind.downcast::<DropConnections>() {
+            faults[0].kind =
+                DropConnections { reset: self.count(Some(kind), Some(member)) % 2 == 1, ..*drawn }.into();
+        }
+        // A process keeps traces of a shifted clock, which would put all later findings in doubt.
+        let kill = context.known.pairs(&["kill"]).into_iter().find(|(_, other)| *other == member);
+        if let Some((kill, _)) = kill.filter(|_| kind.capability() == Capability::Clock) {
+            let kill = [context.fault(kill, member, row(kill).2)];
+            faults.extend(context.allows(&kill).then_some(kill).into_iter().flatten());
+        }
+        faults
+    }
+}
+
+impl Strategy for Services {
+    fn propose(&mut self, context: &mut Context) -> Option<Proposal> {
+        let (known, is_store) = (context.known, context.known.is_store());
+        let names =
+            Vec::from_iter(known.kinds.iter().filter(|kind| !kind.destroys_data()).map(|kind| kind.name()));
+        let mut pairs = known.pairs(&names);
+        pairs.sort_by_cached_key(|(kind, member)| {
+            let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / row(kind).1;
+            // The episodes of a data store favour the common types anyway.
+            let is_covered =
+                is_store && (self.tried.contains(kind.name()) || self.count(Some(kind), None) > 0);
+            (
+                self.count(None, Some(member)) > 0,
+                is_covered,
+                (turn * 1e3) as u64,
+                self.count(Some(kind), Some(member)),
+            )
+        });
+        self.untouched(known).into_iter().chain(pairs).find_map(|(kind, member)| {
+            let faults = Some(self.draw(context, kind, member)).filter(|faults| context.allows(faults))?;
+            *self.draws.entry((kind.name(), member.to_string())).or_default() += 1;
+            Some(Proposal::Trials(faults))
+        })
+    }
+
+    fn hear(&mut self, news: &News, _: &Knowledge) {
+        if let News::Recovered(faults, _) = news {
+            self.tried.extend(faults.iter().map(|fault| fault.kind.name()));
+        }
+    }
+
+    fn is_urgent(&self, known: &Knowledge) -> bool {
+        !self.untouched(known).is_empty()
+    }
+}

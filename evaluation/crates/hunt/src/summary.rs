@@ -1,0 +1,257 @@
+//! What a hunt has tried and found, as JSON and in words.
+
+use std::{collections::BTreeMap, fmt, path::PathBuf};
+
+use evaluation_analysis::verdict::Verdict;
+use evaluation_run::escape;
+use loadgen_record::{properties::Status, quantity::counted};
+use loadgen_scenario::Fault;
+use serde::Serialize;
+
+use crate::{
+    coverage::Coverage,
+    doubts::{Doubts, Resolution},
+    findings::{Findings, Reproduction, Smallest},
+    growth::Suspicion,
+    outcome::Outcome,
+    properties::Totals,
+};
+
+/// How many reasons for undecided runs are listed.
+const LISTED: usize = 3;
+/// How many properties that were not reached are.
+const UNREACHED: usize = 20;
+/// How many faults of a finding are.
+const FAULTS: usize = 10;
+const ONLY_LIMITS: &str = "the scenario's only checks are limits, which a hunt drops because faults break them; replace them \
+                           with answers of type = \"violation\", or add a [check]";
+
+/// The runs of a search, without those that shrink a finding.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Summary {
+    pub(crate) seed: u64,
+    /// Until the finding, or the end.
+    pub(crate) seconds: f64,
+    pub(crate) runs: u64,
+    pub(crate) undecided: u64,
+    undecided_reasons: Vec<String>,
+    /// Why the search ended early.
+    pub(crate) interrupted: Option<String>,
+    operations: u64,
+    /// How many faults of each type took effect in decided runs.
+    faults: BTreeMap<String, u64>,
+    /// What was not tried, and why.
+    pub(crate) not_tried: BTreeMap<String, String>,
+    /// That of the first finding.
+    pub(crate) smallest: Option<Smallest>,
+    pub(crate) findings: Findings,
+    /// The page that lists them.
+    pub(crate) page: Option<PathBuf>,
+    /// The directory of the last undecided run.
+    pub(crate) undecided_run: Option<PathBuf>,
+    /// The operations of the largest run that aged the system.
+    pub(crate) aged_operations: u64,
+    /// Growth that no longer run has seen level off.
+    pub(crate) growth: Option<Suspicion>,
+    pub(crate) coverage: Coverage,
+    properties: Totals,
+    /// How many trials were begun.
+    pub(crate) trials: u64,
+    pub(crate) doubts: Doubts,
+    /// Whether limits were dropped from a scenario whose workload checks nothing.
+    #[serde(skip)]
+    pub(crate) has_dropped_checks: bool,
+}
+
+impl Summary {
+    /// Counts a run, but not its findings. Returns whether it was decided.
+    pub(crate) fn add(&mut self, outcome: &Outcome, faults: &[Fault]) -> bool {
+        self.operations += outcome.operations;
+        self.properties.add(&outcome.properties);
+        for (kind, why) in outcome.ineffective.iter().filter(|(kind, _)| !self.faults.contains_key(kind)) {
+            self.not_tried.insert(kind.clone(), why.clone());
+        }
+        self.undecided_reasons
+            .extend(outcome.fault_error.clone().filter(|_| self.undecided_reasons.len() < LISTED));
+        // An accepted crash may have kept the checker from seeing another failure.
+        let fails =
+            outcome.findings.iter().any(|finding| self.findings.reason(finding, outcome, faults).is_none());
+        if let Some(why) = outcome.undecided.as_ref().filter(|_| !fails) {
+            self.add_undecided(why.clone());
+            return false;
+        }
+        self.runs += 1;
+        for hit in &outcome.effective {
+            *self.faults.entry(hit.kind.clone()).or_default() += 1;
+            self.not_tried.remove(&hit.kind);
+            self.coverage.add(hit);
+        }
+        true
+    }
+
+    pub(crate) fn add_undecided(&mut self, why: String) {
+        self.runs += 1;
+        self.undecided += 1;
+        if self.undecided_reasons.len() < LISTED && !self.undecided_reasons.contains(&why) {
+            self.undecided_reasons.push(why);
+        }
+    }
+
+    /// The verdict, and the reason if it is no pass.
+    pub(crate) fn verdict(&self) -> (Verdict, Option<String>) {
+        if let count @ 1.. = self.findings.failures().count() as u64 {
+            return (
+                Verdict::Fail,
+                Some(format!("{} in {}", counted(count, "finding"), counted(self.runs, "run"))),
+            );
+        }
+        let gap = self.coverage.gap().map(|(what, factor)| {
+            format!("{what}; raise --time-limit to about {}m", (self.seconds * factor / 60.0).ceil())
+        });
+        let untested = self.properties.unanswered();
+        let untested = untested
+            .map(|name| format!("{name} never succeeded, so its rule was not tested; see `evaluation try`"));
+        let doubt = match self.runs {
+            _ if self.interrupted.is_some() => self.interrupted.clone(),
+            _ if let Some(doubt) = self.doubts.first_open() => Some(doubt.text.clone()),
+            0 => Some("no run ended in time; raise --time-limit".to_owned()),
+            _ if self.has_dropped_checks && !self.properties.examine_data() => Some(ONLY_LIMITS.to_owned()),
+            _ if self.faults.is_empty() => Some("no fault took effect in a decided run".to_owned()),
+            runs if 2 * self.undecided > runs => {
+                Some(format!("{} of {runs} runs were undecided", self.undecided))
+            }
+            _ => gap.or(untested).or_else(|| self.growth.as_ref()?.doubt()),
+        };
+        (if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass }, doubt)
+    }
+
+    /// What a pass means.
+    pub(crate) fn success(&self) -> String {
+        match self.findings.all.len() as u64 {
+            0 if !self.doubts.0.is_empty() => "nothing was found that occurred again".to_owned(),
+            0 => "nothing was found".to_owned(),
+            count => format!("nothing was found but {}", counted(count, "accepted finding")),
+        }
+    }
+
+    pub(crate) fn totals(&self) -> String {
+        format!("{:.0} s with seed {}: {}", self.seconds, self.seed, self.counts())
+    }
+
+    /// What else a reader needs to weigh the result, as labels and texts.
+    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
+        let mut rows = Vec::new();
+        for doubt in &self.doubts.0 {
+            match doubt.resolution {
+                Resolution::Open => rows.push(("in doubt", doubt.text.clone())),
+                Resolution::Cleared => {
+                    rows.push(("cleared", format!("{}. It did not occur again", doubt.text)))
+                }
+                Resolution::Confirmed => {}
+            }
+        }
+        for service in self.coverage.unexercised() {
+            rows.push((
+                "unused",
+                format!("the load does not exercise {service}: stopping it changed no answer and no check"),
+            ));
+        }
+        if self.aged_operations > 0 {
+            rows.push(("aged", format!("up to {} in one run", counted(self.aged_operations, "operation"))));
+        }
+        rows.extend(self.growth.iter().map(|growth| ("growth", growth.to_string())));
+        let [passed, unreached] =
+            [Status::Pass, Status::NotReached].map(|status| self.properties.with(status).count());
+        if passed + unreached > 0 {
+            rows.push(("properties", format!("{passed} passed, {unreached} not reached")));
+        }
+        for property in self.properties.with(Status::NotReached).take(UNREACHED) {
+            rows.push(("not reached", format!("{} ({})", property.title(), property.kind.name())));
+        }
+        if unreached > UNREACHED {
+            rows.push(("", "--json lists the others".to_owned()));
+        }
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        self.not_tried.iter().for_each(|(what, why)| by_reason.entry(why).or_default().push(what));
+        rows.extend(by_reason.iter().map(|(why, what)| ("not tried", format!("{}: {why}", what.join(", ")))));
+        let Findings { all, accept } = &self.findings;
+        let unused = accept.iter().filter(|one| {
+            all.iter()
+                .all(|entry| entry.signature != one.signature && entry.accepted.as_ref() != Some(&one.reason))
+        });
+        rows.extend(unused.map(|one| ("not seen", format!("the accepted finding {}", one.signature))));
+        rows.extend(self.undecided_reasons.iter().map(|why| ("undecided", why.clone())));
+        rows.extend(
+            self.undecided_run.iter().map(|run| ("inspect", format!("evaluation report {}", run.display()))),
+        );
+        rows.extend(self.interrupted.iter().map(|why| ("ended early", why.clone())));
+        rows
+    }
+
+    pub(crate) fn counts(&self) -> String {
+        let runs = counted(self.runs, "run");
+        let faults = counted(self.faults.values().sum::<u64>(), "fault");
+        let found = match self.findings.all.len() as u64 {
+            0 => String::new(),
+            count => format!(", {}", counted(count, "finding")),
+        };
+        format!(
+            "{runs} ({} undecided), {}, {faults}, {}{found}",
+            self.undecided,
+            counted(self.trials, "trial"),
+            counted(self.operations, "operation")
+        )
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut row = |label: &str, text: &str| {
+            writeln!(f, "{}", format!("{label:<11} {}", escape::line(text)).trim_end())
+        };
+        row("hunt", &self.totals())?;
+        for entry in &self.findings.all {
+            let label = if entry.accepted.is_some() { "accepted" } else { "finding" };
+            row("", "")?;
+            row(label, &entry.text)?;
+            entry.trial.iter().try_for_each(|trial| row("trial", trial))?;
+            row("signature", &entry.signature)?;
+            row(
+                "occurred",
+                &format!("in {}, first after {:.0} s", counted(entry.runs, "run"), entry.seconds),
+            )?;
+            entry.accepted.iter().try_for_each(|reason| row("reason", reason))?;
+            let Some(Smallest { scenario, faults, shrunk_from, reproduction }) = &entry.smallest else {
+                continue;
+            };
+            row("smallest", &format!("{} of {}", faults.len(), counted(*shrunk_from as u64, "fault")))?;
+            faults.iter().take(FAULTS).try_for_each(|fault| row("", fault))?;
+            faults.get(FAULTS).map_or(Ok(()), |_| row("", "…"))?;
+            row("reproduces", &reproduction.to_string())?;
+            row("scenario", &scenario.display().to_string())?;
+        }
+        if self.smallest.is_some() {
+            row("", "`evaluation replay SCENARIO` repeats a finding; report.md beside it is the bug report")?;
+            if self.page.is_none() {
+                return self.interrupted.iter().try_for_each(|why| row("ended early", why));
+            }
+        }
+        if !self.findings.all.is_empty() {
+            row("", "")?;
+        }
+        for (index, line) in self.coverage.table().iter().enumerate().filter(|_| !self.faults.is_empty()) {
+            row(if index == 0 { "tried" } else { "" }, line)?;
+        }
+        self.remarks().iter().try_for_each(|(label, text)| row(label, text))?;
+        self.page.iter().try_for_each(|page| row("page", &page.display().to_string()))
+    }
+}
+
+impl fmt::Display for Reproduction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.runs {
+            0 => f.write_str("not measured; raise --shrink-limit"),
+            runs => write!(f, "in {} of {}", self.failed, counted(runs.into(), "run")),
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! What can be told of a trial from its faults alone.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use humantime::format_duration;
+use loadgen_scenario::{
+    After, Fault, Inventory, Target,
+    fault::{Capability, FaultKind, ProcessState},
+};
+
+/// Faults that exercise the same code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Family {
+    /// Connections are closed or refused.
+    Restart,
+    /// Connections die, and nobody is told.
+    Silence,
+    /// Answers are late or missing for a while.
+    Delay,
+    Storage,
+    Clock,
+}
+
+impl Family {
+    fn of(kind: &FaultKind) -> Self {
+        match kind.capability() {
+            Capability::Clock => Self::Clock,
+            Capability::Power => Self::Storage,
+            _ if kind.process_state() == ProcessState::Unstable => Self::Storage,
+            _ if kind.dead_connection_timeout().is_some() => Self::Silence,
+            _ if kind.ends_process() || kind.name() == "drop_connections" => Self::Restart,
+            _ => Self::Delay,
+        }
+    }
+}
+
+/// A fault without its times and its replica. The same symptom after unrelated triggers is probably another bug.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Trigger {
+    pub(crate) kind: &'static str,
+    family: Family,
+    /// `None` for the nodes.
+    service: Option<String>,
+}
+
+impl Trigger {
+    pub(crate) fn all(faults: &[Fault]) -> BTreeSet<Self> {
+        let of = |fault: &Fault| Self {
+            kind: fault.kind.name(),
+            family: Family::of(&fault.kind),
+            service: service(fault),
+        };
+        faults.iter().map(of).collect()
+    }
+
+    pub(crate) fn resembles(&self, other: &Self) -> bool {
+        (self.family, &self.service) == (other.family, &other.service)
+    }
+}
+
+/// Trials that would only show again what is known.
+#[derive(Debug, Clone)]
+pub(crate) struct Avoided {
+    pub(crate) triggers: BTreeSet<Trigger>,
+    /// Whether that includes other faults of their families.
+    pub(crate) is_broad: bool,
+}
+
+impl Avoided {
+    pub(crate) fn covers(&self, trial: &[Fault]) -> bool {
+        let own = Trigger::all(trial);
+        let has =
+            |known: &Trigger| own.iter().any(|one| one == known || (self.is_broad && one.resembles(known)));
+        !self.triggers.is_empty() && self.triggers.iter().all(has)
+    }
+}
+
+fn service(fault: &Fault) -> Option<String> {
+    fault.target.members().first()?.service().map(str::to_owned)
+}
+
+/// Whether a correct system must survive these faults in this order.
+pub(crate) fn is_survivable(faults: &[Fault], inventory: &Inventory) -> bool {
+    let is_power_cut = |fault: &Fault| fault.kind.capability() == Capability::Power;
+    faults.iter().enumerate().all(|(index, fault)| match (&fault.kind, &faults[index + 1..]) {
+        (kind, _) if kind.destroys_data() => faults.len() == 1,
+        // Only the crash that follows ends it.
+        (kind, later) if fault.heal.is_none() && !kind.heals_by_itself() => {
+            later.first().is_some_and(|next| {
+                is_power_cut(next)
+                    && next.target == Target::Same
+                    && next.trigger.is_some_and(|trigger| trigger.after == After::Injection)
+            })
+        }
+        // A member that restarts after a failed sync reads data from the page cache that is not on its disk, and cannot
+        // know. So the power fails before that restart, or never.
+        (kind, later) if kind.fails_syncs() => {
+            !later.iter().any(|one| is_power_cut(one) && service(one) == service(fault))
+        }
+        // A graceful shutdown may wait for a request on a dead connection, as that of etcd does. Compose then kills it.
+        (kind, later) if kind.dead_connection_timeout().is_some() && !inventory.has_project() => {
+            later.iter().all(|fault| fault.kind.process_state() != ProcessState::Stopped)
+        }
+        _ => true,
+    })
+}
+
+/// The longest time for which one of these faults is active.
+pub(crate) fn longest(faults: &[Fault]) -> Duration {
+    faults.iter().filter_map(|fault| fault.heal).max().unwrap_or_default()
+}
+
+/// `kill of db for 1s; pause of n1 for 2s`.
+pub(crate) fn describe_all(faults: &[Fault]) -> String {
+    Vec::from_iter(faults.iter().map(describe)).join("; ")
+}
+
+/// `kill of leader for 200ms, 50ms after the election`.
+pub(crate) fn describe(fault: &Fault) -> String {
+    let length = fault.heal.map(|heal| format!(" for {}", format_duration(heal)));
+    let trigger = fault.trigger.filter(|trigger| trigger.after.is_of_previous());
+    let moment = trigger
+        .map(|trigger| format!(", {} after the {}", format_duration(trigger.wait), trigger.after.name()));
+    let point = fault.kind.crash_point().before.as_ref().map(|operation| format!(" at `{operation}`"));
+    format!(
+        "{}{} of {}{}{}{}",
+        if fault.kind.dead_connection_timeout().is_some() { "silent " } else { "" },
+        fault.kind.name(),
+        fault.target,
+        point.unwrap_or_default(),
+        length.unwrap_or_default(),
+        moment.unwrap_or_default()
+    )
+}

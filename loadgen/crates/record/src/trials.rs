@@ -1,0 +1,95 @@
+//! `trials.csv`: whether the system worked at the start, and after each trial.
+
+use std::{ops::Range, path::Path};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Bounds, RecordError,
+    rows::{self, Row},
+};
+
+const FILE: &str = "trials.csv";
+
+/// How the wait for the steady state has ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    /// Every request, command and check worked.
+    #[default]
+    Steady,
+    /// Something did not work even before the first fault.
+    NotReady,
+    /// A request kept getting errors.
+    Failing,
+    /// A request kept timing out.
+    Unanswered,
+    /// A request only succeeded while the load was paused.
+    Overloaded,
+    /// A rule of the user's was violated.
+    Violated,
+    /// A member or a fault has failed, or the run was stopped.
+    Interrupted,
+    /// A request, command or check had no result.
+    Unknown,
+}
+
+/// A row of the file. The first one has no faults, and stands for the start.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct TrialRecord {
+    /// The number of its first fault in the scenario.
+    pub first_fault: usize,
+    /// How many faults it has.
+    pub faults: usize,
+    /// When the first of them was requested.
+    pub began_s: f64,
+    /// When all were healed.
+    pub healed_s: f64,
+    /// When the system worked again, or the wait was given up.
+    pub ended_s: f64,
+    /// `steady`, or else `not_ready`, `failing`, `unanswered`, `overloaded`, `violated`, `interrupted` or `unknown`.
+    pub state: State,
+    /// The request, command or check that did not work.
+    pub subject: String,
+    /// The ID of the node at which it did not, if nodes are judged one by one.
+    pub node: Option<u64>,
+    /// What was observed.
+    pub detail: String,
+    /// If the trial kept one member down: whether that changed an answer or a check.
+    pub noticed: Option<bool>,
+    /// Whether a hunt had raised the rate above that of the user's scenario.
+    pub raised_rate: bool,
+}
+
+impl Row for TrialRecord {
+    const MAX_ROWS: usize = 1001;
+    const MAX_BYTES: u64 = 1 << 20;
+
+    fn check(&self, bounds: Bounds<'_>) -> Result<(), RecordError> {
+        bounds.text("subject", &self.subject, 16 << 10)?;
+        bounds.text("detail", &self.detail, 16 << 10)
+    }
+}
+
+impl TrialRecord {
+    /// The numbers of its faults.
+    pub fn fault_numbers(&self) -> Range<usize> {
+        self.first_fault..self.first_fault.saturating_add(self.faults)
+    }
+
+    /// Reads those of a run directory.
+    ///
+    /// # Errors
+    /// If the file exists, but cannot be read or is malformed.
+    pub fn read(run: &Path) -> Result<Vec<Self>, RecordError> {
+        rows::read_optional(&run.join(FILE))
+    }
+
+    /// Writes them into a run directory, if there are any.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(run: &Path, trials: &[Self]) -> Result<(), RecordError> {
+        rows::write_optional(&run.join(FILE), trials)
+    }
+}

@@ -1,0 +1,177 @@
+//! The part that checks, test commands and logs have in the steady state.
+
+use std::time::{Duration, SystemTime};
+
+use futures_util::future::join_all;
+use loadgen_record::{
+    Event,
+    properties::{Ending, Modality, Property, Source},
+    trials::State,
+};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Rules,
+    catalog::Role,
+    checks::Checker,
+    exits::{self, CANNOT_RUN, describe, executions_of},
+    ledger::{Ledger, Origin},
+    logs,
+    runner::{Signal, blocking},
+};
+use crate::recovery::{Deadline, POLL_INTERVAL, Unsteady};
+
+/// The longest pause between two executions of a check.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
+
+impl Rules {
+    /// Whether a property is violated for which `counts` holds.
+    pub(crate) fn is_violated(&self, counts: impl Fn(&Property) -> bool) -> bool {
+        self.runner.ledger().violated().any(counts)
+    }
+
+    /// The violations in the logs and exit codes so far. They are recorded when the run ends.
+    pub(crate) async fn scan(&self, events: &[Event], start: Instant) -> Vec<Property> {
+        let mut ledger = Ledger::default();
+        ledger.executions.clone_from(&self.runner.ledger().executions);
+        ledger.shift((start.into_std() - self.runner.collector.epoch).as_secs_f64());
+        let commands = self.schedule.as_ref().map(|one| (one.commands.clone(), one.settings.recovery));
+        let (settings, run) = (self.runner.site.custom.logs.clone(), self.runner.site.folder.clone());
+        let (events, members, elapsed) = (events.to_vec(), self.members.clone(), start.elapsed());
+        blocking(move || {
+            let faults = exits::windows(&events);
+            if let Some((commands, recovery)) = commands {
+                exits::judge(&mut ledger, &commands, &faults, recovery.as_secs_f64());
+            }
+            let (started, end_s) = (SystemTime::now() - elapsed, elapsed.as_secs_f64());
+            logs::Search { settings: &settings, faults: &faults, started, end_s }.run(
+                &mut ledger,
+                &run,
+                &members,
+            );
+            ledger.violated().cloned().collect()
+        })
+        .await
+    }
+
+    /// Whether every check holds now. Nothing is recorded.
+    pub(crate) async fn checks_hold(&self, stop: &Signal) -> bool {
+        !join_all(self.checks.iter().map(|check| check.holds(&self.runner, stop))).await.contains(&false)
+    }
+
+    /// Waits until every check holds. `pause_load` is called for one that may be waiting for work in progress.
+    pub(crate) async fn until_checks_hold(
+        &self,
+        limit: Duration,
+        pause_load: impl Fn(),
+        stop: &Signal,
+    ) -> Result<(), Unsteady> {
+        let waits = self.checks.iter().map(|check| self.until_holds(check, limit, &pause_load, stop));
+        join_all(waits).await.into_iter().collect()
+    }
+
+    async fn until_holds(
+        &self,
+        check: &Checker,
+        limit: Duration,
+        pause_load: &impl Fn(),
+        stop: &Signal,
+    ) -> Result<(), Unsteady> {
+        let (began, name) = (Instant::now(), check.key().1);
+        let mut deadline = Deadline::after(limit);
+        let mut least = None;
+        loop {
+            let is_last = deadline.has_passed();
+            let Some((execution, detail)) = check.attempt(&self.runner, stop).await else { return Ok(()) };
+            pause_load();
+            // While a backlog drains, a list gets shorter, and a count lower.
+            let size = Some((detail.len(), detail.clone()));
+            if execution.ending == Ending::Failed && (least.is_none() || size < least) {
+                (least, deadline) = (size, Deadline::after(limit));
+            } else if is_last && execution.ending == Ending::Failed {
+                let detail = format!("{detail} (after {}s without faults)", began.elapsed().as_secs());
+                check.record(&self.runner, execution, &detail);
+                return Err(Unsteady::new(State::Violated, name, ""));
+            } else if is_last || *stop.borrow() || execution.code == Some(*CANNOT_RUN.end()) {
+                return Err(Unsteady::new(State::Unknown, name, &detail));
+            }
+            sleep((began.elapsed() / 4).clamp(POLL_INTERVAL, MAX_PAUSE)).await;
+        }
+    }
+
+    /// Starts no test command while the load is paused.
+    pub(crate) fn pause_commands(&self, is_paused: bool) {
+        if let Some(schedule) = &self.schedule {
+            schedule.is_paused.send_replace(is_paused);
+        }
+    }
+
+    /// Whether the load was a single test command, which has ended.
+    pub(crate) fn has_load_ended(&self) -> bool {
+        let mut commands = self.schedule.iter().flat_map(|schedule| &schedule.commands);
+        commands
+            .any(|one| one.role == Role::Singleton && !executions_of(&self.runner.ledger(), one).is_empty())
+    }
+
+    /// Waits until each repeated test command has succeeded anew.
+    pub(crate) async fn until_commands_succeed(
+        &self,
+        limit: Duration,
+        is_start: bool,
+    ) -> Result<(), Unsteady> {
+        let Some(schedule) = &self.schedule else { return Ok(()) };
+        let (began, since_s) = (Instant::now(), if is_start { 0.0 } else { self.runner.collector.now_s() });
+        let repeated = Vec::from_iter(schedule.commands.iter().filter(|command| command.role.repeats()));
+        let longest_s = |command| {
+            let ledger = self.runner.ledger();
+            let successes =
+                executions_of(&ledger, command).into_iter().filter(|one| one.ending == Ending::Ok);
+            successes.map(|one| one.to_s - one.from_s).reduce(f64::max)
+        };
+        // The commands take turns, and the present round has to end first.
+        let round_s: f64 = repeated.iter().filter_map(|command| longest_s(command)).sum();
+        let mut deadline = Deadline::after(limit + Duration::from_secs_f64(3.0 * round_s));
+        for command in repeated {
+            loop {
+                let (has_ended, recent) = {
+                    let ledger = self.runner.ledger();
+                    let all = executions_of(&ledger, command);
+                    let has_ended = all.iter().any(|one| one.ending != Ending::TimedOut);
+                    (has_ended, Vec::from_iter(all.into_iter().filter(|one| one.from_s >= since_s).cloned()))
+                };
+                let has_succeeded = longest_s(command).is_some();
+                // One that runs on may be meant to, and speak through assertions.
+                let last_s = recent.last().map_or(since_s, |one| one.to_s);
+                let is_quiet = began.elapsed().as_secs_f64().min(self.runner.collector.now_s() - last_s)
+                    > schedule.settings.recovery.as_secs_f64();
+                let is_endless = !has_succeeded && (is_quiet || !(has_ended || is_start));
+                if is_endless || recent.iter().any(|one| one.ending == Ending::Ok) {
+                    break;
+                }
+                if !deadline.has_passed() {
+                    sleep(POLL_INTERVAL).await;
+                    continue;
+                }
+                let name = &command.job.name;
+                return Err(match recent.last() {
+                    Some(last) if has_succeeded && last.ending == Ending::Failed => {
+                        let detail = format!(
+                            "after {}s without faults, {}",
+                            began.elapsed().as_secs(),
+                            describe(last)
+                        );
+                        let key = (Source::Command, &**name, Modality::Eventually);
+                        self.runner.ledger().fail(key, Some(last.to_s), &Origin::default(), &detail);
+                        Unsteady::new(State::Violated, name, "")
+                    }
+                    last => Unsteady::new(
+                        State::Unknown,
+                        name,
+                        &last.map_or("it did not end".to_owned(), describe),
+                    ),
+                });
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,74 @@
+//! What a search, such as a hunt, sees of a run in progress, and how it steers that.
+
+use std::{fmt::Debug, path::Path};
+
+use loadgen_cluster::{
+    Cluster,
+    compose::{MissingPart, Part},
+};
+use loadgen_record::{file_operations::FileOperationCount, properties::Property, trials::TrialRecord};
+use loadgen_scenario::{Fault, Inventory, UnknownService};
+use serde::{Deserialize, Serialize};
+use veil_types::NodeId;
+
+/// The search of which a run is a part.
+pub trait Search: Debug + Send + Sync {
+    /// Whether the trials come from [`Self::next_trial`]. The scenario's faults then only name the types for which every
+    /// member is prepared.
+    fn chooses_trials(&self) -> bool;
+
+    /// The faults of the next trial; `None` ends the run, whose directory is `run`. This may block.
+    fn next_trial(&self, run: &Path, status: Status) -> Option<Vec<Fault>>;
+
+    /// Whether the trials go on although this property is violated.
+    fn tolerates(&self, property: &Property) -> bool;
+
+    /// Whether the rate is above that of the user's scenario.
+    fn has_raised_rate(&self) -> bool;
+}
+
+/// A system in its steady state.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Status {
+    /// The trial from which it has recovered, or the start.
+    pub trial: TrialRecord,
+    /// How many operations have ended.
+    pub operations: u64,
+    /// What faults can hit now.
+    pub members: Members,
+    /// The file operations since the start.
+    pub files: Vec<FileOperationCount>,
+    /// Whether a fault of the trial has waited for its crash point in vain.
+    pub missed_crash_point: bool,
+}
+
+/// What only a running cluster shows of its members.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Members {
+    /// The containers that are not nodes.
+    pub services: Vec<(NodeId, String)>,
+    /// What each member lacks.
+    pub missing: Vec<MissingPart>,
+}
+
+impl Members {
+    pub(crate) async fn of(cluster: &dyn Cluster) -> Self {
+        let services = cluster.services();
+        let mut missing = cluster.missing_parts().to_vec();
+        for (member, _) in &services {
+            if cluster.has_exited(*member).await {
+                let reason = "it is a job that has ended".to_owned();
+                missing.push(MissingPart { member: *member, part: Part::Process, reason });
+            }
+        }
+        Self { services, missing }
+    }
+
+    /// Adds them to what the scenario tells.
+    ///
+    /// # Errors
+    /// If `node.targets` names another service.
+    pub fn complete(&self, inventory: Inventory) -> Result<Inventory, UnknownService> {
+        inventory.with_services(&self.services, &self.missing)
+    }
+}

@@ -1,0 +1,348 @@
+//! Runs trials on a live system: see that it works, inject, heal, and wait until it works again.
+//!
+//! No fault follows one from which the system has not recovered, since that could cure it.
+
+mod endpoints;
+mod steady;
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use loadgen_cluster::Cluster;
+use loadgen_record::{
+    evidence::finding,
+    file,
+    interruption::{Cause, Interruption},
+    properties::Property,
+    trials::{State, TrialRecord},
+};
+use loadgen_scenario::{After, Fault, Load, OutcomeKind, Scenario, Stage, Trigger};
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, sleep, sleep_until},
+};
+use veil_env::executor;
+
+use self::endpoints::Endpoints;
+pub(crate) use self::steady::Steady;
+use crate::{
+    RunOptions,
+    injection::{Injected, Injector, Progress, crash_point, evidence::Recorder},
+    recovery::{POLL_INTERVAL, Unsteady},
+    search::{Members, Status},
+};
+
+/// How long a built-in system gets to recover.
+const RECOVERY: Duration = Duration::from_secs(60);
+/// A shorter absence of a member may well go unnoticed.
+const NOTICEABLE: Duration = Duration::from_secs(1);
+/// Logs are searched for at most one part in this many of the time.
+const SCAN_PARTS: u32 = 20;
+
+/// The rate at which the load goes on after its stages.
+fn final_rate(load: &Load) -> f64 {
+    let mut rates = load.stages.iter().rev().flat_map(|stage| [stage.rate_to, stage.rate_from]);
+    rates.find(|rate| *rate > 0.0).unwrap_or_default()
+}
+
+/// Lets a load last at least this long.
+fn extend(load: &mut Load, length: Duration) {
+    let (more, rate) = (length.saturating_sub(load.length()), final_rate(load));
+    match load.stages.last_mut() {
+        _ if more.is_zero() => {}
+        Some(last) if !last.warmup && (last.rate_from, last.rate_to) == (rate, rate) => last.length += more,
+        _ => load.stages.push(Stage { length: more, rate_from: rate, rate_to: rate, warmup: false }),
+    }
+}
+
+/// The scenario with as long a load as a run can have, since nobody knows how long its trials take.
+pub(crate) fn open_ended(mut scenario: Scenario) -> Scenario {
+    const LONGEST_S: f64 = 12.0 * 3600.0;
+    let per_second = final_rate(&scenario.load) * scenario.load.requests_per_arrival();
+    let seconds = (scenario.max_operations() as f64 / 2.0 / per_second).min(LONGEST_S);
+    extend(&mut scenario.load, Duration::from_secs(seconds as u64));
+    scenario
+}
+
+/// What the trials of a run act on.
+pub(crate) struct Trials<'a> {
+    pub(crate) options: &'a RunOptions,
+    /// The run directory.
+    pub(crate) folder: &'a Path,
+    pub(crate) cluster: Arc<dyn Cluster>,
+    pub(crate) injector: Injector,
+    pub(crate) evidence: Recorder,
+    pub(crate) steady: Steady<'a>,
+    pub(crate) start: Instant,
+}
+
+/// What the trials of a run have done.
+pub(crate) struct Course {
+    /// With the faults that were chosen, and as long a load as they took.
+    pub(crate) scenario: Scenario,
+    pub(crate) trials: Vec<TrialRecord>,
+    pub(crate) injected: Injected,
+}
+
+impl Trials<'_> {
+    /// Goes on until there is no further trial, or the system is not steady.
+    pub(crate) async fn run(self) -> Course {
+        let mut scenario = self.options.scenario.clone();
+        scenario.faults.retain(|_| self.options.chooser().is_none());
+        let raised_rate = self.options.search.as_ref().is_some_and(|search| search.has_raised_rate());
+        let trials = vec![TrialRecord { raised_rate, ..TrialRecord::default() }];
+        let mut course = Course { scenario, trials, injected: Injected::default() };
+        let (interrupt, stop) = watch::channel(false);
+        let watching = async {
+            let broken = async {
+                while self.breakage().is_none() {
+                    sleep(POLL_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = self.injector.load_ended() => {}
+                () = broken => {}
+            }
+            interrupt.send_replace(true);
+            std::future::pending().await
+        };
+        let result = tokio::select! {
+            biased;
+            never = watching => never,
+            result = self.repeat(&mut course, &stop) => result,
+        };
+        if let (Err(mut found), Some(last)) = (result, course.trials.last_mut()) {
+            if *stop.borrow() && found.state != State::Violated {
+                found = self.breakage().unwrap_or(State::Interrupted).into();
+            }
+            let Unsteady { state, subject, node, detail } = found;
+            *last = TrialRecord { state, subject, node, detail, ended_s: self.now_s(), ..last.clone() };
+        }
+        self.save(&mut course).await;
+        course
+    }
+
+    async fn repeat(&self, course: &mut Course, stop: &watch::Receiver<bool>) -> Result<(), Unsteady> {
+        let scenario = &self.options.scenario;
+        let mut endpoints = Endpoints::new(scenario);
+        let mut written = Fault::trials(&scenario.faults);
+        let mut scanned = Duration::ZERO;
+        sleep_until(self.start).await;
+        self.steady.wait(&mut endpoints, self.limit(course), true, stop).await.map_err(
+            |found| match found.state {
+                State::Violated => found,
+                _ => Unsteady { state: State::NotReady, ..found },
+            },
+        )?;
+        course.trials[0].ended_s = self.now_s();
+        loop {
+            let since = Instant::now();
+            self.steady.watch_anew();
+            self.scan(course, &mut scanned).await?;
+            let next = match self.options.chooser() {
+                Some(_) => self.choose(course).await,
+                None => written.next().map(<[Fault]>::to_vec),
+            };
+            let due = match next.as_deref() {
+                Some([first, ..]) => (self.start + first.at)
+                    .max(since + first.trigger.map_or(Duration::ZERO, |trigger| trigger.wait)),
+                _ => self.start + scenario.load.length(),
+            };
+            let mut stopped = stop.clone();
+            if tokio::time::timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
+                return Err(State::Interrupted.into());
+            }
+            // The last trial may have a late effect, and a long wait may hide a failure that needs no fault.
+            let observed = self.steady.observed();
+            endpoints.learn(&observed, course.trials.len() == 1);
+            if next.is_none()
+                || observed.answers.iter().any(|(_, one)| one.failed > 0 || one.pending > one.ok + 1)
+            {
+                self.steady.wait(&mut endpoints, self.limit(course), false, stop).await?;
+            }
+            let Some(faults) = next else { return Ok(()) };
+            self.trial(faults, course, &mut endpoints, stop).await?;
+        }
+    }
+
+    async fn trial(
+        &self,
+        faults: Vec<Fault>,
+        course: &mut Course,
+        endpoints: &mut Endpoints<'_>,
+        stop: &watch::Receiver<bool>,
+    ) -> Result<(), Unsteady> {
+        let index = course.trials.len();
+        let first_fault = course.trials[index - 1].fault_numbers().end;
+        if self.options.chooser().is_some() {
+            course.scenario.faults.extend_from_slice(&faults);
+            self.save(course).await;
+        }
+        let (began_s, errors) = (self.now_s(), self.errors());
+        let absence = match &faults[..] {
+            [only] if only.kind.ends_process() && !course.scenario.runs_commands() => {
+                only.heal.filter(|heal| *heal >= NOTICEABLE)
+            }
+            _ => None,
+        };
+        let sample = async {
+            sleep(absence? * 3 / 4).await;
+            Some(self.steady.rules?.checks_hold(stop).await)
+        };
+        let (injected, checks_held) = tokio::join!(self.inject(first_fault, &faults, stop), sample);
+        let (healed_s, slowest_s) = (self.now_s(), self.steady.observed().slowest_s);
+        // A slow shutdown leaves little of the absence.
+        let half_s = absence.unwrap_or_default().as_secs_f64() / 2.0;
+        let was_absent = injected.events.first().is_some_and(|down| down.completed_s < began_s + half_s);
+        let raised_rate = course.trials[0].raised_rate;
+        course.trials.push(TrialRecord {
+            first_fault,
+            faults: faults.len(),
+            began_s,
+            healed_s,
+            raised_rate,
+            ..TrialRecord::default()
+        });
+        course.injected.events.extend(injected.events);
+        course.injected.failures.extend(injected.failures);
+        if !course.injected.failures.is_empty() {
+            return Err(State::Interrupted.into());
+        }
+        self.steady.wait(endpoints, self.limit(course), false, stop).await?;
+        let has_changed_answers =
+            self.errors() > errors || slowest_s.max(self.steady.observed().slowest_s) > half_s;
+        course.trials[index].noticed =
+            checks_held.filter(|_| was_absent).map(|held| has_changed_answers || !held);
+        course.trials[index].ended_s = self.now_s();
+        Ok(())
+    }
+
+    /// Injects and heals the faults of a trial, which have the numbers from `first` on.
+    async fn inject(&self, first: usize, faults: &[Fault], stop: &watch::Receiver<bool>) -> Injected {
+        let mut faults = faults.to_vec();
+        // The trial may begin long after it was due. Its faults keep their distances.
+        let delay = self.start.elapsed().saturating_sub(faults[0].at);
+        faults.iter_mut().for_each(|fault| fault.at += delay);
+        faults[0].trigger = Some(Trigger { after: After::Steady, wait: Duration::ZERO });
+        let lengths = faults.iter().map(|fault| {
+            let wait = fault.trigger.map(|trigger| trigger.wait).unwrap_or_default();
+            fault.at - faults[0].at
+                + wait
+                + fault.kind.crash_point().longest_wait()
+                + fault.heal.unwrap_or_default()
+        });
+        // A fault may wait in vain for its target, or have no `heal`.
+        let limit = lengths.sum::<Duration>() + self.recovery().max(RECOVERY);
+        let ((progress, seen), failed) = (watch::channel(Progress::Running), Arc::new(Notify::new()));
+        let injector = self.injector.for_trial(first, seen, failed.clone());
+        let ending = async {
+            let mut stop = stop.clone();
+            tokio::select! {
+                biased;
+                _ = stop.wait_for(|stop| *stop) => {}
+                () = failed.notified() => {}
+                () = sleep(limit) => {}
+            }
+            progress.send_replace(Progress::CutShort);
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            injected = injector.run(&faults, self.options.scenario.seed) => injected,
+            never = ending => never,
+        }
+    }
+
+    /// Asks the search for the next trial.
+    async fn choose(&self, course: &mut Course) -> Option<Vec<Fault>> {
+        let search = self.options.chooser()?.clone();
+        if self.steady.rules.is_some_and(|rules| rules.has_load_ended()) {
+            return None;
+        }
+        self.save(course).await;
+        let (trial, counts) = (course.trials.last()?.clone(), self.steady.tally.total());
+        let status = Status {
+            operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
+            members: Members::of(&*self.cluster).await,
+            files: crash_point::count(&*self.cluster).await,
+            missed_crash_point: self.evidence.has(trial.fault_numbers(), finding::MISSED),
+            trial,
+        };
+        let folder = self.folder.to_owned();
+        let next = executor::spawn_blocking(move || search.next_trial(&folder, status)).await;
+        next.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+            .filter(|faults| !faults.is_empty())
+    }
+
+    /// Looks for violations. `spent` is the time that searching the logs has taken so far.
+    async fn scan(&self, course: &Course, spent: &mut Duration) -> Result<(), Unsteady> {
+        if let Some(rules) = self.steady.rules.filter(|_| *spent * SCAN_PARTS <= self.start.elapsed()) {
+            let began = Instant::now();
+            if let Some(found) =
+                rules.scan(&course.injected.events, self.start).await.iter().find(|one| self.counts(one))
+            {
+                return Err(Unsteady::new(State::Violated, &found.name, ""));
+            }
+            *spent += began.elapsed();
+        }
+        self.breakage().map_or(Ok(()), |state| Err(state.into()))
+    }
+
+    /// What ends the trials at once.
+    fn breakage(&self) -> Option<State> {
+        let is_violated = self.steady.rules.is_some_and(|rules| rules.is_violated(|one| self.counts(one)));
+        is_violated.then_some(State::Violated).or(self
+            .steady
+            .supervisor
+            .has_failures()
+            .then_some(State::Interrupted))
+    }
+
+    fn counts(&self, violated: &Property) -> bool {
+        self.options.search.as_ref().is_none_or(|search| !search.tolerates(violated))
+    }
+
+    fn recovery(&self) -> Duration {
+        self.options
+            .scenario
+            .cluster
+            .custom
+            .as_ref()
+            .map_or(RECOVERY, |custom| custom.client.timeouts.convergence)
+    }
+
+    /// How long the system gets to recover from the last trial. Retries back off for about as long as that has lasted.
+    fn limit(&self, course: &Course) -> Duration {
+        let timeouts = course.injected.events.iter().filter_map(|event| {
+            let timeout = course.scenario.faults.get(event.fault?)?.kind.dead_connection_timeout()?;
+            (Duration::from_secs_f64(event.completed_s) + timeout).checked_sub(self.start.elapsed())
+        });
+        let lasted_s = course.trials.last().map_or(0.0, |last| last.healed_s - last.began_s);
+        timeouts.fold(self.recovery(), Duration::max) + Duration::from_secs_f64(lasted_s)
+    }
+
+    /// Keeps the run directory's scenario up to date, so that the run can be read at any time.
+    async fn save(&self, course: &mut Course) {
+        let elapsed = Duration::from_millis(self.start.elapsed().as_millis() as u64 + 1);
+        extend(&mut course.scenario.load, elapsed);
+        course.scenario.fit_load_to_faults();
+        let (path, text) = (self.folder.join(file::SCENARIO), course.scenario.to_redacted_toml());
+        if let Ok(Err(error)) = executor::spawn_blocking(move || std::fs::write(path, text)).await {
+            let detail = format!("cannot write {}: {error}", file::SCENARIO);
+            course.injected.failures.push(Interruption::new(Cause::HistoryDamaged, detail));
+        }
+    }
+
+    fn errors(&self) -> u64 {
+        let counts = self.steady.tally.total();
+        OutcomeKind::ALL
+            .into_iter()
+            .filter(|kind| *kind != OutcomeKind::Ok)
+            .map(|kind| counts.ended(kind))
+            .sum()
+    }
+
+    fn now_s(&self) -> f64 {
+        self.start.elapsed().as_secs_f64()
+    }
+}

@@ -1,0 +1,206 @@
+//! Lets a run see which operations work at which node, pause the load, and ask for rare operations.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use loadgen_record::Outcome;
+use loadgen_scenario::OperationId;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+/// How much of an error is passed on, characters.
+const MAX_ERROR: usize = 1000;
+
+/// An order that changes a load in progress.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Control {
+    /// Count anew, and only the operations that are sent from now on. The number names this period.
+    Watch(u64),
+    /// Whether to leave out the operations that are due, except for those that are asked for.
+    Pause(bool),
+    /// Send these in the place of operations that are due, so that the rate stays the same.
+    Ask(Vec<OperationId>),
+}
+
+/// An operation, and the index of its node if the generator chooses that.
+pub type Endpoint = (OperationId, Option<usize>);
+
+/// What an endpoint has answered.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Answers {
+    /// The requests in flight.
+    pub pending: u64,
+    /// Those that succeeded.
+    pub ok: u64,
+    /// Those that failed or timed out.
+    pub failed: u64,
+    /// The failures after the first success.
+    pub relapses: u64,
+    /// The successes since the last failure.
+    pub streak: u64,
+    /// The error of the last failure.
+    pub error: String,
+    /// Its latency, s.
+    pub error_latency_s: f64,
+}
+
+/// The answers of one period so far.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Observed {
+    /// The number that [`Control::Watch`] has given it.
+    pub period: u64,
+    /// Several generators may each have an entry for an endpoint.
+    pub answers: Vec<(Endpoint, Answers)>,
+    /// The highest latency of an operation that has ended in it, s.
+    pub slowest_s: f64,
+}
+
+impl Observed {
+    /// The answers to an operation at a node, or at all nodes.
+    pub fn at(&self, (operation, node): Endpoint) -> Answers {
+        let mut sum = Answers::default();
+        for (_, one) in
+            self.answers.iter().filter(|(at, _)| at.0 == operation && (node.is_none() || at.1 == node))
+        {
+            sum.pending += one.pending;
+            sum.ok += one.ok;
+            sum.failed += one.failed;
+            sum.relapses += one.relapses;
+            sum.streak += one.streak;
+            if one.failed > 0 {
+                (sum.error, sum.error_latency_s) = (one.error.clone(), one.error_latency_s);
+            }
+        }
+        sum
+    }
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// `None` unless the run watches.
+    period: Option<u64>,
+    answers: BTreeMap<Endpoint, Answers>,
+    slowest_s: f64,
+    is_paused: bool,
+    asked: VecDeque<OperationId>,
+    has_replaced_last: bool,
+}
+
+/// The generator's side.
+#[derive(Debug, Default)]
+pub(super) struct Feedback(Mutex<State>);
+
+/// What becomes of an operation that is due.
+#[derive(Debug, PartialEq)]
+pub(super) enum Admission {
+    Send,
+    Replace(OperationId),
+    Skip,
+}
+
+/// An operation in flight that is watched.
+pub(super) struct Sent {
+    endpoint: Endpoint,
+    period: u64,
+}
+
+impl Feedback {
+    pub(super) fn obey(&self, control: Control) {
+        let mut state = self.0.lock();
+        match control {
+            Control::Watch(period) => {
+                *state = State { period: Some(period), is_paused: state.is_paused, ..State::default() };
+            }
+            Control::Pause(is_paused) => state.is_paused = is_paused,
+            Control::Ask(operations) => {
+                // Those that have waited keep their place, so that each gets its turn.
+                state.asked.retain(|waiting| operations.contains(waiting));
+                for operation in operations {
+                    if !state.asked.contains(&operation) {
+                        state.asked.push_back(operation);
+                    }
+                }
+            }
+        }
+    }
+
+    /// At least half of the load keeps its mix, since one request may only work after another.
+    pub(super) fn admit(&self) -> Admission {
+        let mut state = self.0.lock();
+        let asked = if state.has_replaced_last { None } else { state.asked.pop_front() };
+        state.has_replaced_last = asked.is_some();
+        asked.map_or(if state.is_paused { Admission::Skip } else { Admission::Send }, Admission::Replace)
+    }
+
+    pub(super) fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
+        let mut state = self.0.lock();
+        let period = state.period?;
+        state.answers.entry(endpoint).or_default().pending += 1;
+        Some(Sent { endpoint, period })
+    }
+
+    pub(super) fn end(&self, sent: Option<Sent>, outcome: &Outcome, latency: std::time::Duration) {
+        let Some(Sent { endpoint, period }) = sent else { return };
+        let mut state = self.0.lock();
+        state.slowest_s = state.slowest_s.max(latency.as_secs_f64());
+        if state.period != Some(period) {
+            return;
+        }
+        let answers = state.answers.entry(endpoint).or_default();
+        answers.pending -= 1;
+        match outcome {
+            Outcome::Ok(_) | Outcome::Refused(_) => {
+                answers.ok += 1;
+                answers.streak += 1;
+            }
+            Outcome::Failed(error) | Outcome::Unknown(error) => {
+                answers.failed += 1;
+                answers.relapses += u64::from(answers.ok > 0);
+                answers.streak = 0;
+                answers.error = error.chars().take(MAX_ERROR).collect();
+                answers.error_latency_s = latency.as_secs_f64();
+            }
+        }
+    }
+
+    pub(super) fn observed(&self) -> Option<Observed> {
+        let state = self.0.lock();
+        Some(Observed {
+            period: state.period?,
+            answers: Vec::from_iter(state.answers.clone()),
+            slowest_s: state.slowest_s,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use loadgen_record::Reply;
+    use loadgen_scenario::OperationKind::{Add, Read};
+
+    use super::{Admission::*, *};
+
+    #[test]
+    fn an_answer_to_an_earlier_request_does_not_count() {
+        let (feedback, endpoint) = (Feedback::default(), (Read.into(), Some(0)));
+        feedback.obey(Control::Watch(1));
+        let earlier = feedback.begin(endpoint);
+        feedback.obey(Control::Watch(2));
+        feedback.end(earlier, &Outcome::Ok(Reply::Done), Duration::ZERO);
+        feedback.end(feedback.begin(endpoint), &Outcome::Failed("503".into()), Duration::ZERO);
+        let expected = Answers { failed: 1, error: "503".into(), ..Answers::default() };
+        assert_eq!(feedback.observed().unwrap().at(endpoint), expected);
+    }
+
+    #[test]
+    fn a_paused_load_sends_only_what_is_asked_for() {
+        let feedback = Feedback::default();
+        assert_eq!(feedback.admit(), Send);
+        feedback.obey(Control::Pause(true));
+        feedback.obey(Control::Ask(vec![Read.into(), Add.into(), Read.into()]));
+        let admitted = [(); 5].map(|()| feedback.admit());
+        assert_eq!(admitted, [Replace(Read.into()), Skip, Replace(Add.into()), Skip, Skip]);
+    }
+}
