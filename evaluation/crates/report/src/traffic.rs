@@ -129,5 +129,9 @@ pub(crate) fn warnings(run: &RunDirectory) -> Vec<String> {
             counted(shed, "flow")
         )
     });
-    run.traffic.warnings().chain(busy).collect()
+    loadgen_record::statuses::warning(&run.statuses)
+        .into_iter()
+        .chain(run.traffic.warnings())
+        .chain(busy)
+        .collect()
 }

@@ -322,8 +322,8 @@ pub enum Ready {
     Output,
     /// This address accepts a connection.
     Port(SocketAddr),
-    /// A `GET` of this path succeeds.
-    Http(SocketAddr, String),
+    /// A `GET` of this path succeeds, with the clients' `Host` header if they have one, or else with the address.
+    Http(SocketAddr, String, Option<String>),
     /// This command succeeds, on the machine of the run.
     Command(Box<Launch>),
 }

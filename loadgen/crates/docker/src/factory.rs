@@ -18,6 +18,7 @@ use crate::{
     files, image,
     mount::{Access, bind, volume},
     resources::Resources,
+    sdk::native,
 };
 
 /// Creates the containers of nodes, unless Compose does.
@@ -116,6 +117,12 @@ impl Factory {
         if let Some(root) = &self.resources.options.assertions {
             mounts.push(bind(&crate::sdk::create(root, &node.label())?, sdk::MOUNT, Access::Write)?);
             env.extend(sdk::env(Path::new(sdk::MOUNT), sdk::LOCAL));
+            if !is_confined
+                && let Some(library) =
+                    native::replacement(&node.engine, &image, &self.resources.labels(), root).await?
+            {
+                mounts.push(bind(&library, native::PATH, Access::Read)?);
+            }
         }
         let body = ContainerCreateBody {
             image: Some(image),

@@ -1,5 +1,8 @@
 //! Gives containers a folder of this machine for their assertions.
 
+pub(crate) mod native;
+mod patch;
+
 use std::{
     fs::{self, Permissions},
     os::unix::fs::PermissionsExt as _,

@@ -41,7 +41,7 @@ pub async fn wait<F: Future<Output = bool>>(
     let what = match &node.ready {
         Ready::Output => return Ok(()),
         Ready::Port(address) => format!("it does not listen at {address}"),
-        Ready::Http(address, path) => format!("http://{address}{path} is not ready"),
+        Ready::Http(address, path, _) => format!("http://{address}{path} is not ready"),
         Ready::Command(_) => "its ready command still fails".to_owned(),
     };
     let deadline = Instant::now() + node.ready_timeout;
@@ -73,12 +73,20 @@ async fn probe(ready: &Ready, namespace: Option<&str>, program: &Path) -> io::Re
     let (is_ready, answer) = match ready {
         Ready::Output => return Ok(()),
         Ready::Port(address) => return connect(*address, namespace).await.map(drop),
-        Ready::Http(address, path) => {
-            let mut stream = BufReader::new(connect(*address, namespace).await?);
-            let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-            stream.write_all(request.as_bytes()).await?;
-            let line = stream.lines().next_line().await?.unwrap_or_default();
-            (line.split(' ').nth(1).is_some_and(|status| status.starts_with('2')), line)
+        Ready::Http(address, path, host) => {
+            let mut first = None;
+            // The path may belong to another virtual host than the load.
+            for host in host.iter().chain([&address.to_string()]) {
+                let mut stream = BufReader::new(connect(*address, namespace).await?);
+                let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
+                stream.write_all(request.as_bytes()).await?;
+                let line = stream.lines().next_line().await?.unwrap_or_default();
+                if line.split(' ').nth(1).is_some_and(|status| status.starts_with('2')) {
+                    return Ok(());
+                }
+                first.get_or_insert(line);
+            }
+            (false, first.unwrap_or_default())
         }
         Ready::Command(launch) => {
             let launch = Launch { namespace: namespace.map(str::to_owned), ..Launch::clone(launch) };

@@ -59,3 +59,27 @@ pub fn totals<'a>(counts: impl IntoIterator<Item = &'a StatusCount>) -> BTreeMap
     counts.into_iter().for_each(|one| *totals.entry(one.status).or_default() += one.count);
     totals
 }
+
+/// The remedy for a status with which servers refuse an unknown host or path.
+#[doc(hidden)]
+pub fn addressing_hint(status: u16) -> Option<&'static str> {
+    matches!(status, 400 | 404 | 421).then_some(
+        "request a path that exists, and set client.headers.Host to a name that the server accepts",
+    )
+}
+
+/// Points out a load that only got such refusals, even if its rules count them as successes.
+#[doc(hidden)]
+pub fn warning(counts: &[StatusCount]) -> Option<String> {
+    // A proxy adds its own errors during faults.
+    let totals = totals(counts.iter().filter(|one| !is_gateway_error(one.status)));
+    let hint = totals.keys().map(|status| addressing_hint(*status)).reduce(Option::and)??;
+    let statuses = Vec::from_iter(totals.keys().map(u16::to_string)).join(" or ");
+    Some(format!("the application only answered {statuses}: {hint}"))
+}
+
+/// Whether a proxy answers with this status when its upstream is down.
+#[doc(hidden)]
+pub fn is_gateway_error(status: u16) -> bool {
+    matches!(status, 502..=504)
+}

@@ -28,7 +28,11 @@ pub struct ServiceOutline {
     pub dependencies: usize,
     /// The TCP ports inside the container that `ports` names.
     pub published: Vec<u16>,
-    /// Those of `expose`, or else of `EXPOSE`.
+    /// The fixed ports of this machine that lead to them, by the port inside.
+    pub host_ports: BTreeMap<u16, u16>,
+    /// The name under which a reverse proxy serves it.
+    pub virtual_host: Option<String>,
+    /// The ports of `expose`, or else of `EXPOSE`.
     pub exposed: Vec<u16>,
     /// The command of its health check; empty without one.
     pub health_check: String,
@@ -151,6 +155,8 @@ fn outline(name: &str, service: &Value, mut image: Image, active: &[String]) -> 
         replicas: if has_address { scalar(replicas).parse().unwrap_or(1) } else { 0 },
         dependencies: entries(&service["depends_on"]).count(),
         published: tcp_ports(&service["ports"]),
+        host_ports: items(&service["ports"]).iter().filter_map(host_port).collect(),
+        virtual_host: virtual_host(service),
         exposed: if exposed.is_empty() { image.exposed } else { exposed },
         health_check: expand(&health_check, &image.variables),
     }
@@ -171,6 +177,42 @@ fn assignment(pair: &str) -> Option<(String, String)> {
 fn tcp_ports(list: &Value) -> Vec<u16> {
     let entries = items(list).iter().filter(|entry| matches!(text(&entry["protocol"]), "" | "tcp"));
     entries.filter_map(|entry| tcp_port(&scalar(entry.get("target").unwrap_or(entry)))).collect()
+}
+
+/// The port inside the container, and that of this machine.
+fn host_port(entry: &Value) -> Option<(u16, u16)> {
+    let inside = scalar(entry.get("target").unwrap_or(entry));
+    let outside = entry.get("published").map(scalar);
+    let outside = outside.as_deref().or_else(|| inside.rsplit(':').nth(1))?;
+    tcp_port(&inside).zip(tcp_port(outside)).filter(|(_, port)| *port != 0 && entry["protocol"] != "udp")
+}
+
+/// The first name without wildcards in its settings for Traefik, caddy-docker-proxy or nginx-proxy.
+fn virtual_host(service: &Value) -> Option<String> {
+    let tables = [&service["labels"], &service["deploy"]["labels"], &service["environment"]];
+    let mut settings = tables.into_iter().flat_map(|table| {
+        variables(table).chain(items(table).iter().filter_map(|pair| assignment(text(pair))))
+    });
+    settings.find_map(|(key, value)| {
+        let names = if key.starts_with("traefik.") && key.ends_with(".rule") {
+            value.split_once("Host(").or_else(|| value.split_once("Host:"))?.1.split([')', ';']).next()?
+        } else if key == "VIRTUAL_HOST"
+            || key.trim_end_matches(|c: char| c == '_' || c.is_ascii_digit()) == "caddy"
+        {
+            &value
+        } else {
+            return None;
+        };
+        let is_plain = |name: &&str| {
+            name.starts_with(char::is_alphanumeric)
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || ".-_:".contains(c))
+        };
+        names
+            .split(['`', '"', ',', ' '])
+            .filter_map(|name| name.rsplit("://").next())
+            .find(is_plain)
+            .map(str::to_owned)
+    })
 }
 
 /// The container's side of the short syntax; of a range, its start.
@@ -205,6 +247,22 @@ mod tests {
         let list = json!([80, "1:81", "[::1]:1:82/tcp", "1-2:83-84", "1-2/udp", { "target": 85, "published": "1" },
             { "target": 53, "protocol": "udp" }]);
         assert_eq!(tcp_ports(&list), [80, 81, 82, 83, 85]);
+        assert_eq!(
+            Vec::from_iter(items(&list).iter().filter_map(host_port)),
+            [(81, 1), (82, 1), (83, 1), (85, 1)]
+        );
+    }
+
+    #[test]
+    fn the_settings_for_a_proxy_name_the_host() {
+        for service in [
+            json!({ "labels": { "traefik.http.routers.a.rule": "PathPrefix(`/a`) && Host(`a.test`, `b.test`)" } }),
+            json!({ "labels": ["traefik.frontend.rule=Host:a.test;Path:/a"] }),
+            json!({ "labels": { "caddy.tls": "internal", "caddy_0": "http://a.test" } }),
+            json!({ "environment": { "VIRTUAL_HOST": "*.a.test,a.test" } }),
+        ] {
+            assert_eq!(virtual_host(&service).as_deref(), Some("a.test"), "{service}");
+        }
     }
 
     #[test]

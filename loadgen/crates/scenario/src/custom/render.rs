@@ -122,7 +122,11 @@ impl Custom {
             Probe::Port(name, path) => {
                 let port = placement.ports.iter().find(|(own, _)| own == name).map_or(0, |(_, port)| *port);
                 let address = SocketAddr::new(placement.direct, port);
-                path.clone().map_or(Ready::Port(address), |path| Ready::Http(address, path))
+                let host =
+                    self.client.http.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("host"));
+                // It may have placeholders that only a request has.
+                let host = host.and_then(|(_, value)| value.render(&context).ok());
+                path.clone().map_or(Ready::Port(address), |path| Ready::Http(address, path, host))
             }
         };
         Ok(NodeSpec {

@@ -351,6 +351,13 @@ impl CustomClient {
         Some(http.log_in(Turn::default(), node, Instant::now() + self.timeouts.setup).await)
     }
 
+    /// Sends a node the safe ones of these requests, or else `GET /` if it may. Returns a status that says that an
+    /// upstream is down.
+    #[doc(hidden)]
+    pub async fn gateway_error(&self, node: usize, names: &[&str], may_ask_root: bool) -> Option<u16> {
+        self.http()?.gateway_error(node, names, may_ask_root).await
+    }
+
     /// The figures of its HTTP requests.
     pub fn traffic(&self) -> (Vec<StatusCount>, Traffic) {
         self.http().map(|http| http.traffic()).unwrap_or_default()

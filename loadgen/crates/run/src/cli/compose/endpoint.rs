@@ -17,6 +17,8 @@ const STORES: &str = "db database postgres postgresql postgis pgvector timescale
 /// Those that speak HTTP, but are rarely what a project is about.
 const TOOLS: &str = "adminer pgadmin pgadmin4 phpmyadmin mongo-express redis-commander kafka-ui flower grafana prometheus \
     jaeger kibana elasticsearch opensearch meilisearch clickhouse-server etcd minio localstack keycloak mailhog mailpit";
+/// Those that route by the settings of other services.
+const PROXIES: &str = "traefik nginx-proxy caddy-docker-proxy";
 const APPLICATIONS: &str = "app api web backend server";
 
 /// A port that probably speaks HTTP.
@@ -38,6 +40,33 @@ impl Endpoint<'_> {
                 || ["-H", "-u", "-X", "-L", "--header", "--user"].iter().any(|flag| word.starts_with(flag))
         });
         !sends_more && self.path.as_ref().is_some_and(|path| path != "/")
+    }
+
+    /// The `Host` header that it gets from its developer. Frameworks such as Django refuse others.
+    pub(super) fn host(&self, services: &[ServiceOutline]) -> String {
+        let service = self.service;
+        let check = service.health_check.to_ascii_lowercase();
+        let mut header = words(&check)
+            .flat_map(|word| word.split('='))
+            .skip_while(|word| !word.starts_with("host:"))
+            .map(|word| word.trim_start_matches("host:"));
+        let checked = header.find(|word| !word.is_empty()).filter(|name| !name.contains(['$', '{']));
+        let routed = services.iter().filter(|other| is_among(service, PROXIES) && !is_among(other, PROXIES));
+        let routed = routed
+            .filter(|other| other.virtual_host.is_some())
+            .max_by_key(|other| (other.is_active, !is_among(other, TOOLS), is_among(other, APPLICATIONS)));
+        if let Some(name) = checked.or(routed.unwrap_or(service).virtual_host.as_deref()) {
+            return name.to_owned();
+        }
+        // Without a published port, only the name in its health check is known to work.
+        let published = service.host_ports.get(&self.port);
+        let is_checked = |name: &&str| published.is_none() && check.contains(&format!("//{name}"));
+        let name =
+            ["localhost", "127.0.0.1", &service.name].into_iter().find(is_checked).unwrap_or("localhost");
+        match (published.unwrap_or(&self.port), self.is_tls) {
+            (80, false) | (443, true) => name.to_owned(),
+            (port, _) => format!("{name}:{port}"),
+        }
     }
 
     fn rank(&self) -> (bool, bool, u8, bool, usize) {
@@ -123,6 +152,17 @@ mod tests {
             all.map(|at| format!("{}:{}{}", at.service.name, at.port, at.path.unwrap_or_default())),
         )
         .join(" ")
+    }
+
+    #[test]
+    fn the_host_is_the_one_that_the_developer_uses() {
+        let host = |services: &[ServiceOutline]| find(services)[0].host(services);
+        let published = ServiceOutline { host_ports: [(80, 81)].into(), ..service("a", "", &[80], "") };
+        assert_eq!(host(&[published]), "localhost:81");
+        assert_eq!(host(&[service("a", "", &[], "curl http://127.0.0.1:82/up")]), "127.0.0.1:82");
+        assert_eq!(host(&[service("a", "", &[], "curl -H 'Host: a.test' localhost/up")]), "a.test");
+        let routed = ServiceOutline { virtual_host: Some("b.test".to_owned()), ..service("b", "", &[], "") };
+        assert_eq!(host(&[service("a", "traefik:3", &[80], ""), routed]), "b.test");
     }
 
     #[test]

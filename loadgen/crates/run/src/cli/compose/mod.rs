@@ -44,7 +44,8 @@ pub(super) fn write(project: Option<&Path>, scenario: Option<&Path>) -> anyhow::
         )
     })?;
     let profiles = env::var("COMPOSE_PROFILES").ok();
-    let text = render(&relative(&file, &path)?, profiles, service, chosen);
+    let host = chosen.map_or_else(|| "localhost".to_owned(), |endpoint| endpoint.host(&services));
+    let text = render(&relative(&file, &path)?, profiles, service, chosen, &host);
     super::create(&path, &text).with_context(|| format!("{}: cannot be created", path.display()))?;
     console::print(&format!("{}\n", path.display()))?;
     explain(&endpoints);
@@ -99,7 +100,7 @@ fn explain(endpoints: &[Endpoint]) {
     };
     let (path, why) = match path {
         Some(path) => (path.as_str(), "as in its health check"),
-        None => ("/", "assuming that this port speaks HTTP"),
+        None => ("/", "assuming that it serves this; otherwise, edit client.http.probe"),
     };
     console::remark(format_args!("the load is GET {path} at {}:{port}, {why}", service.name));
     if !others.is_empty() {
@@ -120,6 +121,7 @@ fn render(
     profiles: Option<String>,
     service: &ServiceOutline,
     endpoint: Option<&Endpoint>,
+    host: &str,
 ) -> String {
     let path = endpoint.and_then(|endpoint| endpoint.path.as_deref()).unwrap_or("/");
     let is_tls = endpoint.is_some_and(|endpoint| endpoint.is_tls);
@@ -135,17 +137,20 @@ fn render(
     node.extend(profiles.map(|profiles| format!("env.COMPOSE_PROFILES = {}", Value::from(profiles))));
     if is_tls {
         node.push("\n[client]\ninsecure = true    # HTTPS, with any certificate.".to_owned());
+        let name = host.split(':').next().unwrap_or(host);
+        node.push(format!("server_name = {}", Value::from(name)));
     }
     let mut request = format!("request = {}", Value::from(format!("GET {path}")));
     if !expects_success {
-        request += "\n# Like 2xx, these show that the service is up.\n\
-                    responses = [{ status = [301, 302, 303, 307, 308, 400, 401, 403, 404, 405] }]";
+        request += "\n# These show that the path exists. If it gets 404, request another.\n\
+                    responses = [{ status = [200, 204, 301, 302, 303, 307, 308, 401, 405] }]";
     }
     format!(
         include_str!("scenario.txt"),
         file = Value::from(file),
         services = Value::from(vec![service.name.as_str(); service.replicas.min(MAX_NODES)]),
         node = node.join("\n"),
+        host = Value::from(host),
         request = request,
     )
 }
@@ -160,7 +165,7 @@ mod tests {
     fn a_scenario_is_valid_unless_it_has_a_line_to_edit() {
         let service = ServiceOutline { name: "a.b".to_owned(), replicas: 12, ..ServiceOutline::default() };
         let read = |endpoint: Option<&Endpoint>| {
-            let text = render("it's \"a\".yaml", Some("a,b".to_owned()), &service, endpoint);
+            let text = render("it's \"a\".yaml", Some("a,b".to_owned()), &service, endpoint, "localhost:81");
             ScenarioText::generated("s", text).scenario(&[]).map_err(|error| error.to_string())
         };
         for (is_tls, path) in [(false, None), (false, Some("/up")), (true, Some("/up"))] {

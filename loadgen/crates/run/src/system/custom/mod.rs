@@ -7,6 +7,7 @@ mod provenance;
 mod replicas;
 mod running;
 mod start;
+mod upstreams;
 
 use std::{
     fs,
@@ -17,7 +18,7 @@ use std::{
 
 use futures_util::future::LocalBoxFuture;
 use loadgen_cluster::DriverError;
-use loadgen_record::{Readback, problems::NodeProblem};
+use loadgen_record::{Readback, problems::NodeProblem, statuses};
 use loadgen_scenario::{
     Load, Scenario,
     custom::{Answer, Custom, ModelSpec, Route},
@@ -81,6 +82,7 @@ impl CustomSystem {
             let has_leader = |_: &Value| leaders.leader().is_some();
             self.until(&all, &Op::plain("status"), witness, has_leader).await?;
         }
+        self.wait_for_upstreams().await?;
         self.rules.set_up().await?;
         let Some(read) = standard::probe(workload.model) else { return Ok(()) };
         for node in self.asked() {
@@ -205,7 +207,12 @@ impl CustomSystem {
             ),
             (Answer::Ok, _) => format!("it has returned `{}`", shown(&answered.value.to_string())),
             _ => {
-                let hint = if answered.is_silent { "; does the client flush each line?" } else { "" };
+                let hint = answered
+                    .status
+                    .and_then(statuses::addressing_hint)
+                    .filter(|_| self.custom.client.named.is_some());
+                let hint = hint.or(answered.is_silent.then_some("does the client flush each line?"));
+                let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
                 format!("{}{hint}", answered.error.as_deref().unwrap_or("it has failed"))
             }
         };

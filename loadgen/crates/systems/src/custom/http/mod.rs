@@ -3,6 +3,7 @@
 mod body;
 mod cookies;
 mod form;
+mod gateway;
 mod origin;
 mod plan;
 mod response;
@@ -151,8 +152,14 @@ impl Http {
         };
         let hosts = nodes.iter().map(|(endpoint, _)| endpoint.address.0.trim_matches(['[', ']']).to_owned());
         let jars = jars(custom, &plans, hosts.collect())?;
-        let transport =
-            Transport::new(settings.clone(), custom.folder.clone(), dialer, jars, custom.secrets());
+        let transport = Transport::new(
+            settings.clone(),
+            custom.folder.clone(),
+            dialer,
+            jars,
+            custom.secrets(),
+            !custom.node.is_running(),
+        );
         let is_constant = |plan: &Plan| {
             let mut varying = OF_THE_REQUEST.into_iter().chain(settings.data.keys().map(String::as_str));
             !plan.sends_saved

@@ -161,6 +161,7 @@ impl Http {
                 if let Some(link) = link {
                     let url =
                         Url::parse(&format!("{}{prefix}/", origin.url())).and_then(|base| base.join(&link));
+                    let url = url.map(|url| self.transport.resolve_alias(url, &origin, &message));
                     match url.map_err(|error| error.to_string()).and_then(|url| self.transport.locate(&url)) {
                         Ok((other, target)) => (origin, message.target) = (Cow::Owned(other), target),
                         Err(error) => {

@@ -78,6 +78,8 @@ pub(super) struct Transport {
     origins: Mutex<HashMap<String, Arc<Origin>>>,
     memory: Memory,
     secrets: Secrets,
+    /// Whether the run has started the nodes. The name in `Host` then resolves to another copy of the system.
+    is_private: bool,
     pub(super) jars: Jars,
 }
 
@@ -88,6 +90,7 @@ impl Transport {
         dialer: Dialer,
         jars: Jars,
         secrets: Secrets,
+        is_private: bool,
     ) -> Self {
         Self {
             settings,
@@ -97,6 +100,7 @@ impl Transport {
             origins: Mutex::default(),
             memory: Memory::new(BUDGET),
             secrets,
+            is_private,
             jars,
         }
     }
@@ -124,6 +128,20 @@ impl Transport {
             origins.insert(url, origin.clone());
         }
         Ok(origin)
+    }
+
+    /// Gives the address of `node` to a URL that it has built from the `Host` header of this message.
+    pub(super) fn resolve_alias(&self, url: Url, node: &Origin, message: &Message) -> Url {
+        let host = message.headers.get(HOST).and_then(|host| host.to_str().ok()).filter(|_| self.is_private);
+        let resolved = host.and_then(|host| {
+            let alias = Url::parse(&format!("{}://{host}", url.scheme())).ok()?;
+            let own = Url::parse(&format!("{}{}", node.url(), &url[Position::BeforePath..])).ok()?;
+            // nginx replaces the port by the one at which it listens.
+            let has_port =
+                [&alias, &own].iter().any(|one| one.port_or_known_default() == url.port_or_known_default());
+            (has_port && url.host() == alias.host()).then_some(own)
+        });
+        resolved.unwrap_or(url)
     }
 
     /// The server of a URL, and its path and query.
@@ -208,6 +226,7 @@ impl Transport {
             let Some(location) = reply.location() else { break };
             let invalid = |error: String| format!("cannot follow the redirect to {location}: {error}");
             let next = url.join(&location).map_err(|error| invalid(error.to_string()))?;
+            let next = self.resolve_alias(next, first, &message);
             let (origin, target) = self.locate(&next).map_err(invalid)?;
             if next.origin() != url.origin() {
                 let secret =
