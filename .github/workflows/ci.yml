@@ -22,8 +22,17 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --component clippy,rustfmt
+      # A checkout has new file times, so only the builds of dependencies are reused.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cargo/registry
+            target
+          key: ci-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.cargo/config.toml', '.ci/run') }}
       # Tests with network namespaces need root.
       - run: sudo --preserve-env env "HOME=$HOME" "PATH=$PATH" .ci/run
+      - name: Let the cache read what root has built
+        run: sudo chown --recursive "$(id -u)" target ~/.cargo
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest

@@ -1,4 +1,4 @@
-# Compares a pull request with the version that it is based on. Copy this file to .github/workflows/.
+# Compares a pull request with the version that it is based on.
 # docs/testing/regression.md explains the comparison.
 name: regression
 on:
@@ -10,6 +10,9 @@ permissions:
 concurrency:
   group: regression-${{ github.ref }}
   cancel-in-progress: true
+env:
+  # A cached base must come from the same compiler as the head.
+  RUSTUP_TOOLCHAIN: "1.95"
 jobs:
   # A pull request can read the caches of its base branch, but not those of other pull requests.
   cache:
@@ -18,12 +21,14 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN"
       - uses: actions/cache@v4
         with:
-          path: target/regress
-          key: regress-${{ github.sha }}
-          restore-keys: regress-
+          path: |
+            ~/.cargo/registry
+            target
+          key: regress-${{ env.RUSTUP_TOOLCHAIN }}-${{ github.sha }}
+          restore-keys: regress-${{ env.RUSTUP_TOOLCHAIN }}-
       - name: Build the base of later pull requests
         run: |
           # The executables of earlier commits would pile up.
@@ -39,12 +44,14 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN"
       - uses: actions/cache/restore@v4
         with:
-          path: target/regress
-          key: regress-${{ github.event.pull_request.base.sha }}
-          restore-keys: regress-
+          path: |
+            ~/.cargo/registry
+            target
+          key: regress-${{ env.RUSTUP_TOOLCHAIN }}-${{ github.event.pull_request.base.sha }}
+          restore-keys: regress-${{ env.RUSTUP_TOOLCHAIN }}-
       - name: Compare with the merge base
         run: |
           base=$(git merge-base "origin/$GITHUB_BASE_REF" HEAD)
