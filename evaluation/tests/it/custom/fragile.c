@@ -1,6 +1,7 @@
 /* fragile [DATABASE]: answers HTTP on port 8080, and as PID 1 ignores SIGTERM. It exits if it cannot connect to the
    database's address, when that connection ends, and after $REQUESTS requests. With $ONCE, it only starts once.
-   With $JOB or the argument "-", it completes at once. */
+   With the argument "-", it completes at once, and with $JOB after $DELAY seconds. A server also listens only after
+   that delay. The argument "?" asks whether it does. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -19,7 +20,12 @@ static int listen_at(int port) {
 int main(int count, char **words) {
     int database = -1, left = getenv("REQUESTS") ? atoi(getenv("REQUESTS")) : -1;
     if (count > 1 && *words[1] == '-') return 0;
+    if (count > 1 && *words[1] == '?') {
+        struct sockaddr_in own = {AF_INET, htons(5432), {htonl(INADDR_LOOPBACK)}};
+        return connect(socket(AF_INET, SOCK_STREAM, 0), (void *)&own, sizeof own) != 0;
+    }
     dprintf(1, "start\n");
+    if (getenv("DELAY")) sleep(atoi(getenv("DELAY")));
     if (getenv("JOB")) return 0;
     if (getenv("ONCE") && open("/started", O_CREAT | O_EXCL, 0600) < 0) return 2;
     if (count > 1) {

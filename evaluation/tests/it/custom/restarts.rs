@@ -106,3 +106,35 @@ fn pauses_heal_although_checks_and_health_checks_keep_starting() {
         assert_eq!(events.lines().filter(|line| line.starts_with("heal,")).count(), pauses.len());
     });
 }
+
+#[test]
+fn neither_a_start_nor_a_heal_waits_for_the_interval_of_a_health_check() {
+    let services = "db: { environment: [DELAY=1], healthcheck: &check { test: [CMD, /fragile, '?'], interval: 1h } }, \
+                    app: &after { depends_on: { db: { condition: service_healthy } } }, \
+                    worker: { <<: *after, healthcheck: *check }";
+    let options = ["--duration=3s", "--fault=kill:worker@1s+200ms", "--set=node.compose_timeout='2m'"];
+    run(services, &options, |run| {
+        assert_eq!([starts(run.exits(0), "n1"), starts(run, "worker")], [1, 2]);
+    });
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_project_that_relies_on_the_interval_of_a_health_check_still_starts() {
+    let services = "db: { environment: [DELAY=5], healthcheck: { test: [CMD, /fragile, '-'], interval: 7s } }, \
+                    worker: { restart: 'no', depends_on: { db: { condition: service_healthy } } }";
+    run(services, &["--duration=3s", "--fault=kill:worker@1s+200ms"], |run| {
+        assert_eq!(starts(run.exits(0), "worker"), 2);
+    });
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
+fn a_job_that_completes_during_a_fault_does_not_run_again() {
+    let services = "job: { environment: [DELAY=15], stop_grace_period: 1m }";
+    run(services, &["--duration=22s", "--fault=stop:job@1s+1s", "--fault=partition:job@500ms+18s"], |run| {
+        let events = fs::read_to_string(run.folder.join("events.csv")).unwrap();
+        assert_eq!(events.lines().filter(|line| line.starts_with("heal,")).count(), 2, "{events}");
+        assert_eq!(starts(run, "job"), 1);
+    });
+}

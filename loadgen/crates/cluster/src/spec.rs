@@ -129,6 +129,8 @@ pub struct DriverOptions {
     pub faulty_disks: bool,
     /// The other Compose services whose volumes are.
     pub faulty_services: Vec<String>,
+    /// Whether a Compose service whose data faults cannot change is skipped, and not refused.
+    pub skips_unfit_members: bool,
     /// Whether a fault will remove the data of a node.
     pub wipes: bool,
     /// The folder in which each member gets one for its [assertions](crate::sdk), if these are collected.
@@ -149,6 +151,7 @@ impl DriverOptions {
             assertions: None,
             faulty_disks: false,
             faulty_services: Vec::new(),
+            skips_unfit_members: false,
             retention,
         }
     }

@@ -127,6 +127,9 @@ impl Cluster for ContainerCluster {
             if self.is_self_contained {
                 return Some(1);
             }
+            if let count @ 1.. = container.pids().await.len() {
+                return Some(count);
+            }
             Some(engine.docker.top_processes(name, None).await.ok()?.processes?.len())
         })
     }
@@ -160,7 +163,13 @@ impl Cluster for ContainerCluster {
     }
 
     fn reap(&self, node: NodeId) -> BoxFuture<'_, Option<String>> {
-        Box::pin(async move { Some(self.container(node).ok()?.reap().await?.1) })
+        Box::pin(async move {
+            let container = self.container(node).ok()?;
+            let (_, evidence) = container.reap().await?;
+            // The fault that asks takes this exit for its own effect.
+            container.is_interrupted.store(true, Ordering::SeqCst);
+            Some(evidence)
+        })
     }
 
     fn supervision(&self) -> Option<&dyn Supervision> {

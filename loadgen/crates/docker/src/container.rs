@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{ErrorKind, Write as _},
+    io::ErrorKind,
     net::SocketAddr,
     path::PathBuf,
     sync::{
@@ -38,8 +38,10 @@ use crate::{
     definition::{PERIOD, quota},
     engine::{Engine, has_exited, how_it_ended},
     error::failed,
+    health::Health,
     order::Order,
     policy::Policy,
+    process,
 };
 
 /// The signal that ends a node as a power cut would.
@@ -82,6 +84,12 @@ pub(crate) struct Container {
     pub(crate) is_supervised: AtomicBool,
     /// Whether it runs test commands, and so takes no faults.
     pub(crate) is_exempt: AtomicBool,
+    /// Whether its health check has not passed even before the first fault.
+    pub(crate) ignores_health: AtomicBool,
+    /// Whether a fault may have made it exit with 0 since its last start.
+    pub(crate) is_interrupted: AtomicBool,
+    /// Its first process and its ID, when it was last seen running.
+    last_seen: Mutex<Option<(i64, String)>>,
     /// While it is throttled, its own CPU limit: `NanoCpus`, period and quota.
     own_cpus: Mutex<Option<[i64; 3]>>,
     /// How much of the log file is from the containers that it has replaced.
@@ -112,6 +120,9 @@ impl Container {
             policy: Mutex::default(),
             is_supervised: AtomicBool::default(),
             is_exempt: AtomicBool::default(),
+            ignores_health: AtomicBool::default(),
+            is_interrupted: AtomicBool::default(),
+            last_seen: Mutex::default(),
             own_cpus: Mutex::default(),
             earlier_log_bytes: AtomicU64::default(),
         })
@@ -138,12 +149,17 @@ impl Container {
         Ok(self.engine.state(&self.name).await?.and_then(|state| state.pid).filter(|pid| *pid > 0))
     }
 
+    pub(crate) fn health(&self, is_first_start: bool) -> Health<'_> {
+        Health { engine: &self.engine, container: &self.name, order: &self.order, is_first_start }
+    }
+
     pub(crate) async fn start(&self) -> Result<(), DriverError> {
         self.engine
             .docker
             .start_container(&self.name, None)
             .await
             .map_err(failed(format!("start {}", self.name)))?;
+        self.is_interrupted.store(false, Ordering::SeqCst);
         if self.clock.is_wrong() { self.attach_clock().await } else { Ok(()) }
     }
 
@@ -164,6 +180,8 @@ impl Container {
         };
         *should_run = false;
         let is_killed = signal == KILL;
+        let is_ignored = signal == "SIGTERM" && pid.is_some_and(process::ignores_sigterm);
+        self.is_interrupted.store(!is_killed && !is_ignored, Ordering::SeqCst);
         let engine = self.engine.clone();
         let name = self.name.clone();
         let noticed = tokio::spawn(async move {
@@ -269,6 +287,15 @@ impl Container {
             && state.exit_code == Some(0)
     }
 
+    /// Whether it has completed by itself, and for good.
+    pub(crate) async fn is_finished_job(&self) -> Result<bool, DriverError> {
+        let repeats = self.policy.lock().as_ref().is_some_and(Policy::repeats);
+        if self.id < FIRST_SERVICE || repeats || self.is_interrupted.load(Ordering::SeqCst) {
+            return Ok(false);
+        }
+        Ok(self.engine.state(&self.name).await?.is_some_and(|state| self.has_completed(&state)))
+    }
+
     /// Whether an action has failed because the container has exited, which the engine may not know yet.
     pub(crate) async fn is_exiting(&self) -> Result<bool, DriverError> {
         let deadline = Instant::now() + NOTICE_TIMEOUT;
@@ -292,8 +319,16 @@ impl Container {
     /// If it has exited by itself, accepts that it is down, and returns how it ended.
     pub(crate) async fn reap(&self) -> Option<(ContainerState, String)> {
         let mut should_run = self.should_run.lock().await;
-        let state = self.engine.state(&self.name).await.ok()??;
-        if !*should_run || state.running == Some(true) {
+        // This is polled all the time, and asking the engine costs far more.
+        if !*should_run
+            || self.last_seen.lock().as_ref().is_some_and(|(pid, id)| process::is_inside(*pid, id))
+        {
+            return None;
+        }
+        let found = self.inspect().await.ok()?;
+        let state = found.state?;
+        if state.running == Some(true) {
+            *self.last_seen.lock() = state.pid.zip(found.id);
             return None;
         }
         *should_run = false;
@@ -303,7 +338,7 @@ impl Container {
 
     /// The end of its log, for an error.
     pub(crate) async fn log_tail(&self) -> Explanation {
-        let log = self.engine.log(&self.name).await.unwrap_or_default();
+        let log = self.engine.log_tail(&self.name, TAIL_LINES).await.unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<_> = log.lines().collect();
         if lines.is_empty() {
@@ -319,15 +354,8 @@ impl Container {
         if matches!(status, None | Some(ContainerStateStatusEnum::REMOVING)) {
             return Ok(0);
         }
-        let (log, sizes) = crate::save::timed_log(&self.engine, &self.name).await?;
-        let path = self.folder.join("log.txt");
-        let mut file = fs::File::options().create(true).append(true).open(&path).map_err(at_path(&path))?;
         let earlier = self.earlier_log_bytes.load(Ordering::SeqCst);
-        let truncated = file.set_len(earlier);
-        truncated.and_then(|()| file.write_all(&log)).map_err(at_path(&path))?;
-        let sizes = sizes.into_iter().map(|(size, time)| (earlier + size, time));
-        loadgen_drivers::log_times::append(&path, sizes).map_err(at_path(&path))?;
-        Ok(log.len() as u64)
+        crate::save::log(&self.engine, &self.name, &self.folder.join("log.txt"), earlier).await
     }
 
     /// Removes it, so that another one can take its name. Its log and its volume stay.

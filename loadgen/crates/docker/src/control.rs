@@ -1,8 +1,8 @@
 //! Disturbs containers, the links between them, and their disks.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
-use bollard::models::{ContainerStateStatusEnum, HealthStatusEnum};
+use bollard::models::ContainerStateStatusEnum;
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
     DiskControl, DriverError, DriverFuture, FIRST_SERVICE, LinkControl, NodeControl, ProgramControl,
@@ -23,13 +23,12 @@ use crate::{
     disk,
     engine::how_it_ended,
     error::failed,
+    health::Outcome,
     network::probe,
 };
 
 /// The pause between probes of a node that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// The pause between requests for the health of a service.
-const HEALTH_INTERVAL: Duration = Duration::from_millis(100);
 /// Compose's default for `stop_grace_period`.
 const STOP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -60,8 +59,8 @@ impl ContainerCluster {
             self.wait_until_healthy(container).await?;
         }
         self.fabric.iter().for_each(|fabric| fabric.mark_ready(container.id));
-        if let Some(disks) = self.resources.disks() {
-            disks.watch(container.id, container.pids().await).await;
+        if let Some(storage) = self.resources.storage.get().filter(|storage| storage.has(container.id)) {
+            storage.disks.watch(container.id, container.pids().await).await;
         }
         Ok(())
     }
@@ -72,7 +71,8 @@ impl ContainerCluster {
             Some(kernel) => kernel.start(container).await?,
             None => container.start().await?,
         }
-        if self.resources.project.is_none() {
+        let index = self.resources.containers.iter().position(|other| other.id == container.id);
+        if self.resources.project.as_ref().and_then(|project| project.sidecar(index?)).is_none() {
             return Ok(());
         }
         let shared = container.inspect().await?.id.map(|id| format!("container:{id}"));
@@ -92,27 +92,15 @@ impl ContainerCluster {
     /// Waits until a service that is not a node runs, and passes its health check if it has one.
     async fn wait_until_healthy(&self, service: &Container) -> Result<(), DriverError> {
         let limit = self.spec(&self.nodes()[0])?.ready_timeout;
-        let began = Instant::now();
-        let why = loop {
-            let state = service.inspect().await?.state.unwrap_or_default();
-            if service.has_completed(&state) {
-                return Ok(());
-            }
-            if state.running != Some(true) {
-                break how_it_ended(&state);
-            }
-            let health = state.health.and_then(|health| health.status);
-            let is_pending = matches!(health, Some(HealthStatusEnum::STARTING | HealthStatusEnum::UNHEALTHY));
-            if !is_pending && state.restarting != Some(true) {
-                return Ok(());
-            }
-            if began.elapsed() > limit {
-                break format!(
-                    "it is not healthy after {limit:?}; if it needs longer, raise node.ready.timeout"
-                );
-            }
-            sleep(HEALTH_INTERVAL).await;
-        };
+        let is_ignored = service.ignores_health.load(Ordering::SeqCst);
+        let why =
+            match service.health(false).wait(Some(if is_ignored { Duration::ZERO } else { limit })).await? {
+                Outcome::Exited(state) if !service.has_completed(&state) => how_it_ended(&state),
+                Outcome::Unhealthy if !is_ignored => {
+                    format!("it is not healthy after {limit:?}; if it needs longer, raise node.ready.timeout")
+                }
+                _ => return Ok(()),
+            };
         let reason = service.log_tail().await.after(&why);
         Err(LocalError::ServiceStart { node: service.id, name: service.label(), reason }.into())
     }
@@ -178,9 +166,12 @@ impl ContainerCluster {
         }
     }
 
-    /// Accepts the failure of an action on a container that has exited, if that exit is left to the run.
+    /// Accepts the failure of an action on a container that has exited, if it is a job or that exit is left to the run.
     async fn excuse(&self, id: NodeId, result: Result<(), DriverError>) -> Result<(), DriverError> {
         let container = self.container(id)?;
+        if result.is_err() && container.is_finished_job().await? {
+            return Ok(());
+        }
         if result.is_err() && self.resources.excuses(container) {
             let _settled = container.should_run.lock().await;
             if container.is_exiting().await? {
@@ -195,6 +186,7 @@ impl ContainerCluster {
         let container = self.container(id)?;
         let ended = container.end_with(signal.to_owned(), limit).await;
         let Err(error) = ended else { return ended };
+        container.is_interrupted.store(false, Ordering::SeqCst);
         self.excuse(id, Err(error)).await?;
         *container.should_run.lock().await = false;
         Ok(true)
@@ -248,6 +240,11 @@ impl NodeControl for ContainerCluster {
             let mut should_run = container.should_run.lock().await;
             if *should_run && container.engine.is_up(&container.name).await? {
                 return Ok(());
+            }
+            // A server may also exit with 0 because its disk fails.
+            let follows_disk_error = self.resources.disks().is_some_and(|disks| disks.excuses(id));
+            if !follows_disk_error && container.is_finished_job().await? {
+                return self.set_silent(container, false).await;
             }
             if let Some(policy) = container.policy.lock().as_mut() {
                 policy.reset();

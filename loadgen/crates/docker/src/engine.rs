@@ -164,9 +164,10 @@ impl Engine {
         }
     }
 
-    /// Everything that a container has written to standard output and standard error.
-    pub(crate) async fn log(&self, container: &str) -> Result<Vec<u8>, DriverError> {
-        self.logs_of(container, LogsOptionsBuilder::default().stdout(true).stderr(true).build()).await
+    /// The last lines that a container has written to standard output and standard error.
+    pub(crate) async fn log_tail(&self, container: &str, lines: usize) -> Result<Vec<u8>, DriverError> {
+        let last = LogsOptionsBuilder::default().stdout(true).stderr(true).tail(&lines.to_string());
+        self.logs_of(container, last.build()).await
     }
 
     /// The standard error of a container.

@@ -25,7 +25,7 @@ use tokio::{
 };
 use veil_types::NodeId;
 
-use crate::{cluster::ContainerCluster, container::Container, engine::Engine, error::failed};
+use crate::{cluster::ContainerCluster, container::Container, engine::Engine, error::failed, order::Order};
 
 /// The pause between requests for the state of an exec.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -52,9 +52,14 @@ fn marker(invocation: u64) -> String {
 }
 
 /// Starts an exec in its turn. Returns its ID and its streams.
-async fn start(container: &Container, config: ExecConfig) -> Result<(String, StartExecResults), Error> {
-    let turn = container.order.command().await;
-    let (engine, name) = (container.engine.clone(), container.name.clone());
+async fn start(
+    engine: &Engine,
+    name: &str,
+    order: &Order,
+    config: ExecConfig,
+) -> Result<(String, StartExecResults), Error> {
+    let turn = order.command().await;
+    let (engine, name) = (engine.clone(), name.to_owned());
     let id = engine.docker.create_exec(&name, config).await?.id;
     let (sender, started) = oneshot::channel();
     // The engine responds before the process runs, and goes on if the caller gives up. So a task holds the turn.
@@ -81,6 +86,31 @@ async fn until_started(engine: &Engine, container: &str, id: &str) {
     }
 }
 
+async fn exit_code(engine: &Engine, id: &str) -> Result<i64, Error> {
+    loop {
+        let state = engine.docker.inspect_exec(id).await?;
+        if let (Some(false), Some(code)) = (state.running, state.exit_code) {
+            return Ok(code);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Whether a command can be run in a container, and exits with 0.
+pub(crate) async fn succeeds(engine: &Engine, name: &str, order: &Order, words: Vec<String>) -> bool {
+    let config = ExecConfig {
+        cmd: Some(words),
+        attach_stdout: Some(true),
+        attach_stderr: Some(true),
+        ..ExecConfig::default()
+    };
+    let Ok((id, started)) = start(engine, name, order, config).await else { return false };
+    if let StartExecResults::Attached { mut output, .. } = started {
+        while let Some(Ok(_)) = output.next().await {}
+    }
+    matches!(exit_code(engine, &id).await, Ok(0))
+}
+
 impl Exec for ContainerCluster {
     fn hosts(&self) -> Vec<Host> {
         let project = self.resources.project.iter();
@@ -95,7 +125,7 @@ impl Exec for ContainerCluster {
 
     fn run<'a>(&'a self, host: NodeId, command: Invocation<'a>, sink: Sink<'a>) -> DriverFuture<'a, i32> {
         Box::pin(async move {
-            let container @ Container { engine, .. } = self.container(host)?;
+            let container @ Container { engine, name, order, .. } = self.container(host)?;
             let what = || failed(format!("run a command in {}", container.label()));
             let mut env = Vec::from_iter(command.env.iter().map(|(name, value)| format!("{name}={value}")));
             env.push(marker(command.id));
@@ -107,7 +137,7 @@ impl Exec for ContainerCluster {
                 attach_stderr: Some(true),
                 ..ExecConfig::default()
             };
-            let (id, started) = start(container, config).await.map_err(what())?;
+            let (id, started) = start(engine, name, order, config).await.map_err(what())?;
             if let StartExecResults::Attached { mut output, mut input } = started {
                 let writing = async {
                     // A command need not read its input.
@@ -130,13 +160,7 @@ impl Exec for ContainerCluster {
                     () = writing => {}
                 }
             }
-            loop {
-                let state = engine.docker.inspect_exec(&id).await.map_err(what())?;
-                if let (Some(false), Some(code)) = (state.running, state.exit_code) {
-                    return i32::try_from(code).map_err(DriverError::new);
-                }
-                sleep(POLL_INTERVAL).await;
-            }
+            i32::try_from(exit_code(engine, &id).await.map_err(what())?).map_err(DriverError::new)
         })
     }
 

@@ -29,6 +29,11 @@ impl Policy {
         *self = Self::new(self.rule.clone());
     }
 
+    /// Whether it also restarts a container that has exited with 0.
+    pub(crate) fn repeats(&self) -> bool {
+        matches!(self.rule.name, Some(Name::ALWAYS | Name::UNLESS_STOPPED))
+    }
+
     /// Counts the exit of a container that has run for this long.
     pub(crate) fn on_exit(&mut self, is_success: bool, age: Duration) -> Restart {
         let limit = self.rule.maximum_retry_count.filter(|limit| *limit > 0);

@@ -11,24 +11,31 @@ use crate::{engine::Engine, error::failed};
 /// Volumes are copied before the verdict is known, so passing runs pay for it too. These limits bound that cost.
 const MAX_HELD_BYTES: usize = 512 << 20;
 const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
+/// How many lines of a log are in memory at a time.
+const LOG_BATCH: usize = 4096;
 
-/// The log of a container, and its size after each line, with the time at which the engine got that line.
-pub(crate) async fn timed_log(
-    engine: &Engine,
-    name: &str,
-) -> Result<(Vec<u8>, Vec<(u64, String)>), DriverError> {
+/// Saves the log of a container after the first `earlier` bytes of a file, with the times of its lines. Returns its size.
+pub(crate) async fn log(engine: &Engine, name: &str, path: &Path, earlier: u64) -> Result<u64, DriverError> {
     let options = LogsOptionsBuilder::default().stdout(true).stderr(true).timestamps(true).build();
-    let mut lines = engine.docker.logs(name, Some(options));
-    let mut log = Vec::new();
-    let mut sizes = Vec::new();
-    while let Some(line) = lines.next().await {
-        let line = line.map_err(failed(format!("read the log of {name}")))?.into_bytes();
-        let mut parts = line.splitn(2, |byte| *byte == b' ');
-        let time = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
-        log.extend_from_slice(parts.next().unwrap_or_default());
-        sizes.push((log.len() as u64, time));
+    let mut batches = engine.docker.logs(name, Some(options)).chunks(LOG_BATCH);
+    let mut file = fs::File::options().create(true).append(true).open(path).map_err(at_path(path))?;
+    file.set_len(earlier).map_err(at_path(path))?;
+    let mut saved = 0;
+    while let Some(lines) = batches.next().await {
+        let mut log = Vec::new();
+        let mut sizes = Vec::new();
+        for line in lines {
+            let line = line.map_err(failed(format!("read the log of {name}")))?.into_bytes();
+            let mut parts = line.splitn(2, |byte| *byte == b' ');
+            let time = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
+            log.extend_from_slice(parts.next().unwrap_or_default());
+            sizes.push((earlier + saved + log.len() as u64, time));
+        }
+        file.write_all(&log).map_err(at_path(path))?;
+        loadgen_drivers::log_times::append(path, sizes).map_err(at_path(path))?;
+        saved += log.len() as u64;
     }
-    Ok((log, sizes))
+    Ok(saved)
 }
 
 /// Saves the volumes of a container in its folder until the verdict is known, unless that costs too much.

@@ -4,12 +4,12 @@ use std::{
     collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     path::Path,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 
 use futures_util::future::{join_all, try_join_all};
 use loadgen_cluster::{
-    Cluster as _, Containers, DriverError, FIRST_SERVICE, NodeControl as _,
+    Containers, DriverError, FIRST_SERVICE, NodeControl as _,
     compose::ComposeOptions,
     spec::{Blueprint, DriverOptions, Layout, Placement, Runtime},
 };
@@ -18,7 +18,7 @@ use loadgen_drivers::fabric::Fabric;
 use crate::{
     Boxed,
     cluster::ContainerCluster,
-    compose::Project,
+    compose::{Pace, Project},
     container::Container,
     definition::{DATA, FILES},
     factory::Factory,
@@ -58,22 +58,65 @@ impl ContainerCluster {
         blueprint: Arc<dyn Blueprint>,
     ) -> Boxed<'static, Self> {
         Box::pin(async move {
-            let mut cluster = Self::place(options, origin, blueprint).await?;
-            cluster.prepare_replacements().await?;
-            if let Some(factory) = &cluster.factory {
-                cluster.create_nodes(factory).await?;
+            let pace = Pace::default();
+            let has_hurried = || pace.has_hurried.load(Ordering::SeqCst);
+            match Self::place(options.clone(), origin.clone(), blueprint.clone(), &pace).await {
+                Ok(mut cluster) => match cluster.bring_up().await {
+                    _ if has_hurried() && cluster.has_failed_service().await => cluster.discard().await,
+                    started => return started.map(|()| cluster),
+                },
+                Err(_) if has_hurried() => {}
+                Err(error) => return Err(error),
             }
-            let image = cluster.nodes()[0].inspect().await?.image.unwrap_or_default();
-            let found = cluster.resources.engines[0].docker.inspect_image(&image).await;
-            cluster.description.image_bytes =
-                found.ok().and_then(|image| image.size).unwrap_or(0).unsigned_abs();
-            cluster.description.image = image;
-            cluster.start_nodes().await?;
-            if let Some(kernel) = &cluster.kernel {
-                kernel.open().await?;
-            }
+            // A check may pass before its service is of use, which the interval hides from the project's developers.
+            loadgen_console::remark(
+                "a service has failed; starting again, with health checks at their own intervals",
+            );
+            let mut cluster =
+                Self::place(options, origin, blueprint, &Pace { is_patient: true, ..pace }).await?;
+            cluster.bring_up().await?;
             Ok(cluster)
         })
+    }
+
+    async fn bring_up(&mut self) -> Result<(), DriverError> {
+        self.prepare_replacements().await?;
+        if let Some(factory) = &self.factory {
+            self.create_nodes(factory).await?;
+        }
+        let image = self.nodes()[0].inspect().await?.image.unwrap_or_default();
+        let found = self.resources.engines[0].docker.inspect_image(&image).await;
+        self.description.image_bytes = found.ok().and_then(|image| image.size).unwrap_or(0).unsigned_abs();
+        self.description.image = image;
+        self.start_nodes().await?;
+        self.settle().await?;
+        if let Some(kernel) = &self.kernel {
+            kernel.open().await?;
+        }
+        Ok(())
+    }
+
+    async fn has_failed_service(&self) -> bool {
+        for container in &self.resources.containers {
+            let state = container.inspect().await.unwrap_or_default().state.unwrap_or_default();
+            if state.running == Some(false) && !container.has_completed(&state) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Removes a start that does not count, with the logs and assertions of its containers.
+    async fn discard(self) {
+        self.resources.remove().await;
+        for container in &self.resources.containers {
+            let assertions =
+                self.resources.options.assertions.as_ref().map(|root| root.join(container.label()));
+            for folder in assertions.iter().chain([&container.folder]) {
+                // Files of other users may stay.
+                let _ = std::fs::remove_dir_all(folder);
+            }
+        }
     }
 
     /// Gives each node its addresses, and prepares the links.
@@ -81,6 +124,7 @@ impl ContainerCluster {
         options: DriverOptions,
         origin: Origin,
         blueprint: Arc<dyn Blueprint>,
+        pace: &Pace,
     ) -> Result<Self, DriverError> {
         let layout = blueprint.layout();
         if layout.nodes.is_empty() {
@@ -94,7 +138,7 @@ impl ContainerCluster {
         let run = if is_compose { run.to_lowercase() } else { run };
         let mut resources = Resources::open(options, run).await?;
         let Topology { mut placements, endpoints, subnets, outside } = match &origin {
-            Origin::Compose(compose) => from_compose(&mut resources, compose, &layout).await?,
+            Origin::Compose(compose) => from_compose(&mut resources, compose, &layout, pace).await?,
             _ => from_layout(&mut resources, &layout, method).await?,
         };
         for placement in &mut placements {
@@ -189,12 +233,6 @@ impl ContainerCluster {
         for group in groups {
             try_join_all(group).await?;
         }
-        // A service has to finish its set-up before its disk can fail.
-        for (id, _) in self.services() {
-            if self.resources.storage.get().is_some_and(|storage| storage.has(id)) {
-                self.wait_until_started(self.container(id)?).await?;
-            }
-        }
         Ok(())
     }
 }
@@ -252,10 +290,12 @@ async fn from_compose(
     resources: &mut Resources,
     compose: &ComposeOptions,
     layout: &Layout,
+    pace: &Pace,
 ) -> Result<Topology, DriverError> {
     let engine = &resources.engines[0];
     let ids: Vec<_> = layout.nodes.iter().map(|(id, _)| *id).collect();
-    let (project, storage) = Project::up(engine, compose, &resources.options, &resources.run, &ids).await?;
+    let (project, storage) =
+        Project::up(engine, compose, &resources.options, &resources.run, &ids, pace).await?;
     resources.storage = storage.map(Into::into).unwrap_or_default();
     let project = &*resources.project.insert(project);
     if project.nodes.len() != layout.nodes.len() {

@@ -21,7 +21,7 @@ pub const DEFAULT_FILES: [&str; 4] =
 pub(super) struct Cli<'a> {
     program: &'static [&'static str],
     /// Whether it is Compose 1.
-    is_legacy: bool,
+    pub(super) is_legacy: bool,
     options: &'a ComposeOptions,
     engine: &'a Engine,
     project: &'a str,

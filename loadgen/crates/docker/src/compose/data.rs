@@ -15,7 +15,6 @@ use loadgen_cluster::{
 use veil_types::NodeId;
 
 use super::{
-    cli::Cli,
     config::entries,
     plan::{Plan, external_name},
     store,
@@ -46,11 +45,10 @@ enum Refusal {
 /// The folders of containers, by their IDs.
 pub(super) type Data = BTreeMap<NodeId, Vec<PathBuf>>;
 
-/// Creates the containers if faults will change their data, finds its folders, and mounts the faulty disks. `store` has
+/// Finds the folders of the created containers whose data faults will change, and mounts the faulty disks. `store` has
 /// the run's copies of the user's data, and `ids` are those of the nodes.
 pub(super) async fn prepare(
     engine: &Engine,
-    cli: &Cli<'_>,
     plan: &Plan,
     store: &Path,
     options: &DriverOptions,
@@ -69,13 +67,23 @@ pub(super) async fn prepare(
     if targets.is_empty() {
         return Ok((data, None));
     }
-    cli.apply(&plan.config, &["up", "--no-start", "--no-build"]).await?;
     let mounts = writers(engine, plan).await?;
     let mut faulty = Vec::new();
-    for (id, target, is_faulty) in targets {
+    let has_disk = |name| of_service(name, &mounts, plan, store, true).is_ok();
+    let nodes_are_optional =
+        options.skips_unfit_members || plan.nodes.iter().any(|node| has_disk(&node.name));
+    for (id, target, is_wanted) in targets {
         let name = &target.name;
-        // The run learns of this from `missing_parts`, and refuses a fault that needs this member.
-        let Ok(folders) = of_service(name, &mounts, plan, store, false) else { continue };
+        // Disk faults choose among the nodes that have a disk.
+        let is_faulty = is_wanted && (id >= FIRST_SERVICE || !nodes_are_optional || has_disk(name));
+        if !is_faulty && !options.wipes {
+            continue;
+        }
+        let folders = match of_service(name, &mounts, plan, store, is_faulty) {
+            Ok(folders) => folders,
+            Err(_) if options.skips_unfit_members => continue,
+            Err(refusal) => return Err(DriverError::new(format!("the service {name}: {refusal}"))),
+        };
         if !folders.is_empty() {
             fs::read_dir(store).map_err(|error| DriverError::new(format!(
                 "the faults change the volumes of {name}, which cannot be opened ({error}); run as root, on the machine of the Docker engine"

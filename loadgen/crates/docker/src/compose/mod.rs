@@ -1,10 +1,12 @@
 //! Starts a private copy of what `docker compose up --build` would run. Compose resolves the user's files, [`plan`]
-//! rewrites the result, and Compose starts that.
+//! rewrites the result, Compose creates that, and [`launch`] starts it.
 
 mod build;
 mod cli;
 mod config;
 mod data;
+mod launch;
+mod native;
 mod plan;
 mod recreate;
 mod store;
@@ -28,9 +30,9 @@ use loadgen_cluster::{
 use serde_json::{Value, json};
 use veil_types::NodeId;
 
-pub(crate) use self::plan::Container;
 use self::{
     cli::Cli,
+    launch::Launch,
     plan::{Inputs, Plan},
     store::Store,
 };
@@ -38,6 +40,7 @@ pub use self::{
     cli::DEFAULT_FILES,
     survey::{ServiceOutline, survey},
 };
+pub(crate) use self::{launch::Pace, plan::Container};
 use crate::{engine::Engine, error::failed, guard::Guard, owner, storage::Storage};
 
 /// How often a start is repeated because another run has taken one of its subnets or ports in the meantime.
@@ -71,6 +74,7 @@ impl Project {
         driver: &DriverOptions,
         run: &str,
         ids: &[NodeId],
+        pace: &Pace,
     ) -> Result<(Self, Option<Storage>), DriverError> {
         let name = project_name(run);
         let labels = owner::labels(run);
@@ -109,10 +113,14 @@ impl Project {
             }
             guard.is_starting = true;
             build::all(&cli, &plan, &scratch).await?;
+            if let Some(root) = &driver.assertions {
+                native::replace(engine, &cli, &mut plan, &labels, root).await?;
+            }
             store.fill(&plan.seeds, options.timeout).await?;
             let starting = async {
-                let prepared = data::prepare(engine, &cli, &plan, &store.path, driver, ids).await?;
-                cli.apply(&plan.config, &["up", "--detach", "--no-build", "--no-recreate"]).await?;
+                let launch = Launch::create(engine, &cli, &plan, pace).await?;
+                let prepared = data::prepare(engine, &plan, &store.path, driver, ids).await?;
+                launch.start_all(options.timeout).await?;
                 Ok::<_, DriverError>(prepared)
             };
             match starting.await {
@@ -152,7 +160,20 @@ impl Project {
 
     /// A service that prevents this.
     pub(crate) fn sidecar(&self, index: usize) -> Option<&String> {
-        recreate::sidecar(&self.services, &self.nodes[index].name)
+        recreate::sidecar(&self.services, self.service(index))
+    }
+
+    /// Whether its file says that it is never restarted, and shows no sign of a server.
+    pub(crate) fn looks_like_job(&self, index: usize) -> bool {
+        let service = &self.services[self.service(index)];
+        (service["restart"] == "no" || service["deploy"]["restart_policy"]["condition"] == "none")
+            && ["ports", "expose"].iter().all(|key| config::items(&service[key]).is_empty())
+            && service["healthcheck"]["test"].is_null()
+    }
+
+    /// The name of the container with this index. The nodes come first.
+    fn service(&self, index: usize) -> &str {
+        &self.nodes.get(index).unwrap_or_else(|| &self.others[index - self.nodes.len()]).name
     }
 }
 
@@ -258,7 +279,7 @@ async fn add_external_addresses(engine: &Engine, container: &mut Container) -> R
     Ok(())
 }
 
-/// Compose says that a dependency has failed, but not why. This adds the last lines of the services that did.
+/// The error says that a dependency has failed, but not why. This adds the last lines of the services that did.
 async fn with_logs(error: DriverError, engine: &Engine, plan: &Plan) -> DriverError {
     let mut lines = vec![error.to_string()];
     let containers: Vec<_> = plan.nodes.iter().chain(&plan.others).collect();
@@ -271,7 +292,7 @@ async fn with_logs(error: DriverError, engine: &Engine, plan: &Plan) -> DriverEr
             _ if is_unhealthy => format!("the service {name} fails its health check"),
             _ => continue,
         });
-        let log = engine.log(container).await.unwrap_or_default();
+        let log = engine.log_tail(container, 10).await.unwrap_or_default();
         let log: Vec<_> =
             String::from_utf8_lossy(&log).lines().map(|line| format!("{name}: {line}")).collect();
         lines.extend_from_slice(&log[log.len().saturating_sub(10)..]);

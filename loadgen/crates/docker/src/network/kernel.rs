@@ -315,14 +315,16 @@ impl Fabric for Kernel {
     fn probe<'a>(&'a self, link: DirectedLink, _: &'a dyn Blueprint) -> DriverFuture<'a, Option<Duration>> {
         Box::pin(async move {
             let shape = self.links.shape(link);
-            match self.address(link) {
-                Some(address) => self.connect(link.0, address, &shape).await,
-                // Without an address to probe, the packet counters are the only evidence.
-                None => {
-                    let is_cut = shape.is_cut() || self.links.shape((link.1, link.0)).is_cut();
-                    Ok((!is_cut).then(|| shape.quality().delay))
+            if let Some(address) = self.address(link) {
+                let took = self.connect(link.0, address, &shape).await;
+                if matches!(took, Ok(Some(_))) || !self.endpoints[&link.0].container.is_finished_job().await?
+                {
+                    return took;
                 }
             }
+            // Without an address to probe, or a sender, the packet counters are the only evidence.
+            let is_cut = shape.is_cut() || self.links.shape((link.1, link.0)).is_cut();
+            Ok((!is_cut).then(|| shape.quality().delay))
         })
     }
 
