@@ -63,7 +63,7 @@ Exit codes:
   0  nothing was found
   1  a wrong answer, a crash, a leak or a failure to recover was found
   2  bad usage, scenario or environment
-  3  inconclusive: the hunt was interrupted or too short, or most of its runs were undecided";
+  3  inconclusive: the hunt was interrupted or too short, a finding is in doubt, or most of its runs were undecided";
 
 const REPLAY_EXIT_CODES: &str = "\
 Exit codes:
@@ -125,12 +125,12 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         junit: Option<PathBuf>,
     },
-    /// Search for a bug with many short runs, each with different faults.
+    /// Search a live system for a bug: inject a fault, wait until everything works again, and go on.
     ///
-    /// The scenario needs only nodes, a client and a workload. The hunt chooses the faults and the length of each run,
-    /// and judges only the limits on resources. Injects every fault that this machine supports and a correct system
-    /// must survive, until a run shows a wrong answer, a crash, a leak or a failure to recover. Then shrinks the
-    /// faults, and writes the report and the smallest failing scenario.
+    /// The scenario needs only nodes, a client and a workload. The hunt chooses the faults, and judges only the limits
+    /// on resources. It injects every fault that this machine supports and a correct system must survive, until it sees
+    /// a wrong answer, a crash, a leak or a failure to recover. Then it confirms that on a fresh copy, and writes the
+    /// report and the smallest failing scenario.
     #[command(after_help = HUNT_EXIT_CODES)]
     Hunt(Box<HuntArgs>),
     /// Repeat a finding of a hunt until it fails, or can be called fixed.

@@ -62,7 +62,7 @@ impl CommonArgs {
             return Err(HuntError::ExistingNodes);
         }
         if self.run.watch.clone().options().prometheus.is_some() {
-            console::aside("warning: --prometheus has no effect: these runs are too short to be scraped");
+            console::aside("warning: --prometheus has no effect: only `evaluation run` serves metrics");
         }
         Ok(())
     }

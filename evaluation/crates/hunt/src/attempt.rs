@@ -155,7 +155,11 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     let held = options.retention.hold();
     let folder = child::record(options, reseed).map_err(|error| HuntError::Run(error.into()))?;
     parent.error.lock().take().map_or(Ok(()), Err)?;
-    let outcome = Outcome::of(&RunDirectory::open_lean(&folder)?);
+    let run = RunDirectory::open_lean(&folder)?;
+    if let Some(warning) = loadgen_record::statuses::warning(&run.statuses) {
+        loadgen_console::aside(format_args!("warning: {warning}"));
+    }
+    let outcome = Outcome::of(&run);
     if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
         held.keep();
     }

@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use loadgen_scenario::{Fault, Scenario, Stage};
+use loadgen_scenario::{Fault, Stage};
 use serde::Serialize;
 
 use crate::{
     outcome::{Finding, Outcome},
     plan::{Plan, peak_rate, stage},
     planner::Run,
+    strategy::Knowledge,
+    trial::is_survivable,
 };
 
-/// How many trials up to that of the finding are repeated.
+/// How many trials up to that of the finding are repeated, and how often that one is.
 const TRIALS: usize = 3;
 
 /// What has become of a doubtful finding.
@@ -73,19 +75,26 @@ impl Doubts {
     }
 }
 
-/// The run that tries a finding again: at the rate of the user's scenario, and without the fault that is doubted.
-pub(crate) fn retry(finding: &Finding, run: &Run, outcome: &Outcome, base: &Scenario) -> Plan {
+/// The run that tries a finding again: at the rate of the user's scenario, and without an earlier fault that is doubted.
+pub(crate) fn retry(finding: &Finding, run: &Run, outcome: &Outcome, known: &Knowledge) -> Plan {
+    let base = &known.base;
     let until = finding.trial.map_or(outcome.trials.len(), |trial| trial + 1);
-    let trials =
-        outcome.trials[until.saturating_sub(TRIALS)..until].iter().map(|trial| trial.fault_numbers());
-    let trials =
-        trials.filter(|faults| finding.doubted_fault.is_none_or(|doubted| !faults.contains(&doubted)));
+    let mut trials = Vec::from_iter(
+        outcome.trials[until.saturating_sub(TRIALS)..until].iter().map(|trial| trial.fault_numbers()),
+    );
+    let own = trials.pop().unwrap_or_default();
+    trials.retain(|faults| finding.doubted_fault.is_none_or(|doubted| !faults.contains(&doubted)));
+    // One recovery would not rule out a race.
+    let can_repeat =
+        run.faults.get(own.clone()).is_some_and(|own| is_survivable(&[own, own].concat(), &known.inventory));
+    let trials = trials.into_iter().chain(std::iter::repeat_n(own, if can_repeat { TRIALS } else { 1 }));
     let faults: Vec<Fault> = trials.filter_map(|faults| run.faults.get(faults)).flatten().cloned().collect();
     let mut plan = Plan::only(base, &faults);
     let stages = std::mem::replace(&mut plan.scenario, run.plan.scenario.clone()).load.stages;
     if run.has_raised_rate {
         plan.scenario.load.stages = stages;
-        if !finding.is_lateness {
+        // Timeouts are what a high rate causes.
+        if !finding.is_outage {
             // It may take as many operations.
             let rate = peak_rate(&base.load);
             let aging = stage(Duration::from_secs((outcome.operations as f64 / rate) as u64 + 1), rate);

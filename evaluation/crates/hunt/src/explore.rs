@@ -150,6 +150,10 @@ impl Hunt<'_> {
         }
         let may_begin = match self.search.ready_s {
             None => running == 0 && !left.is_zero(),
+            // A doubt is worth more time.
+            Some(_) if matches!(self.search.planner.queue.front(), Some((Purpose::Retry(_), _))) => {
+                self.jobs.has_room(running) && (running == 0 || known.is_store())
+            }
             Some(_) if left <= 8 * known.election() => false,
             // An application is started once, and kept.
             Some(_) if !known.is_store() && self.args.common.jobs.is_none() => running == 0,
@@ -200,7 +204,9 @@ impl Hunt<'_> {
                 // Another start would end in the same way.
                 let never_works =
                     self.search.ready_s.is_none() && self.pool.tolerated.borrow().len() == tolerated;
-                return Ok(!never_works && (self.args.keep_going || self.failures.is_empty()));
+                return Ok(!never_works
+                    && !self.is_stuck()
+                    && (self.args.keep_going || self.failures.is_empty()));
             }
             Err(_) if run.purpose == Purpose::Isolation => {}
             Err(error) if self.errors == allowed_errors => return Err(error),
@@ -254,13 +260,21 @@ impl Hunt<'_> {
         page::write(summary, false)
     }
 
+    /// Whether nodes that were already running have stopped working. There is no fresh copy of those.
+    fn is_stuck(&self) -> bool {
+        self.search.planner.known.base.cluster.is_running()
+            && self.failures.iter().any(|(_, one)| one.finding.is_lateness)
+    }
+
     async fn finish(&mut self) -> Result<()> {
+        let is_stuck = self.is_stuck();
         if let Some(run) = self.undecided.take().filter(|_| self.args.keep_going || self.failures.is_empty())
         {
             self.search.summary.undecided_run = Some(run.keep(&self.args.common.run.output, "-undecided")?);
         }
         for (index, failure) in std::mem::take(&mut self.failures) {
-            if !self.pool.is_interrupted.get() && self.args.shrink_limit != Some(Duration::ZERO) {
+            if !is_stuck && !self.pool.is_interrupted.get() && self.args.shrink_limit != Some(Duration::ZERO)
+            {
                 self.shrink(index, failure).await?;
             }
         }

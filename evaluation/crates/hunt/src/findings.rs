@@ -174,7 +174,11 @@ impl Findings {
     }
 }
 
-/// The faults that may have caused a finding: those of its trial, if that is certain, or else all of its run.
+/// The faults that may have caused a finding: those of its trial, if that is certain, or else all until then.
 fn suspects(finding: &Finding, outcome: &Outcome, faults: &[Fault]) -> BTreeSet<Trigger> {
-    Trigger::all(outcome.trial_of(finding, faults).filter(|_| !finding.is_anomaly).unwrap_or(faults))
+    let own = finding
+        .trial
+        .and_then(|index| outcome.trials.get(index))
+        .map_or(0..faults.len(), |trial| trial.fault_numbers());
+    Trigger::all(faults.get(if finding.is_anomaly { 0..own.end } else { own }).unwrap_or(faults))
 }

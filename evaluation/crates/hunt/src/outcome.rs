@@ -32,6 +32,8 @@ pub(crate) struct Finding {
     pub(crate) takes_time: bool,
     /// Whether something did not happen in time, as opposed to something wrong that has happened.
     pub(crate) is_lateness: bool,
+    /// Whether a request no longer works.
+    pub(crate) is_outage: bool,
     /// Whether a checker found it in the history. Its trial is then only a guess.
     pub(crate) is_anomaly: bool,
     /// Whether its signature names the cause, and not only a symptom.
@@ -49,7 +51,8 @@ impl Finding {
             signature: found.signature(),
             other_signatures: found.other_signatures().iter().map(ToString::to_string).collect(),
             takes_time: matches!(found.kind, Kind::Leak | Kind::Limit),
-            is_lateness: found.is_lateness() || found.kind == Kind::Undecided,
+            is_lateness: found.is_lateness() || found.kind >= Kind::Incomplete,
+            is_outage: found.rule == Rule::Steady,
             is_anomaly: matches!(found.rule, Rule::Check(_)),
             has_cause: found.cause.is_some(),
             text: if found.is_failure() { found.headline() } else { found.reason() },
@@ -120,7 +123,8 @@ impl Outcome {
             all.iter().filter(|one| which(one)).map(Finding::of).collect()
         };
         let is_open = |one: &findings::Finding| {
-            one.kind == Kind::Undecided && (one.rule == Rule::Steady || one.violations > 0)
+            (one.kind == Kind::Undecided && (one.rule == Rule::Steady || one.violations > 0))
+                || (is_fault_error(one) && !run.problems.is_empty())
         };
         let fast =
             run.rows().iter().filter(|operation| operation.latency_ns().is_some_and(|ns| ns < FAST_NS));
@@ -214,7 +218,7 @@ fn is_fault_error(finding: &findings::Finding) -> bool {
 /// A fault that has failed or touched nothing does not spoil the other trials of its run. It only counts for no coverage.
 fn undecided(run: &RunDirectory, assessment: &Assessment) -> Option<String> {
     let reason = assessment.findings.iter().find_map(|finding| match (finding.kind, &finding.rule) {
-        _ if is_fault_error(finding) && !run.trials.is_empty() && run.problems.is_empty() => None,
+        _ if is_fault_error(finding) && !run.trials.is_empty() => None,
         (Kind::Incomplete, _) => finding.evidence.first().cloned(),
         (Kind::Undecided, Rule::Check(_) | Rule::Property(..)) => Some(finding.reason()),
         _ => None,

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 use loadgen_run::search::Status;
 use loadgen_scenario::{
     Arrival, Fault, Scenario, ScenarioError, Target,
-    custom::Source,
+    custom::{Driving, Source},
     fault::{CrashPoint, FaultKind, FileOperation},
 };
 use rand::{RngExt as _, SeedableRng as _};
@@ -20,6 +20,8 @@ use crate::{
 
 /// A run ends after this long, this many operations or this many faults. That bounds its history and its logs.
 const MAX_RUN: (Duration, u64, usize) = (Duration::from_secs(600), 500_000, 500);
+/// Users log in once for each run, and their tokens may expire after five minutes.
+const MAX_SESSION: Duration = Duration::from_secs(180);
 /// If there are other variables to draw, a run lasts for this many of its starts, or twice as many elections.
 const STARTS: u32 = 8;
 /// How many elections are remembered, since the load of the machine changes.
@@ -231,15 +233,26 @@ impl Planner {
         let usual = if self.known.is_store() {
             // Each run has another load.
             (STARTS / 2 * run.start).max(2 * STARTS * self.known.election())
-        } else if !settings.hunt.vars.is_empty() || !self.queue.is_empty() {
+        } else if !settings.hunt.vars.is_empty() || !self.queue.is_empty() || base.runs_commands() {
             short
-        } else if base.checks_history() || base.runs_commands() {
-            // Some of their checks only run at the end.
+        } else if base.checks_history() {
+            // Some losses only show in the final reads.
             short * 2u32.pow(self.runs.min(10))
         } else {
             Duration::MAX
         };
-        run.plan.length.or(settings.length).unwrap_or(usual.min(MAX_RUN.0))
+        let logs_in = base.cluster.custom.as_ref().is_some_and(|custom| match &custom.client.driving {
+            Driving::Http(requests) => {
+                custom.client.flows.values().any(|flow| flow.is_once)
+                    || requests.values().any(|one| !one.save.is_empty())
+            }
+            Driving::Program { .. } => false,
+        });
+        run.plan.length.or(settings.length).unwrap_or(usual.min(if logs_in {
+            MAX_SESSION
+        } else {
+            MAX_RUN.0
+        }))
     }
 
     /// Asks the strategies for trials, the one that is furthest behind its share first.

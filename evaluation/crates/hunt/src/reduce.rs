@@ -35,7 +35,7 @@ pub(crate) struct Failure {
     /// Without faults.
     scenario: Scenario,
     has_raised_rate: bool,
-    finding: Finding,
+    pub(crate) finding: Finding,
     faults: Vec<Fault>,
     /// Those of the finding's trial.
     trial: Vec<Fault>,
@@ -81,7 +81,8 @@ impl Failure {
         {
             stage.length = stage.length.max(length);
         }
-        if faults.is_empty() && !self.finding.other_signatures.is_empty() {
+        if faults.is_empty() && self.finding.is_outage && !scenario.pass.implied.contains(&Implied::Recovered)
+        {
             scenario.pass.implied.push(Implied::Recovered);
         }
         scenario

@@ -139,7 +139,10 @@ impl Replay {
         let began = Instant::now();
         let mut runs = Runs::default();
         let mut scenario = scenario.clone();
-        let run = |scenario: Scenario| async move { pool.run(&scenario, false, None).await };
+        // Only a hunt warms a system up above the rate at which it then tests it.
+        let is_aged = wanted.is_some()
+            && matches!(scenario.load.stages[..], [.., aging, last] if aging.warmup && aging.rate_to > last.rate_to);
+        let run = |scenario: Scenario| async move { pool.run(&scenario, is_aged, None).await };
         let result = loop {
             let begin = |running: usize| {
                 progress.show(format!(

@@ -146,8 +146,9 @@ impl Search {
             summary.doubts.resolve(index, run, outcome);
         }
         for finding in &outcome.doubts {
-            let retry = doubts::retry(finding, run, outcome, &planner.known.base);
-            let is_due = !matches!(run.purpose, Purpose::Retry(_)) && retry.scenario.load.length() < left;
+            let retry = doubts::retry(finding, run, outcome, &planner.known);
+            let is_due = !matches!(run.purpose, Purpose::Retry(_))
+                && retry.scenario.load.length() <= left + run.plan.scenario.load.length();
             if let Some(index) = summary.doubts.add(finding).filter(|_| is_due) {
                 planner.queue.push_front((Purpose::Retry(index), retry));
             }

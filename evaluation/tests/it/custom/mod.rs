@@ -29,6 +29,8 @@ mod service_links;
 mod services;
 mod shop;
 mod time_limits;
+mod trials;
+mod virtual_host;
 
 use std::{
     collections::BTreeSet,

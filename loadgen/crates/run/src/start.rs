@@ -56,6 +56,7 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
     DriverOptions {
         faulty_disks,
         faulty_services,
+        skips_unfit_members: options.chooser().is_some(),
         assertions: cluster
             .custom
             .as_ref()

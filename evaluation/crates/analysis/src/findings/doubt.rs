@@ -2,6 +2,8 @@
 //!
 //! A doubtful failure stays among the findings, and makes its run inconclusive.
 
+use std::ops::Range;
+
 use evaluation_run::RunDirectory;
 use loadgen_record::{
     EventKind, MachineMetric,
@@ -13,6 +15,7 @@ use loadgen_record::{
     properties::{Modality, Source},
     trials::State,
 };
+use loadgen_scenario::OutcomeKind;
 
 use super::{Doubt, Finding, Kind, Rule};
 use crate::failover::Failover;
@@ -82,7 +85,7 @@ pub const REASONS: [Reason; 8] = [
     },
     Reason {
         name: "overloaded_machine",
-        about: "After a trial, requests or a start timed out while the machine was overloaded.",
+        about: "After a trial, requests or a start timed out while the machine was overloaded, unless the requests had been prompt under such load.",
         grounds: overloaded_machine,
     },
     Reason {
@@ -177,17 +180,32 @@ fn dead_connections(Case { run, failovers, finding }: &Case<'_>) -> Grounds {
 
 /// A prompt error is no sign of a slow machine, and the trial has waited longer anyway.
 fn overloaded_machine(Case { run, finding, .. }: &Case<'_>) -> Grounds {
+    /// How much of the time before the trial is compared, s.
+    const BEFORE_S: f64 = 5.0;
     let last = run.trials.last()?;
+    let is_overloaded = |span_s: Range<f64>| {
+        let samples = run
+            .machine
+            .iter()
+            .filter(|one| one.metric == MachineMetric::CpuPressurePercent && span_s.contains(&one.from_s));
+        samples.map(|one| one.value - CONTENDED_PERCENT).sum::<f64>() > 0.0
+    };
+    // If the request had ample time on as busy a machine, that does not explain why it has none without load.
+    let was_prompt = || {
+        let before = run.rows().due_between(last.began_s - BEFORE_S, last.began_s);
+        let own = before.iter().filter(|one| {
+            run.scenario.operation_name(one.kind) == last.subject && one.outcome == OutcomeKind::Ok
+        });
+        let prompt =
+            own.filter(|one| one.latency_ns() < Some(run.scenario.load.timeout.as_nanos() as u64 / 10));
+        prompt.count() > 1 && is_overloaded(last.began_s - BEFORE_S..last.began_s)
+    };
     let has_timed_out = match finding.rule {
-        Rule::Steady => last.state == State::Unanswered,
+        Rule::Steady => last.state == State::Unanswered && !was_prompt(),
         Rule::Restarts => finding.members.iter().all(|member| !run.exits.contains_key(&member.id)),
-        Rule::Serves => true,
+        Rule::Serves | Rule::NoOutage | Rule::Limit { implied: Some(_), .. } => true,
         _ => false,
     };
-    let samples = run
-        .machine
-        .iter()
-        .filter(|one| one.metric == MachineMetric::CpuPressurePercent && one.from_s >= last.began_s);
-    let is_overloaded = samples.map(|one| one.value - CONTENDED_PERCENT).sum::<f64>() > 0.0;
-    (has_timed_out && is_overloaded).then(|| (None, "this machine had no CPU time left".to_owned()))
+    (has_timed_out && is_overloaded(last.began_s..f64::INFINITY))
+        .then(|| (None, "this machine had no CPU time left".to_owned()))
 }

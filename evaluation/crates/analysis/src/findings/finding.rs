@@ -267,9 +267,10 @@ impl Finding {
     /// The signatures under which runs without trials report the same failure.
     pub fn other_signatures(&self) -> &'static [&'static str] {
         match (self.kind, &self.rule) {
-            (Kind::NotRecovered, Rule::Steady) => {
-                &["not_recovered/recovered", "not_recovered/serves", "outage/no_outage"]
+            (Kind::NotRecovered, Rule::Steady) if self.fault.is_none() => {
+                &["not_recovered/recovered", "outage/no_outage"]
             }
+            (Kind::NotRecovered, Rule::Steady) => &["not_recovered/recovered", "not_recovered/serves"],
             _ => &[],
         }
     }

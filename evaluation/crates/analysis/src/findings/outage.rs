@@ -88,7 +88,12 @@ pub(super) fn longest(run: &RunDirectory, failovers: &[Failover]) -> Option<Find
                 stalls.overlap_s(from_s, to_s).max(lag_s).max(run.manifest.stood_still_s.unwrap_or(0.0));
             due.iter().filter(is_of_kind).count() >= MIN_REQUESTS && to_s - from_s - stalled_s >= min_s
         };
-        let spans = spans.into_iter().filter(|span| span.1 - span.0 >= min_s);
+        // A run with trials waits for the system to start.
+        let ready_s = run.trials.first().map_or(f64::MIN, |start| start.ended_s);
+        let spans = spans
+            .into_iter()
+            .map(|span| (span.0.max(ready_s), span.1))
+            .filter(|span| span.1 - span.0 >= min_s);
         let spans = spans.filter_map(|span| between_faults(span, failovers)).filter(is_proven);
         spans.map(|(from_s, to_s)| Outage { from_s, to_s, kind }).max_by(by_length)
     };

@@ -67,7 +67,8 @@ impl Strategy for CrashPoints {
 
     fn hear(&mut self, news: &News, known: &Knowledge) {
         let News::Recovered(faults, status) = news else { return };
-        for row in &status.files {
+        // What has come only once may belong to the set-up.
+        for row in status.files.iter().filter(|row| row.count > 1) {
             let is_named = |member: &&Member| member.service().unwrap_or(&member.to_string()) == row.member;
             let Some(member) = known.inventory.members().iter().map(|info| &info.member).find(is_named)
             else {
@@ -76,7 +77,7 @@ impl Strategy for CrashPoints {
             let operation = FileOperation { kind: row.operation.clone(), path: row.files.clone() };
             if self.0.len() < MAX_POINTS || self.0.contains_key(&operation) {
                 let point = self.0.entry(operation).or_default();
-                point.interval_s = status.trial.ended_s / row.count.max(1) as f64;
+                point.interval_s = status.trial.ended_s / row.count as f64;
                 if !point.members.contains(member) {
                     point.members.push(member.clone());
                 }

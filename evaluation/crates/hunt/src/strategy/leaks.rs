@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen_scenario::{NodeResource, ResourceStatistic};
+use loadgen_scenario::{Implied, NodeResource, ResourceStatistic};
 
 use super::{Context, Knowledge, Proposal, Strategy, aging};
 use crate::{
@@ -43,6 +43,7 @@ impl Strategy for Leaks {
             return None;
         }
         self.has_soaked = true;
+        plan.scenario.pass.implied.push(Implied::Recovered);
         plan.set_stages(&[stage(SOAK, peak_rate(&base.load))]);
         Some(Proposal::Run(plan.into()))
     }

@@ -120,7 +120,7 @@ pub const STRATEGIES: &[StrategyEntry] = &[
         about: "A crash just before a file operation that the member was seen to make.",
         application: 5,
         store: 8,
-        cost_s: 5.0,
+        cost_s: 12.0,
         new: || Box::<crash_points::CrashPoints>::default(),
     },
     StrategyEntry {

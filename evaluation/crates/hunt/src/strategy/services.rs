@@ -17,19 +17,19 @@ use super::{Context, Knowledge, News, Proposal, Strategy};
 type Row = (&'static str, f64, Range<f64>);
 
 const COMMON: [Row; 10] = [
-    ("kill", 6.0, 1.0..1.5),
-    ("pause", 5.0, 3.0..6.0),
+    ("kill", 10.0, 1.0..1.5),
+    ("pause", 7.0, 2.5..5.0),
     ("power_cut", 3.5, 0.2..0.8),
-    ("stop", 3.0, 3.0..6.0),
-    ("drop_connections", 3.0, 1.0..2.0),
-    ("partition", 2.5, 2.0..6.0),
-    ("restart", 2.0, 1.0..2.0),
-    ("link", 1.5, 1.5..3.0),
-    ("throttle", 1.5, 1.0..2.0),
+    ("stop", 2.0, 3.0..6.0),
+    ("partition", 2.0, 2.0..6.0),
+    ("link", 1.9, 1.5..3.0),
+    ("throttle", 1.9, 1.0..2.0),
+    ("drop_connections", 1.8, 1.0..2.0),
+    ("restart", 1.5, 1.0..2.0),
     // It goes unnoticed until a file needs another block.
-    ("disk_full", 0.7, 4.0..6.0),
+    ("disk_full", 1.0, 4.0..6.0),
 ];
-const RARE: Row = ("", 0.7, 1.5..3.0);
+const RARE: Row = ("", 1.0, 1.5..3.0);
 
 #[derive(Default)]
 pub(super) struct Services {

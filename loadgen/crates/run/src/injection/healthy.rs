@@ -18,14 +18,14 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 /// Connections to every node, opened when they are first needed.
 #[derive(Default)]
-pub(super) struct Watch(Option<Client>);
+pub(crate) struct Watch(Option<Client>);
 
 impl Watch {
     /// Waits until the cluster is healthy.
     ///
     /// # Errors
     /// If no client can be created.
-    pub(super) async fn until_healthy(&mut self, cluster: &dyn Cluster) -> Result<(), FaultError> {
+    pub(crate) async fn until_healthy(&mut self, cluster: &dyn Cluster) -> Result<(), FaultError> {
         if let Some(states) = cluster.states() {
             let states = &*states;
             poll(cluster, |limit| {

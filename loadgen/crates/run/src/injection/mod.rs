@@ -5,7 +5,7 @@ mod claims;
 mod coordinator;
 pub(crate) mod crash_point;
 pub(crate) mod evidence;
-mod healthy;
+pub(crate) mod healthy;
 mod lifecycle;
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Rules,
-    catalog::Role,
+    catalog::{Command, Role},
     checks::Checker,
     exits::{self, CANNOT_RUN, describe, executions_of},
     ledger::{Ledger, Origin},
@@ -66,8 +66,26 @@ impl Rules {
         pause_load: impl Fn(),
         stop: &Signal,
     ) -> Result<(), Unsteady> {
-        let waits = self.checks.iter().map(|check| self.until_holds(check, limit, &pause_load, stop));
+        // Without a pause, only the end of the run can tell whether a check holds eventually.
+        let round = self.round();
+        let limit = limit + 2 * round.unwrap_or_default();
+        let due = self.checks.iter().filter(|check| round.is_some() || check.key().2 == Modality::Always);
+        let waits = due.map(|check| self.until_holds(check, limit, &pause_load, stop));
         join_all(waits).await.into_iter().collect()
+    }
+
+    /// The longest time that a test command has taken to succeed, s.
+    fn longest_s(&self, command: &Command) -> Option<f64> {
+        let ledger = self.runner.ledger();
+        let successes = executions_of(&ledger, command).into_iter().filter(|one| one.ending == Ending::Ok);
+        successes.map(|one| one.to_s - one.from_s).reduce(f64::max)
+    }
+
+    /// How long the test commands of the load take one after the other; `None` if one has never ended.
+    fn round(&self) -> Option<Duration> {
+        let drivers =
+            self.schedule.iter().flat_map(|schedule| &schedule.commands).filter(|one| one.role.is_driver());
+        drivers.map(|command| self.longest_s(command).map(Duration::from_secs_f64)).sum()
     }
 
     async fn until_holds(
@@ -122,14 +140,8 @@ impl Rules {
         let Some(schedule) = &self.schedule else { return Ok(()) };
         let (began, since_s) = (Instant::now(), if is_start { 0.0 } else { self.runner.collector.now_s() });
         let repeated = Vec::from_iter(schedule.commands.iter().filter(|command| command.role.repeats()));
-        let longest_s = |command| {
-            let ledger = self.runner.ledger();
-            let successes =
-                executions_of(&ledger, command).into_iter().filter(|one| one.ending == Ending::Ok);
-            successes.map(|one| one.to_s - one.from_s).reduce(f64::max)
-        };
         // The commands take turns, and the present round has to end first.
-        let round_s: f64 = repeated.iter().filter_map(|command| longest_s(command)).sum();
+        let round_s: f64 = repeated.iter().filter_map(|command| self.longest_s(command)).sum();
         let mut deadline = Deadline::after(limit + Duration::from_secs_f64(3.0 * round_s));
         for command in repeated {
             loop {
@@ -139,7 +151,7 @@ impl Rules {
                     let has_ended = all.iter().any(|one| one.ending != Ending::TimedOut);
                     (has_ended, Vec::from_iter(all.into_iter().filter(|one| one.from_s >= since_s).cloned()))
                 };
-                let has_succeeded = longest_s(command).is_some();
+                let has_succeeded = self.longest_s(command).is_some();
                 // One that runs on may be meant to, and speak through assertions.
                 let last_s = recent.last().map_or(since_s, |one| one.to_s);
                 let is_quiet = began.elapsed().as_secs_f64().min(self.runner.collector.now_s() - last_s)

@@ -16,6 +16,8 @@ const STREAK: std::ops::RangeInclusive<u64> = 3..=20;
 const ERROR_RATE: f64 = 0.25;
 /// How likely it may be that a request with some error rate only looked reliable by chance.
 const SIGNIFICANCE: f64 = 0.001;
+/// This many successes rule out [`ERROR_RATE`] with that significance.
+const BASELINE: u64 = 25;
 
 #[derive(Clone)]
 struct Expected {
@@ -86,21 +88,34 @@ impl<'a> Endpoints<'a> {
                 && (0..replicas).all(|node| observed.at((id, Some(node))).ok > 0)
         });
         for one in &mut self.expected {
-            match observed.at(one.endpoint) {
-                Answers { failed: 0, ok, .. } => one.successes = one.successes.map(|before| before + ok),
-                _ if is_start => one.successes = None,
-                _ => {}
+            let Answers { ok, failed, .. } = observed.at(one.endpoint);
+            if failed == 0 || is_start {
+                one.successes = one
+                    .successes
+                    .filter(|_| failed * BASELINE <= ok)
+                    .map(|before| before + ok / (failed + 1));
             }
         }
+    }
+
+    /// Whether these answers are enough to tell which requests are reliable.
+    pub(super) fn has_baseline(&self, observed: &Observed) -> bool {
+        self.expected.iter().all(|one| one.successes.is_none() || observed.at(one.endpoint).ok >= BASELINE)
+    }
+
+    /// For how long the users of a flow may think: twice their mean.
+    pub(super) fn think(&self) -> Duration {
+        2 * self.scenario.load.flows.values().map(|flow| flow.think).max().unwrap_or_default()
     }
 
     /// How long it may take to send each request a few times.
     pub(super) fn round(&self) -> Duration {
         let load = &self.scenario.load;
-        let think = load.flows.values().map(|flow| flow.think).max().unwrap_or_default();
+
         let rate =
             if load.arrival == Arrival::Closed { f64::INFINITY } else { super::final_rate(load).max(0.01) };
-        2 * (think + load.timeout)
+        self.think()
+            + 2 * load.timeout
             + Duration::from_secs_f64(4.0 * (MIN_FAILURES as usize * self.expected.len()) as f64 / rate)
     }
 
@@ -127,13 +142,14 @@ impl<'a> Endpoints<'a> {
             let Answers { ok, failed, relapses, error, error_latency_s, .. } = answers;
             let rate = relapses as f64 / (ok + relapses).max(1) as f64;
             let is_new = (1.0 - rate).powf(one.successes.unwrap_or(0) as f64) < SIGNIFICANCE;
-            if ok > 0 && !(rate >= ERROR_RATE && relapses >= MIN_FAILURES && is_new) {
+            if ok > 0 && !(rate >= ERROR_RATE && relapses >= MIN_FAILURES) {
                 one.successes = None;
                 continue;
             }
             let state = match failed {
                 ..MIN_FAILURES => State::Unknown,
-                _ if error_latency_s >= 0.99 * self.scenario.load.timeout.as_secs_f64() => State::Unanswered,
+                _ if ok > 0 && !is_new => State::Unknown,
+                _ if error_latency_s >= 0.5 * self.scenario.load.timeout.as_secs_f64() => State::Unanswered,
                 _ => State::Failing,
             };
             let detail = match failed {

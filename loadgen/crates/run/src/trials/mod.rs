@@ -18,7 +18,7 @@ use loadgen_record::{
 use loadgen_scenario::{After, Fault, Load, OutcomeKind, Scenario, Stage, Trigger};
 use tokio::{
     sync::{Notify, watch},
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep, sleep_until, timeout, timeout_at},
 };
 use veil_env::executor;
 
@@ -26,13 +26,15 @@ use self::endpoints::Endpoints;
 pub(crate) use self::steady::Steady;
 use crate::{
     RunOptions,
-    injection::{Injected, Injector, Progress, crash_point, evidence::Recorder},
+    injection::{Injected, Injector, Progress, crash_point, evidence::Recorder, healthy::Watch as Health},
     recovery::{POLL_INTERVAL, Unsteady},
     search::{Members, Status},
 };
 
 /// How long a built-in system gets to recover.
 const RECOVERY: Duration = Duration::from_secs(60);
+/// How long the first fault waits at most to see what is normal.
+const BASELINE: Duration = Duration::from_secs(4);
 /// A shorter absence of a member may well go unnoticed.
 const NOTICEABLE: Duration = Duration::from_secs(1);
 /// Logs are searched for at most one part in this many of the time.
@@ -135,11 +137,18 @@ impl Trials<'_> {
             },
         )?;
         course.trials[0].ended_s = self.now_s();
+        // The load need not reach a follower. If one hangs, the run ends, and its final reads tell.
+        let mut health = Health::default();
+        let mut is_healthy =
+            async |limit| matches!(timeout(limit, health.until_healthy(&*self.cluster)).await, Ok(Ok(())));
+        let shows_health =
+            self.options.chooser().is_some() && scenario.cluster.names_leader() && is_healthy(BASELINE).await;
         loop {
             let since = Instant::now();
             self.steady.watch_anew();
             self.scan(course, &mut scanned).await?;
             let next = match self.options.chooser() {
+                Some(_) if shows_health && !is_healthy(self.limit(course) / 4).await => None,
                 Some(_) => self.choose(course).await,
                 None => written.next().map(<[Fault]>::to_vec),
             };
@@ -149,8 +158,14 @@ impl Trials<'_> {
                 _ => self.start + scenario.load.length(),
             };
             let mut stopped = stop.clone();
-            if tokio::time::timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
+            if timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
                 return Err(State::Interrupted.into());
+            }
+            while course.trials.len() == 1
+                && since.elapsed() < BASELINE
+                && !endpoints.has_baseline(&self.steady.observed())
+            {
+                sleep(POLL_INTERVAL).await;
             }
             // The last trial may have a late effect, and a long wait may hide a failure that needs no fault.
             let observed = self.steady.observed();
@@ -160,7 +175,10 @@ impl Trials<'_> {
             {
                 self.steady.wait(&mut endpoints, self.limit(course), false, stop).await?;
             }
-            let Some(faults) = next else { return Ok(()) };
+            let Some(faults) = next else {
+                self.steady.drain(&endpoints, self.recovery(), stop).await;
+                return Ok(());
+            };
             self.trial(faults, course, &mut endpoints, stop).await?;
         }
     }
@@ -205,7 +223,12 @@ impl Trials<'_> {
         });
         course.injected.events.extend(injected.events);
         course.injected.failures.extend(injected.failures);
-        if !course.injected.failures.is_empty() {
+        if let failures @ [_, ..] = &course.injected.failures[..] {
+            // A fault may have failed because the system is dead, or have left it so.
+            if failures.iter().all(|one| !matches!(one.cause, Cause::Crash | Cause::NotStarted)) {
+                let waited = self.steady.wait(endpoints, self.limit(course), false, stop).await;
+                waited.map_err(|found| Unsteady { state: State::Unknown, ..found })?;
+            }
             return Err(State::Interrupted.into());
         }
         self.steady.wait(endpoints, self.limit(course), false, stop).await?;

@@ -76,11 +76,26 @@ impl Steady<'_> {
             works = load => works?,
         }
         if let Some(rules) = self.rules {
-            rules.until_checks_hold(limit, || self.pause_load(true), stop).await?;
+            rules.until_checks_hold(limit + endpoints.think(), || self.pause_load(true), stop).await?;
             self.pause_load(false);
         }
         self.supervisor.settle(stop.clone()).await;
         Ok(())
+    }
+
+    /// Pauses the load, and lets the flows and requests in progress end. The last checks are not to see half of one.
+    pub(super) async fn drain(
+        &self,
+        endpoints: &Endpoints<'_>,
+        limit: Duration,
+        stop: &watch::Receiver<bool>,
+    ) {
+        self.pause_load(true);
+        let began = Instant::now();
+        let is_busy = || began.elapsed() < endpoints.think() || self.tally.total().in_flight > 0;
+        while is_busy() && began.elapsed() < limit && !*stop.borrow() {
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// A slow system may never work off the queue that a fault has caused. So it spends the end of its time without load.

@@ -1,0 +1,31 @@
+"""A service with a queue of jobs. With a defect, a part of it no longer works after a restart, or never does."""
+
+import sys
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+host, port, data, queue, defect = sys.argv[1:]
+marker = Path(data, "started")
+is_restart = marker.exists()
+marker.touch()
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.answer(200)
+
+    def do_POST(self):
+        # When the queue will be empty. Under load, it never is.
+        empty_at = time.time() + (1e6 if is_restart and defect == "worker" else 1)
+        with open(queue, "a") as jobs:
+            print(empty_at, file=jobs)
+        self.answer(503 if defect == "always" or (is_restart and defect == "order") else 201)
+
+    def answer(self, status):
+        self.send_response_only(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+
+ThreadingHTTPServer((host, int(port)), Handler).serve_forever()

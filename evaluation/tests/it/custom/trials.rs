@@ -1,0 +1,65 @@
+//! Faults that wait for the steady state, in a run and in a hunt.
+
+use super::*;
+
+const SCENARIO: &str = r#"
+version = 1
+vars.defect = "none"
+cluster.nodes = 1
+node.command = [
+    "python3", "{{ scenario }}/jobs.py", "{{ bind }}", "{{ port.client }}", "{{ data }}", "{{ scenario }}/queue", "{{ vars.defect }}",
+]
+client.http = { health.request = "GET /", order.request = "POST /orders" }
+check.drains.command = [
+    "python3", "-Sc", "import sys, time; print('busy' * (max(map(float, open(sys.argv[1]))) > time.time()))", "{{ scenario }}/queue",
+]
+load.stages = [{ for = "1s", rate = 20 }]
+pass.implied = []
+fault = [
+    { at = "0s", after = "steady", do = "kill", target = "n1", heal = "200ms" },
+    { at = "0s", after = "steady", do = "kill", target = "n1", heal = "200ms" },
+]
+"#;
+const IMPATIENT: &str = "--set=client.timeouts.convergence=4s";
+
+fn project() -> Option<Project> {
+    let project = Project::with(SCENARIO)?;
+    fs::write(project.path().join("jobs.py"), include_str!("jobs.py")).unwrap();
+    Some(project)
+}
+
+fn states(run: &Run) -> Vec<String> {
+    let mut table = csv::Reader::from_path(run.folder.join("trials.csv")).unwrap();
+    let column = table.headers().unwrap().iter().position(|name| name == "state").unwrap();
+    table.records().map(|row| row.unwrap()[column].to_owned()).collect()
+}
+
+#[test]
+fn the_load_lasts_until_the_last_trial_and_pauses_for_a_check() {
+    let Some(project) = project() else { return };
+    assert_eq!(states(project.run(&[]).exits(0)), ["steady"; 3]);
+}
+
+#[test]
+fn no_fault_follows_one_after_which_a_check_does_not_hold() {
+    let Some(project) = project() else { return };
+    let run = project.run(&["--set=vars.defect=worker", IMPATIENT]);
+    assert_eq!(
+        states(run.exits(1).shows("findings.signature", "wrong_answer/check/drains")),
+        ["steady", "violated"]
+    );
+    assert_eq!(run.values("faults.kind").len(), 1);
+}
+
+#[test]
+fn a_health_check_hides_no_request_that_stops_working_or_never_works() {
+    let Some(project) = project() else { return };
+    for (defect, expected, words) in
+        [("order", 1, "not_recovered/steady/order"), ("always", 3, "order did not work")]
+    {
+        let defect = format!("--set=vars.defect={defect}");
+        let options = ["--only=kill", "--time-limit=1s", "--shrink-limit=0s", IMPATIENT, &defect];
+        let (code, text) = project.output(&[&["hunt", "scenario.toml"], &options[..]].concat());
+        assert!(code == expected && text.contains(words), "{code}: {text}");
+    }
+}
