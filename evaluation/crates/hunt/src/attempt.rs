@@ -142,7 +142,7 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     // It ends with the run, whose error is in the reply.
     let listener = Arc::downgrade(&parent);
     loadgen_console::listen(Box::new(move |line| {
-        _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)))
+        _ = listener.upgrade().map(|parent| parent.send(&Message::Notice(line)));
     }));
     let mut options = RunOptions {
         retention: Retention::keep_if(args.keep_data),

@@ -103,8 +103,7 @@ async fn make_runs(hunt: &RefCell<Hunt<'_>>, pool: &Pool) -> Result<()> {
     let mut runs = Runs::default();
     let mut goes_on = Ok(true);
     while matches!(goes_on, Ok(true))
-        && let Some((run, result)) =
-            runs.next(|running| hunt.borrow_mut().next_run(running).map(|next| make(next))).await
+        && let Some((run, result)) = runs.next(|running| hunt.borrow_mut().next_run(running).map(&make)).await
     {
         goes_on = hunt.borrow_mut().end_run(run, result);
     }
@@ -195,7 +194,7 @@ impl Hunt<'_> {
         let allowed_errors = if ready_s.is_some() { MAX_ERRORS } else { u32::from(self.args.keep_going) };
         match result {
             Ok(None) => {
-                summary.interrupted = Some("a run did not end in time, so a node may hang".to_owned())
+                summary.interrupted = Some("a run did not end in time, so a node may hang".to_owned());
             }
             Ok(Some(judged)) => {
                 self.errors = 0;

@@ -162,7 +162,12 @@ impl Reducer<'_> {
             smallest = self.first_failing(failure, vec![trial.clone()], budget).await;
             fails_at_once = smallest.is_some();
             if !fails_at_once {
-                smallest = self.first_failing(failure, vec![[&trial[..]; IN_A_ROW].concat()], budget).await;
+                let repeated = [&trial[..]; IN_A_ROW].concat();
+                smallest = self.first_failing(failure, vec![repeated.clone()], budget).await;
+                // It may need more of them next time.
+                if smallest.is_some() && trial.len() == 1 {
+                    failure.faults = repeated;
+                }
             }
         }
         // Fewer repetitions would only make it fail less often.

@@ -145,7 +145,7 @@ impl Summary {
             match doubt.resolution {
                 Resolution::Open => rows.push(("in doubt", doubt.text.clone())),
                 Resolution::Cleared => {
-                    rows.push(("cleared", format!("{}. It did not occur again", doubt.text)))
+                    rows.push(("cleared", format!("{}. It did not occur again", doubt.text)));
                 }
                 Resolution::Confirmed => {}
             }
@@ -224,7 +224,12 @@ impl fmt::Display for Summary {
             let Some(Smallest { scenario, faults, shrunk_from, reproduction }) = &entry.smallest else {
                 continue;
             };
-            row("smallest", &format!("{} of {}", faults.len(), counted(*shrunk_from as u64, "fault")))?;
+            match faults.len() {
+                count if count > *shrunk_from => {
+                    row("smallest", &format!("{count} faults, which repeat its trial"))?
+                }
+                count => row("smallest", &format!("{count} of {}", counted(*shrunk_from as u64, "fault")))?,
+            }
             faults.iter().take(FAULTS).try_for_each(|fault| row("", fault))?;
             faults.get(FAULTS).map_or(Ok(()), |_| row("", "…"))?;
             row("reproduces", &reproduction.to_string())?;

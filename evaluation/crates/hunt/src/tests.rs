@@ -338,7 +338,7 @@ fn options_hold_in_every_run_and_listed_variables_are_drawn() {
 fn a_hunt_steers_away_from_what_it_has_found() {
     let [usual, steered] = [&[][..], &["kill of db"]].map(|triggers| {
         let (runs, _) = play(APPLICATION, "--time-limit 40m", |run, outcome| {
-            outcome.findings.extend(stuck_after(triggers, run, outcome))
+            outcome.findings.extend(stuck_after(triggers, run, outcome));
         });
         faults(&runs).filter(|fault| describe(fault).starts_with("kill of db")).count()
     });
@@ -352,7 +352,7 @@ fn triggers_are_listed_apart_and_an_accepted_one_hides_no_other() {
     );
     let triggers = ["restart of db", "kill of db", "power_cut of db", "silent drop_connections of db"];
     let (_, summary) = play(&tables, "--time-limit 10m", |run, outcome| {
-        outcome.findings.extend(stuck_after(&triggers, run, outcome))
+        outcome.findings.extend(stuck_after(&triggers, run, outcome));
     });
     let listed =
         summary.findings.all.iter().map(|entry| {

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2086 # the variables hold several options
 # Command lines that a release has accepted. Add lines, and never change one. `command_lines.rs` defines `evaluation`,
 # and calls one of these functions in a copy of the folder `system`, with an HTTP server at $URL.
 

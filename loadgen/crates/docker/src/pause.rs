@@ -44,6 +44,10 @@ impl Container {
         let mut settled = pin!(self.until_no_exec_starts());
         loop {
             if let Ok(settled) = timeout(THAW_AFTER, &mut settled).await {
+                if settled.is_err() {
+                    // Callers take an error to mean that it runs. The first error says more.
+                    let _ = engine.docker.unpause_container(name).await;
+                }
                 return settled.map(drop);
             }
             if let Some(freezer) = Freezer::of(&id).await {

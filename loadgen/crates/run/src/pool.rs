@@ -354,7 +354,7 @@ impl Listener {
                     match message {
                         AnyReport::Report(report) => return Ok(Some(report)),
                         AnyReport::Observed(observed) => {
-                            _ = tally.observed.lock().insert(self.index, observed)
+                            _ = tally.observed.lock().insert(self.index, observed);
                         }
                     }
                 }

@@ -1,4 +1,5 @@
 use evaluation_run::{Operation, synthetic::SyntheticRun};
+use loadgen_record::evidence::finding::{ACCEPTED, UNSHIFTED_TIMERS, UNWATCHED};
 use loadgen_record::{
     FIRST_DATABASE,
     evidence::{Evidence, EvidenceRow},
@@ -6,6 +7,7 @@ use loadgen_record::{
     problems::{NodeProblem, Symptom},
 };
 use loadgen_scenario::OutcomeKind;
+use loadgen_scenario::fault::DropConnections;
 
 use super::*;
 use crate::{assessment::assess, verdict::Verdict};

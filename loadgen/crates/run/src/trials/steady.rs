@@ -98,19 +98,23 @@ impl Steady<'_> {
         }
     }
 
-    /// A slow system may never work off the queue that a fault has caused. So it spends the end of its time without load.
+    /// A slow system may never work off the queue that a fault has caused. So it spends a third of its time without load.
     async fn until_requests_work(
         &self,
         endpoints: &mut Endpoints<'_>,
         limit: Duration,
     ) -> Result<(), Unsteady> {
-        if self.watch(endpoints, limit * 3 / 4).await.is_ok() {
-            return Ok(());
+        let mut without_load = Ok(());
+        for _ in 0..2 {
+            if self.watch(endpoints, limit / 3).await.is_ok() {
+                return Ok(());
+            }
+            self.pause_load(true);
+            without_load = self.watch(endpoints, limit / 6).await;
+            self.pause_load(false);
         }
-        self.pause_load(true);
-        self.watch(endpoints, limit / 4).await?;
-        self.pause_load(false);
-        self.watch(endpoints, limit / 4).await.map_err(|found| Unsteady { state: State::Overloaded, ..found })
+        without_load?;
+        self.watch(endpoints, limit / 3).await.map_err(|found| Unsteady { state: State::Overloaded, ..found })
     }
 
     async fn watch(&self, endpoints: &mut Endpoints<'_>, limit: Duration) -> Result<(), Unsteady> {
