@@ -33,11 +33,13 @@ const LONG: Range<f64> = 3.5..5.5;
 pub(super) type Pattern = fn(&mut Episode) -> Option<()>;
 
 /// The patterns that aim at a risky moment. Those that depend least on a race come first.
-pub(super) const AIMED: [Pattern; 16] = [
+pub(super) const AIMED: [Pattern; 18] = [
     blackout,
     depose,
     catch_up,
     fail_syncs,
+    reinstate,
+    turn_clocks_back,
     lose_quorum,
     skew,
     lose_replies,
@@ -211,6 +213,21 @@ fn skew(episode: &mut Episode) -> Option<()> {
     episode.now(&["partition"], leader, LONG)?;
     let behind = Clock { behind: Duration::from_secs(10), ..Clock::default() };
     episode.push((Injection, 0.03..0.15), &behind.into(), Same, LONG);
+    Some(())
+}
+
+/// A deposed leader returns with a long log that was never committed, when its successor has committed a little and is gone.
+fn reinstate(episode: &mut Episode) -> Option<()> {
+    let (old, new) = (episode.leader(), episode.leader());
+    episode.now(&["partition"], old, LONG)?;
+    episode.then((Election, 0.3..0.7), &["partition", "kill"], new, LONG.end..LONG.end + 1.0)
+}
+
+/// The time of day goes back everywhere while writes go on, as when a time server is corrected.
+fn turn_clocks_back(episode: &mut Episode) -> Option<()> {
+    episode.among(&["clock"])?;
+    let behind = Clock { behind: Duration::from_secs(10), ..Clock::default() };
+    episode.push((Injection, AT_ONCE), &behind.into(), ALL, MEDIUM);
     Some(())
 }
 
