@@ -54,6 +54,9 @@ pub struct AttemptArgs {
     /// Ask the hunt for each trial.
     #[arg(long)]
     ask: bool,
+    /// Check the history between trials too.
+    #[arg(long)]
+    peek: bool,
     /// The rate is above that of the user's scenario.
     #[arg(long)]
     raised_rate: bool,
@@ -73,7 +76,7 @@ pub(crate) enum Message {
 struct Parent {
     args: AttemptArgs,
     socket: Mutex<File>,
-    /// When the history may next be checked; `None` if it is only checked at the end.
+    /// When the history may next be checked; `None` if it is only checked at the end, or is suspect already.
     next_check: Mutex<Option<Instant>>,
     error: Mutex<Option<HuntError>>,
 }
@@ -85,10 +88,15 @@ impl Parent {
         if next.is_none_or(|next| began < next) {
             return false;
         }
-        let found = RunDirectory::peek(folder)
-            .map(|run| checks::violations(&run, &[], &evaluation_check::run_all(&run)));
-        *next = Some(began + began.elapsed() * CHECK_PARTS);
-        found.iter().flatten().any(|one| !self.args.tolerated.contains(&one.signature()))
+        let found = RunDirectory::peek(folder).map(|mut run| {
+            // As if the run had ended here, and its latest read were the final one.
+            (run.history_flaw, run.manifest.complete) = (None, true);
+            run.history.exchanges.standard.has_final_answer = true;
+            checks::violations(&run, &[], &evaluation_check::run_all(&run))
+        });
+        let is_suspect = found.iter().flatten().any(|one| !self.args.tolerated.contains(&one.signature()));
+        *next = (!is_suspect).then(|| began + began.elapsed() * CHECK_PARTS);
+        is_suspect
     }
 
     fn send(&self, message: &Message) -> Result<()> {
@@ -136,7 +144,7 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     let socket = Mutex::new(io::stdin().as_fd().try_clone_to_owned()?.into());
     rustix::stdio::dup2_stdin(File::open("/dev/null")?).map_err(io::Error::from)?;
     // The checks of built-in systems need the final state.
-    let can_peek = usual.scenario.checks_history() && usual.scenario.cluster.custom.is_some();
+    let can_peek = args.peek && usual.scenario.checks_history() && usual.scenario.cluster.custom.is_some();
     let next_check = can_peek.then(Instant::now).into();
     let parent = Arc::new(Parent { args: args.clone(), socket, next_check, error: Mutex::default() });
     // It ends with the run, whose error is in the reply.
@@ -163,5 +171,6 @@ pub fn attempt(args: &AttemptArgs, reseed: Option<Reseed>) -> Result<impl Serial
     if outcome.findings.iter().any(|finding| !args.known.contains(&finding.signature)) {
         held.keep();
     }
-    Ok(Outcome { folder: folder.file_name().unwrap_or_default().into(), ..outcome })
+    let false_alarm = can_peek && parent.next_check.lock().is_none() && outcome.findings.is_empty();
+    Ok(Outcome { false_alarm, folder: folder.file_name().unwrap_or_default().into(), ..outcome })
 }

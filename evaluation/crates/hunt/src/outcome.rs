@@ -100,6 +100,8 @@ pub(crate) struct Outcome {
     pub(crate) ineffective: Vec<(String, String)>,
     /// Why the last trial could not be carried out.
     pub(crate) fault_error: Option<String>,
+    /// Whether it has ended early for an anomaly that its whole history does not have.
+    pub(crate) false_alarm: bool,
     pub(crate) missed_crash_point: bool,
     /// By how much the memory and the data of all nodes grew.
     pub(crate) added_bytes: f64,

@@ -102,6 +102,8 @@ pub(crate) struct Pool {
     pub(crate) known: RefCell<BTreeSet<String>>,
     /// Those of the violations after which the trials of a run go on.
     pub(crate) tolerated: RefCell<BTreeSet<String>>,
+    /// Whether runs check their history between trials. With replicas that lag, only the final reads can tell.
+    peeks: Cell<bool>,
     /// The warnings that were shown.
     notices: RefCell<BTreeSet<String>>,
     /// The folders to which errors point.
@@ -119,6 +121,7 @@ impl Pool {
             keep_data: args.keep_data,
             known: RefCell::default(),
             tolerated: RefCell::default(),
+            peeks: Cell::new(true),
             notices: RefCell::default(),
             unusable: RefCell::default(),
             is_prepared: Cell::new(false),
@@ -210,6 +213,7 @@ impl Pool {
         command.args(self.known.borrow().iter().map(|signature| format!("--known={signature}")));
         command.args(self.tolerated.borrow().iter().map(|signature| format!("--tolerated={signature}")));
         command.args(has_raised_rate.then_some("--raised-rate")).args(chooser.is_some().then_some("--ask"));
+        command.args(self.peeks.get().then_some("--peek"));
         let (near, far) = net::UnixStream::pair()?;
         near.set_nonblocking(true)?;
         let near = UnixStream::from_std(near)?;
@@ -223,8 +227,11 @@ impl Pool {
         let Some(exited) = exited else {
             return Ok(None);
         };
-        match exited.result() {
-            Ok(outcome) => Ok(Some(Judged { outcome, took: began.elapsed(), scratch })),
+        match exited.result::<Outcome>() {
+            Ok(outcome) => {
+                self.peeks.update(|peeks| peeks && !outcome.false_alarm);
+                Ok(Some(Judged { outcome, took: began.elapsed(), scratch }))
+            }
             Err(error) => {
                 // The message may point to a log.
                 if error.to_string().contains(&*scratch.path().to_string_lossy()) {

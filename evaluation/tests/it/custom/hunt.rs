@@ -33,6 +33,13 @@ fn an_outage_is_no_finding_and_leaves_no_run() {
 }
 
 #[test]
+fn a_run_ends_as_soon_as_its_history_has_an_anomaly() {
+    let Some(project) = project() else { return };
+    let (code, summary) = hunt(&project, &["--set=vars.defect=forget", "--duration=2m", "--shrink-limit=0s"]);
+    assert!(code == 1 && summary["hunt"]["trials"].as_u64() < Some(5), "{:#}", summary["hunt"]);
+}
+
+#[test]
 #[ignore = "slow: it shrinks and repeats a run"]
 fn a_finding_is_shrunk_and_can_be_replayed() {
     let Some(project) = project() else { return };
