@@ -226,7 +226,7 @@ impl fmt::Display for Summary {
             };
             match faults.len() {
                 count if count > *shrunk_from => {
-                    row("smallest", &format!("{count} faults, which repeat its trial"))?
+                    row("smallest", &format!("{count} faults, which repeat its trial"))?;
                 }
                 count => row("smallest", &format!("{count} of {}", counted(*shrunk_from as u64, "fault")))?,
             }

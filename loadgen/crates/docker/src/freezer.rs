@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     error::EngineError,
-    power::{is_runtime, pids_of},
+    process::{is_runtime, pids_of},
 };
 
 /// How long a paused container may run so that an exec can start.

@@ -3,6 +3,7 @@
 
 mod clock;
 mod cluster;
+mod commands;
 mod compose;
 mod container;
 mod control;

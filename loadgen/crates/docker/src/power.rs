@@ -1,11 +1,15 @@
 //! The first step of a power cut: a container stops running, and nobody hears of it.
 
-use std::{fmt::Display, fs, sync::atomic::Ordering};
+use std::sync::atomic::Ordering;
 
 use loadgen_cluster::DriverError;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{cluster::ContainerCluster, container::Container};
+use crate::{
+    cluster::ContainerCluster,
+    container::Container,
+    process::{is_runtime, pids_of},
+};
 
 impl Container {
     /// Its processes, if it runs on this machine.
@@ -13,27 +17,6 @@ impl Container {
         let Some(id) = self.inspect().await.ok().and_then(|found| found.id) else { return Vec::new() };
         pids_of(id).await
     }
-}
-
-/// The processes of this machine in the container with this ID.
-pub(crate) async fn pids_of(id: String) -> Vec<Pid> {
-    // The engine's process IDs may be those of another PID namespace.
-    let is_inside = move |process: &String| {
-        fs::read_to_string(format!("/proc/{process}/cgroup")).is_ok_and(|groups| groups.contains(&id))
-    };
-    let scan = move || {
-        let names = fs::read_dir("/proc")
-            .into_iter()
-            .flatten()
-            .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        names.filter(is_inside).filter_map(|name| Pid::from_raw(name.parse().ok()?)).collect()
-    };
-    tokio::task::spawn_blocking(scan).await.unwrap_or_default()
-}
-
-/// Whether a process is the runtime, which is starting an exec.
-pub(crate) fn is_runtime(pid: impl Display) -> bool {
-    fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|words| words.ends_with(b"runc\0init\0"))
 }
 
 impl ContainerCluster {

@@ -1,8 +1,8 @@
-//! What `/proc` tells about the first process of a container, if that runs on this machine.
+//! What `/proc` tells about the processes of a container, if they run on this machine.
 
-use std::fs;
+use std::{fmt::Display, fs};
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 
 /// Who can connect to a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,6 +20,27 @@ fn read(pid: i64, file: &str) -> String {
 /// Whether it exists, and is in the container with this ID.
 pub(crate) fn is_inside(pid: i64, container: &str) -> bool {
     read(pid, "cgroup").contains(container)
+}
+
+/// The processes of this machine in the container with this ID.
+pub(crate) async fn pids_of(id: String) -> Vec<Pid> {
+    // The engine's process IDs may be those of another PID namespace.
+    let is_inside = move |process: &String| {
+        fs::read_to_string(format!("/proc/{process}/cgroup")).is_ok_and(|groups| groups.contains(&id))
+    };
+    let scan = move || {
+        let names = fs::read_dir("/proc")
+            .into_iter()
+            .flatten()
+            .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        names.filter(is_inside).filter_map(|name| Pid::from_raw(name.parse().ok()?)).collect()
+    };
+    tokio::task::spawn_blocking(scan).await.unwrap_or_default()
+}
+
+/// Whether a process is the runtime, which is starting an exec.
+pub(crate) fn is_runtime(pid: impl Display) -> bool {
+    fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|words| words.ends_with(b"runc\0init\0"))
 }
 
 /// Whether SIGTERM certainly does nothing: the kernel drops it for a PID 1 that neither handles nor awaits it.

@@ -9,8 +9,7 @@ use std::{
 
 use csv::StringRecord;
 use loadgen_scenario::custom::Secrets;
-
-use crate::{Bounds, rows::Row};
+use serde::de::DeserializeOwned;
 
 /// The columns that refer to the scenario or to other tables. A weak password must not break these references.
 const REFERENCES: [&str; 5] = ["operation", "kind", "member", "origin", "what"];
@@ -36,16 +35,18 @@ pub fn secrets(path: &Path) -> Secrets {
 }
 
 /// The table for this path without secrets. It can still be read: numbers and keywords stay.
-pub(crate) fn table<T: Row>(path: &Path, table: Vec<u8>) -> csv::Result<Vec<u8>> {
+pub(crate) fn table<T: DeserializeOwned>(
+    path: &Path,
+    table: Vec<u8>,
+    check: impl Fn(T) -> bool,
+) -> csv::Result<Vec<u8>> {
     let secrets = secrets(path);
     if secrets.is_empty() || table.is_empty() {
         return Ok(table);
     }
     let mut reader = csv::Reader::from_reader(&table[..]);
     let header = reader.headers()?.clone();
-    let is_valid = |row: &StringRecord| {
-        row.deserialize::<T>(Some(&header)).is_ok_and(|row| row.check(Bounds::of(path)).is_ok())
-    };
+    let is_valid = |row: &StringRecord| row.deserialize::<T>(Some(&header)).is_ok_and(&check);
     let mut writer = csv::Writer::from_writer(Vec::new());
     writer.write_record(&header)?;
     for row in reader.records() {

@@ -23,7 +23,8 @@ pub(crate) fn write<T: Row>(path: &Path, rows: &[T]) -> Result<(), RecordError> 
         writer.serialize(row).map_err(|e| RecordError::malformed(path, e))?;
     }
     let table = writer.into_inner().map_err(|e| RecordError::malformed(path, e))?;
-    let table = redaction::table::<T>(path, table).map_err(|e| RecordError::malformed(path, e))?;
+    let table = redaction::table(path, table, |row: T| row.check(Bounds::of(path)).is_ok())
+        .map_err(|e| RecordError::malformed(path, e))?;
     fs::write(path, table).map_err(|e| RecordError::io(path, e))
 }
 
