@@ -12,6 +12,8 @@ use crate::recovery::Unsteady;
 const MIN_FAILURES: u64 = 3;
 /// How many successes in a row a reliable request needs. One might come from the only good replica behind a proxy.
 const STREAK: std::ops::RangeInclusive<u64> = 3..=20;
+/// A time rather than a longer streak, which would take minutes at a low rate.
+const CONFIRMATION: Duration = Duration::from_secs(1);
 /// From this error rate on, a reliable request does not work.
 const ERROR_RATE: f64 = 0.25;
 /// How likely it may be that a request with some error rate only looked reliable by chance.
@@ -24,16 +26,21 @@ struct Expected {
     endpoint: Endpoint,
     /// Its successes while there was no fault; `None` if it may fail even then, like a transaction that conflicts.
     successes: Option<u64>,
+    /// Its successes and relapses in the earlier periods of this trial.
+    earlier: (u64, u64),
 }
 
 impl Expected {
+    fn is_reliable(&self) -> bool {
+        self.successes >= Some(*STREAK.start())
+    }
+
     fn works(&self, answers: &Answers) -> bool {
-        match self.successes {
-            Some(successes) if successes >= *STREAK.start() => {
-                answers.streak >= (STREAK.start() + 4 * answers.relapses + answers.pending).min(*STREAK.end())
-            }
-            _ => answers.ok > 0,
+        if !self.is_reliable() {
+            return answers.ok > 0;
         }
+        let relapses = self.earlier.1 + answers.relapses;
+        answers.streak >= (STREAK.start() + 4 * relapses + answers.pending).min(*STREAK.end())
     }
 }
 
@@ -59,6 +66,7 @@ impl<'a> Endpoints<'a> {
         let expect = |id: OperationId| Expected {
             endpoint: (id, None),
             successes: id.built_in().is_none().then_some(0),
+            earlier: (0, 0),
         };
         let mut endpoints =
             Self { scenario, expected: sent.into_iter().map(expect).collect(), replicas: replicas as usize };
@@ -94,8 +102,22 @@ impl<'a> Endpoints<'a> {
                     .successes
                     .filter(|_| failed * BASELINE <= ok)
                     .map(|before| before + ok / (failed + 1));
+            } else {
+                one.earlier = (ok, failed);
             }
         }
+    }
+
+    /// Forgets the relapses of the last trial.
+    pub(super) fn begin_trial(&mut self) {
+        for one in &mut self.expected {
+            one.earlier = (0, 0);
+        }
+    }
+
+    /// For how long to watch requests that seem to work, since a short streak can be luck.
+    pub(super) fn confirmation(&self) -> Duration {
+        if self.expected.iter().any(Expected::is_reliable) { CONFIRMATION } else { Duration::ZERO }
     }
 
     /// Whether these answers are enough to tell which requests are reliable.
@@ -140,9 +162,15 @@ impl<'a> Endpoints<'a> {
                 continue;
             }
             let Answers { ok, failed, relapses, error, error_latency_s, .. } = answers;
-            let rate = relapses as f64 / (ok + relapses).max(1) as f64;
+            let (all_ok, all_relapses) = (one.earlier.0 + ok, one.earlier.1 + relapses);
+            one.earlier = (all_ok, all_relapses);
+            if ok > 0 && (relapses == 0 || all_relapses < MIN_FAILURES) {
+                // It has had no time for a whole streak.
+                continue;
+            }
+            let rate = all_relapses as f64 / (all_ok + all_relapses).max(1) as f64;
             let is_new = (1.0 - rate).powf(one.successes.unwrap_or(0) as f64) < SIGNIFICANCE;
-            if ok > 0 && !(rate >= ERROR_RATE && relapses >= MIN_FAILURES) {
+            if ok > 0 && rate < ERROR_RATE {
                 one.successes = None;
                 continue;
             }
@@ -194,6 +222,34 @@ mod tests {
         assert_eq!((dead.state, &*dead.subject, dead.node), (State::Failing, "order", Some(2)));
         let unsent = Endpoints::new(&scenario).judge(&observed(&scenario, "order", 0, 0)).unwrap_err();
         assert_eq!(unsent.state, State::Unknown);
+    }
+
+    fn reliable(scenario: &Scenario) -> Endpoints<'_> {
+        let mut endpoints = Endpoints::new(scenario);
+        endpoints.learn(&observed(scenario, "", 0, 0), true);
+        endpoints
+    }
+
+    #[test]
+    fn a_few_successes_do_not_clear_a_request_that_fails_intermittently() {
+        let scenario = scenario(SERVICE);
+        let mut endpoints = reliable(&scenario);
+        let mut lucky = observed(&scenario, "order", 4, 0);
+        lucky.answers.iter_mut().for_each(|(_, one)| one.streak = one.ok);
+        assert!(endpoints.judge(&observed(&scenario, "order", 20, 20)).is_err());
+        assert_eq!(endpoints.wanted(&lucky).len(), 1);
+        assert!(endpoints.judge(&observed(&scenario, "order", 13, 4)).is_err());
+        assert!(endpoints.judge(&observed(&scenario, "", 0, 0)).is_ok());
+        endpoints.begin_trial();
+        assert!(endpoints.wanted(&lucky).is_empty());
+    }
+
+    #[test]
+    fn a_request_that_recovers_late_is_still_expected_to_be_reliable() {
+        let scenario = scenario(SERVICE);
+        let mut endpoints = reliable(&scenario);
+        assert!(endpoints.judge(&observed(&scenario, "order", 1, 0)).is_ok());
+        assert!(endpoints.judge(&observed(&scenario, "order", 20, 20)).is_err());
     }
 
     #[test]

@@ -190,6 +190,7 @@ impl Trials<'_> {
         endpoints: &mut Endpoints<'_>,
         stop: &watch::Receiver<bool>,
     ) -> Result<(), Unsteady> {
+        endpoints.begin_trial();
         let index = course.trials.len();
         let first_fault = course.trials[index - 1].fault_numbers().end;
         if self.options.chooser().is_some() {

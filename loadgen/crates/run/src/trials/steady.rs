@@ -120,10 +120,13 @@ impl Steady<'_> {
     async fn watch(&self, endpoints: &mut Endpoints<'_>, limit: Duration) -> Result<(), Unsteady> {
         self.watch_anew();
         let (mut deadline, mut asked) = (Deadline::after(limit.max(endpoints.round())), Instant::now());
+        let mut first_worked = None;
         loop {
             let observed = self.observed();
             let wanted = endpoints.wanted(&observed);
-            if wanted.is_empty() || deadline.has_passed() {
+            let is_confirmed = wanted.is_empty()
+                && first_worked.get_or_insert_with(Instant::now).elapsed() >= endpoints.confirmation();
+            if is_confirmed || deadline.has_passed() {
                 return endpoints.judge(&observed);
             }
             if asked.elapsed() >= ASK_INTERVAL {
