@@ -226,7 +226,7 @@ pub struct History {
     pub errors: Vec<ErrorCount>,
 }
 
-convert!(History = evaluation_run::History { exchanges; operations, listings, errors } + { spilled: None });
+convert!(History = evaluation_run::History { exchanges; operations, listings, errors } + { spilled: None, error_series: Default::default() });
 
 impl History {
     /// Joins the records of a history.

@@ -1,39 +1,36 @@
 # mypy: disable-error-code="import-not-found, import-untyped"
 """The shop's API, which keeps no state: PUT /orders/ID, GET /orders and GET /health."""
 
-import json
 import logging
 import re
-import signal
-import sys
 import threading
-import time
 from contextlib import suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psycopg
 from backends import open_pool, redis
 from bugs import BUG
 from redis import RedisError
+from server import serve
 
 ITEMS = 5
 log = logging.getLogger(__name__)
 pool = open_pool(6)
 
 
-def store_order(order: int) -> None:
+def store_order(order: int, is_new: bool = False) -> None:
     item = order % ITEMS
     with pool.connection() as db:
-        if not db.execute("INSERT INTO orders VALUES (%s, %s) ON CONFLICT DO NOTHING", [order, item]).rowcount:
+        if BUG == "check-then-insert":
+            is_new = not db.execute("SELECT FROM orders WHERE id = %s", [order]).rowcount
+        inserted = db.execute("INSERT INTO orders VALUES (%s, %s) ON CONFLICT DO NOTHING", [order, item]).rowcount
+        if not (inserted or is_new):
             return
         if BUG != "no-outbox":
-            db.execute("INSERT INTO outbox VALUES (%s)", [order])
+            db.execute("INSERT INTO outbox VALUES (%s) ON CONFLICT DO NOTHING", [order])
         if BUG == "two-transactions":
             db.commit()
-            time.sleep(0.03)  # Asks the warehouse.
         if BUG == "expiring-lock":
             [(stock,)] = db.execute("SELECT stock FROM items WHERE id = %s", [item])
-            time.sleep(0.03)  # Asks the warehouse.
             db.execute("UPDATE items SET stock = %s WHERE id = %s", [stock - 1, item])
         else:
             db.execute("UPDATE items SET stock = stock - 1 WHERE id = %s", [item])
@@ -43,6 +40,11 @@ def place_order(order: int) -> None:
     if BUG == "expiring-lock":
         with redis.lock(f"item:{order % ITEMS}", timeout=1, blocking_timeout=2):
             store_order(order)
+    elif BUG == "blind-retry":
+        try:
+            store_order(order)
+        except psycopg.OperationalError:
+            store_order(order, is_new=True)
     else:
         store_order(order)
     # If this fails, the worker finds the job in the outbox, and the next read repairs the cache.
@@ -84,46 +86,21 @@ def route(request: str) -> tuple[int, object]:
     return 404, "not found"
 
 
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    timeout = 120
-
-    def handle(self) -> None:
-        with suppress(ConnectionError):  # The client has given up.
-            super().handle()
-
-    def respond(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        try:
-            status, answer = route(f"{self.command} {self.path}")
-        except psycopg.errors.CheckViolation:
-            status, answer = 409, "sold out"
-        except (psycopg.Error, RedisError) as error:
-            log.warning("%s %s: %s", self.command, self.path, error)
-            # The commit may have succeeded.
-            status, answer = 503, "try again"
-            if BUG == "error-as-sold-out":
-                status, answer = 409, "sold out"
-        body = json.dumps(answer).encode()
-        self.send_response_only(status)
-        self.send_header("Date", self.date_time_string())
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_PUT = respond
-
-
-class Server(ThreadingHTTPServer):
-    request_queue_size = 1024
+def respond(request: str, _body: bytes) -> tuple[int, object]:
+    try:
+        return route(request)
+    except psycopg.errors.CheckViolation:
+        return 409, "sold out"
+    except (psycopg.Error, RedisError) as error:
+        log.warning("%s: %s", request, error)
+        if BUG == "error-as-sold-out":
+            return 409, "sold out"
+        # The commit may have succeeded.
+        return 503, "try again"
 
 
 if __name__ == "__main__":
-    # Open transactions roll back, and their clients can repeat the request.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     try:
-        Server(("", 8080), Handler).serve_forever()
+        serve(respond)
     finally:
         pool.close(timeout=0.2)

@@ -16,6 +16,13 @@ BUGS = {
     "eternal-claim": "A job stays claimed by an attempt that has failed.",
     "counter-in-redis": "Invoice numbers come from a counter that no rollback resets.",
     "dead-consumer": "The worker stops consuming after its first error, but stays up.",
+    "blind-retry": "A transaction whose connection has failed is taken for rolled back, and repeated.",
+    "timeout-as-success": "A charge that times out is taken for done.",
+    "outbox-cursor": "The outbox is read by position, although transactions can commit out of order.",
+    "keys-in-memory": "The payment provider forgets its idempotency keys when it restarts.",
+    "ack-on-shutdown": "A worker that is asked to stop acknowledges its unfinished jobs.",
+    "any-4xx-as-charged": "Any status below 500 is taken for 'charged before', even 429.",
+    "check-then-insert": "Looking for a duplicate order and inserting the order are two steps.",
 }
 
 BUG = os.environ.get("BUG", "")

@@ -27,6 +27,11 @@ services:
     pull_policy: never
     command: [python, worker.py]
 
+  payments:
+    <<: *shop
+    pull_policy: never
+    command: [python, payments.py]
+
   db:
     image: ${POSTGRES_IMAGE:-postgres:15}
     restart: unless-stopped

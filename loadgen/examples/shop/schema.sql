@@ -5,7 +5,7 @@ INSERT INTO items SELECT id, 100 + id, 1000000 FROM generate_series(0, 4) id;
 CREATE TABLE orders (id bigint PRIMARY KEY, item int NOT NULL REFERENCES items);
 
 -- Orders that the worker has yet to finish.
-CREATE TABLE outbox (order_id bigint PRIMARY KEY REFERENCES orders);
+CREATE TABLE outbox (order_id bigint PRIMARY KEY REFERENCES orders, position bigserial);
 
 -- Invoices are numbered from 1, without gaps.
 CREATE TABLE invoices (
@@ -14,5 +14,5 @@ CREATE TABLE invoices (
     issued timestamptz NOT NULL
 );
 
--- Stands for the books of a payment provider, so it shares no transaction with the other tables.
+-- The books of the payment provider, which share no transaction with the other tables.
 CREATE TABLE payments (idempotency_key text PRIMARY KEY, order_id bigint NOT NULL, amount int NOT NULL);

@@ -1,6 +1,7 @@
 //! Computes what a run shows: figures, failovers, the causes of long waits, limits and the verdict. No I/O, but
 //! for the temporary files of a long run.
 
+pub mod absences;
 #[doc(hidden)]
 pub mod anomalies;
 pub mod assessment;

@@ -15,6 +15,7 @@ use crate::{
     error::{HuntError, Result},
     faults::FaultArgs,
     plan::Settings,
+    shard::Shard,
 };
 
 /// The command line of `evaluation hunt`.
@@ -27,9 +28,12 @@ pub struct HuntArgs {
     #[arg(long, conflicts_with = "abort_on_fail")]
     pub(crate) keep_going: bool,
     /// How long to shrink and repeat each finding; 0s for not at all. By default, three times as long as its trial takes
-    /// on a fresh copy, and at least a minute.
+    /// on a fresh copy, and at least a minute; four times that if calls were observed.
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     pub(crate) shrink_limit: Option<Duration>,
+    /// Make only this part of the trials, so that several CI jobs share a hunt: 2/4 is the second of four.
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
     /// Draw every fault at random, to measure what aiming is worth.
     #[arg(long, hide = true)]
     random: bool,
@@ -120,6 +124,7 @@ impl HuntArgs {
             length: options.has_duration().then_some(measured),
             has_rate: options.has_rate(),
             one_node: self.faults.one_node,
+            shard: self.shard.unwrap_or_default(),
             is_random: self.random,
             free_bytes: crate::jobs::free_kib().unwrap_or_default() << 10,
             hunt,

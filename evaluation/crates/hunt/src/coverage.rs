@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use loadgen_scenario::{Inventory, MemberInfo, fault::FaultKind};
+use loadgen_scenario::MemberInfo;
 use maud::{Markup, html};
 use serde::Serialize;
 
-use crate::outcome::Hit;
+use crate::{outcome::Hit, strategy::Knowledge};
 
 /// The members at which faults are drawn.
 #[derive(Debug, Default, Serialize)]
@@ -32,9 +32,10 @@ impl MemberCoverage {
 }
 
 impl Coverage {
-    pub(crate) fn new(inventory: &Inventory, kinds: &[FaultKind]) -> Self {
+    pub(crate) fn new(Knowledge { inventory, kinds, settings, .. }: &Knowledge) -> Self {
         let of = |info: &MemberInfo| {
             let kinds = kinds.iter().filter(|kind| inventory.obstacle(kind, info).is_none());
+            let kinds = kinds.filter(|kind| settings.shard.owns_fault(kind, &info.member));
             let faults = kinds.map(|kind| (kind.name(), 0)).collect();
             MemberCoverage {
                 member: info.member.to_string(),
@@ -53,8 +54,8 @@ impl Coverage {
     }
 
     /// Leaves out the members that can no longer take a fault, such as jobs that have ended.
-    pub(crate) fn restrict(&mut self, inventory: &Inventory, kinds: &[FaultKind]) {
-        let left = Self::new(inventory, kinds);
+    pub(crate) fn restrict(&mut self, known: &Knowledge) {
+        let left = Self::new(known);
         self.0.retain(|one| left.0.iter().any(|other| other.member == one.member));
     }
 
@@ -111,7 +112,7 @@ impl Coverage {
     /// A table with a row for each type, and a column for each member.
     pub(crate) fn table(&self) -> Vec<String> {
         let kinds = self.kinds();
-        let width = kinds.iter().map(|kind| kind.len()).max().unwrap_or_default();
+        let Some(width) = kinds.iter().map(|kind| kind.len()).max() else { return Vec::new() };
         let row = |head: &str, cell: &dyn Fn(&MemberCoverage) -> String| {
             let cells = self.0.iter().map(|one| format!("{:>1$}", cell(one), one.label.len().max(3)));
             format!("{head:width$}  {}", Vec::from_iter(cells).join("  "))

@@ -176,7 +176,8 @@ impl Hunt<'_> {
         let trial = self.search.next_trial(run, status).map_err(|error| self.fatal = Some(error)).ok()?;
         if is_first {
             self.pool.is_prepared.set(!self.jobs.is_serial());
-            let kinds = counted(self.search.planner.known.kinds.len() as u64, "type");
+            let known = &self.search.planner.known;
+            let kinds = counted((known.kinds.len() + known.message_kinds.len()) as u64, "type");
             self.progress.remark(&format!(
                 "hunting for {} with {kinds} of faults",
                 format_duration(self.args.time_limit)
@@ -283,7 +284,7 @@ impl Hunt<'_> {
     async fn shrink(&mut self, index: usize, failure: Failure) -> Result<()> {
         let Self { args, pool, search: Search { summary, planner, .. }, jobs, progress, .. } = self;
         let shrunk_from = summary.findings.all[index].smallest.as_ref().map_or(0, |first| first.shrunk_from);
-        let reducer = Reducer { pool, jobs, progress, inventory: &planner.known.inventory };
+        let reducer = Reducer { pool, jobs, progress, known: &planner.known };
         let (scenario, run, reproduction) = reducer.reduce(failure, args.shrink_limit).await;
         let Some(before) = summary.findings.all[index].folder.clone() else { return Ok(()) };
         let folder = run.as_ref().map_or(Ok(before.clone()), |run| run.keep(&args.common.run.output, ""))?;

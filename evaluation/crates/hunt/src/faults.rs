@@ -63,7 +63,9 @@ impl FaultArgs {
                 }
                 Some(why) if is_asked => return Err(HuntError::CannotInject(name, why.to_owned())),
                 Some(why) => Some(why),
-                None if self.one_node && kind.own_targets(cluster.nodes).is_some() => {
+                None if self.one_node
+                    && kind.own_targets(cluster.nodes).is_some_and(|own| own.len() != 1) =>
+                {
                     Some("excluded by an option")
                 }
                 None if is_asked || is_promised(&kind, cluster) => None,

@@ -6,6 +6,7 @@
 
 mod args;
 mod attempt;
+mod calls;
 mod coverage;
 mod doubts;
 mod error;
@@ -24,6 +25,7 @@ mod properties;
 mod reduce;
 mod replay;
 mod search;
+mod shard;
 mod strategy;
 mod summary;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use evaluation_analysis::{
+    absences::Absences,
     assessment::{Assessment, assess},
     findings::{self, Kind, Rule, Variant},
 };
@@ -55,7 +56,7 @@ impl Finding {
             is_outage: found.rule == Rule::Steady,
             is_anomaly: matches!(found.rule, Rule::Check(_)),
             has_cause: found.cause.is_some(),
-            text: if found.is_failure() { found.headline() } else { found.reason() },
+            text: if found.is_failure() { found.title().to_owned() } else { found.reason() },
             trial: found.trial,
             doubted_fault: found.doubt.as_ref().and_then(|doubt| doubt.fault),
         }
@@ -69,6 +70,8 @@ impl Finding {
 /// A fault that took effect.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Hit {
+    /// Its number in the run.
+    pub(crate) index: usize,
     /// Its type.
     pub(crate) kind: String,
     /// The members, as a scenario names them.
@@ -115,6 +118,7 @@ pub(crate) struct Outcome {
     pub(crate) elections_s: Vec<f64>,
     /// The user's own, without counter-examples.
     pub(crate) properties: Vec<Property>,
+    pub(crate) absences: Absences,
 }
 
 impl Outcome {
@@ -147,6 +151,7 @@ impl Outcome {
             growth: Growth::of(run),
             is_fast: 5 * fast.count() as u64 > assessment.total.offered,
             elections_s: elections_s(run),
+            absences: Absences::of(run),
             properties: run
                 .properties
                 .all
@@ -190,7 +195,7 @@ impl Outcome {
         match flaw {
             Some(why) => self.ineffective.push((kind, why)),
             None if hit.is_empty() => {}
-            None => self.effective.push(Hit { kind, members }),
+            None => self.effective.push(Hit { index, kind, members }),
         }
     }
 

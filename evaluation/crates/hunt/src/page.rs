@@ -7,7 +7,7 @@ use std::{
 
 use evaluation_experiment::search::{LEAST, link};
 use evaluation_report::{
-    Folder, file,
+    Folder, absences, file,
     page::{heading, mark, page},
 };
 use loadgen_record::quantity::counted;
@@ -46,6 +46,7 @@ pub(crate) fn write(summary: &Summary, has_ended: bool) -> Result<()> {
         p.quiet { "How often each type of fault took effect on each member, in runs that were decided." }
         (summary.coverage.html())
         ul { @for (label, text) in summary.remarks() { li { b { (label) } " " (text) } } }
+        @if !summary.absences.rows().is_empty() { (heading(absences::TITLE)) (absences::html(&summary.absences)) }
     };
     Ok(Folder::open(out)?.put(&name.to_string_lossy(), page("Hunt", &body, None).as_bytes())?)
 }

@@ -9,6 +9,8 @@ use loadgen_scenario::{
 use rand::{RngExt as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 
+use crate::shard::Shard;
+
 /// Keys in use at a time, and operations on each. Few keys show races; short-lived ones keep a lost write from being
 /// overwritten.
 const CONTENTION: [(u32, u32); 4] = [(1, 40), (2, 16), (8, 8), (16, 30)];
@@ -29,6 +31,7 @@ pub(crate) struct Settings {
     /// For how long each run injects faults.
     pub(crate) length: Option<Duration>,
     pub(crate) one_node: bool,
+    pub(crate) shard: Shard,
     /// Whether no fault is aimed.
     pub(crate) is_random: bool,
 }

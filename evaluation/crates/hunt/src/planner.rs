@@ -27,6 +27,10 @@ const STARTS: u32 = 8;
 /// How many elections are remembered, since the load of the machine changes.
 const ELECTIONS: usize = 30;
 
+/// Observing costs a busy data store much CPU time, so only one of this many runs does it.
+const OBSERVED_RUNS: u32 = 4;
+const OBSERVE_CALLS: &str = "node.observe_calls";
+
 /// Why a run is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -115,7 +119,8 @@ impl Planner {
                 keys.iter().filter(|key| !settings.hunt.is_set(key)).map(|key| change(key, "15s")).collect();
             queue.push_back((Purpose::Isolation, Plan { changes, ..Plan::only(base, &[]) }));
         }
-        let rng = ChaCha8Rng::seed_from_u64(base.seed);
+        let mut rng = ChaCha8Rng::seed_from_u64(base.seed);
+        rng.set_stream(settings.shard.index as u64);
         Self {
             known,
             accounts: accounts.collect(),
@@ -148,6 +153,9 @@ impl Planner {
         if self.isolates || purpose == Purpose::Isolation {
             plan.changes.push(change("node.network", "isolated"));
         }
+        if self.observes_calls(purpose) {
+            plan.changes.push(change(OBSERVE_CALLS, true));
+        }
         plan.scenario =
             Scenario::parse_changed(&plan.scenario.to_toml(), "the drawn scenario", &plan.changes)?;
         let highest = |scenario: &Scenario| {
@@ -165,6 +173,23 @@ impl Planner {
         })
     }
 
+    /// Whether the run that is being planned records the calls between members.
+    fn observes_calls(&self, purpose: Purpose) -> bool {
+        let Knowledge { base, settings, inventory, kinds, .. } = &self.known;
+        // Only its first run shows what a project is.
+        let is_unknown = inventory.has_project() && self.runs == 1 && !base.cluster.names_leader();
+        let has_calls = is_unknown || inventory.members().len() > 1;
+        let is_due = is_unknown
+            || !self.known.is_store()
+            || kinds.is_empty()
+            || self.runs.is_multiple_of(OBSERVED_RUNS);
+        purpose == Purpose::Search
+            && has_calls
+            && is_due
+            && inventory.can_observe_calls()
+            && !settings.hunt.is_set(OBSERVE_CALLS)
+    }
+
     /// The scenario with which a run starts. It has one fault of each type for which the members are to be prepared.
     pub(crate) fn provisions(&mut self, run: &Run) -> Scenario {
         let cluster = &self.known.base.cluster;
@@ -175,7 +200,7 @@ impl Planner {
                 // Only the faulty disk shows the file operations at which a store is worth crashing.
                 let any_write = FileOperation { kind: "write".to_owned(), path: "*".to_owned() };
                 let aimed =
-                    kind.at_crash_point(CrashPoint { before: Some(any_write), skip: None, within: None });
+                    kind.at_crash_point(CrashPoint { before: Some(any_write), ..CrashPoint::default() });
                 let is_worth = self.runs > 1 && self.known.is_store() && self.rng.random();
                 kinds.extend(aimed.filter(|aimed| is_worth && !self.known.targets(aimed).is_empty()));
                 kinds.push(kind);
@@ -200,6 +225,7 @@ impl Planner {
         avoided: &[Avoided],
     ) -> Option<Vec<Fault>> {
         self.charge(run, status.trial.ended_s);
+        self.known.calls.learn(status, &run.faults);
         for account in &mut self.accounts {
             account.strategy.hear(&News::Recovered(run.last_trial(), status), &self.known);
         }
@@ -277,7 +303,8 @@ impl Planner {
                 (1e6 * (spent_s + STRATEGIES[index].cost_s / 2.0) / share(index)) as u64,
             )
         });
-        let mut context = Context { known, earlier: &run.faults, has_disks, avoided, left, rng };
+        let has_calls = run.plan.scenario.observes_calls();
+        let mut context = Context { known, earlier: &run.faults, has_disks, has_calls, avoided, left, rng };
         for index in order {
             match accounts[index].strategy.propose(&mut context) {
                 Some(Proposal::Trials(faults)) => {

@@ -7,7 +7,7 @@ use std::{
 
 use evaluation_experiment::search::{Progress, Runs, shrink::shrink};
 use evaluation_run::escape;
-use loadgen_scenario::{Fault, Implied, Inventory, Scenario};
+use loadgen_scenario::{Fault, Implied, Scenario};
 
 use crate::{
     findings::Reproduction,
@@ -16,7 +16,8 @@ use crate::{
     plan::{warmup, with_faults},
     planner::Run,
     pool::{Judged, Pool},
-    trial::is_survivable,
+    strategy::{Knowledge, calls},
+    trial::{is_aimed, is_survivable, split},
 };
 
 /// How often the smallest scenario is repeated at most.
@@ -112,7 +113,7 @@ pub(crate) struct Reducer<'a> {
     pub(crate) pool: &'a Pool,
     pub(crate) jobs: &'a mut Jobs,
     pub(crate) progress: &'a mut Progress,
-    pub(crate) inventory: &'a Inventory,
+    pub(crate) known: &'a Knowledge,
 }
 
 impl Reducer<'_> {
@@ -123,7 +124,9 @@ impl Reducer<'_> {
         asked: Option<Duration>,
     ) -> (Scenario, Option<Judged>, Reproduction) {
         let signature = failure.finding.signature.clone();
-        let limit = asked.unwrap_or((3 * failure.took).max(Duration::from_secs(60)));
+        // It takes further runs to find the call.
+        let rounds = if self.known.calls.0.is_empty() { 1 } else { 4 };
+        let limit = asked.unwrap_or(rounds * (3 * failure.took).max(Duration::from_secs(60)));
         let cutoff = limit + 2 * failure.took + asked.map_or(failure.load, |_| Duration::ZERO);
         let budget = Budget { began: Instant::now(), limit: limit.saturating_sub(failure.took / 2), cutoff };
         self.progress.remark(&format!(
@@ -156,22 +159,19 @@ impl Reducer<'_> {
 
     /// Tries the finding's trial alone, then repeatedly, and then falls back on the whole sequence.
     async fn shrink(&mut self, failure: &mut Failure, budget: Budget) -> (Option<Judged>, Reproduction) {
-        let (trial, mut smallest) = (failure.trial.clone(), None);
-        let mut fails_at_once = false;
-        if !trial.is_empty() {
-            smallest = self.first_failing(failure, vec![trial.clone()], budget).await;
-            fails_at_once = smallest.is_some();
-            if !fails_at_once {
-                let repeated = [&trial[..]; IN_A_ROW].concat();
-                smallest = self.first_failing(failure, vec![repeated.clone()], budget).await;
-                // It may need more of them next time.
-                if smallest.is_some() && trial.len() == 1 {
-                    failure.faults = repeated;
-                }
+        let mut smallest = None;
+        let fails_at_once = !failure.trial.is_empty() && self.isolate(failure, &mut smallest, budget).await;
+        let trial = failure.trial.clone();
+        // Fewer repetitions would only make it fail less often.
+        let mut needs_repeats = false;
+        if !trial.is_empty() && !fails_at_once {
+            let repeated = [&trial[..]; IN_A_ROW].concat();
+            needs_repeats = self.fails(failure, repeated.clone(), &mut smallest, budget).await;
+            // It may need more of them next time.
+            if needs_repeats && trial.len() == 1 {
+                failure.faults = repeated;
             }
         }
-        // Fewer repetitions would only make it fail less often.
-        let needs_repeats = smallest.is_some() && !fails_at_once;
         // The system has worked until the trial, twice.
         let needs_fault = smallest.is_some() && failure.finding.is_lateness;
         let Ok(_) = shrink(failure.faults.clone(), async |mut offered| {
@@ -194,6 +194,48 @@ impl Reducer<'_> {
         (smallest, Reproduction { failed: runs, runs })
     }
 
+    /// Looks for a trial that fails on its own, if possible with one fault at one call. Returns whether there is one.
+    async fn isolate(
+        &mut self,
+        failure: &mut Failure,
+        smallest: &mut Option<Judged>,
+        budget: Budget,
+    ) -> bool {
+        if let Some(apart) = split(&failure.trial) {
+            self.fails(failure, apart, smallest, budget).await;
+        }
+        let (trial, suspects) = (failure.trial.clone(), calls::suspects(self.known, &failure.trial));
+        let mut fails = self.fails(failure, trial.clone(), smallest, budget).await;
+        if suspects.is_empty() || (fails && trial.iter().all(is_aimed)) {
+            return fails;
+        }
+        // A timed fault may have met its call by chance.
+        fails = fails
+            && (budget.began.elapsed() >= budget.limit || self.fails(failure, trial, smallest, budget).await);
+        fails
+            || (self.fails(failure, suspects, smallest, budget).await
+                && self.fails(failure, failure.trial.clone(), smallest, budget).await)
+    }
+
+    /// Takes over this schedule if it fails in the same way, with its run and the trial of the finding.
+    async fn fails(
+        &mut self,
+        failure: &mut Failure,
+        faults: Vec<Fault>,
+        smallest: &mut Option<Judged>,
+        budget: Budget,
+    ) -> bool {
+        let Some(run) = self.first_failing(failure, vec![faults], budget).await else { return false };
+        let outcome = &smallest.insert(run).outcome;
+        let trial = outcome
+            .find(&failure.finding.signature)
+            .and_then(|found| outcome.trial_of(found, &failure.faults));
+        if let Some(trial @ [_, ..]) = trial {
+            failure.trial = trial.to_vec();
+        }
+        true
+    }
+
     /// Takes over the first of these schedules that fails in the same way, as far as it was injected, and returns its run.
     async fn first_failing(
         &mut self,
@@ -201,7 +243,7 @@ impl Reducer<'_> {
         mut schedules: Vec<Vec<Fault>>,
         budget: Budget,
     ) -> Option<Judged> {
-        schedules.retain(|faults| is_survivable(faults, self.inventory));
+        schedules.retain(|faults| is_survivable(faults, &self.known.inventory));
         let mut found = None;
         self.run_all(failure, schedules, budget, |faults, run| {
             found = failure.is_in(&run.outcome).then_some((faults, run));

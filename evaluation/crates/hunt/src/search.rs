@@ -6,11 +6,12 @@ use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{
     Fault, Inventory,
     custom::Route,
-    fault::{FaultKind, Kill},
+    fault::{Capability, FaultKind, Kill},
 };
 
 use crate::{
     args::Request,
+    calls::CallPoints,
     coverage::Coverage,
     doubts,
     error::Result,
@@ -43,6 +44,7 @@ impl Search {
         let mut summary = Summary::default();
         (summary.seed, summary.has_dropped_checks) = (base.seed, has_dropped_checks);
         summary.findings = Findings::new(settings.hunt.accept.clone());
+        summary.shard = (settings.shard.count > 1).then(|| settings.shard.to_string());
         let known = Knowledge {
             leak: Leak::new(&base),
             sustained_rate: peak_rate(&base.load),
@@ -50,6 +52,8 @@ impl Search {
             settings,
             inventory: inventory.clone(),
             kinds: Vec::new(),
+            message_kinds: Vec::new(),
+            calls: CallPoints::default(),
             elections_s: Vec::new(),
         };
         let mut search =
@@ -68,7 +72,12 @@ impl Search {
         let known = &mut self.planner.known;
         let (kinds, mut not_tried) = self.faults.choose(&known.inventory, knows_members)?;
         let mut add = |what: &str, why: &str| _ = not_tried.insert(what.to_owned(), why.to_owned());
-        kinds.iter().for_each(|kind| add(kind.name(), "in no decided run; raise --time-limit"));
+        for kind in &kinds {
+            match kind.capability() {
+                Capability::Calls => add(kind.name(), "no suitable call was seen, or the time was too short"),
+                _ => add(kind.name(), "in no decided run; raise --time-limit"),
+            }
+        }
         let cluster = &known.base.cluster;
         if known.is_store() && !cluster.names_leader() && cluster.nodes > 1 {
             add("aiming at the leader", "the client has no `status`");
@@ -79,9 +88,10 @@ impl Search {
                 "client.route is \"leader\"; set it to \"any\" if every node must answer correctly",
             );
         }
-        (self.summary.not_tried, self.summary.coverage) =
-            (not_tried, Coverage::new(&known.inventory, &kinds));
-        known.kinds = kinds;
+        (known.message_kinds, known.kinds) = kinds
+            .into_iter()
+            .partition(|kind| matches!(kind.capability(), Capability::Calls | Capability::Requests));
+        (self.summary.not_tried, self.summary.coverage) = (not_tried, Coverage::new(known));
         Ok(())
     }
 
@@ -96,8 +106,8 @@ impl Search {
         if is_first {
             self.choose_faults(true)?;
         }
-        let Knowledge { inventory, kinds, .. } = &self.planner.known;
-        self.summary.coverage.restrict(inventory, kinds);
+        let inventory = &self.planner.known.inventory;
+        self.summary.coverage.restrict(&self.planner.known);
         for info in inventory.members().iter().filter(|info| info.member.service().is_some()) {
             // What keeps a member from being killed keeps every fault from it.
             let obstacle = inventory.obstacle(&FaultKind::from(Kill), info);
@@ -137,6 +147,7 @@ impl Search {
             summary.not_tried.extend(why.map(|why| ("isolated nodes".to_owned(), why.clone())));
             return (true, Vec::new());
         }
+        summary.call_points.update(&planner.known.calls, planner.known.settings.shard);
         summary.findings.uncover(outcome, &run.faults);
         summary.growth = planner.known.leak.suspicion.clone();
         if warmup(&run.plan.scenario.load) > warmup(&planner.known.base.load) {

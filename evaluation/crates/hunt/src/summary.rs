@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
-use evaluation_analysis::verdict::Verdict;
+use evaluation_analysis::{absences::Absences, verdict::Verdict};
 use evaluation_run::escape;
 use loadgen_record::{properties::Status, quantity::counted};
 use loadgen_scenario::Fault;
 use serde::Serialize;
 
 use crate::{
+    calls::CallCoverage,
     coverage::Coverage,
     doubts::{Doubts, Resolution},
     findings::{Findings, Reproduction, Smallest},
@@ -58,6 +59,9 @@ pub(crate) struct Summary {
     /// How many trials were begun.
     pub(crate) trials: u64,
     pub(crate) doubts: Doubts,
+    pub(crate) shard: Option<String>,
+    pub(crate) call_points: CallCoverage,
+    pub(crate) absences: Absences,
     /// Whether limits were dropped from a scenario whose workload checks nothing.
     #[serde(skip)]
     pub(crate) has_dropped_checks: bool,
@@ -68,6 +72,7 @@ impl Summary {
     pub(crate) fn add(&mut self, outcome: &Outcome, faults: &[Fault]) -> bool {
         self.operations += outcome.operations;
         self.properties.add(&outcome.properties);
+        self.absences.merge(&outcome.absences);
         for (kind, why) in outcome.ineffective.iter().filter(|(kind, _)| !self.faults.contains_key(kind)) {
             self.not_tried.insert(kind.clone(), why.clone());
         }
@@ -85,6 +90,7 @@ impl Summary {
             *self.faults.entry(hit.kind.clone()).or_default() += 1;
             self.not_tried.remove(&hit.kind);
             self.coverage.add(hit);
+            faults.get(hit.index).inspect(|fault| self.call_points.add(fault));
         }
         true
     }
@@ -135,12 +141,13 @@ impl Summary {
     }
 
     pub(crate) fn totals(&self) -> String {
-        format!("{:.0} s with seed {}: {}", self.seconds, self.seed, self.counts())
+        let shard = self.shard.as_ref().map(|shard| format!(", shard {shard}")).unwrap_or_default();
+        format!("{:.0} s with seed {}{shard}: {}", self.seconds, self.seed, self.counts())
     }
 
     /// What else a reader needs to weigh the result, as labels and texts.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
-        let mut rows = Vec::new();
+        let mut rows = Vec::from_iter(self.call_points.describe().map(|text| ("calls", text)));
         for doubt in &self.doubts.0 {
             match doubt.resolution {
                 Resolution::Open => rows.push(("in doubt", doubt.text.clone())),
@@ -246,6 +253,13 @@ impl fmt::Display for Summary {
         }
         for (index, line) in self.coverage.table().iter().enumerate().filter(|_| !self.faults.is_empty()) {
             row(if index == 0 { "tried" } else { "" }, line)?;
+        }
+        let answers = self.absences.rows();
+        let width =
+            |column: usize| answers.iter().map(|cells| cells[column].chars().count()).max().unwrap_or(0);
+        for (index, [service, request, answer]) in answers.iter().enumerate() {
+            let text = format!("{service:0$}  {request:1$}  {answer}", width(0), width(1));
+            row(if index == 0 { "while away" } else { "" }, &text)?;
         }
         self.remarks().iter().try_for_each(|(label, text)| row(label, text))?;
         self.page.iter().try_for_each(|page| row("page", &page.display().to_string()))

@@ -85,13 +85,13 @@ fn play(tables: &str, options: &str, system: impl Fn(&Scenario, &mut Outcome)) -
                 break;
             }
             let Some(trial) = search.next_trial(&mut run, &status(record.clone())).unwrap() else { break };
-            for fault in &trial {
+            for (index, fault) in (record.fault_numbers().end..).zip(&trial) {
                 let members = if fault.target.members().is_empty() {
                     nodes.clone()
                 } else {
                     vec![fault.target.to_string()]
                 };
-                outcome.effective.push(Hit { kind: fault.kind.name().to_owned(), members });
+                outcome.effective.push(Hit { index, kind: fault.kind.name().to_owned(), members });
             }
             let healed_s = outcome.load_s + longest(&trial).as_secs_f64() + 1.0;
             let noticed = Some(trial[0].target.to_string() != "worker");

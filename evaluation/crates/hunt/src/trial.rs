@@ -3,9 +3,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use humantime::format_duration;
+use loadgen_calls::control::Action;
 use loadgen_scenario::{
     After, Fault, Inventory, Target,
-    fault::{Capability, FaultKind, ProcessState},
+    fault::{BreakCall, Capability, Duplicate, FaultKind, ProcessState},
 };
 
 /// Faults that exercise the same code.
@@ -19,6 +20,7 @@ pub(crate) enum Family {
     Delay,
     Storage,
     Clock,
+    Duplicate,
 }
 
 impl Family {
@@ -26,9 +28,14 @@ impl Family {
         match kind.capability() {
             Capability::Clock => Self::Clock,
             Capability::Power => Self::Storage,
+            Capability::Requests => Self::Duplicate,
             _ if kind.process_state() == ProcessState::Unstable => Self::Storage,
             _ if kind.dead_connection_timeout().is_some() => Self::Silence,
-            _ if kind.ends_process() || kind.name() == "drop_connections" => Self::Restart,
+            _ if kind.ends_process()
+                || ["drop_connections", "reset_call", "reject_call"].contains(&kind.name()) =>
+            {
+                Self::Restart
+            }
             _ => Self::Delay,
         }
     }
@@ -105,6 +112,31 @@ pub(crate) fn is_survivable(faults: &[Fault], inventory: &Inventory) -> bool {
     })
 }
 
+/// Whether two faults do the same to the same processes, or both leave all processes alone.
+pub(crate) fn is_alike(one: &Fault, other: &Fault) -> bool {
+    let state = one.kind.process_state();
+    state == other.kind.process_state() && (state == ProcessState::Untouched || one.target == other.target)
+}
+
+/// Lets a fault share the trial of the one before it.
+pub(crate) fn following(fault: Fault) -> Fault {
+    // Immediate retries get through first.
+    let trigger = loadgen_scenario::Trigger { after: After::Heal, wait: Duration::from_millis(50) };
+    Fault { trigger: Some(trigger), ..fault }
+}
+
+/// A trial for each of the faults at calls that share this one; `None` for any other trial.
+pub(crate) fn split(trial: &[Fault]) -> Option<Vec<Fault>> {
+    let is_shared = trial.len() > 1 && trial.iter().all(|fault| is_aimed(fault) && fault.trigger.is_some());
+    is_shared
+        .then(|| trial.iter().map(|fault| Fault { trigger: trial[0].trigger, ..fault.clone() }).collect())
+}
+
+/// Whether a fault acts on a certain call or request.
+pub(crate) fn is_aimed(fault: &Fault) -> bool {
+    matches!(fault.kind.requirement(), Capability::Calls | Capability::Requests)
+}
+
 /// The longest time for which one of these faults is active.
 pub(crate) fn longest(faults: &[Fault]) -> Duration {
     faults.iter().filter_map(|fault| fault.heal).max().unwrap_or_default()
@@ -112,6 +144,10 @@ pub(crate) fn longest(faults: &[Fault]) -> Duration {
 
 /// `kill of db for 1s; pause of n1 for 2s`.
 pub(crate) fn describe_all(faults: &[Fault]) -> String {
+    if split(faults).is_some() {
+        let kinds = BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.name()));
+        return format!("{} at {} call points", Vec::from_iter(kinds).join(", "), faults.len());
+    }
     Vec::from_iter(faults.iter().map(describe)).join("; ")
 }
 
@@ -122,6 +158,21 @@ pub(crate) fn describe(fault: &Fault) -> String {
     let moment = trigger
         .map(|trigger| format!(", {} after the {}", format_duration(trigger.wait), trigger.after.name()));
     let point = fault.kind.crash_point().before.as_ref().map(|operation| format!(" at `{operation}`"));
+    if let Some(call) = fault.kind.crash_point().call() {
+        let detail = match fault.kind.downcast() {
+            Some(BreakCall { action: Action::Reject(status), .. }) => format!(" with {status}"),
+            Some(_) => String::new(),
+            None => format!(" of {}", fault.target),
+        };
+        return format!("{}{detail} at {call}{}", fault.kind.name(), length.unwrap_or_default());
+    }
+    if let Some(Duplicate { together, .. }) = fault.kind.downcast() {
+        return format!(
+            "duplicate {}{}",
+            if *together { "together" } else { "in a row" },
+            length.unwrap_or_default()
+        );
+    }
     format!(
         "{}{} of {}{}{}{}",
         if fault.kind.dead_connection_timeout().is_some() { "silent " } else { "" },

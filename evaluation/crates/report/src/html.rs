@@ -7,6 +7,7 @@ mod finding;
 mod logs;
 
 use evaluation_analysis::{
+    absences::Absences,
     assessment::{Assessment, Tally},
     limit::LimitReport,
     waits::LONG_MS,
@@ -23,11 +24,13 @@ use maud::{Markup, html};
 
 use self::{checks::checks, environment::environment, failover::failovers};
 use crate::{
+    absences,
+    cause::Cause,
     explorer,
     figure::Figure,
     page::{anchor, heading, inline, mark, page},
     stages,
-    tables::{self, Table},
+    tables::{self, list},
     traffic, words,
 };
 
@@ -41,12 +44,13 @@ const PROPERTIES: usize = 2000;
 const EXECUTIONS: usize = 300;
 
 /// Renders the report. `logs` are the lines around its anomalies.
-pub fn render(
+pub(crate) fn render(
     run: &RunDirectory,
     assessment: &Assessment,
     figures: &[Figure],
     logs: &[LogLine],
     repeat: &[(&str, String)],
+    cause: Option<&Cause>,
 ) -> String {
     let name = &run.manifest.name;
     let title = format!("{}: {name}", assessment.judgement.verdict.name());
@@ -54,6 +58,7 @@ pub fn render(
         figures.iter().partition(|figure| fault_of(figure, assessment).is_some());
     let mut sections = vec![
         ("Properties", properties(assessment)),
+        (absences::TITLE, absences::html(&Absences::of(run))),
         ("Commands", executions(run)),
         ("Failover", failovers(run, assessment, &near)),
         ("Fault evidence", evidence(run)),
@@ -88,6 +93,7 @@ pub fn render(
         (verdict(assessment))
         @if let Some(note) = words::earlier_rules(run, assessment) { p { "Note: " (note) "." } }
         @for warning in traffic::warnings(run) { p { "Warning: " (warning) "." } }
+        @if let Some(cause) = cause { (finding::cause(cause)) }
         (finding::finding(run, assessment, logs, repeat))
         @if has_requests { (tiles(assessment, run.scenario.operation_names())) }
         nav.contents aria-label="Contents" { ul {
@@ -119,23 +125,6 @@ fn verdict(assessment: &Assessment) -> Markup {
             }
         }
         @if let Some(stalls) = words::stalls(assessment) { p { "Note: " (stalls) "." } }
-    }
-}
-
-/// A table, unless it is empty. All its rows are in `file`.
-fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Markup {
-    html! {
-        @if !rows.is_empty() {
-            div.wide tabindex="0" role="group" aria-label=(label) { table {
-                thead { tr { @for name in *columns { th scope="col" { (name) } } } }
-                tbody { @for cells in rows { tr {
-                    @for (place, cell) in cells.iter().enumerate() {
-                        @if place + 1 == cells.len() { td.text { (cell) } } @else { td.short { (cell) } }
-                    }
-                } } }
-            } }
-            @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
-        }
     }
 }
 

@@ -1,7 +1,9 @@
 //! The report: all files that are derived from a run directory, written next to the recordings. One file for each
 //! format.
 
+pub mod absences;
 mod bug_report;
+mod cause;
 pub mod ci;
 mod csv;
 mod deprecated;
@@ -17,6 +19,7 @@ pub mod markdown;
 #[doc(hidden)]
 pub mod page;
 mod properties;
+mod setup;
 mod stages;
 pub mod summary;
 mod tables;
@@ -216,10 +219,11 @@ pub fn write(path: &Path, run: &RunDirectory, assessment: &Assessment) -> Result
         evaluation_run::logs_around(path, &run.manifest, moments)
     };
     let repeat = finding::reproduction(run, assessment, path.join(finding::LEAST).is_file());
-    let text = bug_report::render(run, assessment, &logs, &repeat)
+    let cause = cause::Cause::of(path, run, assessment);
+    let text = bug_report::render(run, assessment, &logs, &repeat, cause.as_ref())
         .unwrap_or_else(|| markdown::render(run, assessment));
     folder.put(file::MARKDOWN, text.as_bytes())?;
-    folder.put(file::HTML, html::render(run, assessment, &figures, &logs, &repeat).as_bytes())
+    folder.put(file::HTML, html::render(run, assessment, &figures, &logs, &repeat, cause.as_ref()).as_bytes())
 }
 
 /// Writes figures into their folder in `folder`, as PNG and SVG, and returns that folder.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use evaluation_analysis::{assessment::Assessment, verdict::Verdict};
+use evaluation_analysis::{absences::Absences, assessment::Assessment, verdict::Verdict};
 use evaluation_check::CheckResult;
 use evaluation_run::{RunDirectory, escape::line};
 use loadgen_record::{properties::Property, quantity::thousands};
@@ -41,7 +41,14 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
         let _ = writeln!(out, "Note: {}.\n", plain(&note));
     }
 
-    out + &measurements(run, assessment)
+    out + &absences(run) + &measurements(run, assessment)
+}
+
+/// Empty if no service was away.
+pub(crate) fn absences(run: &RunDirectory) -> String {
+    let mut out = String::new();
+    list(&mut out, &crate::absences::table(&Absences::of(run)), "");
+    out
 }
 
 /// All tables.

@@ -8,6 +8,7 @@ use evaluation_analysis::{assessment::Assessment, waits::Wait};
 use evaluation_run::{ErrorCount, RunDirectory};
 use loadgen_record::quantity::thousands;
 use loadgen_scenario::{OperationId, custom::OperationNames};
+use maud::{Markup, html};
 
 use crate::words::time;
 
@@ -29,6 +30,23 @@ impl Table {
         row: impl Fn(&T) -> Vec<String>,
     ) -> Self {
         Self { columns, rows: all.iter().take(most).map(row).collect(), more: all.len().saturating_sub(most) }
+    }
+}
+
+/// A table in HTML, unless it is empty. All its rows are in `file`.
+pub(crate) fn list(Table { columns, rows, more }: &Table, label: &str, file: &str) -> Markup {
+    html! {
+        @if !rows.is_empty() {
+            div.wide tabindex="0" role="group" aria-label=(label) { table {
+                thead { tr { @for name in *columns { th scope="col" { (name) } } } }
+                tbody { @for cells in rows { tr {
+                    @for (place, cell) in cells.iter().enumerate() {
+                        @if place + 1 == cells.len() { td.text { (cell) } } @else { td.short { (cell) } }
+                    }
+                } } }
+            } }
+            @if *more > 0 { p.quiet { (thousands(*more as u64)) " more are in " code { (file) } "." } }
+        }
     }
 }
 

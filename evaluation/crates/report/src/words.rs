@@ -18,6 +18,7 @@ use loadgen_record::{
     quantity::{percent, thousands},
     statistics::Distribution,
 };
+use loadgen_scenario::custom::Source::Compose;
 use loadgen_scenario::{HistoryCheck, NodeResource};
 
 /// Lists of more faults than this are folded, or left out where nothing can be folded.
@@ -51,6 +52,15 @@ pub fn subject(run: &RunDirectory) -> String {
     if cluster.is_running() {
         let addresses: Vec<_> = m.nodes.iter().map(|node| node.client_address.as_str()).collect();
         return format!("service at {}, scenario {}", addresses.join(", "), m.scenario);
+    }
+    if let Some(Compose { file, services }) = cluster.custom.as_ref().map(|custom| &custom.node.source) {
+        let (file, mut services) = (file.file_name().unwrap_or_default().display(), services.clone());
+        services.dedup();
+        return format!(
+            "Compose project {file}, with load on {}, scenario {}",
+            services.join(", "),
+            m.scenario
+        );
     }
     let program = m.server_version.as_deref().or(m.containers.as_ref().map(|containers| &*containers.image));
     let system = program.filter(|_| !run.scenario.system().has_product_name).unwrap_or(cluster.system.name());

@@ -15,6 +15,9 @@ const MAX_OF_A_STATUS: usize = 10;
 /// The maximum length of an example, characters.
 const MAX_EXAMPLE: usize = 400;
 
+/// The most entries of an [`ErrorSeries`].
+const MAX_SERIES: usize = 50_000;
+
 /// The operations of one kind that ended with the same error.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ErrorCount {
@@ -36,12 +39,20 @@ pub struct ErrorCount {
 
 /// Errors that are being counted.
 #[derive(Debug, Default)]
-pub(crate) struct Errors(BTreeMap<(OperationId, usize, String), ErrorCount>);
+pub(crate) struct Errors(BTreeMap<(OperationId, usize, String), ErrorCount>, ErrorSeries);
+
+/// How many operations got each error, by the tenth of a second in which they were due. Of a response, only the status is
+/// kept.
+pub type ErrorSeries = BTreeMap<(i64, OperationId, String), u64>;
 
 impl Errors {
     /// Counts an operation that has ended, unless it was answered.
     pub(crate) fn end(&mut self, operation: &Operation, outcome: &Outcome) {
         let Some(message) = interval::reason(outcome) else { return };
+        if self.1.len() < MAX_SERIES {
+            let short = interval::status_of(&message).unwrap_or(&message).to_owned();
+            *self.1.entry((operation.due_ns / 100_000_000, operation.kind, short)).or_default() += 1;
+        }
         self.add(operation, message, || match outcome {
             Outcome::Failed(why) | Outcome::Unknown(why) => why.chars().take(MAX_EXAMPLE).collect(),
             Outcome::Refused(refusal) => refusal.to_string().chars().take(MAX_EXAMPLE).collect(),
@@ -94,6 +105,10 @@ impl Errors {
         error.count += 1;
         error.first_s = error.first_s.min(at_s);
         error.last_s = error.last_s.max(at_s);
+    }
+
+    pub(crate) fn take_series(&mut self) -> ErrorSeries {
+        std::mem::take(&mut self.1)
     }
 
     /// The most frequent first.

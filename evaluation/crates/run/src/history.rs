@@ -12,7 +12,7 @@ use loadgen_scenario::{OperationKind, OutcomeKind, custom::OperationNames};
 
 use crate::{
     RunDirectory,
-    errors::{ErrorCount, Errors},
+    errors::{ErrorCount, ErrorSeries, Errors},
     exchange::{self, Exchanges},
     hash::HashMap,
     listings::{self, Asked, Listings},
@@ -44,6 +44,8 @@ pub struct History {
     pub listings: Listings,
     /// Why operations were not answered, the most frequent error first.
     pub errors: Vec<ErrorCount>,
+    /// The same by time.
+    pub error_series: ErrorSeries,
     /// The operations of a long run, in a temporary file.
     pub spilled: Option<Arc<Spilled>>,
 }
@@ -219,6 +221,7 @@ impl Join {
             operations,
             exchanges,
             listings: self.listings.finish(),
+            error_series: self.errors.take_series(),
             errors: self.errors.finish(),
             spilled: None,
         }

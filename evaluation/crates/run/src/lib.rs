@@ -35,6 +35,7 @@ pub mod standard;
 #[doc(hidden)]
 pub mod synthetic;
 pub mod totals;
+pub mod unusual;
 #[doc(hidden)]
 mod words;
 
@@ -47,6 +48,7 @@ use std::{
 
 use loadgen_record::{
     Event, MachineSample, Manifest, NodeSample, Readback, RecordError, STAGES, StageSample,
+    calls::RecordedCalls,
     evidence::Evidence,
     file,
     interruption::Interruption,
@@ -68,7 +70,7 @@ use reading::Keep;
 pub use answer::{Observed, Reply};
 #[doc(hidden)]
 pub use call::Call;
-pub use errors::ErrorCount;
+pub use errors::{ErrorCount, ErrorSeries};
 #[doc(hidden)]
 pub use exchange::{Exchange, Exchanges};
 
@@ -180,6 +182,8 @@ pub struct RunDirectory {
     pub flows: Arc<Table<Operation>>,
     /// What became of the user's own rules and commands.
     pub properties: Properties,
+    /// The calls between members, if they were observed.
+    pub calls: RecordedCalls,
 }
 
 impl RunDirectory {
@@ -304,6 +308,7 @@ impl RunDirectory {
             traffic: Traffic::read(path)?,
             flows: traffic::read_flows(path, &scenario, storage)?.into(),
             properties: Properties::read(path)?,
+            calls: RecordedCalls::read(path)?,
             problems,
             trials: TrialRecord::read(path)?,
             recorded_interruptions,
@@ -346,6 +351,7 @@ impl RunDirectory {
             traffic: Traffic::default(),
             flows: Table::new(&Storage::Memory).into(),
             properties: Properties::default(),
+            calls: RecordedCalls::default(),
         }
     }
 
@@ -392,6 +398,11 @@ impl RunDirectory {
             Some(_) if !self.recorded_interruptions.is_empty() => self.recorded_interruptions.clone(),
             _ => legacy::interruptions(&self.manifest),
         }
+    }
+
+    /// The name of a member's Compose service, or else `n1`.
+    pub fn service_name(&self, id: u64) -> String {
+        self.scenario.cluster.service_of(id).map_or_else(|| self.member_name(id), str::to_owned)
     }
 
     /// `n1`, or the name of a service.

@@ -58,7 +58,12 @@ impl SpillingJoin {
             self.ended.push(operation);
         }
         let spilled = Some(Spilled::of(self.storage, self.ended.finish()));
-        History { errors: self.errors.finish(), spilled, ..History::default() }
+        History {
+            error_series: self.errors.take_series(),
+            errors: self.errors.finish(),
+            spilled,
+            ..History::default()
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, fmt, future::ready, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
+use loadgen_calls::control::{Command, Event};
 use rustix::process::Pid;
 use serde::{Deserialize, Serialize};
 use veil_env::{
@@ -83,6 +84,12 @@ pub trait LinkControl {
     fn bypass(&self, _: DirectedLink) -> BoxFuture<'_, Option<String>> {
         Box::pin(ready(None))
     }
+}
+
+/// Observes the calls between members, and breaks them.
+pub trait CallControl: Sync {
+    /// Carries out a command, and returns what has happened since the last one.
+    fn execute(&self, command: Command) -> DriverFuture<'_, Vec<Event>>;
 }
 
 /// Fills the disks of nodes.
@@ -213,6 +220,12 @@ pub trait Cluster: NodeControl + LinkControl + fmt::Debug + Send + Sync {
     /// The file systems under the nodes' data folders, if they are mounted.
     #[doc(hidden)]
     fn faulty_disks(&self) -> Option<&dyn FaultyDisks> {
+        None
+    }
+
+    /// The calls between members, if they are observed.
+    #[doc(hidden)]
+    fn calls(&self) -> Option<&dyn CallControl> {
         None
     }
 

@@ -12,7 +12,7 @@ pub mod finding {
     pub const CONTRADICTED: &str = "contradicted";
     /// The fault may have had no effect, and that cannot be seen. The run is inconclusive.
     pub const UNVERIFIED: &str = "unverified";
-    /// A crash was injected, but not at the file operation for which it had waited. The run is inconclusive.
+    /// The file operation or the call for which the fault had waited did not come. The run is inconclusive.
     pub const MISSED: &str = "missed";
     /// The driver confirmed the fault, but counts nothing for it.
     pub const NOT_MEASURED: &str = "not_measured";

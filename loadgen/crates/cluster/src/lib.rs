@@ -31,8 +31,8 @@ pub mod spec;
 pub mod supervision;
 
 pub use driver::{
-    ClockControl, Cluster, Containers, Description, DiskControl, LinkControl, MachineControl, NodeControl,
-    NodeState, NodeStates, ProgramControl, Usage, WrongClock,
+    CallControl, ClockControl, Cluster, Containers, Description, DiskControl, LinkControl, MachineControl,
+    NodeControl, NodeState, NodeStates, ProgramControl, Usage, WrongClock,
 };
 pub use error::{Crash, DriverError, DriverFuture};
 pub use options::{

@@ -119,6 +119,8 @@ pub struct DriverOptions {
     pub hosts: Vec<Host>,
     /// What faults will do to links.
     pub links: LinkNeeds,
+    /// Whether the calls between members are observed.
+    pub observes_calls: bool,
     /// Decides the random effects of faults.
     pub seed: u64,
     /// What each container may use.
@@ -145,6 +147,7 @@ impl DriverOptions {
             program,
             hosts: Vec::new(),
             links,
+            observes_calls: false,
             seed,
             limits: NodeLimits::default(),
             wipes: false,

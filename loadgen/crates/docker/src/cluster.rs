@@ -8,8 +8,8 @@ use std::{
 
 use futures_util::future::{BoxFuture, join_all};
 use loadgen_cluster::{
-    ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError, DriverFuture,
-    FIRST_SERVICE, NodeLimits, NodeStates, ProgramControl, Usage,
+    CallControl, ClockControl, Cluster, Containers, Crash, Description, DiskControl, DriverError,
+    DriverFuture, FIRST_SERVICE, NodeLimits, NodeStates, ProgramControl, Usage,
     access::NodeAccess,
     compose::MissingPart,
     disk::FaultyDisks,
@@ -156,6 +156,10 @@ impl Cluster for ContainerCluster {
 
     fn faulty_disks(&self) -> Option<&dyn FaultyDisks> {
         self.resources.disks()?.control()
+    }
+
+    fn calls(&self) -> Option<&dyn CallControl> {
+        self.fabric.as_ref()?.calls()
     }
 
     fn halt(&self, node: NodeId) -> DriverFuture<'_> {

@@ -25,6 +25,7 @@ use crate::{
     guard::Guard,
     network::{
         agent::Launcher,
+        early::EarlyAgents,
         hosts::{address_towards, choose_ports},
         kernel::{Endpoint, Kernel},
         routing::Method,
@@ -83,6 +84,9 @@ impl ContainerCluster {
         self.prepare_replacements().await?;
         if let Some(factory) = &self.factory {
             self.create_nodes(factory).await?;
+            if let Some(kernel) = self.kernel.as_ref().filter(|_| self.resources.options.observes_calls) {
+                kernel.open().await?;
+            }
         }
         let image = self.nodes()[0].inspect().await?.image.unwrap_or_default();
         let found = self.resources.engines[0].docker.inspect_image(&image).await;
@@ -137,8 +141,17 @@ impl ContainerCluster {
         // Compose takes no capitals.
         let run = if is_compose { run.to_lowercase() } else { run };
         let mut resources = Resources::open(options, run).await?;
+        let mut agents = None;
+        if matches!(method, Method::Kernel) {
+            let DriverOptions { ref program, seed, observes_calls, .. } = resources.options;
+            let launcher =
+                Launcher::new(&resources.engines[0], program, &resources.run, seed, observes_calls).await?;
+            agents = Some(EarlyAgents::new(launcher));
+        }
         let Topology { mut placements, endpoints, subnets, outside } = match &origin {
-            Origin::Compose(compose) => from_compose(&mut resources, compose, &layout, pace).await?,
+            Origin::Compose(compose) => {
+                from_compose(&mut resources, compose, &layout, pace, agents.as_ref()).await?
+            }
             _ => from_layout(&mut resources, &layout, method).await?,
         };
         for placement in &mut placements {
@@ -147,19 +160,9 @@ impl ContainerCluster {
             placement.dir = FILES.to_owned();
             placement.data = DATA.to_owned();
         }
-        let kernel = match method {
-            Method::Kernel => {
-                let launcher = Launcher::new(
-                    &resources.engines[0],
-                    &resources.options.program,
-                    &resources.run,
-                    resources.options.seed,
-                )
-                .await?;
-                Some(Kernel::new(launcher, endpoints, &placements, &subnets, outside)?)
-            }
-            _ => None,
-        };
+        let kernel = agents
+            .map(|agents| Kernel::new(agents, endpoints, &placements, &subnets, outside))
+            .transpose()?;
         let fabric = if let Method::Proxy(proxy, _) = method {
             let here = match resources.subnet {
                 Some(subnet) => subnet.gateway().into(),
@@ -291,11 +294,12 @@ async fn from_compose(
     compose: &ComposeOptions,
     layout: &Layout,
     pace: &Pace,
+    agents: Option<&EarlyAgents>,
 ) -> Result<Topology, DriverError> {
     let engine = &resources.engines[0];
     let ids: Vec<_> = layout.nodes.iter().map(|(id, _)| *id).collect();
     let (project, storage) =
-        Project::up(engine, compose, &resources.options, &resources.run, &ids, pace).await?;
+        Project::up(engine, compose, &resources.options, &resources.run, &ids, pace, agents).await?;
     resources.storage = storage.map(Into::into).unwrap_or_default();
     let project = &*resources.project.insert(project);
     if project.nodes.len() != layout.nodes.len() {

@@ -4,7 +4,7 @@ use std::{future::ready, time::Duration};
 
 use futures_util::future::BoxFuture;
 use loadgen_cluster::{
-    DriverFuture,
+    CallControl, DriverFuture,
     link::{DirectedLink, Ending, Links, Traffic},
     spec::Blueprint,
 };
@@ -28,6 +28,11 @@ pub trait Fabric: Send + Sync {
     fn drop_connections(&self, link: DirectedLink, is_reset: bool) -> DriverFuture<'_> {
         self.links().drop_connections(link, ending(is_reset));
         Box::pin(ready(Ok(())))
+    }
+
+    /// The calls that it carries, if it observes them.
+    fn calls(&self) -> Option<&dyn CallControl> {
+        None
     }
 
     /// Notes that a node has started as the descendants of this process.

@@ -10,10 +10,11 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use loadgen_calls::control::{self, Event};
 use loadgen_cluster::{
-    DriverError, DriverFuture,
+    CallControl, DriverError, DriverFuture,
     link::{DirectedLink, Links, OUTSIDE, Quality, Shape, Traffic},
-    spec::{Blueprint, Placement},
+    spec::{Blueprint, DriverOptions, Placement},
 };
 use loadgen_sandbox::network::{Conditions, Counters, Cut, Host, Link, Namespace, Network, NetworkError};
 use tokio::task::spawn_blocking;
@@ -32,6 +33,7 @@ pub struct Isolated {
     network: Arc<Network>,
     hosts: BTreeMap<NodeId, Host>,
     links: Links,
+    observes_calls: bool,
 }
 
 /// Checks that nodes can be isolated on this machine. `program` is the executable of the run.
@@ -39,7 +41,7 @@ pub struct Isolated {
 /// # Errors
 /// If they cannot, with the remedy.
 pub async fn check(program: &Path) -> Result<(), DriverError> {
-    start(program, vec![Host(1), CLIENTS], 0).await.map(drop)
+    start(program, vec![Host(1), CLIENTS], 0, None).await.map(drop)
 }
 
 impl Isolated {
@@ -47,13 +49,15 @@ impl Isolated {
     ///
     /// # Errors
     /// If this machine does not allow it, with the remedy.
-    pub async fn open(placements: &mut [Placement], program: &Path, seed: u64) -> Result<Self, DriverError> {
+    pub async fn open(placements: &mut [Placement], options: &DriverOptions) -> Result<Self, DriverError> {
         if placements.len() >= CLIENTS.0.into() {
             return Err(DriverError::new(format!("at most {} nodes can be isolated", CLIENTS.0 - 1)));
         }
         let nodes = placements.iter().map(|placement| placement.id).zip((1..CLIENTS.0).map(Host));
         let hosts = BTreeMap::from_iter(nodes.chain([(OUTSIDE, CLIENTS)]));
-        let network = start(program, hosts.values().copied().collect(), seed).await?;
+        let DriverOptions { ref program, seed, observes_calls, .. } = *options;
+        let observed = observes_calls.then(|| hosts.iter().map(|(id, host)| (*host, *id)).collect());
+        let network = start(program, hosts.values().copied().collect(), seed, observed).await?;
         choose_ports(placements);
         for placement in placements {
             let host = hosts[&placement.id];
@@ -66,7 +70,7 @@ impl Isolated {
             placement.client_namespace = Some(network.namespace(CLIENTS).to_string());
         }
         let links = Links::between(&Vec::from_iter(hosts.keys().copied()));
-        Ok(Self { network: Arc::new(network), hosts, links })
+        Ok(Self { network: Arc::new(network), hosts, links, observes_calls })
     }
 
     /// The namespace of a node. All else, such as [`OUTSIDE`], is in that of the clients.
@@ -91,6 +95,12 @@ impl Isolated {
     }
 }
 
+impl CallControl for Isolated {
+    fn execute(&self, command: control::Command) -> DriverFuture<'_, Vec<Event>> {
+        Box::pin(self.call(|network| network.calls(command)))
+    }
+}
+
 impl Fabric for Isolated {
     fn name(&self) -> &'static str {
         "a network namespace for each node"
@@ -98,6 +108,10 @@ impl Fabric for Isolated {
 
     fn links(&self) -> &Links {
         &self.links
+    }
+
+    fn calls(&self) -> Option<&dyn CallControl> {
+        self.observes_calls.then_some(self)
     }
 
     fn apply(&self) -> DriverFuture<'_> {
@@ -126,11 +140,17 @@ impl Fabric for Isolated {
     }
 }
 
-async fn start(program: &Path, hosts: Vec<Host>, seed: u64) -> Result<Network, DriverError> {
+async fn start(
+    program: &Path,
+    hosts: Vec<Host>,
+    seed: u64,
+    observed: Option<BTreeMap<Host, NodeId>>,
+) -> Result<Network, DriverError> {
     let mut keeper = Command::new(program);
     keeper.args(["server", "--config", "@network"]);
-    let started =
-        spawn_blocking(move || Network::start(keeper, &hosts, seed)).await.map_err(DriverError::new)?;
+    let started = spawn_blocking(move || Network::start(keeper, &hosts, seed, observed))
+        .await
+        .map_err(DriverError::new)?;
     started.map_err(|error| {
         DriverError::new(format!(
             "cannot isolate the nodes: {error}. To do without isolation, use `--set node.network=shared`"

@@ -6,6 +6,7 @@
 
 mod bounds;
 mod call;
+pub mod calls;
 #[doc(hidden)]
 pub mod clients;
 mod count;

@@ -49,7 +49,10 @@ pub async fn on_this_machine(cluster: &Cluster, program: &Path) -> Inventory {
         }
         checked.push(capability);
         let obstacle = match capability {
-            Capability::Network => network_obstacle(cluster, program).await,
+            Capability::Calls if cluster.driver == Driver::Docker => {
+                loadgen_docker::can_filter(program).await.err().map(|error| error.to_string())
+            }
+            Capability::Network | Capability::Calls => network_obstacle(cluster, program).await,
             _ => machine_obstacle(capability, cluster),
         };
         if let Some(reason) = obstacle {

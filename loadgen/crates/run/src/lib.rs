@@ -6,6 +6,7 @@
 
 mod audit;
 mod available;
+mod calls;
 pub mod cli;
 mod clocks;
 mod commit;

@@ -1,14 +1,19 @@
 //! Loads the cluster while faults are injected, and decides when both end.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use loadgen_record::{
     Counted, Event,
+    calls::RecordedCalls,
     evidence::EvidenceRow,
     interruption::{Cause, Interruption},
     trials::TrialRecord,
 };
-use loadgen_scenario::Scenario;
+use loadgen_scenario::{Scenario, fault::Duplicate};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -16,7 +21,8 @@ use tokio::{
 
 use crate::{
     RunOptions,
-    injection::{Injected, Injector, Progress, Targets, evidence::Recorder},
+    calls::Calls,
+    injection::{Injected, Injector, Progress, Targets, duplicates::Generators, evidence::Recorder},
     journal::Journal,
     observe::Observer,
     pool::{Finished, Pool},
@@ -36,6 +42,7 @@ pub(crate) struct Ended {
     pub(crate) events: Vec<Event>,
     /// What the faults did.
     pub(crate) evidence: Vec<EvidenceRow>,
+    pub(crate) calls: RecordedCalls,
     /// Differences from the scenario.
     pub(crate) failures: Vec<Interruption>,
     /// How much each generator has recorded.
@@ -54,7 +61,9 @@ pub(crate) struct Loading<'a> {
     pub(crate) supervisor: &'a Arc<Supervisor>,
     pub(crate) rules: Option<&'a Rules>,
     pub(crate) watching: &'a Watching,
+    /// When the load begins, on both clocks.
     pub(crate) start: Instant,
+    pub(crate) started: SystemTime,
 }
 
 /// Lets the generators load the cluster while faults are injected, until both are over.
@@ -64,7 +73,7 @@ pub(crate) async fn load(
     pool: Pool,
     stop: &watch::Receiver<bool>,
 ) -> Ended {
-    let Loading { options, folder, observer, journal, supervisor, rules, watching, start } = loading;
+    let Loading { options, folder, observer, journal, supervisor, rules, watching, start, started } = loading;
     let scenario = &options.scenario;
     let (ending, halted) = watch::channel(false);
     let (halt, stop) = (halt(stop.clone(), watching.broken(), &ending), halted);
@@ -81,6 +90,8 @@ pub(crate) async fn load(
     let (progress, seen) = watch::channel(Progress::Running);
     let recorder = Recorder::default();
     let tally = pool.tally();
+    let calls =
+        targets.as_ref().and_then(|targets| Calls::new(&targets.nodes, scenario, started)).map(Arc::new);
     let faults = async {
         let scheduled = |injected| Course { scenario: scenario.clone(), trials: Vec::new(), injected };
         let Some(targets) = targets else {
@@ -88,7 +99,7 @@ pub(crate) async fn load(
             return scheduled(Injected::default());
         };
         let (cluster, evidence) = (targets.nodes.clone(), recorder.clone());
-        let injector = Injector::new(
+        let mut injector = Injector::new(
             targets,
             observer.leadership(),
             start,
@@ -97,6 +108,10 @@ pub(crate) async fn load(
             recorder.clone(),
             Some(supervisor.clone()),
         );
+        let idempotent = Duplicate::default().requests(&scenario.cluster);
+        injector.generators =
+            Some(Generators { controls: controls.clone(), tally: tally.clone(), idempotent });
+        injector.calls.clone_from(&calls);
         if options.has_trials() {
             let steady = Steady { tally, controls, rules, supervisor, period: 0.into() };
             let course =
@@ -145,19 +160,27 @@ pub(crate) async fn load(
         });
         finished
     };
-    let over = async { tokio::join!(loading, faults, recording) };
-    let (Finished { wrong, counted, clock_error }, course, ()) = tokio::select! {
+    let over = Box::pin(async { tokio::join!(loading, faults, recording) });
+    let over = async {
+        match &calls {
+            Some(calls) => calls.during(over).await,
+            None => (over.await, Ok(())),
+        }
+    };
+    let ((Finished { wrong, counted, clock_error }, course, ()), observed) = tokio::select! {
         ended = watching.until(over, sources) => ended,
         never = halt => never,
     };
     let generators = wrong.into_iter().map(|failure| Interruption::new(Cause::GeneratorFailed, failure));
     let Course { scenario, trials, injected: Injected { events, failures } } = course;
+    let unobserved = observed.err().map(|error| Interruption::new(Cause::FaultFailed, error));
     Ended {
         scenario,
         trials,
         events,
         evidence: recorder.take(),
-        failures: generators.chain(failures).collect(),
+        calls: calls.map(|calls| calls.recorded()).unwrap_or_default(),
+        failures: generators.chain(failures).chain(unobserved).collect(),
         counted,
         clock_error,
     }

@@ -120,6 +120,11 @@ impl Tally {
         all
     }
 
+    /// How many requests were sent twice.
+    pub(crate) fn duplicates(&self) -> u64 {
+        self.observed.lock().values().map(|one| one.duplicates).sum()
+    }
+
     fn add(&self, interval: &Interval) {
         self.recent.lock().merge(interval);
         let ok = interval.ended.iter().filter(|ended| ended.outcome == OutcomeKind::Ok);

@@ -6,7 +6,9 @@ use loadgen_cluster::{
     Cluster,
     compose::{MissingPart, Part},
 };
-use loadgen_record::{file_operations::FileOperationCount, properties::Property, trials::TrialRecord};
+use loadgen_record::{
+    calls::CallCount, file_operations::FileOperationCount, properties::Property, trials::TrialRecord,
+};
 use loadgen_scenario::{Fault, Inventory, UnknownService};
 use serde::{Deserialize, Serialize};
 use veil_types::NodeId;
@@ -38,8 +40,10 @@ pub struct Status {
     pub members: Members,
     /// The file operations since the start.
     pub files: Vec<FileOperationCount>,
-    /// Whether a fault of the trial has waited for its crash point in vain.
-    pub missed_crash_point: bool,
+    /// The calls since the start.
+    pub calls: Vec<CallCount>,
+    /// For each fault of the trial, whether it has waited in vain for its file operation or its call.
+    pub missed: Vec<bool>,
 }
 
 /// What only a running cluster shows of its members.

@@ -54,6 +54,7 @@ pub(crate) fn driver_options(options: &RunOptions, run: &Path) -> DriverOptions 
         links = links.max(LinkNeeds::Cuts);
     }
     DriverOptions {
+        observes_calls: scenario.observes_calls(),
         faulty_disks,
         faulty_services,
         skips_unfit_members: options.chooser().is_some(),

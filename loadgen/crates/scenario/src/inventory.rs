@@ -1,5 +1,6 @@
 //! Which faults can hit which members. `try`, runs, chaos and hunts all ask here.
 
+use loadgen_calls::control::Action;
 use loadgen_cluster::compose::MissingPart;
 use rand::{SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -8,7 +9,7 @@ use veil_types::NodeId;
 use crate::{
     Cluster, Fault, Member, Target,
     custom::Source,
-    fault::{Capability, FaultKind, NodeKind},
+    fault::{BreakCall, Capability, FaultKind, NodeKind},
     member::SERVICE_PREFIX,
 };
 
@@ -179,6 +180,11 @@ impl Inventory {
             .or_else(|| denied.map(|(_, reason)| reason.clone()))
             .map(Obstacle::Missing)
             .or_else(|| (self.is_alone && kind.needs_second_member()).then_some(Obstacle::Alone))
+    }
+
+    /// Whether a run here can record the calls between members.
+    pub fn can_observe_calls(&self) -> bool {
+        self.common_obstacle(&BreakCall { action: Action::Hold, count: 1 }.into()).is_none()
     }
 
     /// Why a fault cannot hit this member.

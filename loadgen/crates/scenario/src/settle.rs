@@ -105,6 +105,12 @@ impl Scenario {
         faults.map(|fault| fault.kind.link_needs()).max().unwrap_or(LinkNeeds::None)
     }
 
+    /// Whether the run records the calls between its members.
+    pub fn observes_calls(&self) -> bool {
+        self.cluster.custom.as_ref().is_some_and(|custom| custom.node.observes_calls)
+            || self.faults.iter().any(|fault| fault.kind.requirement() == Capability::Calls)
+    }
+
     /// Whether the nodes need the faulty file system, and which other Compose services do.
     #[doc(hidden)]
     pub fn faulty_disks(&self) -> (bool, Vec<String>) {

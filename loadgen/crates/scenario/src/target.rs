@@ -252,6 +252,23 @@ impl Cluster {
         ids.zip(services).filter(|(_, service)| *service == name).map(|(node, _)| node).collect()
     }
 
+    /// The nodes that have this name, or else the service.
+    pub fn members_named(&self, name: &str) -> Vec<Member> {
+        let nodes = Vec::from_iter(self.nodes_named(name).into_iter().map(Member::Node));
+        let prefix = if Target::is_keyword(name) { SERVICE_PREFIX } else { "" };
+        if nodes.is_empty() { vec![Member::Service(format!("{prefix}{name}"))] } else { nodes }
+    }
+
+    /// The Compose service that is this node.
+    pub fn service_of(&self, node: NodeId) -> Option<&str> {
+        let Source::Compose { services, .. } = self.source()? else { return None };
+        services.get(node.checked_sub(1)? as usize).map(String::as_str)
+    }
+
+    pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
+        self.custom.as_ref().map(|custom| custom.idempotent_requests()).unwrap_or_default()
+    }
+
     /// Whether this may be the name of a service. Only a run reads the Compose files.
     pub(crate) fn may_have_service(&self, name: &str) -> bool {
         let name = name.strip_prefix(SERVICE_PREFIX).unwrap_or(name);

@@ -283,8 +283,13 @@ impl Finding {
     }
 
     /// The finding in one line: how often, at which member, and when.
+    pub fn title(&self) -> &str {
+        self.title.as_ref().unwrap_or(&self.text)
+    }
+
+    /// The same, cut to the width of a terminal.
     pub fn headline(&self) -> String {
-        escape::short_line(self.title.as_ref().unwrap_or(&self.text), HEADLINE_WIDTH)
+        escape::short_line(self.title(), HEADLINE_WIDTH)
     }
 
     /// Equal for two occurrences of the same failure, whatever their times, faults, values and nodes:

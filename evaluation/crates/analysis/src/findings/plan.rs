@@ -1,7 +1,7 @@
 //! Where a run has not carried out its scenario, and so proves less than it was meant to.
 
 use evaluation_run::RunDirectory;
-use loadgen_record::trials::State;
+use loadgen_record::{evidence::finding::MISSED, trials::State};
 use loadgen_scenario::When;
 
 use super::{Finding, Kind, Member, Rule, Variant};
@@ -45,6 +45,8 @@ pub(super) fn not_injected(run: &RunDirectory, failovers: &[Failover]) -> impl I
     let failed = run.trials.last().filter(|last| !last.subject.is_empty() || last.state == State::Violated);
     let faults =
         run.scenario.faults.iter().enumerate().take(failed.map_or(usize::MAX, |last| last.first_fault));
+    // The evidence says why a fault at a call was left out.
+    let faults = faults.filter(|(index, _)| run.evidence.of(*index).iter().all(|row| row.what != MISSED));
     faults.filter(|(index, _)| failovers.iter().all(|failover| failover.index != *index)).map(
         |(index, fault)| {
             let cause = match fault.when {

@@ -344,7 +344,11 @@ fn nobody_left(run: &RunDirectory, failovers: &[Failover], needs_services: bool)
         let Some(kind) = FaultKind::named(&fault.kind).filter(|kind| !kind.is_tolerable()) else { continue };
         let affected = match &fault.nodes {
             targets if needs_services && targets.iter().any(|id| *id >= FIRST_SERVICE) => &nodes,
-            targets if kind.silences() || (has_services && kind.capability() == Capability::Network) => {
+            targets
+                if kind.silences()
+                    || (has_services
+                        && matches!(kind.capability(), Capability::Network | Capability::Calls)) =>
+            {
                 targets
             }
             _ => continue,

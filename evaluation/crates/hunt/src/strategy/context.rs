@@ -9,8 +9,10 @@ use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
+    calls::CallPoints,
     growth::Leak,
     plan::Settings,
+    shard::Shard,
     trial::{self, Avoided},
 };
 
@@ -23,8 +25,11 @@ pub(crate) struct Knowledge {
     pub(crate) base: Scenario,
     pub(crate) settings: Settings,
     pub(crate) inventory: Inventory,
-    /// The types of faults to inject.
+    /// The types of faults to inject into members.
     pub(crate) kinds: Vec<FaultKind>,
+    /// Those for calls and requests.
+    pub(crate) message_kinds: Vec<FaultKind>,
+    pub(crate) calls: CallPoints,
     /// The latest elections.
     pub(crate) elections_s: Vec<f64>,
     /// The highest rate that a run has sustained, with some room to spare.
@@ -42,6 +47,11 @@ impl Knowledge {
         let has_data = base.checks_history() || (base.runs_commands() && nodes.len() > 1);
         base.cluster.names_leader()
             || (has_data && (is_replicated || !services.iter().any(|one| one.has_volume())))
+    }
+
+    /// Whether faults of this type are injected.
+    pub(crate) fn uses(&self, kind: &FaultKind) -> bool {
+        self.kinds.iter().chain(&self.message_kinds).any(|own| own.name() == kind.name())
     }
 
     /// From the loss of a leader until there is another. It is below the median, because a busy machine only adds time.
@@ -72,6 +82,8 @@ pub(crate) struct Context<'a> {
     pub(crate) earlier: &'a [Fault],
     /// Whether it runs on faulty disks, and uses them.
     pub(crate) has_disks: bool,
+    /// Whether its calls are observed.
+    pub(crate) has_calls: bool,
     pub(crate) avoided: &'a [Avoided],
     /// The time that the hunt has left.
     pub(crate) left: Duration,
@@ -104,15 +116,16 @@ impl Context<'_> {
         Context { earlier: &[], rng: self.rng, ..*self }
     }
 
-    /// Goes through `choices` from `turn` on, and returns the first trials that are allowed.
+    /// Goes through `choices` from `turn` on, and returns the first trials that are allowed. Shards take turns.
     pub(crate) fn in_turn<T>(
         &mut self,
         turn: &mut usize,
         choices: &[T],
         draw: impl Fn(&mut Self, &T) -> Vec<Fault>,
     ) -> Option<Vec<Fault>> {
+        let Shard { index, count } = self.known.settings.shard;
         choices.iter().find_map(|_| {
-            let faults = draw(self, &choices[*turn % choices.len()]);
+            let faults = draw(self, &choices[(*turn * count + index) % choices.len()]);
             *turn += 1;
             self.allows(&faults).then_some(faults)
         })

@@ -52,6 +52,7 @@ impl Strategy for CrashPoints {
                 within: Some(Duration::from_secs(
                     (2.0 * point.interval_s).clamp(1.0, MAX_WAIT_S).ceil() as u64
                 )),
+                ..CrashPoint::default()
             };
             let faults = crashes.iter().filter(|(_, member)| point.members.contains(member)).find_map(
                 |(kind, member)| {
@@ -85,7 +86,7 @@ impl Strategy for CrashPoints {
         }
         for operation in faults.iter().filter_map(|fault| fault.kind.crash_point().before.as_ref()) {
             if let Some(point) = self.0.get_mut(operation) {
-                point.misses = if status.missed_crash_point { point.misses + 1 } else { 0 };
+                point.misses = if status.missed.contains(&true) { point.misses + 1 } else { 0 };
             }
         }
     }

@@ -1,9 +1,11 @@
 //! The strategies that propose trials, and their shares of a hunt's time. No I/O.
 
 mod aging;
+pub(crate) mod calls;
 mod context;
 mod crash_points;
 mod data_loss;
+mod duplicates;
 mod episodes;
 mod leaks;
 mod outages;
@@ -74,6 +76,30 @@ pub const STRATEGIES: &[StrategyEntry] = &[
         store: 20,
         cost_s: 0.0,
         new: || Box::<services::Services>::default(),
+    },
+    StrategyEntry {
+        name: "writes",
+        about: "Each [call](../testing/calls.md) that writes or commits is broken once in each of the most promising ways.",
+        application: 300,
+        store: 4,
+        cost_s: 0.0,
+        new: || Box::new(calls::Calls::new(true)),
+    },
+    StrategyEntry {
+        name: "calls",
+        about: "The other faults at calls, in rounds: a reset at each point, the calls that only follow an error, retries, and the rest.",
+        application: 60,
+        store: 4,
+        cost_s: 8.0,
+        new: || Box::new(calls::Calls::new(false)),
+    },
+    StrategyEntry {
+        name: "duplicates",
+        about: "Idempotent writes are sent twice, together or in a row.",
+        application: 8,
+        store: 2,
+        cost_s: 0.0,
+        new: || Box::<duplicates::Duplicates>::default(),
     },
     StrategyEntry {
         name: "repeats",

@@ -43,6 +43,10 @@ fn row(kind: &FaultKind) -> Row {
     COMMON.into_iter().find(|row| row.0 == kind.name()).unwrap_or(RARE)
 }
 
+fn is_own(known: &Knowledge, (kind, member): &(&FaultKind, &Member)) -> bool {
+    known.settings.shard.owns_fault(kind, member)
+}
+
 impl Services {
     /// How often this type was drawn for this member; `None` stands for all.
     fn count(&self, kind: Option<&FaultKind>, member: Option<&Member>) -> u32 {
@@ -56,7 +60,7 @@ impl Services {
     /// The members that have yet to get their first fault: a restart, as at every deployment.
     fn untouched<'a>(&self, known: &'a Knowledge) -> Vec<(&'a FaultKind, &'a Member)> {
         let mut pairs = known.pairs(&["restart"]);
-        pairs.retain(|(_, member)| self.count(None, Some(member)) == 0);
+        pairs.retain(|pair| is_own(known, pair) && self.count(None, Some(pair.1)) == 0);
         pairs
     }
 
@@ -83,6 +87,7 @@ impl Strategy for Services {
         let names =
             Vec::from_iter(known.kinds.iter().filter(|kind| !kind.destroys_data()).map(|kind| kind.name()));
         let mut pairs = known.pairs(&names);
+        pairs.retain(|pair| is_own(known, pair));
         pairs.sort_by_cached_key(|(kind, member)| {
             let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / row(kind).1;
             // The episodes of a data store favour the common types anyway.

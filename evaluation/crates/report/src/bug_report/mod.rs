@@ -2,28 +2,28 @@
 
 mod logs;
 mod promise;
-mod setup;
 
 use evaluation_analysis::{
     assessment::Assessment,
-    findings::{Finding, Kind, Rule},
+    findings::{Finding, Kind, Rule, Variant},
 };
 use evaluation_run::{LogLine, RunDirectory, escape::short_line};
 use loadgen_record::{
-    properties::{Property, Status},
+    properties::{Property, Source, Status},
     quantity::{counted, thousands},
 };
 
-use self::setup::Setup;
 use crate::{
+    cause::{Cause, Part, Sentence},
     markdown::{self, code, plain},
+    setup::Setup,
     words,
 };
 
 /// How many faults, and how many other findings, are listed.
 const MAX_LISTED: usize = 10;
 /// The most lines of a block, and the most characters of each.
-const MAX_BLOCK: (usize, usize) = (30, 1000);
+const MAX_BLOCK: (usize, usize) = (60, 1000);
 
 /// `None` unless the run has failed. `logs` are the lines around its findings, and `repeat` says how to repeat it.
 pub(crate) fn render(
@@ -31,12 +31,10 @@ pub(crate) fn render(
     assessment: &Assessment,
     logs: &[LogLine],
     repeat: &[(&str, String)],
+    cause: Option<&Cause>,
 ) -> Option<String> {
     let finding = assessment.failures().next()?;
-    let setup = Setup::of(
-        &run.scenario.to_redacted_toml(),
-        run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default(),
-    );
+    let setup = Setup::of_run(run);
     let text = |text: &str| plain(&setup.redact(text));
     let list = |mark: &str, items: Vec<String>| {
         Vec::from_iter(items.iter().map(|item| format!("{mark} {}", text(item)))).join("\n")
@@ -48,19 +46,28 @@ pub(crate) fn render(
         None => finding.text.clone(),
     };
     let mut parts = vec![
-        format!("# ❌ {}", text(&finding.headline())),
+        format!("# ❌ {}", cause.map_or_else(|| text(finding.title()), |cause| sentence(&cause.title))),
+        cause.map(story).unwrap_or_default(),
         format!("**Expected:** {}.", text(&promise::of(run, finding))),
+        block(&setup, check(finding).map(|name| setup.of_check(&name)).unwrap_or_default()),
         format!("**Observed:** {}.", text(observed.trim_end_matches('.'))),
         block(&setup, evidence.into_iter().flat_map(|evidence| evidence.lines())),
     ];
-    let repeat = repeat.iter().map(|(name, value)| format!("- {name}: {}\n", code(value)));
+    let regression = regression_test(run, &setup);
+    let repeat = repeat.iter().chain(&regression).map(|(name, value)| format!("- {name}: {}\n", code(value)));
+    let mut quoted_logs = block(&setup, logs::excerpt(run, finding, logs));
+    if let Some(Cause { logs, .. }) = cause.filter(|cause| !cause.logs.is_empty()) {
+        let last_words = logs::exit(run, finding).map(|_| quoted_logs + "\n\n").unwrap_or_default();
+        quoted_logs = format!("{last_words}{}\n\n{}", Cause::ABOUT_LOGS, block(&setup, logs));
+    }
     for (title, content) in [
         (
             "System",
             format!("{}\n\n{}", list("-", versions(run, assessment)), block(&setup, setup.settings())),
         ),
         ("Steps", list("1.", steps(run, assessment, finding, &setup))),
-        ("Logs", block(&setup, logs::excerpt(run, finding, logs))),
+        ("Logs", quoted_logs),
+        (crate::absences::TITLE, setup.redact(&markdown::absences(run))),
         (
             "To repeat",
             format!(
@@ -83,6 +90,37 @@ pub(crate) fn render(
     Some(parts.join("\n\n") + "\n")
 }
 
+fn sentence(Sentence(parts): &Sentence) -> String {
+    let shown = parts.iter().map(|part| match part {
+        Part::Text(text) => plain(text),
+        Part::Code(name) => code(name),
+    });
+    shown.collect()
+}
+
+/// The calls around the fault, and what has changed since.
+fn story(Cause { diagram, remarks, .. }: &Cause) -> String {
+    let diagram = diagram.iter().map(|diagram| format!("```mermaid\n{}```", diagram.mermaid()));
+    Vec::from_iter(diagram.chain(remarks.iter().map(sentence))).join("\n\n")
+}
+
+/// The name of the user's check that has failed.
+fn check(finding: &Finding) -> Option<String> {
+    finding
+        .variant
+        .as_ref()
+        .filter(|_| matches!(finding.rule, Rule::Property(Source::Check, _)))
+        .map(Variant::name)
+}
+
+/// The option that injects the only fault of a run, if that is aimed at a call.
+fn regression_test(run: &RunDirectory, setup: &Setup) -> Option<(&'static str, String)> {
+    let (first, others) = run.scenario.faults.split_first()?;
+    first.kind.crash_point().call().filter(|_| others.iter().all(|other| other == first))?;
+    let option = crate::finding::quoted(&setup.redact(&setup.option(0)?));
+    Some(("as a regression test, with your own scenario", format!("--no-faults --fault {option}")))
+}
+
 /// Empty without lines.
 fn block(setup: &Setup, lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut lines = lines.into_iter().map(|line| short_line(&setup.redact(line.as_ref()), MAX_BLOCK.1));
@@ -95,8 +133,9 @@ fn versions(run: &RunDirectory, assessment: &Assessment) -> Vec<String> {
     let manifest = &run.manifest;
     let subject = words::subject(run);
     let image = manifest.containers.as_ref().map(|containers| &containers.image);
-    let programs = manifest.server_version.iter().chain(image).filter(|program| !subject.contains(*program));
-    let mut facts = Vec::from_iter(programs.cloned());
+    let programs = manifest.server_version.iter().filter(|program| !subject.contains(*program));
+    let image = image.filter(|image| !subject.contains(*image)).map(|image| format!("image {image}"));
+    let mut facts = Vec::from_iter(programs.cloned().chain(image));
     facts.insert(0, subject);
     let machine = &manifest.machine;
     facts.push(format!(
@@ -136,7 +175,7 @@ fn steps(run: &RunDirectory, assessment: &Assessment, finding: &Finding, setup: 
         steps.push(format!("At {:.2} s, {name}{settings}{effect}.{healed}", fault.injected_s));
     }
     steps.extend(omitted(faults.len().saturating_sub(skipped + MAX_LISTED)));
-    steps.push(format!("Result: {}", finding.headline()));
+    steps.push(format!("Result: {}", finding.title()));
     steps
 }
 
@@ -157,6 +196,6 @@ fn others(assessment: &Assessment, first: &Finding) -> Vec<String> {
     });
     others
         .take(MAX_LISTED)
-        .map(|one| if one.cause.is_some() { one.headline() } else { one.reason() })
+        .map(|one| if one.cause.is_some() { one.title().to_owned() } else { one.reason() })
         .collect()
 }

@@ -5,7 +5,26 @@ use evaluation_run::{LogLine, RunDirectory, is_around};
 use maud::{Markup, html};
 
 use super::{checks::counter_example, logs};
-use crate::{file, finding, page::heading};
+use crate::{
+    cause::{Cause, Part, Sentence},
+    file, finding,
+    page::heading,
+};
+
+pub(super) fn cause(Cause { title, diagram, remarks, logs }: &Cause) -> Markup {
+    let text = |sentence: &Sentence| {
+        html! {
+            @for part in &sentence.0 { @match part { Part::Text(text) => (text), Part::Code(name) => code { (name) } } }
+        }
+    };
+    html! {
+        (heading("What happened"))
+        p { b { (text(title)) } }
+        @if let Some(diagram) = diagram { div.wide tabindex="0" role="group" aria-label="Calls" { (diagram.svg()) } }
+        @for remark in remarks { p { (text(remark)) } }
+        @if !logs.is_empty() { p.quiet { (Cause::ABOUT_LOGS) } pre.wrapped { (logs.join("\n")) } }
+    }
+}
 
 /// `lines` are what the nodes logged around the anomalies.
 pub(super) fn finding(

@@ -7,23 +7,25 @@ use std::{
 };
 
 use futures_util::future::try_join_all;
-use loadgen_cluster::DriverError;
+use loadgen_cluster::{DriverError, FIRST_SERVICE};
 use serde_json::Value;
 use tokio::{
     sync::{Mutex, OnceCell, watch},
     task::yield_now,
     time::{sleep, timeout},
 };
+use veil_types::NodeId;
 
 use super::{
     cli::Cli,
     config::{entries, items, text},
-    plan::{NAMESPACES, Plan},
+    plan::{Container, NAMESPACES, Plan},
 };
 use crate::{
     engine::Engine,
     error::failed,
     health::{Health, Outcome, POLL_INTERVAL},
+    network::early::EarlyAgents,
     order::Order,
 };
 
@@ -42,6 +44,8 @@ pub(super) struct Launch<'a> {
     cli: &'a Cli<'a>,
     plan: &'a Plan,
     pace: &'a Pace,
+    members: Vec<(NodeId, &'a Container)>,
+    agents: Option<&'a EarlyAgents>,
     /// The configuration, without conditions for which Compose would wait.
     config: Value,
     services: BTreeMap<&'a str, Service<'a>>,
@@ -63,6 +67,8 @@ impl<'a> Launch<'a> {
         cli: &'a Cli<'a>,
         plan: &'a Plan,
         pace: &'a Pace,
+        node_ids: &[NodeId],
+        agents: Option<&'a EarlyAgents>,
     ) -> Result<Self, DriverError> {
         let mut config = plan.config.clone();
         for (name, service) in entries(&plan.config["services"]) {
@@ -84,6 +90,13 @@ impl<'a> Launch<'a> {
             cli,
             plan,
             pace,
+            members: node_ids
+                .iter()
+                .copied()
+                .zip(&plan.nodes)
+                .chain((FIRST_SERVICE..).zip(&plan.others))
+                .collect(),
+            agents,
             config,
             services,
             queue: Default::default(),
@@ -119,6 +132,9 @@ impl<'a> Launch<'a> {
         } else {
             let started = self.engine.docker.start_container(container, None).await;
             started.map_err(failed(format!("start the service {name}")))?;
+        }
+        if let Some(agents) = self.agents.filter(|_| namespace_owners(settings).next().is_none()) {
+            agents.attach(self.engine, &self.members, name).await;
         }
         is_started.send_replace(true);
         Ok(())

@@ -41,7 +41,9 @@ pub use self::{
     survey::{ServiceOutline, survey},
 };
 pub(crate) use self::{launch::Pace, plan::Container};
-use crate::{engine::Engine, error::failed, guard::Guard, owner, storage::Storage};
+use crate::{
+    engine::Engine, error::failed, guard::Guard, network::early::EarlyAgents, owner, storage::Storage,
+};
 
 /// How often a start is repeated because another run has taken one of its subnets or ports in the meantime.
 const RETRIES: usize = 3;
@@ -75,6 +77,7 @@ impl Project {
         run: &str,
         ids: &[NodeId],
         pace: &Pace,
+        agents: Option<&EarlyAgents>,
     ) -> Result<(Self, Option<Storage>), DriverError> {
         let name = project_name(run);
         let labels = owner::labels(run);
@@ -118,7 +121,7 @@ impl Project {
             }
             store.fill(&plan.seeds, options.timeout).await?;
             let starting = async {
-                let launch = Launch::create(engine, &cli, &plan, pace).await?;
+                let launch = Launch::create(engine, &cli, &plan, pace, ids, agents).await?;
                 let prepared = data::prepare(engine, &plan, &store.path, driver, ids).await?;
                 launch.start_all(options.timeout).await?;
                 Ok::<_, DriverError>(prepared)

@@ -34,6 +34,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::io::StreamReader;
+use veil_types::NodeId;
 
 use crate::{
     Boxed,
@@ -61,9 +62,9 @@ type Call = (Value, oneshot::Sender<Result<Value, String>>);
 pub fn can_filter(program: &Path) -> Boxed<'_, ()> {
     Box::pin(async move {
         let run = format!("check-{}", std::process::id());
-        Launcher::new(&Engine::connect().await?, program, &run, 0)
+        Launcher::new(&Engine::connect().await?, program, &run, 0, false)
             .await?
-            .launch(None, Host(1))
+            .launch(None, Host(1), &BTreeMap::new())
             .await
             .map(drop)
     })
@@ -85,6 +86,7 @@ pub(crate) struct Launcher {
     image: Option<String>,
     run: String,
     seed: u64,
+    pub(crate) observes_calls: bool,
 }
 
 impl Launcher {
@@ -93,9 +95,17 @@ impl Launcher {
         program: &Path,
         run: &str,
         seed: u64,
+        observes_calls: bool,
     ) -> Result<Self, DriverError> {
         let image = if is_privileged() { None } else { Some(image::ensure(engine, program).await?.id) };
-        Ok(Self { engine: engine.clone(), program: program.to_owned(), image, run: run.to_owned(), seed })
+        Ok(Self {
+            engine: engine.clone(),
+            program: program.to_owned(),
+            image,
+            run: run.to_owned(),
+            seed,
+            observes_calls,
+        })
     }
 
     /// Starts an agent in the network of the target, or else in an empty one. Also returns the link-local addresses there.
@@ -103,6 +113,7 @@ impl Launcher {
         &self,
         target: Option<Target<'_>>,
         host: Host,
+        hosts: &BTreeMap<NodeId, Host>,
     ) -> Result<(Agent, Vec<IpAddr>), DriverError> {
         let (streams, place) = match &self.image {
             Some(image) => (self.start_container(image, target).await?, Place::Current),
@@ -114,7 +125,8 @@ impl Launcher {
         let (calls, incoming) = mpsc::unbounded_channel();
         tokio::spawn(exchange(streams, incoming));
         let agent = Agent { container: target.map_or("containers", |target| target.name).to_owned(), calls };
-        let link_local = agent.call(Setup { place, host, seed: self.seed }).await?;
+        let observed = self.observes_calls.then(|| hosts.iter().map(|(id, host)| (*host, *id)).collect());
+        let link_local = agent.call(Setup { place, host, seed: self.seed, observed }).await?;
         Ok((agent, link_local))
     }
 

@@ -11,8 +11,9 @@ use std::{
 
 use futures_util::future::{BoxFuture, join_all, try_join_all};
 use ipnet::IpNet;
+use loadgen_calls::control::{Command, Event};
 use loadgen_cluster::{
-    DriverError, DriverFuture, FIRST_SERVICE,
+    CallControl, DriverError, DriverFuture, FIRST_SERVICE,
     link::{DirectedLink, Links, OUTSIDE, Shape, Traffic},
     spec::{Blueprint, Placement},
 };
@@ -28,6 +29,7 @@ use veil_types::NodeId;
 use super::{
     agent::{Agent, Launcher, Target},
     blackhole::Blackhole,
+    early::EarlyAgents,
     probe,
 };
 use crate::container::Container;
@@ -53,11 +55,16 @@ impl Endpoint {
 }
 
 /// A new agent.
-struct Launched {
-    id: NodeId,
-    pid: i64,
-    agent: Agent,
-    link_local: Vec<IpAddr>,
+pub(super) struct Launched {
+    pub(super) id: NodeId,
+    pub(super) pid: i64,
+    pub(super) agent: Agent,
+    pub(super) link_local: Vec<IpAddr>,
+}
+
+/// What agents call these containers, and [`OUTSIDE`], as far as there are numbers.
+pub(super) fn hosts(ids: impl Iterator<Item = NodeId>) -> BTreeMap<NodeId, Host> {
+    ids.chain([OUTSIDE]).zip((1..u8::MAX).map(Host)).collect()
 }
 
 /// The links between containers of this machine.
@@ -88,19 +95,27 @@ struct State {
     addresses: BTreeMap<IpAddr, Host>,
     /// What agents had counted when their containers exited.
     retired: BTreeMap<Link, Counters>,
+    /// The last calls that they had seen.
+    unread: parking_lot::Mutex<Vec<Event>>,
+}
+
+impl State {
+    fn add(&mut self, Launched { id, pid, agent, link_local }: Launched, hosts: &BTreeMap<NodeId, Host>) {
+        self.addresses.extend(link_local.into_iter().map(|address| (address, hosts[&id])));
+        self.agents.insert(id, (pid, agent));
+    }
 }
 
 impl Kernel {
     /// `outside` has the addresses from which clients connect.
     pub(crate) fn new(
-        launcher: Launcher,
+        EarlyAgents { launcher, launched }: EarlyAgents,
         mut endpoints: Vec<Endpoint>,
         placements: &[Placement],
         subnets: &[String],
         outside: Vec<IpAddr>,
     ) -> Result<Arc<Self>, DriverError> {
-        let ids: Vec<_> = endpoints.iter().map(|endpoint| endpoint.container.id).chain([OUTSIDE]).collect();
-        let hosts = BTreeMap::from_iter(ids.iter().copied().zip((1..u8::MAX).map(Host)));
+        let hosts = hosts(endpoints.iter().map(|endpoint| endpoint.container.id));
         let Some(clients) = hosts.get(&OUTSIDE) else {
             return Err(DriverError::new(format!(
                 "network faults work for at most {} containers",
@@ -114,15 +129,21 @@ impl Kernel {
             addresses
                 .extend(endpoint.addresses.iter().map(|address| (*address, hosts[&endpoint.container.id])));
         }
+        let mut state = State { addresses, ..State::default() };
+        for early in launched.into_inner() {
+            if endpoints.iter().any(|endpoint| endpoint.container.id == early.id) {
+                state.add(early, &hosts);
+            }
+        }
         Ok(Arc::new_cyclic(|this| Self {
             this: this.clone(),
             launcher,
-            links: Links::between(&ids),
+            links: Links::between(&Vec::from_iter(hosts.keys().copied())),
             endpoints: endpoints.into_iter().map(|endpoint| (endpoint.container.id, endpoint)).collect(),
             hosts,
             listeners: placements.iter().map(|placement| (placement.id, probe::address(placement))).collect(),
             subnets: subnets.iter().filter_map(|subnet| subnet.parse().ok()).collect(),
-            state: RwLock::new(State { addresses, ..State::default() }),
+            state: RwLock::new(state),
             starting: Mutex::default(),
         }))
     }
@@ -211,9 +232,9 @@ impl Kernel {
             }
         }
         for launched in join_all(launching).await {
-            let Some(Launched { id, pid, agent, link_local }) = launched? else { continue };
-            state.addresses.extend(link_local.into_iter().map(|address| (address, self.hosts[&id])));
-            state.agents.insert(id, (pid, agent));
+            if let Some(launched) = launched? {
+                state.add(launched, &self.hosts);
+            }
         }
         let mut setting = Vec::new();
         for (id, (_, agent)) in &state.agents {
@@ -234,7 +255,7 @@ impl Kernel {
     ) -> Result<Option<Launched>, DriverError> {
         let id = container.id;
         let target = Target { name: &container.name, pid, address: addresses[0] };
-        let error = match self.launcher.launch(Some(target), self.hosts[&id]).await {
+        let error = match self.launcher.launch(Some(target), self.hosts[&id], &self.hosts).await {
             Ok((agent, link_local)) => return Ok(Some(Launched { id, pid, agent, link_local })),
             Err(error) => error,
         };
@@ -248,11 +269,12 @@ impl Kernel {
         Ok(None)
     }
 
-    /// Ends the agent of a container that has exited, and keeps its counters.
+    /// Ends the agent of a container that has exited, and keeps its counters and calls.
     async fn retire(&self, state: &mut State, id: NodeId) -> Result<(), DriverError> {
         let Some((_, agent)) = state.agents.remove(&id) else { return Ok(()) };
         let links = Vec::from_iter(self.links_of(id).map(|link| self.link(link)));
         let counted: Vec<Counters> = agent.call(Request::Counters(links.clone())).await?;
+        state.unread.get_mut().append(&mut agent.call(Request::Calls(Command::Poll)).await?);
         for (link, counters) in links.into_iter().zip(counted) {
             *state.retired.entry(link).or_default() += counters;
         }
@@ -279,6 +301,23 @@ impl Kernel {
     }
 }
 
+impl CallControl for Kernel {
+    fn execute(&self, command: Command) -> DriverFuture<'_, Vec<Event>> {
+        Box::pin(async move {
+            let state = self.state.read().await;
+            let mut asking = Vec::new();
+            for (_, agent) in state.agents.values() {
+                asking.push(agent.call::<Vec<Event>>(Request::Calls(command.clone())));
+            }
+            let answers = try_join_all(asking).await?;
+            let mut events = state.unread.lock().split_off(0);
+            events.extend(answers.into_iter().flatten());
+            events.sort_by_key(|event| event.0);
+            Ok(events)
+        })
+    }
+}
+
 impl Fabric for Kernel {
     fn name(&self) -> &'static str {
         "direct; a helper in the network of each container drops or delays packets"
@@ -286,6 +325,10 @@ impl Fabric for Kernel {
 
     fn links(&self) -> &Links {
         &self.links
+    }
+
+    fn calls(&self) -> Option<&dyn CallControl> {
+        self.launcher.observes_calls.then_some(self)
     }
 
     fn apply(&self) -> DriverFuture<'_> {

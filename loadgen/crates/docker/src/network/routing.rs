@@ -52,8 +52,9 @@ impl Method {
             return Err(DriverError::new("numbered ports and network faults need a host for each node"));
         }
         if options.links == LinkNeeds::None {
-            // A power cut drops packets if it can.
-            let is_filtered = Storage::is_needed(options) && check_kernel(options).await.is_ok();
+            // A power cut drops packets if it can, and no proxy observes calls.
+            let is_filtered = (Storage::is_needed(options) || options.observes_calls)
+                && check_kernel(options).await.is_ok();
             return Ok(if is_filtered { Self::Kernel } else { Self::Direct });
         }
         // Services find one another by name, so no proxy can take over. Their agents report any obstacle.

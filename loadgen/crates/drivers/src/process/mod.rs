@@ -16,7 +16,8 @@ use std::{
 
 use futures_util::future::{BoxFuture, try_join_all};
 use loadgen_cluster::{
-    ClockControl, Cluster, Crash, Description, DriverError, DriverFuture, NodeStates, ProgramControl, Usage,
+    CallControl, ClockControl, Cluster, Crash, Description, DriverError, DriverFuture, NodeStates,
+    ProgramControl, Usage,
     access::NodeAccess,
     disk::FaultyDisks,
     error::{Explanation, LocalError, at_path},
@@ -348,6 +349,10 @@ impl Cluster for Processes {
 
     fn faulty_disks(&self) -> Option<&dyn FaultyDisks> {
         self.disks.control()
+    }
+
+    fn calls(&self) -> Option<&dyn CallControl> {
+        self.wiring.fabric.as_ref()?.calls()
     }
 
     fn halt(&self, node: NodeId) -> DriverFuture<'_> {

@@ -53,9 +53,7 @@ impl Wiring {
             placements.push(Placement::at(id, LOOPBACK, ports));
         }
         let fabric: Option<Box<dyn Fabric>> = match layout.routing {
-            Routing::Isolated => {
-                Some(Box::new(Isolated::open(&mut placements, &options.program, options.seed).await?))
-            }
+            Routing::Isolated => Some(Box::new(Isolated::open(&mut placements, options).await?)),
             _ if options.links == LinkNeeds::None => None,
             Routing::Table => Some(Box::new(Routes::open(&mut placements, LOOPBACK, options.seed).await?)),
             Routing::Socks | Routing::Transparent => {

@@ -26,7 +26,7 @@ macro_rules! examples {
 }
 
 /// The name of each example, with the names and texts of its files.
-const EXAMPLES: [(&str, &[(&str, &str)]); 14] = examples! {
+const EXAMPLES: [(&str, &[(&str, &str)]); 15] = examples! {
     "http-service": "scenario.toml" "client.py" "service.py";
     "http-load": "scenario.toml" "users.csv" "service.py";
     "redis-sentinel": "scenario.toml" "single.toml" "power-cut.toml" "client.py";
@@ -37,7 +37,9 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 14] = examples! {
         "counter/src/main.rs" "tests/helper_etcd.py" "tests/first_ready.py" "tests/parallel_driver_register.py"
         "tests/eventually_agree.py";
     "shop": "scenario.toml" "compose.yaml" "Dockerfile" ".dockerignore" "requirements.txt" "schema.sql" "app.py" "worker.py"
-        "backends.py" "bugs.py" "local-images.sh";
+        "payments.py" "server.py" "backends.py" "bugs.py" "local-images.sh";
+    "job-queues": "scenario.toml" "compose.yaml" "Dockerfile" "requirements.txt" "main.py" "ledger.py" "with_arq.py"
+        "with_dramatiq.py" "with_procrastinate.py" "with_rq.py" "with_saq.py";
     "last-write-wins": "scenario.toml" "store.py";
     "buggy-store": "scenario.toml" "bugs.py" "store.py" "raft.py" "machine.py" "storage.py" "network.py";
     "mongodb": "scenario.toml" "client.py";

@@ -1,5 +1,6 @@
 //! The `loadgen` program, and the parts that it shares with the `evaluation` program.
 
+mod calls;
 mod compose;
 mod end;
 #[doc(hidden)]

@@ -48,7 +48,8 @@ pub struct ScenarioArgs {
     #[arg(long, help_heading = HEADING)]
     multicast: bool,
     /// Inject a fault, for instance kill:leader@10s+5s: kill the leader 10 s after the load begins, warm-up included, and
-    /// start it again 5 s later. Settings follow after commas: link:all@10s+5s,delay=20ms. Can be given several times.
+    /// start it again 5 s later. Settings follow after commas: link:all@10s+5s,delay=20ms, or
+    /// 'kill:app@5s+1s,before_reply=app -> db: COMMIT'. Can be given several times.
     #[arg(long = "fault", value_name = "FAULT[:TARGET]@TIME[+HEAL]", value_parser = parse_fault, help_heading = HEADING)]
     faults: Vec<(String, Table)>,
     /// Leave out the faults of the scenario, and its limits on them.

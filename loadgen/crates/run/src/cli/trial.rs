@@ -21,12 +21,16 @@ use tokio::time::{Instant, sleep};
 use super::values::{parse_set, set};
 use crate::{
     RunOptions, available,
+    calls::Calls,
     redaction::Redaction,
     system::{SystemUnderTest as _, custom::CustomSystem},
 };
 
 /// How long a queue may take to deliver a message.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// For how long the calls in the background are watched after the last request.
+const BACKGROUND: Duration = Duration::from_secs(2);
 
 /// The command line of `try`.
 #[derive(Debug, Clone, clap::Args)]
@@ -46,14 +50,15 @@ pub struct TryArgs {
 pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     let file = if args.file.is_dir() { args.file.join("scenario.toml") } else { args.file.clone() };
     let changes: Vec<_> = args.set.iter().map(|(key, typed)| set(key, typed)).collect();
-    let scenario = ScenarioText::open(&file)?.with_default_stages().scenario(&changes)?.settle()?;
+    let text = ScenarioText::open(&file)?.with_default_stages();
+    let scenario = text.scenario(&changes)?.settle()?;
     let custom = scenario.cluster.custom.clone();
     let custom = custom.with_context(|| {
         format!("{} has no [node]: `evaluation init` writes a scenario with one", file.display())
     })?;
     let folder = tempfile::TempDir::with_prefix("veil-try-").context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot find this executable")?;
-    let options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
+    let mut options = RunOptions::new(scenario, String::new(), folder.path().to_owned(), program);
     let redaction = Redaction::new(&options.scenario, folder.path());
     let tried = super::runtime()?.block_on(async {
         let mut stops = Stops::listen().context("cannot wait for signals")?;
@@ -61,8 +66,12 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
         if !inventory.has_project() {
             super::faults::print(&options, &custom.node, &inventory).await?;
         }
+        if inventory.can_observe_calls() {
+            let changes = [vec![set("node.observe_calls", "true")], changes].concat();
+            options.scenario = text.scenario(&changes)?.settle()?;
+        }
         anyhow::Ok(tokio::select! {
-            tried = perform(&options, &custom, inventory) => Some(tried),
+            tried = perform(&options, &custom, inventory, &redaction) => Some(tried),
             _ = stops.next() => None,
         })
     })?;
@@ -94,7 +103,12 @@ pub fn main(args: &TryArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) -> anyhow::Result<()> {
+async fn perform(
+    options: &RunOptions,
+    custom: &Custom,
+    inventory: Inventory,
+    redaction: &Redaction,
+) -> anyhow::Result<()> {
     let Scenario { load, .. } = &options.scenario;
     let system = CustomSystem::start(options, &options.out).await?;
     let cluster = system.nodes().cluster.clone().context("no node was started")?;
@@ -174,7 +188,12 @@ async fn perform(options: &RunOptions, custom: &Custom, inventory: Inventory) ->
         }
         Ok(())
     };
-    let performed = performed.await;
+    let mut performed = performed.await;
+    if let Some(calls) = Calls::new(&cluster, &options.scenario, started) {
+        let ((), observed) = calls.during(sleep(BACKGROUND)).await;
+        let printed = console::print(&redaction.text(&super::calls::list(&calls.records())));
+        performed = performed.and(observed.map_err(Into::into)).and(printed.map_err(Into::into));
+    }
     if performed.is_ok() {
         system.rules.try_each().await;
     }

@@ -61,7 +61,8 @@ impl Deployment {
         let supervisor = Arc::new(Supervisor::new(cluster, scenario, start));
         let supervised = async {
             let (observer, journal, supervisor, rules) = (&observer, &journal, &supervisor, system.rules());
-            let loading = Loading { options, folder, observer, journal, supervisor, rules, watching, start };
+            let loading =
+                Loading { options, folder, observer, journal, supervisor, rules, watching, start, started };
             let loading = Box::pin(load(loading, targets, pool, stop));
             let ended = match rules {
                 Some(rules) => rules.beside(loading, start, stop).await,

@@ -22,6 +22,7 @@ use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Pool, RunError, RunOptions, available,
+    calls::Calls,
     folder::{self, RunLock},
     injection, machine,
     progress::Step,
@@ -96,6 +97,7 @@ async fn get_ready(options: &RunOptions, folder: &Path) -> Result<Deployment, Ru
     let Nodes { cluster, addresses, access, transport, .. } = system.nodes().clone();
     drop(step);
     if let Some(cluster) = &cluster {
+        Calls::check(cluster, scenario)?;
         injection::check_names(&scenario.faults, &loadgen_scenario::fault::Topology::of(&**cluster))?;
         if scenario.cluster.custom.is_some() && options.chooser().is_none() {
             let inventory = available::with_services(Inventory::new(&scenario.cluster), &**cluster).await?;

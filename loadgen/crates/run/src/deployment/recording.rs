@@ -129,6 +129,7 @@ impl Recording {
         let (scenario, FinalState { readback, stages, .. }) = (&ended.scenario, state);
         NodeProblem::write(folder, &problems)?;
         TrialRecord::write(folder, &ended.trials)?;
+        ended.calls.write(folder)?;
         loadgen_record::file_operations::write(folder, &file_operations)?;
 
         readback.write(&folder.join(file::READBACK))?;

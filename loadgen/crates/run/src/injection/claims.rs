@@ -59,7 +59,10 @@ impl Footprint {
             (Unstable, Unstable) => false,
             (Unstable, _) | (_, Unstable) if changes_files(self) || changes_files(active) => false,
             _ if self.capability == Capability::Command => self.name != active.name,
-            _ => self.capability != active.capability || self.capability == Capability::Network,
+            _ => {
+                self.capability != active.capability
+                    || matches!(self.capability, Capability::Network | Capability::Calls)
+            }
         }
     }
 }

@@ -90,9 +90,30 @@ impl Recorder {
         }
     }
 
-    /// Whether this was observed of one of these faults.
-    pub(crate) fn has(&self, faults: std::ops::Range<usize>, what: &str) -> bool {
-        self.0.lock().iter().any(|row| faults.contains(&row.fault) && row.what == what)
+    /// Records what was observed of a fault of this type.
+    pub(crate) fn add(
+        &self,
+        Site { fault, node, offset, cluster, .. }: &Site,
+        kind: &str,
+        observations: Vec<Observation>,
+    ) {
+        let service = cluster.services().into_iter().find(|(id, _)| id == node);
+        let name = service.map_or_else(|| process_name(node + offset), |(_, name)| name);
+        let rows = observations.into_iter().map(|Observation { what, amount, subject }| EvidenceRow {
+            fault: *fault,
+            kind: kind.to_owned(),
+            node: node + offset,
+            name: name.clone(),
+            what,
+            amount,
+            subject,
+        });
+        self.0.lock().extend(rows);
+    }
+
+    /// Whether this was observed of a fault.
+    pub(crate) fn has(&self, fault: usize, what: &str) -> bool {
+        self.0.lock().iter().any(|row| row.fault == fault && row.what == what)
     }
 
     /// The evidence for the faults that have been healed.
@@ -151,7 +172,6 @@ impl Meter {
     /// Records the evidence, once the fault is healed.
     pub(crate) async fn finish(&self, observed: Vec<Observation>) {
         self.state.lock().observations.extend(observed);
-        let Site { fault, node, offset, cluster, .. } = &self.site;
         self.collect_effects().await;
         self.sample_cpu().await;
         let after = self.site.traffic().await;
@@ -169,18 +189,7 @@ impl Meter {
         if observations.is_empty() {
             observations.push(Observation::text(finding::NOT_MEASURED, "confirmed by the driver"));
         }
-        let service = cluster.services().into_iter().find(|(id, _)| id == node);
-        let name = service.map_or_else(|| process_name(node + offset), |(_, name)| name);
-        let rows = observations.into_iter().map(|Observation { what, amount, subject }| EvidenceRow {
-            fault: *fault,
-            kind: self.kind.to_owned(),
-            node: node + offset,
-            name: name.clone(),
-            what,
-            amount,
-            subject,
-        });
-        self.recorder.0.lock().extend(rows);
+        self.recorder.add(&self.site, self.kind, observations);
     }
 
     async fn collect_effects(&self) {

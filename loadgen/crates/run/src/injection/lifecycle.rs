@@ -3,7 +3,7 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use loadgen_cluster::Cluster;
+use loadgen_cluster::{Cluster, link::DirectedLink};
 use loadgen_record::{Event, EventKind, interruption::Cause};
 use loadgen_scenario::{
     Target,
@@ -18,6 +18,7 @@ use veil_types::NodeId;
 
 use super::{
     Injected, Injector, Progress,
+    call_point::AtCall,
     choice::Choice,
     claims::Claim,
     crash_point,
@@ -54,15 +55,9 @@ struct NodeFault {
 impl Injection<'_> {
     pub(super) async fn run(mut self, claims: Vec<Claim>) -> Injected {
         // The supervisor is not told yet: this fault explains no exit during the wait.
-        if self.kind.crash_point().before.is_some() {
-            join_all(claims.iter().map(Claim::before_injection)).await;
-            let members = Vec::from_iter(claims.iter().map(|claim| claim.node));
-            let is_loading = || *self.injector.load.borrow() == Progress::Running;
-            match crash_point::reach(&*self.cluster, self.kind.crash_point(), &members, is_loading).await {
-                Ok(held) => self.held = held,
-                Err(error) => self.check(Err(error.into())),
-            }
-            self.asked = Instant::now();
+        if !self.kind.crash_point().longest_wait().is_zero() && !self.reach(&claims).await {
+            claims.into_iter().for_each(Claim::healed);
+            return self.log.into_inner();
         }
         if self.kind.process_state() == ProcessState::Untouched {
             self.run_together(claims, None).await;
@@ -76,12 +71,60 @@ impl Injection<'_> {
         self.log.into_inner()
     }
 
+    /// Waits for its file operation or its call, and returns whether it is to be injected. If a call does not come, the
+    /// caller may be stuck, and a restart would cure it.
+    async fn reach(&mut self, claims: &[Claim]) -> bool {
+        join_all(claims.iter().map(Claim::before_injection)).await;
+        let members = Vec::from_iter(claims.iter().map(|claim| claim.node));
+        let is_loading = || *self.injector.load.borrow() == Progress::Running;
+        if let Some(at_call) = self.at_call() {
+            let reached = at_call.reach(&members, is_loading).await;
+            if !matches!(reached, Ok(true)) {
+                self.check(reached.map(drop).map_err(FaultError::from));
+                self.injector.recorder.add(
+                    &self.site(members[0], Vec::new()),
+                    self.kind.name(),
+                    vec![at_call.missed()],
+                );
+                return false;
+            }
+        } else {
+            match crash_point::reach(&*self.cluster, self.kind.crash_point(), &members, is_loading).await {
+                Ok(held) => self.held = held,
+                Err(error) => self.check(Err(error.into())),
+            }
+        }
+        self.asked = Instant::now();
+        true
+    }
+
+    fn at_call(&self) -> Option<AtCall> {
+        let (point, calls) = (self.kind.crash_point().call()?, self.injector.calls.clone()?);
+        Some(AtCall { calls, fault: self.number, kind: self.kind.clone(), point })
+    }
+
+    fn site(&self, node: NodeId, links: Vec<DirectedLink>) -> Site {
+        Site { fault: self.number, node, offset: self.choice.offset, cluster: self.cluster.clone(), links }
+    }
+
+    fn effect(&self, node: NodeId) -> Box<dyn Effect> {
+        let on_node = self.kind.effect_in(&self.choice.topology, node);
+        match (self.at_call(), self.kind.downcast().zip(self.injector.generators.as_ref())) {
+            (Some(at_call), _) => at_call.around(on_node, node),
+            (_, Some((duplicate, generators))) => generators.effect(duplicate),
+            _ => on_node,
+        }
+    }
+
     /// Takes each step on all of these nodes at once.
     async fn run_together(&self, claims: Vec<Claim>, barrier: Option<&Barrier>) {
         let faults = join_all(claims.into_iter().map(|claim| self.prepare(claim))).await;
+        let Injector { calls, start, .. } = self.injector;
+        calls.iter().for_each(|calls| calls.note_injection(self.number, start.elapsed()));
         join_all(faults.iter().map(|fault| self.inject(fault, barrier))).await;
         join_all((1..).zip(&faults).map(|(place, fault)| self.stay(place, fault))).await;
         let effects = join_all(faults.into_iter().map(|fault| self.heal(fault))).await;
+        calls.iter().for_each(|calls| calls.note_heal(self.number, start.elapsed()));
         let healthy = |node| self.is_healthy(node);
         for verified in
             join_all(effects.iter().map(|effect| effect.verify_healed(&*self.cluster, &healthy))).await
@@ -95,12 +138,9 @@ impl Injection<'_> {
         if let Some(supervisor) = &self.injector.supervisor {
             supervisor.before_fault(self.number, &self.kind, claim.node).await;
         }
-        let offset = self.choice.offset;
-        let node = claim.node - offset;
-        let effect = self.kind.effect_in(&self.choice.topology, node);
-        let site =
-            Site { fault: self.number, node, offset, cluster: self.cluster.clone(), links: effect.links() };
-        let meter = self.injector.recorder.meter(site, &*self.kind).await;
+        let node = claim.node - self.choice.offset;
+        let effect = self.effect(node);
+        let meter = self.injector.recorder.meter(self.site(node, effect.links()), &*self.kind).await;
         self.set_counting(node, false).await;
         NodeFault { claim, effect, meter }
     }

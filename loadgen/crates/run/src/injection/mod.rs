@@ -1,9 +1,11 @@
 //! Injects the faults of a scenario when they are due, and keeps a log of it.
 
+mod call_point;
 mod choice;
 mod claims;
 mod coordinator;
 pub(crate) mod crash_point;
+pub(crate) mod duplicates;
 pub(crate) mod evidence;
 pub(crate) mod healthy;
 mod lifecycle;
@@ -33,11 +35,12 @@ pub(crate) use self::choice::check_names;
 use self::{
     choice::{Choice, Roles},
     claims::{Claim, Claims, Footprint},
+    duplicates::Generators,
     evidence::Recorder,
     lifecycle::Injection,
     trigger::Triggers,
 };
-use crate::supervision::Supervisor;
+use crate::{calls::Calls, supervision::Supervisor};
 
 /// A fault that has waited this long for its target has left its place in the schedule. It goes on waiting.
 const LONG_WAIT: Duration = Duration::from_secs(3);
@@ -125,6 +128,8 @@ pub(crate) struct Injector {
     first: usize,
     /// Told when a fault has failed.
     on_failure: Arc<Notify>,
+    pub(crate) calls: Option<Arc<Calls>>,
+    pub(crate) generators: Option<Generators>,
 }
 
 /// The claims of a fault, with the time from which its duration counts; `None` if the load has ended first.
@@ -155,6 +160,8 @@ impl Injector {
             supervisor,
             first: 0,
             on_failure: Arc::default(),
+            calls: None,
+            generators: None,
         }
     }
 
@@ -175,7 +182,7 @@ impl Injector {
             recorder.clone(),
             supervisor.clone(),
         );
-        Self { first, on_failure, ..fresh }
+        Self { first, on_failure, calls: self.calls.clone(), generators: self.generators.clone(), ..fresh }
     }
 
     /// See [`inject_all`].

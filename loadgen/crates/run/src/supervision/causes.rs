@@ -44,7 +44,7 @@ impl Hit {
     /// A process learns of a broken connection only when it next uses it, however late that is.
     fn breaks_connections(&self) -> bool {
         matches!(self.kind.process_state(), Killed | Stopped | Paused | Unstable)
-            || matches!(self.kind.capability(), Capability::Network | Capability::Command)
+            || matches!(self.kind.capability(), Capability::Network | Capability::Calls | Capability::Command)
     }
 
     /// Whether it was active at this time or just before: a service that runs again may not serve yet.

@@ -289,7 +289,8 @@ impl Trials<'_> {
             operations: OutcomeKind::ALL.into_iter().map(|outcome| counts.ended(outcome)).sum(),
             members: Members::of(&*self.cluster).await,
             files: crash_point::count(&*self.cluster).await,
-            missed_crash_point: self.evidence.has(trial.fault_numbers(), finding::MISSED),
+            calls: self.injector.calls.as_ref().map(|calls| calls.counts()).unwrap_or_default(),
+            missed: trial.fault_numbers().map(|fault| self.evidence.has(fault, finding::MISSED)).collect(),
             trial,
         };
         let folder = self.folder.to_owned();

@@ -16,6 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use loadgen_calls::control::Command;
 use rustix::thread::{UnshareFlags, move_into_link_name_space};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Socket, Type};
@@ -27,6 +28,7 @@ use super::{
     link::{Conditions, Cut, Host, Link},
     netfilter::octets,
     netlink::Netlink,
+    observer::Observer,
     packet::{Flow, PROBE_PORTS},
 };
 use crate::sys;
@@ -40,6 +42,8 @@ pub struct Setup {
     pub host: Host,
     /// Decides random effects.
     pub seed: u64,
+    /// If the calls to this host are to be observed, the ID of each host in their events.
+    pub observed: Option<BTreeMap<Host, u64>>,
 }
 
 /// The namespace in which an agent works.
@@ -66,6 +70,8 @@ pub enum Request {
     Counters(Vec<Link>),
     /// Asks how long it takes to open a TCP connection, within a timeout; `None` if that fails. It is not counted.
     Probe(SocketAddr, Duration),
+    /// Asks for the events of calls, after this command.
+    Calls(Command),
 }
 
 /// The main function of an agent.
@@ -84,7 +90,8 @@ fn serve() -> io::Result<()> {
     for (line, port) in lines.zip(PROBE_PORTS.cycle()) {
         let (number, request) = serde_json::from_str(&line?)?;
         match request {
-            Request::Set(peers, links) => answer(number, set(&forwarder, peers, links))?,
+            Request::Set(peers, links) => answer(number, set(&forwarder, &setup, peers, links))?,
+            Request::Calls(command) => answer(number, forwarder.execute(command))?,
             Request::DropConnections(peer, cut, counted) => {
                 answer(number, drop_connections(&forwarder, (setup.host, peer), cut, &counted))?;
             }
@@ -105,7 +112,7 @@ fn answer(number: u64, result: Result<impl Serialize, impl ToString>) -> io::Res
     writeln!(io::stdout(), "{}", serde_json::to_string(&(number, result.map_err(|error| error.to_string())))?)
 }
 
-fn start(Setup { place, host, seed }: &Setup) -> io::Result<Arc<Forwarder<Interceptor>>> {
+fn start(Setup { place, host, seed, observed }: &Setup) -> io::Result<Arc<Forwarder<Interceptor>>> {
     match place {
         Place::Current => {}
         Place::New => sys::unshare(UnshareFlags::NEWNET)?,
@@ -118,7 +125,8 @@ fn start(Setup { place, host, seed }: &Setup) -> io::Result<Arc<Forwarder<Interc
              modules nf_tables, nft_compat, xt_NFQUEUE and nfnetlink_queue"
         ))
     })?;
-    let forwarder = Arc::new(Forwarder::new(interceptor, *seed)?);
+    let observer = observed.clone().map(|members| Observer::new(members, Some(*host)));
+    let forwarder = Arc::new(Forwarder::new(interceptor, *seed, observer)?);
     let running = forwarder.clone();
     thread::Builder::new().spawn(move || {
         let Err(error) = running.run();
@@ -153,6 +161,7 @@ fn ipv6_addresses() -> Vec<Ipv6Addr> {
 
 fn set(
     forwarder: &Forwarder<Interceptor>,
+    setup: &Setup,
     peers: BTreeMap<IpAddr, Host>,
     links: Vec<(Link, Conditions)>,
 ) -> io::Result<()> {
@@ -160,7 +169,10 @@ fn set(
         |host: &Host| links.iter().any(|((_, to), conditions)| to == host && conditions.cut.is_some());
     let unreachable =
         Vec::from_iter(peers.iter().filter(|(_, host)| is_cut(host)).map(|(address, _)| octets(*address)));
-    forwarder.wire().set_peers(peers)?;
+    let has_new_peers = forwarder.wire().set_peers(peers)?;
+    if has_new_peers && setup.observed.is_some() {
+        forwarder.add_servers(setup.host, &connections::listening()?)?;
+    }
     links.into_iter().try_for_each(|(link, conditions)| forwarder.set(link, conditions))?;
     // What was sent before the cut to a host that is down would arrive as soon as that starts.
     Netlink::open()?.drop_unresolved(&unreachable)

@@ -15,19 +15,33 @@ use super::{
 /// How long connections that were reset are remembered. After that, the kernels answer for them.
 const RESET_PERIOD: Duration = Duration::from_secs(2);
 const ESTABLISHED: &str = "01";
+const LISTEN: &str = "0A";
 
 /// The connections in this thread's namespace, from the local end.
 pub(super) fn established() -> io::Result<Vec<Flow>> {
+    sockets(ESTABLISHED)
+}
+
+/// The ports on which other hosts can reach a server in it.
+pub(super) fn listening() -> io::Result<Vec<u16>> {
+    Ok(sockets(LISTEN)?
+        .iter()
+        .filter(|(local, _)| !local.ip().is_loopback())
+        .map(|(local, _)| local.port())
+        .collect())
+}
+
+fn sockets(state: &str) -> io::Result<Vec<Flow>> {
     let mut table = fs::read_to_string("/proc/thread-self/net/tcp")?;
     // The kernel may lack IPv6.
     table += &fs::read_to_string("/proc/thread-self/net/tcp6").unwrap_or_default();
-    Ok(table.lines().filter_map(parse_row).collect())
+    Ok(table.lines().filter_map(|row| parse_row(row, state)).collect())
 }
 
-fn parse_row(row: &str) -> Option<Flow> {
+fn parse_row(row: &str, state: &str) -> Option<Flow> {
     let mut columns = row.split_whitespace().skip(1);
     let flow = (parse_address(columns.next()?)?, parse_address(columns.next()?)?);
-    (columns.next()? == ESTABLISHED).then_some(flow)
+    (columns.next()? == state).then_some(flow)
 }
 
 /// The address consists of 32-bit words in the machine's byte order.
@@ -95,8 +109,8 @@ mod tests {
     fn a_mapped_address_is_that_of_its_packets() {
         let row = "0: 0000000000000000FFFF000001004D0A:0050 0000000000000000FFFF000002004D0A:1388";
         let flow = ("10.77.0.1:80".parse().unwrap(), "10.77.0.2:5000".parse().unwrap());
-        assert_eq!(parse_row(&format!("{row} 01")), Some(flow));
-        assert_eq!(parse_row(&format!("{row} 06")), None);
+        assert_eq!(parse_row(&format!("{row} 01"), ESTABLISHED), Some(flow));
+        assert_eq!(parse_row(&format!("{row} 06"), ESTABLISHED), None);
     }
 
     #[test]

@@ -5,9 +5,10 @@ use std::{
     convert::Infallible,
     io,
     os::fd::{AsFd, OwnedFd},
-    time::Instant,
+    time::{Instant, SystemTime},
 };
 
+use loadgen_calls::control::{Command, Event};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use rustix::{
     event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll},
@@ -16,7 +17,8 @@ use rustix::{
 
 use super::{
     connections::Dropped,
-    link::{Conditions, Counters, Cut, Link},
+    link::{Conditions, Counters, Cut, Host, Link},
+    observer::{Observer, Output},
     packet::{Flow, Packet},
     queue::Queue,
 };
@@ -30,6 +32,9 @@ const CATCH_UP_ROUNDS: usize = 16;
 pub(super) trait Wire: AsFd {
     /// Starts or stops taking the packets of a link.
     fn divert(&mut self, link: Link, is_diverted: bool) -> io::Result<()>;
+
+    /// From now on, also takes at least the TCP packets that open a connection, or belong to a server on these ports.
+    fn watch(&mut self, ports: Vec<u16>) -> io::Result<()>;
 
     /// The next packet, if one has arrived.
     fn receive(&mut self) -> Option<(Link, Packet)>;
@@ -51,12 +56,16 @@ struct State<W> {
     busy: BTreeSet<Link>,
     dropped: Dropped,
     seed: u64,
+    observer: Option<Observer>,
+    /// Why the observer does not get all of its packets.
+    watch_error: Option<io::Error>,
 }
 
 impl<W: Wire> Forwarder<W> {
-    pub(super) fn new(wire: W, seed: u64) -> io::Result<Self> {
-        let state =
-            State { wire, queues: BTreeMap::new(), busy: BTreeSet::new(), dropped: Dropped::default(), seed };
+    pub(super) fn new(wire: W, seed: u64, observer: Option<Observer>) -> io::Result<Self> {
+        let (queues, busy, dropped) = Default::default();
+        let mut state = State { wire, queues, busy, dropped, seed, observer, watch_error: None };
+        state.watch()?;
         Ok(Self { state: Mutex::new(state), changed: eventfd(0, EventfdFlags::CLOEXEC)? })
     }
 
@@ -107,6 +116,29 @@ impl<W: Wire> Forwarder<W> {
         }
         state.forward();
         self.wake()
+    }
+
+    /// Lets the observer see the connections to these ports that are open already.
+    pub(super) fn add_servers(&self, host: Host, ports: &[u16]) -> io::Result<()> {
+        let mut state = self.state.lock();
+        if let Some(observer) = &mut state.observer {
+            ports.iter().for_each(|port| observer.add_server(host, *port));
+        }
+        state.watch()
+    }
+
+    /// Passes a command to the observer.
+    pub(super) fn execute(&self, command: Command) -> io::Result<Vec<Event>> {
+        let mut state = self.state.lock();
+        state.watch_error.take().map_or(Ok(()), Err)?;
+        let Some(observer) = &mut state.observer else { return Ok(Vec::new()) };
+        let (events, out) = observer.execute(command, SystemTime::now());
+        if !out.is_empty() {
+            state.emit(out);
+            state.forward();
+            self.wake()?;
+        }
+        Ok(events)
     }
 
     fn wake(&self) -> io::Result<()> {
@@ -187,6 +219,36 @@ impl<W: Wire> State<W> {
                 self.wire.send(segment.reset_sender());
             }
             return;
+        }
+        // What a cut drops is seen when it is sent again.
+        let is_cut = self.queue(link).conditions().cut.is_some();
+        let Some(observer) = self.observer.as_mut().filter(|_| !is_cut) else {
+            return self.enqueue(link, packet);
+        };
+        let out = observer.admit(link, packet, SystemTime::now());
+        if let Err(error) = self.watch() {
+            self.watch_error = Some(error);
+        }
+        self.emit(out);
+    }
+
+    fn watch(&mut self) -> io::Result<()> {
+        self.observer.as_mut().and_then(Observer::take_ports).map_or(Ok(()), |ports| self.wire.watch(ports))
+    }
+
+    fn emit(&mut self, out: Vec<Output>) {
+        for output in out {
+            match output {
+                Output::Pass(link, packet) => self.enqueue(link, packet),
+                Output::Forged(packet) => self.wire.send(packet),
+            }
+        }
+    }
+
+    fn enqueue(&mut self, link: Link, mut packet: Packet) {
+        // TCP stops sending while its own kernel holds a few of its packets, so a copy is delayed instead.
+        if packet.is_copyable && !self.queue(link).conditions().is_healthy() {
+            packet.ticket = None;
         }
         self.busy.insert(link);
         if let Some(answer) = self.queue(link).push(packet, Instant::now()) {

@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use loadgen_calls::control::{self, Event};
 use parking_lot::Mutex;
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -54,13 +55,24 @@ pub struct Network {
 }
 
 impl Network {
-    /// Builds a network with healthy links. `keeper` has to call `keeper_main`. The seed decides random effects.
+    /// Builds a network with healthy links. `keeper` has to call `keeper_main`. The seed decides random effects. With
+    /// `observed`, it sees the calls between the hosts, which have these IDs in its events.
     ///
     /// # Errors
     /// If this machine does not allow it.
-    pub fn start(keeper: Command, hosts: &[Host], seed: u64) -> Result<Self, NetworkError> {
+    pub fn start(
+        keeper: Command,
+        hosts: &[Host],
+        seed: u64,
+        observed: Option<BTreeMap<Host, u64>>,
+    ) -> Result<Self, NetworkError> {
         let network = Self::spawn(keeper).map_err(NetworkError::Keeper)?;
-        network.request::<()>(&Setup { endpoint: network.endpoint, hosts: hosts.to_vec(), seed })?;
+        network.request::<()>(&Setup {
+            endpoint: network.endpoint,
+            hosts: hosts.to_vec(),
+            seed,
+            observed,
+        })?;
         let deadline = Instant::now() + ACTIVATION;
         for pair in hosts.windows(2) {
             while network.probe((pair[0], pair[1]), ACTIVATION_PROBE)?.is_none() {
@@ -106,6 +118,14 @@ impl Network {
     /// If the keeper has exited, or the kernel refuses the change.
     pub fn drop_connections(&self, link: Link, cut: Cut) -> Result<(), NetworkError> {
         self.request(&Request::DropConnections(link, cut))
+    }
+
+    /// Passes a command to the observer of calls, and returns its events.
+    ///
+    /// # Errors
+    /// If the keeper has exited.
+    pub fn calls(&self, command: control::Command) -> Result<Vec<Event>, NetworkError> {
+        self.request(&Request::Calls(command))
     }
 
     /// What a link has done since the start.

@@ -20,6 +20,8 @@ pub(super) struct Interceptor {
     host: Host,
     peers: BTreeMap<IpAddr, Host>,
     diverted: BTreeSet<Link>,
+    /// The ports of this host's servers, if their calls are observed.
+    ports: Option<Vec<u16>>,
     queue: PacketQueue,
     ipv4: Family,
     ipv6: Option<Family>,
@@ -47,6 +49,7 @@ impl Interceptor {
             host,
             peers: BTreeMap::new(),
             diverted: BTreeSet::new(),
+            ports: None,
             queue: PacketQueue::bind()?,
             ipv4: Family::open(Domain::IPV4)?,
             ipv6: has_ipv6.then(|| Family::open(Domain::IPV6)).transpose()?,
@@ -57,13 +60,14 @@ impl Interceptor {
         self.peers.get(&address).copied()
     }
 
-    pub(super) fn set_peers(&mut self, peers: BTreeMap<IpAddr, Host>) -> io::Result<()> {
+    /// Returns whether they have changed.
+    pub(super) fn set_peers(&mut self, peers: BTreeMap<IpAddr, Host>) -> io::Result<bool> {
         if peers == self.peers {
-            return Ok(());
+            return Ok(false);
         }
         self.peers = peers;
         self.update_rules(Direction::In)?;
-        self.update_rules(Direction::Out)
+        self.update_rules(Direction::Out).map(|()| true)
     }
 
     fn link(&self, direction: Direction, peer: Host) -> Link {
@@ -77,7 +81,7 @@ impl Interceptor {
         self.ipv6
             .iter()
             .chain([&self.ipv4])
-            .try_for_each(|family| family.rules.replace(direction, &addresses))
+            .try_for_each(|family| family.rules.replace(direction, &addresses, self.ports.as_deref()))
     }
 }
 
@@ -94,6 +98,12 @@ impl Wire for Interceptor {
         if has_changed { self.update_rules(direction) } else { Ok(()) }
     }
 
+    fn watch(&mut self, ports: Vec<u16>) -> io::Result<()> {
+        self.ports = Some(ports);
+        self.update_rules(Direction::Out)?;
+        self.update_rules(Direction::In)
+    }
+
     fn receive(&mut self) -> Option<(Link, Packet)> {
         loop {
             let (direction, bytes, ticket) = self.queue.receive()?;
@@ -103,10 +113,9 @@ impl Wire for Interceptor {
                 ticket.accept();
                 continue;
             };
-            // TCP stops sending while its own kernel holds a few of its packets, so a copy is delayed instead.
             let is_routable = !matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-            let is_copied = direction == Direction::Out && is_routable && packet.segment().is_some();
-            packet.ticket = (!is_copied).then_some(ticket);
+            packet.is_copyable = direction == Direction::Out && is_routable && packet.segment().is_some();
+            packet.ticket = Some(ticket);
             return Some((self.link(direction, peer), packet));
         }
     }

@@ -2,6 +2,7 @@
 //! `Result`. It ends with its input, and so with its parent, however that ends.
 
 use std::{
+    collections::BTreeMap,
     fs,
     io::{self, Write as _},
     os::unix::net::UnixListener,
@@ -10,6 +11,7 @@ use std::{
     thread,
 };
 
+use loadgen_calls::control::Command;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -18,6 +20,7 @@ use super::{
     link::{Conditions, Counters, Cut, Host, Link},
     namespace::{Broker, Endpoint},
     netem::Netem,
+    observer::Observer,
     privileges,
     tap::Tap,
     topology::Router,
@@ -28,6 +31,7 @@ pub(super) struct Setup {
     pub(super) endpoint: Endpoint,
     pub(super) hosts: Vec<Host>,
     pub(super) seed: u64,
+    pub(super) observed: Option<BTreeMap<Host, u64>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -35,6 +39,7 @@ pub(super) enum Request {
     Set(Vec<(Link, Conditions)>),
     Counters(Link),
     DropConnections(Link, Cut),
+    Calls(Command),
 }
 
 /// The main function of the process that `Network::start` starts. No other thread may exist yet.
@@ -54,6 +59,7 @@ fn serve() -> io::Result<()> {
             answer(links.into_iter().try_for_each(|(link, conditions)| keeper.set(link, conditions)))
         }
         Request::DropConnections(link, cut) => answer(keeper.drop_connections(link, cut)),
+        Request::Calls(command) => answer(keeper.forwarder.execute(command)),
         Request::Counters(link) => answer(keeper.counters(link)),
     })
 }
@@ -69,12 +75,14 @@ struct Keeper {
 }
 
 impl Keeper {
-    fn start(Setup { endpoint, hosts, seed }: Setup) -> io::Result<Self> {
+    fn start(Setup { endpoint, hosts, seed, observed }: Setup) -> io::Result<Self> {
         // An abstract name belongs to a network namespace, so bind it before leaving the parent's.
         let listener = UnixListener::bind_addr(&endpoint.address()?)?;
         let user = privileges::acquire()?;
         let (router, hosts) = Router::build(&hosts)?;
-        let forwarder = Arc::new(Forwarder::new(Tap::open(router)?, seed)?);
+        let tap = Tap::open(router, hosts.keys().copied().collect())?;
+        let forwarder =
+            Arc::new(Forwarder::new(tap, seed, observed.map(|members| Observer::new(members, None)))?);
         let running = forwarder.clone();
         let broker = Arc::new(Broker { endpoint, listener, user, hosts });
         let serving = broker.clone();

@@ -12,9 +12,11 @@ mod namespace;
 mod netem;
 mod netfilter;
 mod netlink;
+mod observer;
 mod packet;
 mod privileges;
 mod queue;
+mod stream;
 mod tap;
 mod topology;
 

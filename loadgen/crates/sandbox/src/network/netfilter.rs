@@ -25,6 +25,11 @@ const QUEUE_CHAIN: &str = "enqueue";
 /// Before defragmentation, connection tracking and the namespace's own rules.
 const PRIORITY: i32 = -450;
 
+/// The offset of the flags in a TCP header.
+const TCP_FLAGS: i32 = 13;
+/// The flags that open a connection, without and with ECN.
+const OPENING: [u8; 2] = [0x02, 0xc2];
+
 // From linux/netfilter/nf_tables.h. The attributes of an expression are numbered from 1; see `fields`.
 const NFTA_TABLE: u16 = 1;
 const NFTA_CHAIN_NAME: u16 = 3;
@@ -82,22 +87,31 @@ impl Rules {
         this.commit(&batch).map(|()| this)
     }
 
-    /// Queues exactly the packets from or to these addresses. The switch is atomic.
-    pub(super) fn replace(&self, direction: Direction, addresses: &[IpAddr]) -> io::Result<()> {
+    /// Queues exactly the packets from or to these addresses. With `ports`, also those of the local TCP servers on them,
+    /// and each that opens a connection to this host. The switch is atomic.
+    pub(super) fn replace(
+        &self,
+        direction: Direction,
+        addresses: &[IpAddr],
+        ports: Option<&[u16]>,
+    ) -> io::Result<()> {
         let (source, length) = if self.is_ipv6 { (8, 16) } else { (12, 4) };
         let offset = if direction == Direction::In { source } else { source + length };
         let verdict = attribute(NFTA_DATA_VERDICT, &fields(&[number(libc::NFT_GOTO), name(QUEUE_CHAIN)]));
         let mut batch = self.request(libc::NFT_MSG_DELRULE, &[text(NFTA_RULE_CHAIN, direction.chain())]);
-        for address in addresses.iter().filter(|address| address.is_ipv6() == self.is_ipv6) {
-            let expressions = [
-                expression(
-                    "payload",
-                    &[libc::NFT_REG_1, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, length].map(number),
-                ),
-                compare(libc::NFT_CMP_EQ, &octets(*address)),
-                expression("immediate", &[number(libc::NFT_REG_VERDICT), verdict.clone()]),
-            ];
-            batch.extend(self.rule(direction.chain(), &expressions));
+        let addresses = addresses.iter().filter(|address| address.is_ipv6() == self.is_ipv6);
+        let mut conditions = Vec::from_iter(
+            addresses.map(|address| has(libc::NFT_PAYLOAD_NETWORK_HEADER, offset, &octets(*address))),
+        );
+        let local_port = if direction == Direction::In { 2 } else { 0 };
+        conditions
+            .extend(ports.into_iter().flatten().map(|port| is_tcp_with(local_port, &port.to_be_bytes())));
+        if ports.is_some() && direction == Direction::In {
+            conditions.extend(OPENING.map(|flags| is_tcp_with(TCP_FLAGS, &[flags])));
+        }
+        for condition in conditions {
+            let jump = expression("immediate", &[number(libc::NFT_REG_VERDICT), verdict.clone()]);
+            batch.extend(self.rule(direction.chain(), &[condition, jump]));
         }
         self.commit(&batch)
     }
@@ -244,6 +258,21 @@ fn queue_message(kind: i32, attributes: &[u8]) -> Vec<u8> {
 
 fn expression(kind: &str, values: &[Vec<u8>]) -> Vec<u8> {
     attribute(NFTA_LIST_ELEM, &fields(&[name(kind), fields(values)]))
+}
+
+/// The expressions that match a value in a header.
+fn has(header: i32, offset: i32, value: &[u8]) -> Vec<u8> {
+    let load = expression("payload", &[libc::NFT_REG_1, header, offset, value.len() as i32].map(number));
+    [load, compare(libc::NFT_CMP_EQ, value)].concat()
+}
+
+fn is_tcp_with(offset: i32, value: &[u8]) -> Vec<u8> {
+    [
+        expression("meta", &[libc::NFT_REG_1, libc::NFT_META_L4PROTO].map(number)),
+        compare(libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]),
+        has(libc::NFT_PAYLOAD_TRANSPORT_HEADER, offset, value),
+    ]
+    .concat()
 }
 
 fn compare(operator: i32, value: &[u8]) -> Vec<u8> {

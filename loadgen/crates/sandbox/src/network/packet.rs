@@ -26,6 +26,7 @@ const UNREACHABLE: u8 = 3;
 const ICMPV6: u8 = 58;
 const NEIGHBOUR_DISCOVERY: RangeInclusive<u8> = 133..=136;
 const TCP: u8 = 6;
+const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
 const RST: u8 = 0x04;
 const PSH: u8 = 0x08;
@@ -40,12 +41,14 @@ pub(super) struct Packet {
     bytes: Vec<u8>,
     /// Set if the kernel holds the original.
     pub(super) ticket: Option<Ticket>,
+    /// Whether a copy can take the place of the original.
+    pub(super) is_copyable: bool,
 }
 
 impl Packet {
     pub(super) fn new(bytes: Vec<u8>) -> Option<Self> {
         let header = if bytes.first()? >> 4 == 6 { IPV6_HEADER } else { HEADER };
-        (bytes.len() >= header).then_some(Self { bytes, ticket: None })
+        (bytes.len() >= header).then_some(Self { bytes, ticket: None, is_copyable: false })
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
@@ -115,6 +118,11 @@ impl Packet {
         })
     }
 
+    /// What follows its TCP header.
+    pub(super) fn data(&self) -> &[u8] {
+        self.payload(TCP).and_then(|tcp| tcp.get(usize::from(tcp.get(12)? >> 4) * 4..)).unwrap_or_default()
+    }
+
     /// Segments of which at least one is outside the receiver's window. It answers with its sequence numbers, which a
     /// reset needs.
     pub(super) fn challenges(flow: Flow) -> [Self; 2] {
@@ -126,7 +134,7 @@ impl Packet {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Segment {
     pub(super) flow: Flow,
-    sequence: u32,
+    pub(super) sequence: u32,
     acknowledged: u32,
     flags: u8,
 }
@@ -134,6 +142,30 @@ pub(super) struct Segment {
 impl Segment {
     pub(super) fn opens_connection(self) -> bool {
         self.flags & (SYN | ACK) == SYN
+    }
+
+    pub(super) fn is_syn(self) -> bool {
+        self.flags & SYN != 0
+    }
+
+    pub(super) fn is_fin(self) -> bool {
+        self.flags & FIN != 0
+    }
+
+    /// The sequence number that its sender expects next.
+    pub(super) fn acknowledged(self) -> Option<u32> {
+        (self.flags & ACK != 0).then_some(self.acknowledged)
+    }
+
+    /// Segments that answer this one with `data`, close the connection, and acknowledge all before `received`. The sender
+    /// ignores the first if it has that already.
+    pub(super) fn last_answer(self, data: &[u8], received: u32) -> [Packet; 2] {
+        let flow = (self.flow.1, self.flow.0);
+        let answer =
+            Self { flow, sequence: self.acknowledged, acknowledged: received, flags: PSH | ACK | FIN };
+        let after =
+            Self { sequence: answer.sequence.wrapping_add(data.len() as u32 + 1), flags: ACK, ..answer };
+        [answer.carrying(data, u16::MAX), after.carrying(&[], u16::MAX)]
     }
 
     pub(super) fn ends_write(self) -> bool {
@@ -162,6 +194,10 @@ impl Segment {
     }
 
     fn encode(self) -> Packet {
+        self.carrying(&[], 0)
+    }
+
+    fn carrying(self, data: &[u8], window: u16) -> Packet {
         let (from, to) = self.flow;
         let addresses = [octets(from.ip()), octets(to.ip())].concat();
         let mut tcp = [
@@ -169,22 +205,26 @@ impl Segment {
             &to.port().to_be_bytes(),
             &self.sequence.to_be_bytes(),
             &self.acknowledged.to_be_bytes(),
-            &[0x50, self.flags, 0, 0, 0, 0, 0, 0],
+            &[0x50, self.flags],
+            &window.to_be_bytes(),
+            &[0; 4],
+            data,
         ]
         .concat();
-        let sum = checksum(&[&addresses[..], &[0, TCP, 0, HEADER as u8], &tcp].concat());
+        let [length, total] = [0, HEADER].map(|header| ((header + tcp.len()) as u16).to_be_bytes());
+        let sum = checksum(&[&addresses[..], &[0, TCP], &length, &tcp, &[0]].concat());
         tcp[16..18].copy_from_slice(&sum.to_be_bytes());
         let ip: &[u8] = if from.is_ipv6() {
-            &[0x60, 0, 0, 0, 0, HEADER as u8, TCP, FORGED_TTL]
+            &[0x60, 0, 0, 0, length[0], length[1], TCP, FORGED_TTL]
         } else {
             // The kernel fills in the checksum of this header.
-            &[0x45, 0, 0, 2 * HEADER as u8, 0, 0, 0, 0, FORGED_TTL, TCP, 0, 0]
+            &[0x45, 0, total[0], total[1], 0, 0, 0, 0, FORGED_TTL, TCP, 0, 0]
         };
-        Packet { bytes: [ip, &addresses, &tcp].concat(), ticket: None }
+        Packet { bytes: [ip, &addresses, &tcp].concat(), ticket: None, is_copyable: false }
     }
 }
 
-/// The Internet checksum of an even number of bytes.
+/// The Internet checksum. An odd byte at the end is ignored.
 fn checksum(bytes: &[u8]) -> u16 {
     !bytes.as_chunks().0.iter().fold(0_u16, |sum, word| {
         let (sum, carry) = sum.overflowing_add(u16::from_be_bytes(*word));
@@ -194,6 +234,10 @@ fn checksum(bytes: &[u8]) -> u16 {
 
 #[cfg(test)]
 impl Packet {
+    pub(super) fn write(flow: Flow, sequence: u32, acknowledged: u32, data: &[u8]) -> Self {
+        Segment { flow, sequence, acknowledged, flags: PSH | ACK }.carrying(data, 0)
+    }
+
     /// A write of 1,000 bytes, with headers, from this port.
     pub(super) fn example(sequence: u32, port: u16) -> Self {
         let flow = (([10, 77, 0, 1], port).into(), ([10, 77, 0, 2], 80).into());

@@ -20,14 +20,17 @@ pub(super) struct Tap {
     router: Router,
     input: PacketRing,
     output: OwnedFd,
+    hosts: Vec<Host>,
+    /// Whether all links stay diverted.
+    is_watching: bool,
 }
 
 impl Tap {
     /// The caller must be in the router's namespace.
-    pub(super) fn open(router: Router) -> io::Result<Self> {
+    pub(super) fn open(router: Router, hosts: Vec<Host>) -> io::Result<Self> {
         let output =
             socket_with(AddressFamily::INET, SocketType::RAW, SocketFlags::CLOEXEC, Some(ipproto::RAW))?;
-        Ok(Self { router, input: PacketRing::open(TAP)?, output })
+        Ok(Self { router, input: PacketRing::open(TAP)?, output, hosts, is_watching: false })
     }
 }
 
@@ -39,7 +42,13 @@ impl AsFd for Tap {
 
 impl Wire for Tap {
     fn divert(&mut self, link: Link, is_diverted: bool) -> io::Result<()> {
-        self.router.divert(link, is_diverted)
+        self.router.divert(link, is_diverted || self.is_watching)
+    }
+
+    fn watch(&mut self, _: Vec<u16>) -> io::Result<()> {
+        self.is_watching = true;
+        let mut links = self.hosts.iter().flat_map(|from| self.hosts.iter().map(|to| (*from, *to)));
+        links.try_for_each(|link| self.router.divert(link, true))
     }
 
     fn receive(&mut self) -> Option<(Link, Packet)> {

@@ -21,7 +21,7 @@ const DELAY: Duration = Duration::from_millis(20);
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn start() -> Option<Network> {
-    let started = Network::start(Command::new(env!("CARGO_BIN_EXE_test-keeper")), &[A, B, C], 1);
+    let started = Network::start(Command::new(env!("CARGO_BIN_EXE_test-keeper")), &[A, B, C], 1, None);
     match started {
         Err(error) if error.to_string().contains("restricts user namespaces") => {
             test_support::skip(error);

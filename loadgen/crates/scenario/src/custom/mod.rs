@@ -146,6 +146,28 @@ impl Custom {
         }
     }
 
+    /// The requests that may be sent twice. Reads are left out, since the load repeats them anyway.
+    pub(crate) fn idempotent_requests(&self) -> Vec<&'static str> {
+        let Driving::Http(requests) = &self.client.driving else { return Vec::new() };
+        // To most checkers, a write that takes effect twice is an anomaly, whatever its method.
+        let trusts_method =
+            self.workload.model == Model::Set || !ModelSpec::of(self.workload.model).is_checked();
+        let may_repeat = |request: &Request| {
+            let mut headers = request
+                .headers
+                .iter()
+                .chain(&self.client.http.headers)
+                .map(|(name, _)| name.to_ascii_lowercase());
+            request.idempotent.unwrap_or(match &*request.method {
+                "GET" | "HEAD" | "OPTIONS" => false,
+                "PUT" | "DELETE" if trusts_method => true,
+                _ => headers
+                    .any(|name| name.contains("idempotency") && !request.omitted_headers.contains(&name)),
+            })
+        };
+        requests.iter().filter(|(_, request)| may_repeat(request)).map(|(name, _)| *name).collect()
+    }
+
     /// Whether it states rules of its own, so that each of its runs has properties.
     #[doc(hidden)]
     pub fn has_rules(&self) -> bool {

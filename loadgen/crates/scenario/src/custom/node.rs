@@ -56,6 +56,8 @@ table! {
         compose_timeout: Duration = positive_duration().or(compose::TIMEOUT).only_for(Scope::Compose);
         /// whether commands use this machine's network, or each node has [its own](../testing/drivers.md#isolated-nodes)
         network: bool = named([("shared", false), ("isolated", true)]).or("shared");
+        /// record the [calls between members](../testing/calls.md), even if no fault names one; `try` and hunts turn it on
+        observe_calls: bool = flag().or(false);
         /// names, or names with numbers
         ports = either(list(text()), map(number())).by_default("[\"client\"]");
         /// the readiness probe
@@ -146,6 +148,7 @@ pub struct Node {
     /// The account of their processes, if the run has root's.
     pub user: Option<String>,
     is_isolated: bool,
+    pub(crate) observes_calls: bool,
     /// Where they are, if they are already running.
     pub(super) addresses: Vec<Template>,
     pub(super) compose: Option<ComposeOptions>,
@@ -335,6 +338,7 @@ impl Node {
             ports,
             user: section.user()?,
             is_isolated: is_isolated && !is_running,
+            observes_calls: section.observe_calls()?,
             prepare: section.prepare()?,
             all,
             single,

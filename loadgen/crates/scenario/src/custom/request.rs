@@ -63,6 +63,8 @@ table! {
             .read(expectation).or_value(Expectation::default()).by_default("any 2xx");
         /// compress the body
         gzip: bool = flag().or(false);
+        /// whether it may be [sent twice](../testing/calls.md#send-a-request-twice)
+        idempotent: Option<bool> = flag().optional().by_default("by its method and headers");
         /// its relative frequency in the workload `load`
         weight: Option<u32> = count(0..=1_000_000).optional().by_default("1, or 0 for a step of a flow");
         /// expressions for [values that its client keeps](../testing/load-testing.md#logins)
@@ -128,6 +130,7 @@ pub struct Request {
     /// The weight that the scenario gives it.
     #[doc(hidden)]
     pub weight: Option<u32>,
+    pub(super) idempotent: Option<bool>,
 }
 
 /// What a response must be like.
@@ -349,6 +352,7 @@ impl Request {
             body_file: keys.body_file()?,
             gzip: keys.gzip()?,
             save: keys.save()?,
+            idempotent: keys.idempotent()?,
             weight: keys.weight()?,
         })
     }

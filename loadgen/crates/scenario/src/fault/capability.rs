@@ -33,7 +33,15 @@ pub enum Capability {
     Programs,
     /// Nothing: it runs commands of the scenario.
     Command,
+    /// The calls between members.
+    Calls,
+    /// The HTTP requests of the load.
+    Requests,
 }
+
+/// What a scenario needs for [`Capability::Requests`].
+pub(super) const IDEMPOTENT: &str =
+    "a request in [client.http] with PUT, DELETE, an Idempotency-Key or idempotent = true";
 
 /// What the nodes of a cluster are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,13 +82,15 @@ const GAPS: &[Gap] = &[
             Capability::Clock,
             Capability::Membership,
             Capability::Programs,
+            Capability::Calls,
+            Capability::Requests,
         ],
         drivers: &Driver::ALL,
         nodes: &[Running],
         reason: "needs nodes that the run starts",
     },
     Gap {
-        capabilities: &[Capability::Disk, Capability::Power, Capability::Clock],
+        capabilities: &[Capability::Disk, Capability::Power, Capability::Clock, Capability::Calls],
         drivers: &[Hosts],
         nodes: ANY_NODES,
         reason: "it needs nodes on this machine; use --driver docker",
@@ -103,6 +113,18 @@ const GAPS: &[Gap] = &[
         nodes: &[BuiltIn],
         reason: "needs nodes of Veil, or of your own system",
     },
+    Gap {
+        capabilities: &[Capability::Calls, Capability::Requests],
+        drivers: &Driver::ALL,
+        nodes: &[Veil, BuiltIn],
+        reason: "needs nodes of your own system",
+    },
+    Gap {
+        capabilities: &[Capability::Calls, Capability::Requests],
+        drivers: &[Simulated],
+        nodes: ANY_NODES,
+        reason: "only nodes of Veil are simulated",
+    },
 ];
 
 impl Capability {
@@ -120,6 +142,11 @@ impl Capability {
         self.gaps(nodes).find(|gap| gap.drivers == Driver::ALL).map(|gap| gap.reason)
     }
 
+    /// The nodes for which tables list its drivers.
+    pub(crate) fn typical_nodes(self) -> NodeKind {
+        if self.missing_for(Veil).is_some() { Image } else { Veil }
+    }
+
     /// Which nodes it needs, unless all kinds will do.
     pub fn restriction(self) -> Option<&'static str> {
         ANY_NODES.iter().find_map(|nodes| self.missing_for(*nodes))
@@ -130,7 +157,7 @@ impl Capability {
         let uses_disk = matches!(self, Self::DiskSpace | Self::Disk | Self::Power);
         match part {
             Part::Process => true,
-            Part::Network => self == Self::Network,
+            Part::Network => matches!(self, Self::Network | Self::Calls),
             Part::Volume => uses_disk,
             Part::PrivateData => uses_disk || self == Self::Membership,
         }
@@ -149,6 +176,13 @@ impl Capability {
         if let (Self::Programs, Some(custom)) = (self, &cluster.custom) {
             let missing = ("needs a second version", "[node.upgrade] with command, image, env or vars");
             return (!custom.node.has_upgrade()).then_some(missing);
+        }
+        let is_isolated = cluster.custom.as_ref().is_some_and(|custom| custom.node.is_isolated());
+        if self == Self::Calls && cluster.node_kind() == Commands && !is_isolated {
+            return Some(("needs to see the calls between nodes", "node.network = \"isolated\""));
+        }
+        if self == Self::Requests && cluster.idempotent_requests().is_empty() {
+            return Some(("needs an idempotent write", IDEMPOTENT));
         }
         if self == Self::Programs && cluster.programs.initial == cluster.programs.upgraded {
             return Some((

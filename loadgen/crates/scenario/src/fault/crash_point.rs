@@ -1,10 +1,11 @@
-//! The keys with which a crash waits for a file operation.
+//! The keys with which a fault waits for a file operation or a call.
 
 use std::time::Duration;
 
+use loadgen_calls::Phase;
 use loadgen_cluster::disk::FileOperation;
 
-use super::FaultKey;
+use super::{CallName, CallPoint, FaultKey};
 use crate::{
     document::{Invalid, Item},
     keys::{ToToml, format::*},
@@ -12,53 +13,110 @@ use crate::{
 
 const DEFAULT_WAIT: Duration = Duration::from_secs(10);
 
-/// Where a `kill` or `power_cut` interrupts its target. By default, that is wherever it happens to be.
+/// Where a fault interrupts its target. By default, that is wherever it happens to be.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct CrashPoint {
     /// The operation for which it waits.
     pub before: Option<FileOperation>,
-    /// How many operations complete first, beginning with that one.
+    /// The call whose request it precedes.
+    pub before_call: Option<CallName>,
+    /// The call whose reply it precedes.
+    pub before_reply: Option<CallName>,
+    /// See [`CallPoint::previous`].
+    pub previous: Option<String>,
+    /// How many such calls pass first; or how many file operations, beginning with that one.
     pub skip: Option<u32>,
     /// See [`Self::longest_wait`].
     pub within: Option<Duration>,
 }
 
 impl CrashPoint {
-    /// After this time, the fault is injected anyway.
-    pub fn longest_wait(&self) -> Duration {
-        self.before.as_ref().map_or(Duration::ZERO, |_| self.within.unwrap_or(DEFAULT_WAIT))
+    /// The keys that wait for this call.
+    pub fn at_call(CallPoint { call, previous, phase }: CallPoint) -> Self {
+        match phase {
+            Phase::Request => Self { before_call: Some(call), previous, ..Self::default() },
+            Phase::Reply => Self { before_reply: Some(call), previous, ..Self::default() },
+        }
     }
 
-    pub(super) fn keys(&mut self) -> [FaultKey<'_>; 3] {
-        [
+    /// The call for which it waits.
+    pub fn call(&self) -> Option<CallPoint> {
+        let phase = if self.before_call.is_some() { Phase::Request } else { Phase::Reply };
+        let call = self.before_call.as_ref().or(self.before_reply.as_ref())?.clone();
+        Some(CallPoint { call, previous: self.previous.clone(), phase })
+    }
+
+    /// After this time, a fault at a file operation is injected anyway, and one at a call is left out.
+    pub fn longest_wait(&self) -> Duration {
+        if *self == Self::default() { Duration::ZERO } else { self.within.unwrap_or(DEFAULT_WAIT) }
+    }
+
+    /// Those of a fault that can wait for file operations, for calls, or for both.
+    pub(super) fn keys(&mut self, files: bool, calls: bool) -> impl Iterator<Item = FaultKey<'_>> {
+        let call = || text().read(CallName::read).optional();
+        let before = FaultKey::field(
+            "before",
+            &mut self.before,
+            text().read(operation).optional(),
+            "it waits for this [file operation](../testing/disks-and-clocks.md#crash-points), such as `\"rename *.snap\"`",
+        );
+        let of_calls = [
             FaultKey::field(
-                "before",
-                &mut self.before,
-                text().read(operation).optional(),
-                "it waits for this [file operation](../testing/disks-and-clocks.md#crash-points), such as `\"rename *.snap\"`",
+                "before_call",
+                &mut self.before_call,
+                call(),
+                "it hits before this [call](../testing/calls.md) arrives, such as `\"app -> db: COMMIT\"`",
             ),
+            FaultKey::field(
+                "before_reply",
+                &mut self.before_reply,
+                call(),
+                "it hits before the reply to this call arrives",
+            ),
+            FaultKey::field(
+                "previous",
+                &mut self.previous,
+                string("the name of a call, such as \"UPDATE items\"").optional(),
+                "the call must follow this read or write in its transaction",
+            ),
+        ];
+        let shared = [
             FaultKey::field(
                 "skip",
                 &mut self.skip,
                 count(0..=1_000_000).or(0).optional(),
-                "this many file operations complete first, beginning with that one",
+                "this many such calls pass first; or this many file operations, beginning with that one",
             ),
             FaultKey::field(
                 "within",
                 &mut self.within,
                 positive_duration().or(DEFAULT_WAIT).optional(),
-                "the longest wait for the operation",
+                "the longest wait for the call or the operation",
             ),
-        ]
+        ];
+        let of_calls = of_calls.into_iter().filter(move |_| calls);
+        files
+            .then_some(before)
+            .into_iter()
+            .chain(of_calls)
+            .chain(shared.into_iter().filter(move |_| files || calls))
     }
 
     /// Says what is wrong, and what is expected.
-    pub(super) fn check(&self) -> Result<(), (String, String)> {
-        if self.before.is_none() && *self != Self::default() {
-            let expected = "before = \"rename *.snap\" or another file operation";
-            return Err(("has skip or within without before".to_owned(), expected.to_owned()));
-        }
-        Ok(())
+    pub(super) fn check(&self, needs_call: bool) -> Result<(), (String, String)> {
+        let given = self.before.iter().count() + self.before_call.iter().chain(&self.before_reply).count();
+        let (wrong, expected) = match given {
+            2.. => ("has several of before, before_call and before_reply", "one of them"),
+            _ if self.call().is_none() && (needs_call || self.previous.is_some()) => {
+                ("names no call", "before_call or before_reply, such as \"app -> db: COMMIT\"")
+            }
+            0 if *self != Self::default() => (
+                "has skip or within without before",
+                "before = \"rename *.snap\", before_call or before_reply",
+            ),
+            _ => return Ok(()),
+        };
+        Err((wrong.to_owned(), expected.to_owned()))
     }
 }
 

@@ -5,7 +5,7 @@ use std::{fmt::Debug, time::Duration};
 use loadgen_cluster::{Driver, LinkNeeds, NodeLimits};
 use veil_types::NodeId;
 
-use super::{Capability, Effect, FaultKey, NodeKind, Settings, Topology, setting::Dice};
+use super::{Capability, Effect, FaultKey, Settings, Topology, setting::Dice};
 use crate::{Cluster, Member};
 
 /// What a fault does to the process of its node. This decides how it overlaps with others there.
@@ -136,7 +136,7 @@ pub trait Definition: Debug + Send + Sync {
 
     /// Why it cannot be injected with that driver; `None` if it can.
     fn unavailable(&self, driver: Driver) -> Option<&'static str> {
-        self.capability().missing_with(driver, NodeKind::Veil)
+        self.capability().missing_with(driver, self.capability().typical_nodes())
     }
 
     /// Why this driver does not support all of its settings; `None` if it does.

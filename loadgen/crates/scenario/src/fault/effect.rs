@@ -77,6 +77,14 @@ pub(super) struct DriverCalls {
     pub(super) heal: Call,
 }
 
+impl DriverCalls {
+    /// For a fault that leaves the node alone. The run applies it to a call, or to its clients.
+    pub(super) fn none(node: NodeId) -> Self {
+        let nothing: Call = |_, _| Box::pin(async { Ok(()) });
+        Self { node, inject: nothing, heal: nothing }
+    }
+}
+
 impl Effect for DriverCalls {
     fn inject<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
         Box::pin((self.inject)(cluster, self.node).err_into())

@@ -3,14 +3,13 @@
 use loadgen_cluster::{link::OUTSIDE, process_name};
 use veil_types::NodeId;
 
-use super::{FaultKey, Setting, Topology};
+use super::{CLIENTS, FaultKey, Setting, Topology};
 use crate::{
     Cluster,
     document::{Invalid, Item},
     keys::format::*,
 };
 
-const CLIENTS: &str = "clients";
 const EXPECTED: &str = "nodes, services or clients, such as \"db\", \"n1+n2\" or [\"app\", \"clients\"]";
 
 /// The names of nodes and services, or [`CLIENTS`].

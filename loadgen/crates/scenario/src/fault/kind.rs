@@ -6,11 +6,12 @@ use std::{
     sync::LazyLock,
 };
 
+use loadgen_calls::control::Action;
 use veil_types::NodeId;
 
 use super::{
-    Capability, CrashPoint, Definition, Effect, FaultKey, Kill, PowerCut, Settings, Topology, ends::Ends,
-    on_request, usual,
+    BreakCall, Capability, CrashPoint, Definition, Effect, FaultKey, Kill, Pause, PowerCut, Settings, Stop,
+    Topology, ends::Ends, on_request, usual,
 };
 use crate::{Cluster, Driver, SystemProperties, keys::Key};
 
@@ -64,25 +65,46 @@ impl FaultKind {
 
     /// The capability that its target must offer. A crash point takes the faulty disk, even for a `kill`.
     pub fn requirement(&self) -> Capability {
-        if self.2.before.is_some() { Capability::Disk } else { self.capability() }
+        match &self.2 {
+            point if point.before.is_some() => Capability::Disk,
+            point if point.call().is_some() => Capability::Calls,
+            _ => self.capability(),
+        }
     }
 
-    /// The file operation for which it waits, if any.
+    /// The file operation or the call for which it waits, if any.
     pub fn crash_point(&self) -> &CrashPoint {
         &self.2
     }
 
     /// The same fault at this crash point; `None` if it takes none.
     pub fn at_crash_point(&self, point: CrashPoint) -> Option<Self> {
-        self.takes_crash_point().then(|| Self(self.0.boxed(), self.1.clone(), point))
+        let takes_it = if point.call().is_some() { self.waits_for_calls() } else { self.waits_for_files() };
+        takes_it.then(|| Self(self.0.boxed(), self.1.clone(), point))
     }
 
-    fn takes_crash_point(&self) -> bool {
+    fn waits_for_calls(&self) -> bool {
+        self.capability() == Capability::Calls
+            || [Kill.name(), Stop.name(), Pause.name()].contains(&self.name())
+    }
+
+    /// Whether it answers a call in the callee's place.
+    pub fn rejects_call(&self) -> bool {
+        matches!(self.downcast(), Some(BreakCall { action: Action::Reject(_), .. }))
+    }
+
+    fn waits_for_files(&self) -> bool {
         self.downcast::<Kill>().is_some() || self.downcast::<PowerCut>().is_some()
     }
 
     pub(crate) fn resolve(&mut self, cluster: &Cluster) -> Result<(), (String, String)> {
-        self.0.resolve(cluster).and(self.1.resolve(cluster)).and(self.2.check())
+        if self.rejects_call() && self.2.before_reply.is_some() {
+            return Err(("cannot refuse a call that has arrived".to_owned(), "before_call".to_owned()));
+        }
+        self.0
+            .resolve(cluster)
+            .and(self.1.resolve(cluster))
+            .and(self.2.check(self.capability() == Capability::Calls))
     }
 
     pub(crate) fn settings(&mut self) -> Settings<'_> {
@@ -90,12 +112,10 @@ impl FaultKind {
     }
 
     fn keys(&mut self) -> Vec<FaultKey<'_>> {
-        let (takes_ends, takes_crash_point) = (self.takes_ends(), self.takes_crash_point());
+        let (takes_ends, files, calls) = (self.takes_ends(), self.waits_for_files(), self.waits_for_calls());
         let mut keys = self.0.keys();
         keys.extend(takes_ends.then(|| self.1.key()));
-        if takes_crash_point {
-            keys.extend(self.2.keys());
-        }
+        keys.extend(self.2.keys(files, calls));
         keys
     }
 
@@ -107,7 +127,7 @@ impl FaultKind {
 impl FaultKind {
     /// Every fault with its default settings, in the order of tables and legends.
     pub fn each() -> Vec<Self> {
-        [usual(), on_request()].concat()
+        [usual(), on_request(), BreakCall::each().map(Self::from).into()].concat()
     }
 
     /// Its settings, if it has this type.
@@ -158,7 +178,8 @@ impl FaultKind {
 
     /// Whether it can be injected into a Compose service that is not a node.
     pub(crate) fn suits_services(&self) -> bool {
-        !matches!(self.capability(), Capability::Programs | Capability::Command) && !self.has_one_target()
+        !matches!(self.capability(), Capability::Programs | Capability::Command | Capability::Requests)
+            && !self.has_one_target()
     }
 
     /// Whether it only acts on links between members.
@@ -179,17 +200,20 @@ impl FaultKind {
         if cluster.workers > 0 && (self.has_one_target() || self.own_targets(cluster.nodes).is_some()) {
             return Some(("cannot be combined with workers", "cluster.workers to be 0".to_owned()));
         }
-        let missing = |kind: &Self| kind.capability().missing_for(cluster.node_kind());
+        let missing = |kind: &Self| kind.requirement().missing_for(cluster.node_kind());
         if let Some(reason) = missing(self) {
             if cluster.is_running() {
                 return Some((reason, "a fault that [node.faults] defines as a command".to_owned()));
+            }
+            if self.2.call().is_some() {
+                return Some((reason, "a scenario with [node] for a fault at a call".to_owned()));
             }
             return Some((
                 reason,
                 format!("one of {}", Self::names(|kind| missing(kind).is_none()).join(", ")),
             ));
         }
-        self.capability().missing_key(cluster).map(|(wrong, expected)| (wrong, expected.to_owned()))
+        self.requirement().missing_key(cluster).map(|(wrong, expected)| (wrong, expected.to_owned()))
     }
 
     /// Why the cluster's driver cannot inject it. The driver may still change after a scenario is read.

@@ -2,6 +2,7 @@
 //!
 //! To add one, write its file, like `links/ring.rs`, and list it in `on_request` below.
 
+mod call_point;
 mod capability;
 mod crash_point;
 mod definition;
@@ -22,13 +23,14 @@ pub use loadgen_cluster::disk::FileOperation;
 
 pub(crate) use self::capability::NodeKind;
 pub use self::{
+    call_point::{CLIENTS, CallName, CallPoint},
     capability::Capability,
     crash_point::CrashPoint,
     definition::{Definition, ProcessState},
     effect::{Effect, Healthy},
     error::{FaultError, FaultFuture},
     kind::FaultKind,
-    links::{flapping::Period, link::Reach, one_way::Direction},
+    links::{break_call::BreakCall, flapping::Period, link::Reach, one_way::Direction},
     machines::{clock::Speed, disk_hang::Stall},
     nodes::throttle::Share,
     setting::{Cut, Dice, FaultKey, Setting, Settings},
@@ -77,5 +79,6 @@ faults! {
         links::ring::Ring,
         machines::slow_sync::SlowSync,
         links::drop_connections::DropConnections,
+        links::duplicate::Duplicate,
     ]
 }

@@ -76,7 +76,7 @@ fn missing(kind: &FaultKind, driver: Driver, nodes: NodeKind) -> Option<&'static
 }
 
 fn row(kind: &FaultKind) -> Row {
-    let missing = |driver| missing(kind, driver, NodeKind::Veil);
+    let missing = |driver| missing(kind, driver, kind.capability().typical_nodes());
     let available = |driver: &Driver| missing(*driver).is_none();
     let reason = |driver: Driver| Some((driver.name(), missing(driver).or(kind.partly_unavailable(driver))?));
     Row {

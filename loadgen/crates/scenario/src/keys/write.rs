@@ -42,6 +42,7 @@ macro_rules! to_toml {
 to_toml! {
     |flag: bool| flag.to_string();
     |number: i32| number.to_string();
+    |number: u16| number.to_string();
     |number: u32| number.to_string();
     |number: u64| number.to_string();
     // This has all digits and no exponent, so that TOML reads the same number back.

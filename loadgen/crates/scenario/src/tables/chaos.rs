@@ -62,6 +62,10 @@ fn faults(item: &Item, cluster: &Cluster) -> Result<Vec<FaultKind>, Invalid> {
         if faults.contains(&kind) {
             return Err(item.invalid("is listed twice", "each fault once"));
         }
+        if kind.capability() == crate::fault::Capability::Calls {
+            return Err(item
+                .invalid("needs a call", "it in a [[fault]], or `evaluation hunt`, which tries each call"));
+        }
         kind::is_possible(&kind, &item, cluster)?;
         faults.push(kind);
     }

@@ -6,7 +6,7 @@ use crate::{
     Cluster, Database, Load, Member, SystemProperties, Target,
     custom::NEEDS_STATUS,
     document::{Invalid, Item, Section},
-    fault::{Capability, FaultKind, NodeKind},
+    fault::{CallPoint, Capability, FaultKind, NodeKind},
 };
 
 /// Reads the target of a `[[fault]]` of this type.
@@ -28,6 +28,9 @@ pub(super) fn target(
         }
         (Some(members), None) => Target::Members(members),
         (None, Some(item)) => given(&item, kind, cluster, load, section.get("after").is_some())?,
+        (None, None) if let Some(CallPoint { call, .. }) = kind.crash_point().call() => {
+            Target::Members(cluster.members_named(&call.callee))
+        }
         (None, None) => Target::Leader,
     };
     let wrong = match target {

@@ -75,6 +75,17 @@ pub struct Turn {
     pub seed: u64,
     /// When it was due, if it is part of the load.
     pub due: Option<Instant>,
+    /// How its request is sent twice, if it is.
+    pub twice: Option<Twice>,
+}
+
+/// When the second copy of a request is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Twice {
+    /// With the first.
+    Together,
+    /// After the answer to the first.
+    InARow,
 }
 
 impl Turn {
@@ -82,7 +93,7 @@ impl Turn {
     fn first_of(client: u32) -> Self {
         let hash = blake3::hash(&client.to_le_bytes());
         let seed = u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
-        Self { client, number: client.into(), seed, due: None }
+        Self { client, number: client.into(), seed, due: None, twice: None }
     }
 }
 

@@ -188,7 +188,13 @@ impl Clients {
             Route::Leader => self.leaders.as_ref().and_then(Leaders::leader).unwrap_or_default(),
         };
 
-        let turn = Turn { client: planned.user, number: planned.op, seed: rng.random(), due: Some(due) };
+        let turn = Turn {
+            client: planned.user,
+            number: planned.op,
+            seed: rng.random(),
+            due: Some(due),
+            twice: None,
+        };
         Prepared { turn, node, kind, op }
     }
 
@@ -198,6 +204,7 @@ impl Clients {
         deadline: Instant,
     ) -> Done {
         let sent = self.feedback.begin((*kind, Some(*node)));
+        let turn = &Turn { twice: self.feedback.twice(op.f), ..*turn };
         let answered = self.client.ask_as(*turn, *node, op, deadline).await;
         self.conclude(sent, turn, op, answered)
     }
@@ -215,6 +222,7 @@ impl Clients {
         deadline: Instant,
     ) -> Done {
         let sent = self.feedback.begin((*kind, Some(*node)));
+        let turn = &Turn { twice: self.feedback.twice(op.f), ..*turn };
         self.conclude(sent, turn, op, self.client.step(*turn, *node, op, values, deadline).await)
     }
 

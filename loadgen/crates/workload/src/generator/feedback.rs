@@ -1,9 +1,10 @@
-//! Lets a run see which operations work at which node, pause the load, and ask for rare operations.
+//! Lets a run see which operations work at which node, pause the load, ask for rare operations, and duplicate requests.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use loadgen_record::Outcome;
 use loadgen_scenario::OperationId;
+use loadgen_systems::custom::Twice;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +21,8 @@ pub enum Control {
     Pause(bool),
     /// Send these in the place of operations that are due, so that the rate stays the same.
     Ask(Vec<OperationId>),
+    /// Send the requests with these names twice.
+    Duplicate(Vec<String>, Twice),
 }
 
 /// An operation, and the index of its node if the generator chooses that.
@@ -53,6 +56,8 @@ pub struct Observed {
     pub answers: Vec<(Endpoint, Answers)>,
     /// The highest latency of an operation that has ended in it, s.
     pub slowest_s: f64,
+    /// How many requests were sent twice, in all periods.
+    pub duplicates: u64,
 }
 
 impl Observed {
@@ -84,6 +89,8 @@ struct State {
     is_paused: bool,
     asked: VecDeque<OperationId>,
     has_replaced_last: bool,
+    duplicated: Option<(Vec<String>, Twice)>,
+    duplicates: u64,
 }
 
 /// The generator's side.
@@ -109,7 +116,13 @@ impl Feedback {
         let mut state = self.0.lock();
         match control {
             Control::Watch(period) => {
-                *state = State { period: Some(period), is_paused: state.is_paused, ..State::default() };
+                let State { is_paused, duplicated, duplicates, .. } = std::mem::take(&mut *state);
+                *state =
+                    State { period: Some(period), is_paused, duplicated, duplicates, ..State::default() };
+            }
+            Control::Duplicate(names, twice) => {
+                state.period.get_or_insert_default();
+                state.duplicated = Some((names, twice));
             }
             Control::Pause(is_paused) => state.is_paused = is_paused,
             Control::Ask(operations) => {
@@ -130,6 +143,15 @@ impl Feedback {
         let asked = if state.has_replaced_last { None } else { state.asked.pop_front() };
         state.has_replaced_last = asked.is_some();
         asked.map_or(if state.is_paused { Admission::Skip } else { Admission::Send }, Admission::Replace)
+    }
+
+    /// How the next request with this name is sent twice, if it is.
+    pub(super) fn twice(&self, request: &str) -> Option<Twice> {
+        let mut state = self.0.lock();
+        let twice =
+            state.duplicated.as_ref().filter(|(names, _)| names.iter().any(|name| name == request))?.1;
+        state.duplicates += 1;
+        Some(twice)
     }
 
     pub(super) fn begin(&self, endpoint: Endpoint) -> Option<Sent> {
@@ -169,6 +191,7 @@ impl Feedback {
             period: state.period?,
             answers: Vec::from_iter(state.answers.clone()),
             slowest_s: state.slowest_s,
+            duplicates: state.duplicates,
         })
     }
 }

@@ -253,7 +253,7 @@ impl Http {
 
     /// Has a client send its first requests. Returns the last answer, with the transcripts of all.
     pub(super) async fn log_in(self: &Arc<Self>, turn: Turn, node: usize, deadline: Instant) -> Answered {
-        let turn = Turn { due: None, ..turn };
+        let turn = Turn { due: None, twice: None, ..turn };
         let op = |f| Op { f, key: Some(turn.client), value: turn.client.into() };
         let once = self.flows.values().find(|flow| flow.is_once);
         let mut own = once.map_or(Value::Null, |flow| self.begin(flow, turn, node, &op("")));

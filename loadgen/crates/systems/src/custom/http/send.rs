@@ -20,7 +20,7 @@ use super::{
     response::{self, Judgement, describe, judge},
     trace::Trace,
 };
-use crate::custom::{Answered, Op, Turn, shown};
+use crate::custom::{Answered, Op, Turn, Twice, shown};
 
 /// A request that was sent.
 struct Sent<'a> {
@@ -80,7 +80,9 @@ impl Http {
             && (sent.message.method.is_safe()
                 || request.responses.iter().all(|rule| rule.violation.is_none()));
         trace.transcript = self.keeps_transcript.then(|| vec![self.request_line(&sent)]);
-        let exchanged = {
+        let exchanged = if let Some(twice) = turn.twice {
+            timeout_at(deadline, Box::pin(self.exchange_twice(&sent, twice, reads_body, &mut trace))).await
+        } else {
             // Pinned here, so that it is neither copied nor stored twice.
             let exchanging =
                 pin!(self.transport.exchange(&sent.origin, &sent.message, reads_body, &mut trace));
@@ -131,6 +133,33 @@ impl Http {
             values.into_iter().for_each(|(name, value)| own[name] = value);
         }
         Ok(answered)
+    }
+
+    /// Returns the response that says what became of the request. A service may refuse the other one as a duplicate.
+    async fn exchange_twice(
+        &self,
+        Sent { origin, message, client, .. }: &Sent<'_>,
+        twice: Twice,
+        reads_body: bool,
+        trace: &mut Trace,
+    ) -> Result<Box<Reply>, String> {
+        let [mut one, mut other] = [(); 2].map(|()| Trace::new(*client, None));
+        // Either copy may have arrived when the time is up.
+        trace.is_sent = true;
+        let first = self.transport.exchange(origin, message, reads_body, &mut one);
+        let second = self.transport.exchange(origin, message, reads_body, &mut other);
+        let (first, second) = match twice {
+            Twice::Together => tokio::join!(first, second),
+            Twice::InARow => (first.await, second.await),
+        };
+        (trace.timing, trace.at) = (one.timing, one.at.max(other.at));
+        Ok(std::cmp::min_by_key(first?, second?, |reply| match reply.head.status.as_u16() {
+            // That copy may yet take effect.
+            502 | 504 => 0,
+            ..400 => 1,
+            500.. => 2,
+            _ => 3,
+        }))
     }
 
     /// The inner error says why it cannot be sent, although the scenario may be right.

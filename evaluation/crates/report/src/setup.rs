@@ -1,5 +1,6 @@
 //! How the scenario starts its nodes, and sets its faults.
 
+use evaluation_run::RunDirectory;
 use loadgen_scenario::custom::{Secrets, is_secret_name};
 use toml::{Table, Value};
 
@@ -15,7 +16,12 @@ pub(super) struct Setup {
 }
 
 impl Setup {
-    pub(super) fn of(scenario: &str, secrets: Secrets) -> Self {
+    pub(super) fn of_run(run: &RunDirectory) -> Self {
+        let secrets = run.scenario.cluster.custom.as_ref().map(|custom| custom.secrets()).unwrap_or_default();
+        Self::of(&run.scenario.to_redacted_toml(), secrets)
+    }
+
+    fn of(scenario: &str, secrets: Secrets) -> Self {
         let scenario: Table = scenario.parse().unwrap_or_default();
         let mut setup = Self { scenario: Table::new(), settings: Vec::new(), secrets };
         let names: &[&str] = if scenario.contains_key("node") { &["node", "vars"] } else { &["cluster"] };
@@ -75,6 +81,25 @@ impl Setup {
         let fault = self.scenario.get("fault").and_then(|faults| faults.get(index)?.as_table());
         let own = fault.into_iter().flatten().filter(|(key, _)| !SCHEDULING.contains(&key.as_str()));
         String::from_iter(own.map(|(key, value)| format!(", {key} = {}", bare(value))))
+    }
+
+    /// The value of `--fault` that injects this fault soon after the start.
+    pub(super) fn option(&self, index: usize) -> Option<String> {
+        let fault = self.scenario.get("fault")?.get(index)?.as_table()?;
+        let part = |mark: &str, key| {
+            fault.get(key).map(|value| format!("{mark}{}", bare(value).replace(' ', ""))).unwrap_or_default()
+        };
+        let own = fault.iter().filter(|(key, _)| !SCHEDULING.contains(&key.as_str()));
+        let settings = String::from_iter(own.map(|(key, value)| format!(",{key}={}", bare(value))));
+        Some(format!("{}{}@1s{}{settings}", part("", "do"), part(":", "target"), part("+", "heal")))
+    }
+
+    /// The settings of a check, without their secrets.
+    pub(super) fn of_check(&self, name: &str) -> Vec<String> {
+        let mut own = Self::of("", self.secrets.clone());
+        let check = self.scenario.get("check").and_then(|checks| checks.get(name)?.as_table());
+        check.into_iter().flatten().for_each(|(key, value)| own.add(key, value));
+        own.settings.iter().map(|line| own.redact(line)).collect()
     }
 
     pub(super) fn redact(&self, text: &str) -> String {

@@ -1,0 +1,18 @@
+//! The table of what each request answers while each service is away.
+
+use evaluation_analysis::absences::Absences;
+use maud::Markup;
+
+use crate::tables::Table;
+
+/// Its heading.
+pub const TITLE: &str = "Answers while a service is away";
+
+pub(crate) fn table(absences: &Absences) -> Table {
+    Table::of(&["away", "request", "answers"], &absences.rows(), usize::MAX, |cells| cells.to_vec())
+}
+
+/// Empty if it has no rows.
+pub fn html(absences: &Absences) -> Markup {
+    crate::tables::list(&table(absences), TITLE, "")
+}

@@ -1,0 +1,126 @@
+//! Chooses the calls around a fault that tell its story: those of the caller, and what these have caused.
+
+use evaluation_analysis::failover::Failover;
+use evaluation_run::RunDirectory;
+use loadgen_calls::{Access, Phase, control::Action};
+use loadgen_record::calls::CallRecord;
+use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability};
+
+use super::{
+    diagram::{Shape, Step},
+    sentence,
+};
+use crate::words::time;
+
+/// How many rows precede the fault, and how many follow it.
+const BEFORE: usize = 8;
+const AFTER: usize = 12;
+/// How many follow the heal on the connection of a held message.
+const RESUMED: usize = 4;
+/// A longer pause between two calls is pointed out, s.
+const PAUSE_S: f64 = 0.5;
+
+/// `None` if no call near the fault was recorded.
+pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>> {
+    let (calls, fault) = (&run.calls.near_faults, run.scenario.faults.get(injected.index)?);
+    let target = run.service_name(*injected.nodes.first()?);
+    let hit = calls.iter().position(|call| call.fault == Some(injected.index));
+    let member = hit.map_or(&target, |place| &calls[place].caller);
+    let place = hit.unwrap_or_else(|| calls.partition_point(|call| call.at_s < injected.asked_s));
+    let concerns = |call: &&CallRecord| call.caller == *member || call.callee == *member;
+    let mut before = Vec::from_iter(calls[..place].iter().filter(concerns));
+    // The story begins with the request that the caller was serving.
+    let request = hit.and_then(|place| before.iter().rposition(|outer| calls[place].is_within(outer)));
+    let mut steps = rows(&before.split_off(request.unwrap_or(0)));
+    let kept = usize::from(request.is_some());
+    steps.drain(kept..steps.len().saturating_sub(BEFORE).max(kept));
+
+    let on_member = sentence::on_member(run, fault, injected).replace('`', "");
+    let on_member = Step { from: target.clone(), to: target.clone(), text: on_member, shape: Shape::Fault };
+    if let Some((call, point)) = hit.map(|place| &calls[place]).zip(fault.kind.crash_point().call()) {
+        let is_reply = point.phase == Phase::Reply;
+        steps.push(between(call, call.name.clone(), if is_reply { Shape::Call } else { Shape::Broken }));
+        if is_reply {
+            let nested = calls[place..].iter().filter(|inner| inner.is_within(call));
+            steps.extend(rows(&Vec::from_iter(nested.take(RESUMED))));
+            let Step { from, to, text, shape } =
+                between(call, call.outcome.clone().unwrap_or_default(), Shape::Broken);
+            steps.push(Step { from: to, to: from, text, shape });
+        }
+        let note = |what| {
+            between(call, format!("this {} {what}", if is_reply { "reply" } else { "call" }), Shape::Fault)
+        };
+        steps.push(sentence::on_message(fault).map_or(on_member, note));
+    } else {
+        steps.retain(|_| fault.kind.capability() != Capability::Requests);
+        steps.push(on_member);
+    }
+
+    let later = calls[place..].iter().skip(hit.iter().count()).filter(concerns);
+    let is_held = matches!(fault.kind.downcast(), Some(BreakCall { action: Action::Hold, .. }));
+    let held = hit.map(|place| &calls[place]).zip(injected.healed_s).filter(|_| is_held);
+    let until_s = held
+        .map_or(f64::INFINITY, |_| injected.injected_s + fault.heal.unwrap_or_default().as_secs_f64() * 0.9);
+    let (during, after): (Vec<_>, Vec<_>) = later.partition(|call| call.at_s < until_s);
+    steps.extend(during.first().and_then(|first| pause(injected.asked_s, first)));
+    steps.extend(rows(&during).into_iter().take(AFTER));
+    if let Some((call, _)) = held {
+        steps.push(between(call, format!("the held message arrives: {}", label(call)), Shape::Fault));
+        let resumed = after.into_iter().filter(|next| next.port == call.port || during.is_empty());
+        steps.extend(rows(&Vec::from_iter(resumed.take(RESUMED))));
+    }
+    steps
+        .iter()
+        .any(|step| step.shape == Shape::Broken || (step.shape == Shape::Call && step.from != CLIENTS))
+        .then_some(steps)
+}
+
+/// What the caller did next when it last made the same call without a fault.
+pub(super) fn usual_sequel(run: &RunDirectory, injected: &Failover) -> Option<String> {
+    let calls = &run.calls.near_faults;
+    let place = calls.iter().position(|call| call.fault == Some(injected.index))?;
+    let hit = &calls[place];
+    let matters = |call: &&CallRecord| {
+        call.callee == hit.caller || (call.caller == hit.caller && call.access > Access::Session)
+    };
+    let mut own = Vec::from_iter(calls[..=place].iter().filter(matters));
+    own.dedup_by_key(|call| (&call.callee, &call.name));
+    let [.., previous, last] = own[..] else { return None };
+    let is_same = |pair: &[&CallRecord]| {
+        pair[0].name == previous.name && pair[1].name == hit.name && pair[1].fault.is_none()
+    };
+    let earlier = own[..own.len() - 1].windows(2).rposition(is_same).filter(|_| last.name == hit.name)?;
+    let next = own[earlier + 2..].iter().take_while(|call| call.caller == hit.caller).take(RESUMED + 1);
+    let names = Vec::from_iter(next.map(|call| &*call.name)).join("`, `");
+    (!names.is_empty())
+        .then(|| format!("Without a fault, `{}` went on after `{}` with `{names}`.", hit.caller, hit.name))
+}
+
+/// A row for each call, or for several equal ones.
+fn rows(calls: &[&CallRecord]) -> Vec<Step> {
+    let (mut steps, mut last_s) = (Vec::new(), f64::INFINITY);
+    for same in calls.chunk_by(|a, b| (&a.caller, &a.callee, label(a)) == (&b.caller, &b.callee, label(b))) {
+        let times = if same.len() > 1 { format!("{} × ", same.len()) } else { String::new() };
+        steps.extend(pause(last_s, same[0]));
+        steps.push(between(
+            same[0],
+            times + &label(same[0]),
+            if same[0].fault.is_some() { Shape::Broken } else { Shape::Call },
+        ));
+        last_s = same[same.len() - 1].at_s;
+    }
+    steps
+}
+
+fn pause(since_s: f64, next: &CallRecord) -> Option<Step> {
+    (next.at_s - since_s > PAUSE_S)
+        .then(|| between(next, format!("{} later", time((next.at_s - since_s) * 1e3)), Shape::Note))
+}
+
+fn label(call: &CallRecord) -> String {
+    format!("{} → {}", call.name, call.outcome.as_deref().unwrap_or("no reply"))
+}
+
+fn between(call: &CallRecord, text: String, shape: Shape) -> Step {
+    Step { from: call.caller.clone(), to: call.callee.clone(), text, shape }
+}

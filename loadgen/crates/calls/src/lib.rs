@@ -1,0 +1,102 @@
+//! Names the calls in the bytes of a TCP connection, such as `POST /charges/*`, `INSERT orders` or `COMMIT`.
+//!
+//! A [`Conversation`] only reads a copy of the traffic, so it cannot damage what it does not understand. No I/O.
+
+pub mod control;
+mod conversation;
+pub mod name;
+mod protocols;
+mod sql;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::conversation::{Conversation, Seen};
+
+/// One half of a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Phase {
+    /// What the end that has opened the connection sends.
+    Request,
+    /// What it receives.
+    Reply,
+}
+
+/// The protocol of a call.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// HTTP/1.0 or 1.1.
+    Http,
+    /// PostgreSQL.
+    Postgres,
+    /// MySQL or MariaDB.
+    MySql,
+    /// RESP 2 or 3.
+    Redis,
+    /// Any other, including TLS. A call is a change of direction.
+    #[default]
+    Other,
+}
+
+/// What a call does to the callee's data, as far as its name tells.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Access {
+    /// Nothing: it concerns the connection, like `PING` or `BEGIN`.
+    #[default]
+    Session,
+    /// It reads.
+    Read,
+    /// It writes within a transaction.
+    Write,
+    /// It commits writes, or writes outside a transaction.
+    Commit,
+}
+
+/// A request, without its values.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Call {
+    /// Such as `UPDATE items`.
+    pub name: String,
+    /// The last read or write before it in its transaction, if any. Elsewhere, a pool makes the order arbitrary.
+    pub previous: String,
+    /// Its protocol.
+    pub protocol: Protocol,
+    /// What it does.
+    pub access: Access,
+    /// Whether it shares its packet with a more important call, so that no fault can hit it alone.
+    pub is_pipelined: bool,
+}
+
+/// How a call has ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// With a reply that is no error.
+    Ok,
+    /// It has found or changed nothing.
+    Empty,
+    /// With this HTTP status.
+    Status(u16),
+    /// With this error code.
+    Error(String),
+    /// With a reply that is not understood.
+    Unknown,
+    /// The connection has ended first.
+    Closed,
+}
+
+impl std::fmt::Display for Outcome {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Ok => f.write_str("ok"),
+            Self::Empty => f.write_str("empty"),
+            Self::Status(status) => write!(f, "{status}"),
+            Self::Error(code) => write!(f, "error {code}"),
+            Self::Unknown => f.write_str("reply"),
+            Self::Closed => f.write_str("connection closed"),
+        }
+    }
+}

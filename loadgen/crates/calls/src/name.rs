@@ -1,0 +1,76 @@
+//! Keeps values out of the names of calls, and matches names.
+
+/// The most bytes of a name.
+pub const MAX_LENGTH: usize = 160;
+/// A longer word is probably a token.
+const MAX_WORD: usize = 24;
+/// What follows one of these, or its plural, is a value even if it looks like a word.
+const COLLECTIONS: [&str; 9] =
+    ["user", "account", "customer", "profile", "tenant", "session", "token", "key", "secret"];
+
+/// Whether a name fits a pattern, in any case. `*` stands for any text without `/`, or at the end of `GET *` for any.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let (pattern, name) = (pattern.to_ascii_lowercase(), name.to_ascii_lowercase());
+    if pattern.contains('/') && pattern.matches('/').count() != name.matches('/').count() {
+        return false;
+    }
+    let Some((start, end)) = pattern.rsplit_once('*') else { return pattern == name };
+    let mut parts = start.split('*');
+    let rest = name.strip_suffix(end).and_then(|rest| rest.strip_prefix(parts.next()?));
+    rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))).is_some()
+}
+
+/// `/orders/*/items` for `/orders/17/items?page=2`.
+pub(crate) fn path(target: &str) -> String {
+    let target = target.split(['?', '#', ';']).next().unwrap_or_default();
+    // A request to a proxy has the whole URL.
+    let parts = if target.starts_with('/') { target.split('/').skip(1) } else { target.split('/').skip(3) };
+    let is_constant = |part: &str| part.split(['-', '_', '.']).all(is_word);
+    format!("/{}", mask(parts, |part| if is_constant(part) { part } else { "*" }.to_owned()).join("/"))
+}
+
+/// `rq:job:*` for `rq:job:17:result`, and `task-meta-*` for `task-meta-3f2a`.
+pub(crate) fn key(key: &str) -> String {
+    let constant_start = |part: &str| {
+        let words = part.split_inclusive(['-', '_', '.']);
+        let start =
+            String::from_iter(words.take_while(|word| is_word(word.trim_end_matches(['-', '_', '.']))));
+        match start {
+            _ if part.contains('@') => "*".to_owned(),
+            start if start.len() < part.len() => start + "*",
+            start => start,
+        }
+    };
+    match key.rsplit_once(':') {
+        Some((prefix, _)) => mask(prefix.split(':').take(2), constant_start).join(":") + ":*",
+        None => constant_start(key),
+    }
+}
+
+fn mask<'a>(parts: impl Iterator<Item = &'a str>, masked: impl Fn(&str) -> String) -> Vec<String> {
+    let mut all: Vec<String> = Vec::new();
+    for part in parts.take(MAX_LENGTH) {
+        let is_item = all.last().is_some_and(|last| COLLECTIONS.contains(&last.trim_end_matches('s')));
+        all.push(if is_item && !part.is_empty() { "*".to_owned() } else { masked(part) });
+    }
+    all
+}
+
+/// Whether a programmer has probably written it: `orders`, `getUser` or `v2`, but no number, hash or token.
+fn is_word(word: &str) -> bool {
+    let bytes = word.as_bytes();
+    let is_hex = bytes.len() >= 6 && bytes.iter().all(u8::is_ascii_hexdigit);
+    let capitals = bytes.iter().skip(1).filter(|byte| byte.is_ascii_uppercase()).count();
+    matches!(bytes, [b'v', b'0'..=b'9'])
+        || (bytes.len() <= MAX_WORD
+            && bytes.iter().all(u8::is_ascii_alphabetic)
+            && !is_hex
+            && 4 * capitals <= bytes.len())
+}
+
+/// Cuts a name to [`MAX_LENGTH`].
+pub(crate) fn bounded(mut name: String) -> String {
+    name.truncate(name.floor_char_boundary(MAX_LENGTH));
+    name.truncate(name.trim_end().len());
+    name
+}

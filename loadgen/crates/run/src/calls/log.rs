@@ -1,0 +1,251 @@
+//! Counts the calls of a run by their kind, and keeps the latest ones. No I/O.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::SystemTime,
+};
+
+use loadgen_calls::{
+    Call, Outcome, Protocol,
+    control::{CallId, Change, Event},
+};
+use loadgen_record::calls::{CallCount, CallRecord, RecordedCalls};
+use veil_types::NodeId;
+
+use super::names::Names;
+
+/// Further kinds of calls are not recorded.
+const MAX_KINDS: usize = 5000;
+/// How many calls are kept, and among how many of those a reply looks for its request.
+const MAX_RECENT: usize = 200_000;
+const MAX_OPEN: usize = 20_000;
+/// For how many of the latest faults calls are written, and how many on each side of its injection and its heal.
+const FAULTS: usize = 30;
+const AROUND: usize = 400;
+/// A call this soon after a heal may still be an effect of the fault, s.
+const AFTERMATH_S: f64 = 0.5;
+
+/// Caller, callee, name, and previous name.
+type Key = [String; 4];
+
+struct Entry {
+    id: CallId,
+    /// An index of [`Log::kinds`].
+    kind: usize,
+    at_s: f64,
+    end: Option<(f64, Outcome)>,
+    fault: Option<usize>,
+}
+
+/// The time in which a fault was active, s.
+struct Window {
+    fault: usize,
+    from_s: f64,
+    to_s: f64,
+}
+
+pub(super) struct Log {
+    /// When the load begins. Earlier calls belong to the set-up.
+    started: SystemTime,
+    members: BTreeMap<NodeId, String>,
+    /// By callee.
+    names: BTreeMap<String, Names>,
+    kinds: Vec<CallCount>,
+    index: BTreeMap<Key, usize>,
+    recent: VecDeque<Entry>,
+    windows: Vec<Window>,
+    /// The first call that each fault has hit, and how many it has.
+    pub(super) hits: BTreeMap<usize, (CallId, u64)>,
+}
+
+impl Log {
+    pub(super) fn new(started: SystemTime, members: BTreeMap<NodeId, String>) -> Self {
+        let (names, kinds, index, recent, windows, hits) = Default::default();
+        Self { started, members, names, kinds, index, recent, windows, hits }
+    }
+
+    pub(super) fn add(&mut self, Event(time, id, change): Event) {
+        let at_s = time.duration_since(self.started).ok().map(|since| since.as_secs_f64());
+        let mut latest = self.recent.iter_mut().rev().take(MAX_OPEN);
+        match (change, at_s) {
+            (Change::Hit(fault), _) => {
+                self.hits.entry(fault).or_insert((id, 0)).1 += 1;
+                if let Some(entry) = latest.find(|entry| entry.id == id) {
+                    entry.fault = Some(fault);
+                }
+            }
+            (Change::Began(call), Some(at_s)) => _ = self.begin(id, call, at_s),
+            (Change::Ended(outcome), Some(at_s)) => {
+                if let Some(entry) = latest.find(|entry| entry.id == id) {
+                    self.kinds[entry.kind].empty += u64::from(outcome == Outcome::Empty);
+                    entry.end = Some((at_s, outcome));
+                }
+            }
+            (_, None) => {}
+        }
+    }
+
+    fn begin(&mut self, id: CallId, call: Call, at_s: f64) -> Option<()> {
+        let Call { name, previous, protocol, access, is_pipelined } = call;
+        let (caller, callee) = (self.members.get(&id.caller)?.clone(), self.members.get(&id.callee)?.clone());
+        let new = self.mask(CallCount {
+            caller,
+            callee,
+            name,
+            previous,
+            protocol,
+            first_s: at_s,
+            ..CallCount::default()
+        });
+        if self.kinds.len() == MAX_KINDS && !self.index.contains_key(&key(&new)) {
+            return None;
+        }
+        let kind = *self.index.entry(key(&new)).or_insert(self.kinds.len());
+        self.kinds.extend((kind == self.kinds.len()).then_some(new));
+        let near = self
+            .windows
+            .iter()
+            .rev()
+            .take(FAULTS)
+            .find(|one| (one.from_s..one.to_s + AFTERMATH_S).contains(&at_s));
+        let one = CallCount {
+            access,
+            count: 1,
+            pipelined: is_pipelined.into(),
+            during_faults: near.is_some().into(),
+            last_fault: near.map(|window| window.fault),
+            last_s: at_s,
+            ..CallCount::default()
+        };
+        merge(&mut self.kinds[kind], &one);
+        if self.recent.len() == MAX_RECENT {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(Entry { id, kind, at_s, end: None, fault: None });
+        Some(())
+    }
+
+    /// Removes the values from paths and keys. The names of tables are no values.
+    fn mask(&mut self, mut kind: CallCount) -> CallCount {
+        if matches!(kind.protocol, Protocol::Http | Protocol::Redis) {
+            let names = self.names.entry(kind.callee.clone()).or_default();
+            for name in [&mut kind.name, &mut kind.previous] {
+                let masked = names.learn(name);
+                kind.merged |= masked != *name;
+                *name = masked;
+            }
+        }
+        kind
+    }
+
+    pub(super) fn inject(&mut self, fault: usize, at_s: f64) {
+        self.windows.push(Window { fault, from_s: at_s, to_s: f64::INFINITY });
+    }
+
+    pub(super) fn heal(&mut self, fault: usize, at_s: f64) {
+        self.windows.iter_mut().filter(|window| window.fault == fault).for_each(|window| window.to_s = at_s);
+    }
+
+    /// [`Self::kinds`] without the values that have been recognised since.
+    fn masked_kinds(&mut self) -> Vec<CallCount> {
+        self.kinds.clone().into_iter().map(|kind| self.mask(kind)).collect()
+    }
+
+    pub(super) fn counts(&mut self) -> Vec<CallCount> {
+        let mut sums = BTreeMap::new();
+        for kind in self.masked_kinds() {
+            sums.entry(key(&kind)).and_modify(|sum| merge(sum, &kind)).or_insert(kind);
+        }
+        sums.into_values().collect()
+    }
+
+    /// The latest calls whose places are wanted.
+    pub(super) fn records(&mut self, is_wanted: impl Fn(usize) -> bool) -> Vec<CallRecord> {
+        let kinds = self.masked_kinds();
+        let record = |(_, Entry { id, kind, at_s, end, fault }): (usize, &Entry)| {
+            let CallCount { caller, callee, name, access, .. } = kinds[*kind].clone();
+            let (ended_s, outcome) = end.as_ref().map(|(at_s, outcome)| (*at_s, outcome.to_string())).unzip();
+            CallRecord {
+                at_s: *at_s,
+                caller,
+                port: id.port,
+                callee,
+                name,
+                access,
+                ended_s,
+                outcome,
+                fault: *fault,
+            }
+        };
+        let mut records =
+            Vec::from_iter(self.recent.iter().enumerate().filter(|(place, _)| is_wanted(*place)).map(record));
+        records.sort_by(|a, b| a.at_s.total_cmp(&b.at_s));
+        records
+    }
+
+    pub(super) fn recorded(&mut self) -> RecordedCalls {
+        let moments = self.windows.iter().rev().take(FAULTS).flat_map(|window| [window.from_s, window.to_s]);
+        let places = moments.map(|at_s| self.recent.partition_point(|entry| entry.at_s < at_s));
+        let mut wanted =
+            BTreeSet::from_iter(places.flat_map(|place| place.saturating_sub(AROUND)..place + AROUND));
+        // A blocking read may have been sent long before its reply was hit.
+        wanted.extend(
+            (0..self.recent.len()).rev().filter(|place| self.recent[*place].fault.is_some()).take(AROUND),
+        );
+        RecordedCalls { counts: self.counts(), near_faults: self.records(|place| wanted.contains(&place)) }
+    }
+}
+
+fn key(CallCount { caller, callee, name, previous, .. }: &CallCount) -> Key {
+    [caller, callee, name, previous].map(String::clone)
+}
+
+/// Adds calls that began no earlier.
+fn merge(sum: &mut CallCount, more: &CallCount) {
+    sum.access = sum.access.max(more.access);
+    sum.count += more.count;
+    sum.pipelined += more.pipelined;
+    sum.empty += more.empty;
+    sum.during_faults += more.during_faults;
+    sum.last_fault = sum.last_fault.max(more.last_fault);
+    sum.last_s = sum.last_s.max(more.last_s);
+    sum.merged |= more.merged;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, UNIX_EPOCH};
+
+    use super::*;
+
+    /// A call each second, and a fault from 2 s to 3 s.
+    fn record(protocol: Protocol, names: impl Iterator<Item = String>) -> RecordedCalls {
+        let mut log = Log::new(UNIX_EPOCH, [(1, "app".into()), (2, "api".into())].into());
+        log.inject(7, 2.0);
+        log.heal(7, 3.0);
+        for (number, name) in (0..).zip(names) {
+            let began = Change::Began(Call { name, protocol, ..Call::default() });
+            log.add(Event(
+                UNIX_EPOCH + Duration::from_secs(number),
+                CallId { caller: 1, callee: 2, port: 1, number },
+                began,
+            ));
+        }
+        log.recorded()
+    }
+
+    #[test]
+    fn words_that_turn_out_to_be_values_are_removed_from_earlier_calls_too() {
+        let calls = record(Protocol::Http, ('a'..='z').map(|name| format!("GET /carts/{name}/items")));
+        let [sum] = &calls.counts[..] else { panic!("{calls:?}") };
+        assert_eq!((sum.count, sum.during_faults, sum.last_fault), (26, 2, Some(7)));
+        assert_eq!([&sum.name, &calls.near_faults[0].name], ["GET /carts/*/items"; 2]);
+    }
+
+    #[test]
+    fn tables_keep_their_names_and_only_calls_near_faults_are_written() {
+        let calls =
+            record(Protocol::Postgres, ('a'..='z').cycle().take(5000).map(|name| format!("SELECT {name}")));
+        assert_eq!((calls.counts.len(), calls.near_faults.len()), (26, AROUND + 3));
+    }
+}

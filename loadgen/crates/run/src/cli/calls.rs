@@ -1,0 +1,63 @@
+//! The list of calls that `try` prints. No I/O.
+
+use std::{collections::BTreeSet, fmt::Write as _};
+
+use loadgen_record::calls::CallRecord;
+use loadgen_scenario::fault::CLIENTS;
+
+/// How many lines each part has at most.
+const MAX_LINES: usize = 60;
+
+/// The calls that each request has caused, and the others. Requests were sent one at a time, so a call belongs to the one
+/// that its caller was serving.
+pub(super) fn list(calls: &[CallRecord]) -> String {
+    let (requests, mut others): (Vec<_>, Vec<_>) = calls.iter().partition(|call| call.caller == CLIENTS);
+    if others.is_empty() {
+        return "no calls between members were seen\n".to_owned();
+    }
+    let (mut text, mut shown) = (String::new(), BTreeSet::new());
+    for request in requests {
+        let mut lines = Vec::new();
+        take_nested(request, 1, &mut others, &mut lines);
+        if !lines.is_empty() && shown.insert((&request.name, lines.clone())) {
+            part(&mut text, &format!("calls for {}", request.name), &lines);
+        }
+    }
+    let mut seen = BTreeSet::new();
+    let mut background = Vec::from_iter(others.iter().map(|call| (&call.caller, line(call, 1))));
+    background.retain(|(_, line)| seen.insert(line.clone()));
+    background.sort_by_key(|(caller, _)| *caller);
+    if !background.is_empty() {
+        part(
+            &mut text,
+            "calls in the background",
+            &Vec::from_iter(background.into_iter().map(|(_, line)| line)),
+        );
+    }
+    text
+}
+
+fn take_nested(outer: &CallRecord, depth: usize, others: &mut Vec<&CallRecord>, lines: &mut Vec<String>) {
+    for call in Vec::from_iter(others.extract_if(.., |call| outer.ended_s.is_some() && call.is_within(outer)))
+    {
+        lines.push(line(call, depth));
+        take_nested(call, depth + 1, others, lines);
+    }
+}
+
+fn line(CallRecord { caller, callee, name, .. }: &CallRecord, depth: usize) -> String {
+    format!("{}{caller} -> {callee}: {name}", "  ".repeat(depth))
+}
+
+fn part(text: &mut String, title: &str, lines: &[String]) {
+    // Writing to a string cannot fail.
+    let _ = writeln!(text, "{title}:");
+    let mut groups = lines.chunk_by(String::eq);
+    for same in groups.by_ref().take(MAX_LINES) {
+        let times = if same.len() > 1 { format!(" ({} times)", same.len()) } else { String::new() };
+        let _ = writeln!(text, "{}{times}", same[0]);
+    }
+    if let more @ 1.. = groups.flatten().count() {
+        let _ = writeln!(text, "  and {more} more");
+    }
+}

@@ -1,0 +1,90 @@
+use std::time::{Duration, UNIX_EPOCH};
+
+use super::*;
+
+const GET: &str = "GET /a HTTP/1.1\r\n\r\n";
+const POP: &str = "*2\r\n$4\r\nLPOP\r\n$4\r\njobs\r\n";
+
+/// An observer with one breakpoint, and the next sequence numbers of each connection.
+struct Bench(Observer, BTreeMap<u16, [u32; 2]>);
+
+impl Bench {
+    fn new(phase: Phase, skip: u32, is_for_rejection: bool) -> Self {
+        let mut observer = Observer::new([(Host(1), 1), (Host(2), 2)].into(), None);
+        observer.add_server(Host(2), 80);
+        let breakpoint = Breakpoint {
+            callers: vec![1],
+            callees: vec![2],
+            name: "*".into(),
+            previous: None,
+            phase,
+            skip,
+            skips_empty_for: Duration::from_secs(1),
+            is_for_rejection,
+        };
+        observer.execute(Command::Set(0, breakpoint), UNIX_EPOCH);
+        Self(observer, BTreeMap::new())
+    }
+
+    fn send(&mut self, port: u16, phase: Phase, data: &str) -> Vec<String> {
+        let (ends, own) = ([(Host(1), port), (Host(2), 80)], phase as usize);
+        let [from, to] = [ends[own], ends[1 - own]].map(|(host, port)| (host.address(), port).into());
+        let next = self.1.entry(port).or_default();
+        let packet = Packet::write((from, to), next[own], next[1 - own], data.as_bytes());
+        next[own] += data.len() as u32;
+        shown(self.0.admit((ends[own].0, ends[1 - own].0), packet, UNIX_EPOCH))
+    }
+
+    fn execute(&mut self, command: Command) -> Vec<String> {
+        shown(self.0.execute(command, UNIX_EPOCH).1)
+    }
+}
+
+fn shown(out: Vec<Output>) -> Vec<String> {
+    let show = |(Output::Pass(_, packet) | Output::Forged(packet))| match packet.segment().unwrap() {
+        segment if segment.is_reset() => format!("reset {}", segment.flow.1.port()),
+        _ => String::from_utf8_lossy(packet.data()).into(),
+    };
+    out.into_iter().map(show).collect()
+}
+
+#[test]
+fn a_held_call_keeps_its_order_while_other_connections_go_on() {
+    let mut bench = Bench::new(Phase::Request, 1, false);
+    let passed = [(1, GET), (1, GET), (1, "GET"), (2, GET)]
+        .map(|(port, data)| bench.send(port, Phase::Request, data).len());
+    assert_eq!(passed, [1, 0, 0, 1]);
+    assert_eq!(bench.execute(Command::Clear(0)), [GET, "GET"]);
+}
+
+#[test]
+fn a_lost_reply_is_one_with_a_job_and_never_arrives() {
+    let mut bench = Bench::new(Phase::Reply, 0, false);
+    for (reply, passed) in [("$-1\r\n", 1), ("$1\r\n7\r\n", 0)] {
+        assert_eq!(bench.send(1, Phase::Request, POP), [POP]);
+        assert_eq!(bench.send(1, Phase::Reply, reply).len(), passed);
+    }
+    assert!(bench.execute(Command::Apply(0, Action::Lose, 1)).is_empty());
+    assert!(bench.send(1, Phase::Request, POP).is_empty());
+    assert_eq!(bench.execute(Command::Clear(0)), ["reset 1", "reset 80"]);
+    assert_eq!(bench.send(1, Phase::Reply, "+"), ["reset 1", "reset 80"]);
+}
+
+#[test]
+fn only_an_http_request_that_is_next_in_line_is_rejected() {
+    let mut bench = Bench::new(Phase::Request, 0, true);
+    let writes = [(1, POP), (2, &GET.repeat(2)), (3, GET)];
+    assert_eq!(writes.map(|(port, data)| bench.send(port, Phase::Request, data).len()), [1, 1, 0]);
+    let answer = bench.execute(Command::Apply(0, Action::Reject(429), 2));
+    assert!(answer[0].starts_with("HTTP/1.1 429 ") && answer[2] == "reset 80", "{answer:?}");
+    assert_eq!(bench.send(4, Phase::Request, GET), answer);
+    assert_eq!(bench.send(5, Phase::Request, GET), [GET]);
+}
+
+#[test]
+fn connections_and_events_are_bounded_but_a_held_call_is_not_forgotten() {
+    let mut bench = Bench::new(Phase::Request, 0, false);
+    (100..21_000).for_each(|port| drop(bench.send(port, Phase::Request, GET)));
+    assert!(bench.0.connections.len() <= MAX_CONNECTIONS && bench.0.events.len() == MAX_EVENTS);
+    assert_eq!(bench.execute(Command::Clear(0)), [GET]);
+}

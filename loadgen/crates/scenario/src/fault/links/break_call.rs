@@ -1,0 +1,79 @@
+//! `reset_call`, `lose_call`, `hold_call` and `reject_call`: what a network or a proxy can do to a single message.
+
+use loadgen_calls::control::Action;
+use veil_types::NodeId;
+
+use crate::{
+    document::{Invalid, Item},
+    fault::{Capability, Definition, Effect, FaultKey, effect::DriverCalls},
+    keys::format::*,
+};
+
+/// One of the four. Its call is that of the fault's [`CrashPoint`](crate::fault::CrashPoint).
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct BreakCall {
+    /// What happens to the message.
+    pub action: Action,
+    /// How many calls it hits at most.
+    pub count: u32,
+}
+
+impl BreakCall {
+    pub(in crate::fault) fn each() -> [Self; 4] {
+        [Action::Reset, Action::Lose, Action::Hold, Action::Reject(503)]
+            .map(|action| Self { action, count: 1 })
+    }
+}
+
+impl Definition for BreakCall {
+    fn name(&self) -> &'static str {
+        match self.action {
+            Action::Reset => "reset_call",
+            Action::Lose => "lose_call",
+            Action::Hold => "hold_call",
+            Action::Reject(_) => "reject_call",
+        }
+    }
+
+    fn about(&self) -> &'static str {
+        match self.action {
+            Action::Reset => "the connection is reset before a call or its reply arrives",
+            Action::Lose => "a call or its reply is lost; the heal resets its connection",
+            Action::Hold => "a call or its reply waits for the heal, while others go on",
+            Action::Reject(_) => "an HTTP call is answered with 503 or 429, and does not arrive",
+        }
+    }
+
+    fn participle(&self) -> &'static str {
+        "disturbed at a call"
+    }
+
+    fn effect(&self, _: &[NodeId], node: NodeId) -> Box<dyn Effect> {
+        Box::new(DriverCalls::none(node))
+    }
+
+    fn capability(&self) -> Capability {
+        Capability::Calls
+    }
+
+    fn keys(&mut self) -> Vec<FaultKey<'_>> {
+        let about = "how many such calls in a row it hits, until the heal";
+        let mut keys =
+            vec![FaultKey::field("count", &mut self.count, count(1..=1_000_000).or_omitted(1), about)];
+        if let Action::Reject(code) = &mut self.action {
+            keys.push(FaultKey::field("status", code, number().read(status), "503 or 429"));
+        }
+        keys
+    }
+
+    fn heals_by_itself(&self) -> bool {
+        matches!(self.action, Action::Reset | Action::Reject(_)) && self.count == 1
+    }
+}
+
+fn status(item: &Item) -> Result<u16, Invalid> {
+    match item.integer_u32(100..=599)? {
+        status @ (429 | 503) => Ok(status as u16),
+        other => Err(item.invalid(format!("{other} is not how a proxy refuses a request"), "503 or 429")),
+    }
+}
