@@ -1,4 +1,4 @@
-"""The bugs that `--set vars.bug=NAME` switches on. Each needs a fault to show."""
+"""The bugs that `--set vars.bug=NAME` switches on. Each needs a fault to do lasting damage."""
 
 import os
 import sys

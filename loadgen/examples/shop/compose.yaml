@@ -20,7 +20,7 @@ services:
     ports: ["127.0.0.1::8080"]
     healthcheck:
       test: [CMD, python, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:8080/health')"]
-      interval: 5s
+      interval: 30s
 
   worker:
     <<: *shop
@@ -48,7 +48,7 @@ services:
     healthcheck:
       # Over TCP, since the server that loads the schema listens only on a Unix socket.
       test: [CMD, pg_isready, --host=127.0.0.1, --username=postgres]
-      interval: 1s
+      interval: 5s
       start_period: 2m
 
   redis:
@@ -60,7 +60,7 @@ services:
       - redis:/data
     healthcheck:
       test: [CMD, redis-cli, ping]
-      interval: 2s
+      interval: 5s
       start_period: 2m
 
 volumes:

@@ -65,9 +65,8 @@ impl Absences {
             let mut answers = Vec::from_iter(answers);
             answers.sort_by_key(|(_, count)| Reverse(**count));
             let shown = answers.iter().take(MAX_ANSWERS.1);
-            let shown = shown.map(|(answer, count)| {
-                format!("{} × {}", thousands(**count), escape::short_line(answer, 50))
-            });
+            let shown =
+                shown.map(|(answer, count)| format!("{} × {}", thousands(**count), escape::line(answer)));
             let more = answers.get(MAX_ANSWERS.1).map(|_| "…".to_owned());
             [service.clone(), request.clone(), Vec::from_iter(shown.chain(more)).join(", ")]
         });

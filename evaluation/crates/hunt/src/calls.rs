@@ -1,6 +1,9 @@
 //! The call points that a hunt knows, and those that it has broken. No I/O.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use loadgen_calls::{Access, Phase, Protocol, name};
 use loadgen_record::{calls::CallCount, quantity::counted};
@@ -24,6 +27,8 @@ const MAX_CAUSE: Duration = Duration::from_secs(6);
 pub(crate) struct Known {
     pub(crate) protocol: Protocol,
     pub(crate) access: Access,
+    /// Whether the call before it in its transaction is a read.
+    pub(crate) follows_read: bool,
     /// The mean time between two such calls.
     pub(crate) interval_s: f64,
     /// If the call only follows errors, a fault that leads to it.
@@ -41,9 +46,16 @@ pub(crate) struct CallPoints(pub(crate) BTreeMap<CallPoint, Known>);
 impl CallPoints {
     /// Takes note of a run that has recovered from these faults.
     pub(crate) fn learn(&mut self, status: &Status, faults: &[Fault]) {
+        let elapsed_s = status.calls.iter().map(|row| row.last_s).fold(status.trial.ended_s, f64::max);
+        let reads = BTreeSet::from_iter(
+            status.calls.iter().filter(|row| row.access == Access::Read).map(|row| &row.name),
+        );
         for row in status.calls.iter().filter(|row| row.caller != CLIENTS && row.count > row.pipelined) {
             for phase in [Phase::Request, Phase::Reply] {
-                self.add(row.point(phase), row, status.trial.ended_s, faults);
+                if let Some(known) = self.add(row.point(phase), row, faults) {
+                    (known.interval_s, known.follows_read) =
+                        (elapsed_s / row.count as f64, reads.contains(&row.previous));
+                }
             }
         }
         for (fault, &missed) in faults.iter().skip(status.trial.first_fault).zip(&status.missed) {
@@ -54,7 +66,7 @@ impl CallPoints {
         }
     }
 
-    fn add(&mut self, point: CallPoint, row: &CallCount, elapsed_s: f64, faults: &[Fault]) {
+    fn add(&mut self, point: CallPoint, row: &CallCount, faults: &[Fault]) -> Option<&mut Known> {
         let calm = row.count - row.during_faults;
         let is_regular = calm > 1 && 10 * calm > row.count;
         let cause = row.last_fault.and_then(|number| faults.get(number)).filter(|fault| {
@@ -69,7 +81,7 @@ impl CallPoints {
             let is_covered = self.0.iter().any(|(other, known)| known.is_merged && covers(other, &point));
             // What has come only once may belong to the set-up.
             if is_covered || self.0.len() >= MAX_POINTS || !(is_regular || cause.is_some()) {
-                return;
+                return None;
             }
         }
         let known = self.0.entry(point).or_default();
@@ -79,7 +91,7 @@ impl CallPoints {
         known.protocol = row.protocol;
         known.access =
             known.access.max(if row.empty == row.count { row.access.min(Access::Read) } else { row.access });
-        known.interval_s = elapsed_s / row.count as f64;
+        Some(known)
     }
 }
 
@@ -114,7 +126,13 @@ impl CallCoverage {
         let broken = self.0.values().filter(|counts| !counts.is_empty()).count();
         let faults = counted(self.0.values().flat_map(BTreeMap::values).sum(), "fault");
         let all = counted(self.0.len() as u64, "call point");
-        (!self.0.is_empty()).then(|| format!("{broken} of {all} were broken, by {faults}; --json lists them"))
+        let is_unnamed = |point: &CallPoint| name::UNNAMED.contains(&&*point.call.name);
+        let note = if self.0.keys().any(is_unnamed) {
+            "; the calls of a link in TLS or another protocol count as one"
+        } else {
+            ""
+        };
+        (!self.0.is_empty()).then(|| format!("{broken} of {all} were broken, by {faults}{note}"))
     }
 }
 

@@ -80,17 +80,18 @@ impl Coverage {
             .collect()
     }
 
-    fn kinds(&self) -> BTreeSet<&'static str> {
+    pub(crate) fn kinds(&self) -> BTreeSet<&'static str> {
         self.0.iter().flat_map(|one| one.faults.keys().copied()).collect()
     }
 
-    /// What is missing for a pass, and how many times as long a hunt would have to be for that.
-    pub(crate) fn gap(&self) -> Option<(String, f64)> {
+    /// What is missing for a pass, and how many times as long a hunt would have to be for that. `others` counts
+    /// the types outside this table that took effect, such as those at calls.
+    pub(crate) fn gap(&self, others: usize) -> Option<(String, f64)> {
         let (missed, kinds) = (self.missed(), self.kinds());
         let tried =
             kinds.iter().filter(|kind| self.0.iter().any(|one| one.faults.get(*kind) > Some(&0))).count();
         let text = match missed[..] {
-            [] if 2 * tried >= kinds.len() => return None,
+            [] if 2 * tried + others >= kinds.len() => return None,
             [] => format!("only {tried} of {} types of faults took effect", kinds.len()),
             _ => format!("no fault took effect on {}", missed.join(", ")),
         };

@@ -170,7 +170,7 @@ impl Hunt<'_> {
     /// Answers a run that `began` then, and whose system is steady.
     fn next_trial(&mut self, run: &mut Run, status: &Status, began: Instant) -> Option<Scenario> {
         let is_first = self.search.ready_s.is_none();
-        if run.faults.is_empty() {
+        if run.start.is_zero() {
             run.start = began.elapsed();
         }
         let trial = self.search.next_trial(run, status).map_err(|error| self.fatal = Some(error)).ok()?;

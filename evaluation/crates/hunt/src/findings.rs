@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::{
     outcome::{Finding, Outcome},
-    trial::{Avoided, Trigger, describe_all},
+    trial::{Avoided, Trigger, describe_all, split},
 };
 
 /// Further distinct findings are not listed.
@@ -45,6 +45,9 @@ pub(crate) struct Entry {
     /// The faults of that trial.
     #[serde(skip)]
     triggers: BTreeSet<Trigger>,
+    /// Whether it is unknown which of those has caused it.
+    #[serde(skip)]
+    is_shared: bool,
     /// When it last occurred, and how much time all its occurrences have cost, s.
     #[serde(skip)]
     last_s: f64,
@@ -126,11 +129,24 @@ impl Findings {
                     accepted,
                     trial: trial.map(describe_all),
                     triggers: trial.map(Trigger::all).unwrap_or_default(),
+                    is_shared: trial.and_then(split).is_some(),
                     ..Entry::default()
                 });
             }
             let Some(entry) = self.all.get_mut(index) else { continue };
             (entry.runs, entry.last_s, entry.cost_s) = (entry.runs + 1, seconds, entry.cost_s + cost_s);
+            // A trial that several faults had shared has been narrowed down, or another call has shown the same.
+            if let Some(trial @ [only]) = outcome
+                .trial_of(finding, faults)
+                .filter(|_| entry.triggers.iter().all(|one| one.call.is_some()))
+                && only.kind.crash_point().call().is_some()
+                && !entry.triggers.is_empty()
+            {
+                if std::mem::take(&mut entry.is_shared) {
+                    (entry.trial, entry.triggers) = (Some(describe_all(trial)), BTreeSet::new());
+                }
+                entry.triggers.extend(Trigger::all(trial));
+            }
             // It needs no fault.
             entry.triggers.retain(|_| !suspects.is_empty());
         }

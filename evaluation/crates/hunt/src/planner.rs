@@ -216,7 +216,7 @@ impl Planner {
         plan::with_faults(&run.plan.scenario, &Vec::from_iter(kinds.into_iter().map(example)))
     }
 
-    /// The next trial of a run that is steady; `None` if it is to end.
+    /// The next trial of a run that is steady; `None` if it is to end, and no faults if it is to wait.
     pub(crate) fn next_trial(
         &mut self,
         run: &mut Run,
@@ -246,7 +246,13 @@ impl Planner {
             let has_disks = !status.files.is_empty();
             let faults = self
                 .propose(run, has_disks, left, &avoided)
-                .or_else(|| self.propose(run, has_disks, left, &[]))?;
+                .or_else(|| self.propose(run, has_disks, left, &[]));
+            let Some(faults) = faults else {
+                let awaits_calls = run.faults.is_empty()
+                    && run.plan.scenario.observes_calls()
+                    && self.known.kinds.is_empty();
+                return (awaits_calls && !left.is_zero()).then(Vec::new);
+            };
             run.plan.trials.extend(Fault::trials(&faults).map(<[Fault]>::to_vec));
         }
         run.plan.trials.pop_front().inspect(|trial| run.faults.extend_from_slice(trial))
@@ -299,17 +305,18 @@ impl Planner {
         order.sort_by_cached_key(|&index| {
             let Account { strategy, spent_s, .. } = &accounts[index];
             (
-                !strategy.is_urgent(known),
+                !strategy.is_urgent(known, left),
                 (1e6 * (spent_s + STRATEGIES[index].cost_s / 2.0) / share(index)) as u64,
             )
         });
         let has_calls = run.plan.scenario.observes_calls();
         let mut context = Context { known, earlier: &run.faults, has_disks, has_calls, avoided, left, rng };
         for index in order {
+            let is_free = has_calls && accounts[index].strategy.is_urgent(known, left);
             match accounts[index].strategy.propose(&mut context) {
                 Some(Proposal::Trials(faults)) => {
                     if run.purpose == Purpose::Search {
-                        run.account.0 = Some(index);
+                        run.account.0 = (!is_free).then_some(index);
                     }
                     return Some(faults);
                 }

@@ -7,7 +7,7 @@ use std::{
 
 use evaluation_experiment::search::{Progress, Runs, shrink::shrink};
 use evaluation_run::escape;
-use loadgen_scenario::{Fault, Implied, Scenario};
+use loadgen_scenario::{After, Fault, Implied, Scenario, Trigger};
 
 use crate::{
     findings::Reproduction,
@@ -243,6 +243,10 @@ impl Reducer<'_> {
         mut schedules: Vec<Vec<Fault>>,
         budget: Budget,
     ) -> Option<Judged> {
+        // Its first fault may have been the second of a trial.
+        for first in schedules.iter_mut().filter_map(|faults| faults.first_mut()) {
+            first.trigger.get_or_insert(Trigger { after: After::Steady, wait: Duration::ZERO });
+        }
         schedules.retain(|faults| is_survivable(faults, &self.known.inventory));
         let mut found = None;
         self.run_all(failure, schedules, budget, |faults, run| {

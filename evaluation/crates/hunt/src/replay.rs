@@ -13,7 +13,7 @@ use evaluation_experiment::search::{LEAST, Runs, parse_limit};
 use evaluation_report::terminal::Detail;
 use evaluation_run::escape;
 use loadgen_record::quantity::counted;
-use loadgen_scenario::{Reproduces, Scenario};
+use loadgen_scenario::{Fault, Reproduces, Scenario};
 use serde::Serialize;
 
 use crate::{
@@ -181,7 +181,7 @@ impl Replay {
                 stage.length += Duration::from_secs(2 + stage.length.as_secs() / 4);
             }
             if outcome.missed_crash_point {
-                doubt = Some("a fault missed its crash point".to_owned());
+                doubt = Some(after_miss(&mut scenario.faults).to_owned());
             }
             if doubt.is_some() {
                 self.undecided += 1;
@@ -193,6 +193,20 @@ impl Replay {
         pool.drain(runs).await;
         result
     }
+}
+
+/// Lets faults hit their calls wherever these now are in their transactions, and says what has happened.
+fn after_miss(faults: &mut [Fault]) -> &'static str {
+    let mut reason = "a fault missed its crash point";
+    for Fault { kind, .. } in faults.iter_mut().filter(|fault| fault.kind.crash_point().call().is_some()) {
+        let mut point = kind.crash_point().clone();
+        reason = match point.previous.take() {
+            Some(_) => "a call did not follow the same statement as before, so later runs ignore `previous`",
+            None => "the call of a fault did not come; if your fix has removed it, hunt again",
+        };
+        *kind = kind.at_crash_point(point).unwrap_or_else(|| kind.clone());
+    }
+    reason
 }
 
 impl fmt::Display for Replay {

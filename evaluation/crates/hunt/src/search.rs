@@ -19,10 +19,11 @@ use crate::{
     findings::Findings,
     growth::Leak,
     outcome::{Finding, Outcome},
-    plan::{peak_rate, warmup},
+    plan::{Plan, peak_rate, warmup},
     planner::{Planner, Purpose, Run},
     strategy::Knowledge,
     summary::Summary,
+    trial,
 };
 
 /// A search in progress.
@@ -88,9 +89,8 @@ impl Search {
                 "client.route is \"leader\"; set it to \"any\" if every node must answer correctly",
             );
         }
-        (known.message_kinds, known.kinds) = kinds
-            .into_iter()
-            .partition(|kind| matches!(kind.capability(), Capability::Calls | Capability::Requests));
+        (known.message_kinds, known.kinds) =
+            kinds.into_iter().partition(|kind| kind.capability().is_of_messages());
         (self.summary.not_tried, self.summary.coverage) = (not_tried, Coverage::new(known));
         Ok(())
     }
@@ -131,7 +131,7 @@ impl Search {
         }
         let avoided = self.summary.findings.avoided(self.summary.seconds);
         let trial = self.planner.next_trial(run, status, self.left(), &avoided);
-        self.summary.trials += u64::from(trial.is_some());
+        self.summary.trials += u64::from(trial.as_ref().is_some_and(|faults| !faults.is_empty()));
         Ok(trial)
     }
 
@@ -163,6 +163,12 @@ impl Search {
             if let Some(index) = summary.doubts.add(finding).filter(|_| is_due) {
                 planner.queue.push_front((Purpose::Retry(index), retry));
             }
+        }
+        // If the hunt goes on, it has to know which call to keep away from.
+        let failed = outcome.findings.first().and_then(|finding| outcome.trial_of(finding, &run.faults));
+        if let Some(apart) = failed.and_then(trial::split) {
+            let trials = apart.into_iter().map(|fault| vec![fault]).collect();
+            planner.queue.push_back((Purpose::Search, Plan { trials, ..run.plan.clone() }));
         }
         let cost_s = 2.0 * run.start.as_secs_f64()
             + outcome.trials.last().map_or(0.0, |last| last.ended_s - last.began_s);

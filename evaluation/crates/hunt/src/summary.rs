@@ -111,7 +111,8 @@ impl Summary {
                 Some(format!("{} in {}", counted(count, "finding"), counted(self.runs, "run"))),
             );
         }
-        let gap = self.coverage.gap().map(|(what, factor)| {
+        let others = self.faults.keys().filter(|name| !self.coverage.kinds().contains(name.as_str())).count();
+        let gap = self.coverage.gap(others).map(|(what, factor)| {
             format!("{what}; raise --time-limit to about {}m", (self.seconds * factor / 60.0).ceil())
         });
         let untested = self.properties.unanswered();

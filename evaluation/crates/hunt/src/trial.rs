@@ -6,7 +6,7 @@ use humantime::format_duration;
 use loadgen_calls::control::Action;
 use loadgen_scenario::{
     After, Fault, Inventory, Target,
-    fault::{BreakCall, Capability, Duplicate, FaultKind, ProcessState},
+    fault::{BreakCall, CallName, Capability, Duplicate, FaultKind, ProcessState},
 };
 
 /// Faults that exercise the same code.
@@ -48,6 +48,7 @@ pub(crate) struct Trigger {
     family: Family,
     /// `None` for the nodes.
     service: Option<String>,
+    pub(crate) call: Option<CallName>,
 }
 
 impl Trigger {
@@ -56,12 +57,17 @@ impl Trigger {
             kind: fault.kind.name(),
             family: Family::of(&fault.kind),
             service: service(fault),
+            call: fault.kind.crash_point().call().map(|point| point.call),
         };
         faults.iter().map(of).collect()
     }
 
     pub(crate) fn resembles(&self, other: &Self) -> bool {
-        (self.family, &self.service) == (other.family, &other.service)
+        match (&self.call, &other.call) {
+            // One bug shows at several calls, and in several ways.
+            (Some(own), Some(other)) => own.caller == other.caller,
+            _ => (self.family, &self.service) == (other.family, &other.service),
+        }
     }
 }
 
@@ -76,8 +82,18 @@ pub(crate) struct Avoided {
 impl Avoided {
     pub(crate) fn covers(&self, trial: &[Fault]) -> bool {
         let own = Trigger::all(trial);
-        let has =
-            |known: &Trigger| own.iter().any(|one| one == known || (self.is_broad && one.resembles(known)));
+        let is_same =
+            |one: &Trigger, known: &Trigger| (one.kind, &one.service) == (known.kind, &known.service);
+        // The other calls of the same services are still worth trying.
+        if self.triggers.iter().any(|known| known.call.is_some()) {
+            let mut calls = own.iter().filter(|one| one.call.is_some());
+            return calls.any(|one| {
+                self.triggers.iter().any(|known| one.call == known.call && (self.is_broad || one == known))
+            });
+        }
+        let has = |known: &Trigger| {
+            own.iter().any(|one| one.resembles(known) && (self.is_broad || is_same(one, known)))
+        };
         !self.triggers.is_empty() && self.triggers.iter().all(has)
     }
 }
@@ -118,23 +134,17 @@ pub(crate) fn is_alike(one: &Fault, other: &Fault) -> bool {
     state == other.kind.process_state() && (state == ProcessState::Untouched || one.target == other.target)
 }
 
-/// Lets a fault share the trial of the one before it.
-pub(crate) fn following(fault: Fault) -> Fault {
-    // Immediate retries get through first.
-    let trigger = loadgen_scenario::Trigger { after: After::Heal, wait: Duration::from_millis(50) };
-    Fault { trigger: Some(trigger), ..fault }
-}
-
 /// A trial for each of the faults at calls that share this one; `None` for any other trial.
 pub(crate) fn split(trial: &[Fault]) -> Option<Vec<Fault>> {
-    let is_shared = trial.len() > 1 && trial.iter().all(|fault| is_aimed(fault) && fault.trigger.is_some());
+    // Of a pair that waits at once, one may be the cause of the other's call.
+    let is_shared = trial.iter().all(is_aimed) && (trial.len() > 2 || trial.get(1)?.trigger.is_some());
     is_shared
         .then(|| trial.iter().map(|fault| Fault { trigger: trial[0].trigger, ..fault.clone() }).collect())
 }
 
 /// Whether a fault acts on a certain call or request.
 pub(crate) fn is_aimed(fault: &Fault) -> bool {
-    matches!(fault.kind.requirement(), Capability::Calls | Capability::Requests)
+    fault.kind.requirement().is_of_messages()
 }
 
 /// The longest time for which one of these faults is active.
@@ -144,6 +154,9 @@ pub(crate) fn longest(faults: &[Fault]) -> Duration {
 
 /// `kill of db for 1s; pause of n1 for 2s`.
 pub(crate) fn describe_all(faults: &[Fault]) -> String {
+    if faults.is_empty() {
+        return "waiting for a call to break".to_owned();
+    }
     if split(faults).is_some() {
         let kinds = BTreeSet::from_iter(faults.iter().map(|fault| fault.kind.name()));
         return format!("{} at {} call points", Vec::from_iter(kinds).join(", "), faults.len());
@@ -168,7 +181,7 @@ pub(crate) fn describe(fault: &Fault) -> String {
     }
     if let Some(Duplicate { together, .. }) = fault.kind.downcast() {
         return format!(
-            "duplicate {}{}",
+            "duplicate_request {}{}",
             if *together { "together" } else { "in a row" },
             length.unwrap_or_default()
         );

@@ -47,7 +47,9 @@ pub fn render(run: &RunDirectory, assessment: &Assessment) -> String {
 /// Empty if no service was away.
 pub(crate) fn absences(run: &RunDirectory) -> String {
     let mut out = String::new();
-    list(&mut out, &crate::absences::table(&Absences::of(run)), "");
+    let (mut table, setup) = (crate::absences::table(&Absences::of(run)), crate::setup::Setup::of_run(run));
+    table.rows.iter_mut().flatten().for_each(|cell| *cell = setup.redact(cell));
+    list(&mut out, &table, "");
     out
 }
 

@@ -62,7 +62,24 @@ impl Setup {
         let assigned =
             words.iter().filter_map(|word| word.split_once('=')).filter(|(name, _)| is_private(name));
         assigned.for_each(|(_, value)| self.secrets.add(value.trim_matches(['\'', '"'])));
+        let runs =
+            |programs: &[&str]| words.iter().any(|word| programs.iter().any(|name| word.ends_with(name)));
+        if runs(&["mysql", "mariadb", "mysqladmin", "mariadb-admin"]) {
+            words
+                .iter()
+                .filter_map(|word| word.strip_prefix("-p"))
+                .for_each(|value| self.secrets.add(value.trim_matches(['\'', '"'])));
+        }
+        let (is_redis, is_mongo) = (runs(&["redis-cli", "valkey-cli"]), runs(&["mongosh"]));
         for (at, pair) in words.windows(2).enumerate() {
+            let secret = match pair[0] {
+                "Bearer" | "Basic" | "token" => Some(pair[1]),
+                "-u" | "--user" => pair[1].split_once(':').map(|(_, password)| password),
+                flag => ((is_redis && flag == "-a") || (is_mongo && flag == "-p")).then_some(pair[1]),
+            };
+            if let Some(secret) = secret.filter(|secret| !secret.starts_with('{')) {
+                self.secrets.add(secret.trim_matches(['\'', '"']));
+            }
             let is_name = (at == 0 || pair[0].starts_with('-')) && !pair[0].contains(['=', '/']);
 
             if is_name && is_private(pair[0]) && !pair[1].starts_with(['-', '{']) {
@@ -87,7 +104,10 @@ impl Setup {
     pub(super) fn option(&self, index: usize) -> Option<String> {
         let fault = self.scenario.get("fault")?.get(index)?.as_table()?;
         let part = |mark: &str, key| {
-            fault.get(key).map(|value| format!("{mark}{}", bare(value).replace(' ', ""))).unwrap_or_default()
+            fault
+                .get(key)
+                .map(|value| format!("{mark}{}", bare(value).replace(' ', "").replace(',', "+")))
+                .unwrap_or_default()
         };
         let own = fault.iter().filter(|(key, _)| !SCHEDULING.contains(&key.as_str()));
         let settings = String::from_iter(own.map(|(key, value)| format!(",{key}={}", bare(value))));
@@ -126,6 +146,20 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_command_of_a_check_is_shown_without_passwords() {
+        for line in [
+            "mysql -phunter2",
+            "redis-cli -a hunter2",
+            "curl -u a:hunter2",
+            "curl -H 'Authorization: Bearer hunter2'",
+        ] {
+            let setup = Setup::of(&format!("check.a.command = ['sh', '-c', {line:?}]"), Secrets::default());
+            let shown = setup.of_check("a").concat();
+            assert!(shown.contains(&line[..7]) && !shown.contains("hunter"), "{shown}");
+        }
+    }
 
     #[test]
     fn the_command_line_is_shown_without_passwords() {

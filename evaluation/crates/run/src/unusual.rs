@@ -21,6 +21,8 @@ const MAX_MESSAGES: usize = 10_000;
 /// How many new messages of each log are kept, and how many lines with a value.
 const MAX_NEW: usize = 14;
 const MAX_MENTIONS: usize = 4;
+/// Lines with a value count from this long before the fault, s.
+const MENTIONS_S: f64 = 10.0;
 /// How much of a line is kept, characters.
 const MAX_LETTERS: usize = 2000;
 
@@ -69,6 +71,7 @@ fn select(
         let Message { gist, severity, .. } = Message::of(&line.text);
         found.last = Some((line.at_s, severity));
         found.earlier += u64::from((0.0..span_s.start).contains(&line.at_s));
+        let is_near = line.at_s >= (span_s.start - MENTIONS_S).max(0.0);
         // An error may also have come while the services were starting.
         if line.at_s < calm_until_s
             && usual.len() < MAX_MESSAGES
@@ -76,9 +79,9 @@ fn select(
         {
             usual.insert(gist.clone());
         }
-        if line.at_s >= 0.0
+        if is_near
             && found.lines.len() < MAX_MENTIONS
-            && words(&line.text).any(|word| values.contains(&word))
+            && values.iter().any(|value| mentions(&line.text, value))
         {
             found.lines.push((line, 1));
         } else if line.at_s >= span_s.start
@@ -102,12 +105,19 @@ fn select(
     found
 }
 
-/// The words of a text that may be values. A time or an address is one word, so that its parts match nothing.
-pub fn words(text: &str) -> impl Iterator<Item = &str> {
-    let parts = text.split(|c: char| !c.is_alphanumeric() && !"-_.:[]".contains(c));
-    parts
-        .map(|word| word.trim_matches(['.', ':']))
-        .filter(|word| word.len() > 1 && word.contains(char::is_numeric))
+/// Whether a line has a value as a word, or at the end of one like `order:17`. The parts of times and addresses do not
+/// count, nor does a process ID in brackets.
+fn mentions(line: &str, value: &str) -> bool {
+    line.match_indices(value).any(|(at, _)| {
+        let (mut before, mut after) = (line[..at].chars().rev(), line[at + value.len()..].chars());
+        let sides = [[before.next(), before.next()], [after.next(), after.next()]];
+        let is_joined = |[next, beyond]: [Option<char>; 2]| {
+            next.is_some_and(|c| {
+                c.is_alphanumeric() || (":.-".contains(c) && beyond.is_some_and(char::is_numeric))
+            })
+        };
+        at > 0 && !sides.into_iter().any(is_joined) && sides.map(|side| side[0]) != [Some('['), Some(']')]
+    })
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Systems that a scenario describes.
 
+mod calls;
 mod capacity;
 #[cfg(target_arch = "x86_64")]
 mod clocks;

@@ -28,7 +28,9 @@ pub struct Breakpoint {
     pub callees: Vec<u64>,
     /// A [pattern](crate::name::matches) for its name.
     pub name: String,
-    /// One for [`Call::previous`].
+    /// Whether that is a name, and no pattern: `POST /orders/*` is not `POST /orders/search`.
+    pub is_exact: bool,
+    /// A pattern for [`Call::previous`].
     pub previous: Option<String>,
     /// Which half of it.
     pub phase: Phase,

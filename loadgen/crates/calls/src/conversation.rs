@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use crate::{
     Access, Call, Outcome, Phase, Protocol,
+    name::UNNAMED,
     protocols::{self, Kind, MAX_HEAD, MAX_OPEN, Parser, Request, Step, Stop},
 };
 
@@ -31,6 +32,7 @@ pub struct Conversation {
     /// Within a transaction, its last read or write.
     transaction: Option<String>,
     has_written: bool,
+    is_autocommit_off: bool,
 }
 
 impl Conversation {
@@ -52,7 +54,7 @@ impl Conversation {
                 self.replies.read(bytes, |rest| parser.reply(rest, &mut outcomes))
             }
             (None, Phase::Request) if is_turn => {
-                let name = if matches!(bytes, [20..=23, 3, ..]) { "TLS" } else { "TCP" };
+                let name = UNNAMED[usize::from(matches!(bytes, [20..=23, 3, ..]))];
                 return self.begin(vec![Request::new(name, Kind::Write)]);
             }
             (None, Phase::Request) => return Vec::new(),
@@ -106,13 +108,16 @@ impl Conversation {
         };
         match kind {
             Kind::Session => {}
+            Kind::Autocommit(is_on) => {
+                (self.is_autocommit_off, self.transaction) = (!is_on, (!is_on).then(String::new))
+            }
             Kind::Read | Kind::Write => {
                 self.has_written |= kind == Kind::Write;
                 self.transaction.iter_mut().for_each(|last| last.clone_from(&name));
             }
             Kind::Begin | Kind::Commit | Kind::Rollback => {
                 self.has_written = false;
-                self.transaction = (kind == Kind::Begin).then(String::new);
+                self.transaction = (kind == Kind::Begin || self.is_autocommit_off).then(String::new);
             }
         }
         let protocol = self.parser.as_ref().map_or(Protocol::Other, |(protocol, _)| *protocol);

@@ -78,6 +78,8 @@ pub enum Outcome {
     Ok,
     /// It has found or changed nothing.
     Empty,
+    /// The transaction was rolled back, even if the call was a `COMMIT`.
+    RolledBack,
     /// With this HTTP status.
     Status(u16),
     /// With this error code.
@@ -93,6 +95,7 @@ impl std::fmt::Display for Outcome {
         match self {
             Self::Ok => f.write_str("ok"),
             Self::Empty => f.write_str("empty"),
+            Self::RolledBack => f.write_str("rolled back"),
             Self::Status(status) => write!(f, "{status}"),
             Self::Error(code) => write!(f, "error {code}"),
             Self::Unknown => f.write_str("reply"),

@@ -2,11 +2,16 @@
 
 /// The most bytes of a name.
 pub const MAX_LENGTH: usize = 160;
+/// The names of all calls in an unknown protocol, and in TLS.
+pub const UNNAMED: [&str; 2] = ["TCP", "TLS"];
 /// A longer word is probably a token.
 const MAX_WORD: usize = 24;
 /// What follows one of these, or its plural, is a value even if it looks like a word.
 const COLLECTIONS: [&str; 9] =
     ["user", "account", "customer", "profile", "tenant", "session", "token", "key", "secret"];
+
+/// These are not.
+const ACTIONS: [&str; 9] = ["", "me", "new", "create", "search", "login", "logout", "register", "refresh"];
 
 /// Whether a name fits a pattern, in any case. `*` stands for any text without `/`, or at the end of `GET *` for any.
 pub fn matches(pattern: &str, name: &str) -> bool {
@@ -51,7 +56,7 @@ fn mask<'a>(parts: impl Iterator<Item = &'a str>, masked: impl Fn(&str) -> Strin
     let mut all: Vec<String> = Vec::new();
     for part in parts.take(MAX_LENGTH) {
         let is_item = all.last().is_some_and(|last| COLLECTIONS.contains(&last.trim_end_matches('s')));
-        all.push(if is_item && !part.is_empty() { "*".to_owned() } else { masked(part) });
+        all.push(if is_item && !ACTIONS.contains(&part) { "*".to_owned() } else { masked(part) });
     }
     all
 }

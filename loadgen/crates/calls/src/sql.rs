@@ -19,6 +19,10 @@ const VERBS: [(Kind, &str); 6] = [
 /// What may stand between a verb and its table.
 const MODIFIERS: &str = "INTO FROM ONLY IGNORE LOW_PRIORITY TABLE";
 
+/// Common functions that write nothing.
+const BUILT_IN: &str = "NOW VERSION DATABASE CURRENT_SCHEMA CURRENT_DATABASE CURRENT_SETTING SET_CONFIG LAST_INSERT_ID \
+                        LASTVAL CURRVAL CAST UNNEST";
+
 /// How strings and comments are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
@@ -46,6 +50,13 @@ impl Word<'_> {
 pub(crate) fn request(text: &[u8], dialect: Dialect) -> Request {
     let text = String::from_utf8_lossy(text);
     let words = words(&text, dialect);
+    if matches!(&words[..], [verb, rest @ ..] if verb.is_any("SET") && rest.iter().any(|word| word.is_any("AUTOCOMMIT")))
+    {
+        let settings = text.to_ascii_lowercase().replace(' ', "");
+        let is_off =
+            ["autocommit=0", "autocommit=off", "autocommit=false"].iter().any(|off| settings.contains(off));
+        return Request::new("SET", Kind::Autocommit(!is_off));
+    }
     let statements = words.split(|word| word.is_any(";")).filter_map(statement);
     statements
         .min_by_key(|one| one.kind != Kind::Write)
@@ -80,7 +91,9 @@ fn select(words: &[Word]) -> Request {
     let source = sources.min_by_key(|word| word.depth).or_else(|| table(words).filter(is_function));
     let kind = match source {
         // Job queues do their work in functions.
-        Some(word) if is_function(&word) && !word.text.starts_with("pg_") => Kind::Write,
+        Some(word) if is_function(&word) && !word.text.starts_with("pg_") && !word.is_any(BUILT_IN) => {
+            Kind::Write
+        }
         Some(_) => Kind::Read,
         None => Kind::Session,
     };

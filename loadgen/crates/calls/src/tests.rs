@@ -65,7 +65,7 @@ fn postgres() -> Dialogue {
         pg(&["P\0COPY items FROM STDIN\0", "B\0\0", "E\0", "S"]),
         pg(&["G"]),
         pg(&[&"d".repeat(100_000), "c", "S", "QCOMMIT\0"]),
-        pg(&["CCOPY 1\0", "ZT", "CCOMMIT\0", "ZI"]),
+        pg(&["CCOPY 1\0", "ZT", "CROLLBACK\0", "ZI"]),
     ])
 }
 
@@ -98,7 +98,7 @@ fn redis() -> Dialogue {
         b"-WRONGPASS sesame\r\n".into(),
         resp(&[
             &format!("set cart:alice {} EX 1", "*".repeat(100_000)),
-            "EVAL script 0 secret",
+            "EVALSHA 3f2a99 0 secret",
             "BLPOP jobs 0",
         ]),
         b"+OK\r\n*2\r\n%1\r\n+a\r\n$2\r\n\r\n\r\n:1\r\n>1\r\n+invalidate\r\n*-1\r\n".into(),
@@ -118,7 +118,7 @@ fn postgres_is_followed_through_prepared_statements_a_failed_pipeline_and_copy()
         "INSERT orders: error 23505",
         "EXECUTE: error earlier in the pipeline",
         "COPY items: ok",
-        "COMMIT: ok",
+        "COMMIT: rolled back",
     ];
     check(&postgres(), &expected);
     check(&postgres().split_off(4), &expected[1..]);
@@ -131,7 +131,7 @@ fn mysql_is_followed_through_prepared_statements_and_long_results() {
 
 #[test]
 fn redis_is_followed_through_nested_replies_and_pushes() {
-    check(&redis(), &["AUTH: error WRONGPASS", "SET cart:*: ok", "EVAL: ok", "BLPOP jobs: empty"]);
+    check(&redis(), &["AUTH: error WRONGPASS", "SET cart:*: ok", "EVALSHA-3f2a: ok", "BLPOP jobs: empty"]);
 }
 
 #[test]
@@ -149,6 +149,15 @@ fn a_commit_is_known_by_its_last_statement_and_stands_for_its_packet() {
     );
     assert_eq!(facts[1], ("", Access::Write, true));
     assert_eq!(facts[3..], [("INCR a", Access::Commit, false), ("", Access::Read, true)]);
+}
+
+#[test]
+fn without_autocommit_a_transaction_needs_no_begin() {
+    let queries =
+        pg(&["QSET AUTOCOMMIT = 0", "QDELETE FROM a", "QCOMMIT", "QDELETE FROM b", "QSELECT now()"]);
+    let accesses =
+        Vec::from_iter(Conversation::default().read(Request, &queries).iter().map(|one| one.call.access));
+    assert_eq!(accesses[1..], [Access::Write, Access::Commit, Access::Write, Access::Read]);
 }
 
 #[test]

@@ -90,7 +90,7 @@ pub struct CallRecord {
     pub access: Access,
     /// When the callee replied, or closed the connection.
     pub ended_s: Option<f64>,
-    /// `ok`, `empty`, an HTTP status, `error` with its code, `reply` in an unknown protocol, or `connection closed`.
+    /// `ok`, `empty`, `rolled back`, an HTTP status, `error` with its code, `reply` in an unknown protocol, or `connection closed`.
     pub outcome: Option<String>,
     /// The number of the fault that has hit it.
     pub fault: Option<usize>,

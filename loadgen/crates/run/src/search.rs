@@ -19,7 +19,8 @@ pub trait Search: Debug + Send + Sync {
     /// member is prepared.
     fn chooses_trials(&self) -> bool;
 
-    /// The faults of the next trial; `None` ends the run, whose directory is `run`. This may block.
+    /// The faults of the next trial; `None` ends the run, whose directory is `run`. Without faults, it is asked again
+    /// a little later. This may block.
     fn next_trial(&self, run: &Path, status: Status) -> Option<Vec<Fault>>;
 
     /// Whether the trials go on although this property is violated.

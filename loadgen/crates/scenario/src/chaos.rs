@@ -75,7 +75,9 @@ impl Cluster {
     /// Every type of fault that its scenario can name.
     #[doc(hidden)]
     pub fn fault_types(&self) -> Vec<FaultKind> {
-        [FaultKind::each(), self.own_faults()].concat()
+        let (mut built_in, own) = (FaultKind::each(), self.own_faults());
+        built_in.retain(|kind| own.iter().all(|own| own.name() != kind.name()));
+        [built_in, own].concat()
     }
 
     /// Gives a fault random settings that suit this cluster.

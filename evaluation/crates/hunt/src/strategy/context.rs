@@ -51,7 +51,10 @@ impl Knowledge {
 
     /// Whether faults of this type are injected.
     pub(crate) fn uses(&self, kind: &FaultKind) -> bool {
-        self.kinds.iter().chain(&self.message_kinds).any(|own| own.name() == kind.name())
+        self.kinds
+            .iter()
+            .chain(&self.message_kinds)
+            .any(|own| (own.name(), own.capability()) == (kind.name(), kind.capability()))
     }
 
     /// From the loss of a leader until there is another. It is below the median, because a busy machine only adds time.

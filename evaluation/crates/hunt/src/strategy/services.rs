@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    time::Duration,
 };
 
 use loadgen_scenario::{
@@ -24,11 +25,13 @@ const COMMON: [Row; 10] = [
     ("partition", 2.0, 2.0..6.0),
     ("link", 1.9, 1.5..3.0),
     ("throttle", 1.9, 1.0..2.0),
-    ("drop_connections", 1.8, 1.0..2.0),
+    ("drop_connections", 3.6, 1.0..2.0),
     ("restart", 1.5, 1.0..2.0),
     // It goes unnoticed until a file needs another block.
     ("disk_full", 1.0, 4.0..6.0),
 ];
+/// About how long one of these trials takes.
+const TRIAL: Duration = Duration::from_secs(7);
 const RARE: Row = ("", 1.0, 1.5..3.0);
 
 #[derive(Default)]
@@ -64,6 +67,16 @@ impl Services {
         pairs
     }
 
+    /// Whether faults at calls have left just enough time to try half of all types, as a pass requires.
+    fn lacks_types(&self, known: &Knowledge, left: Duration) -> bool {
+        let is_tried = |kind: &&FaultKind| self.tried.contains(kind.name());
+        let tried = 2 * known.kinds.iter().filter(is_tried).count()
+            + known.message_kinds.iter().filter(is_tried).count();
+        // One more, in case a fault has no effect.
+        let missing = (known.kinds.len() + 2).min(2 * known.kinds.len()).saturating_sub(tried).div_ceil(2);
+        !known.calls.0.is_empty() && missing > 0 && left < TRIAL * (missing as u32 + 1)
+    }
+
     fn draw(&self, context: &mut Context, kind: &FaultKind, member: &Member) -> Vec<Fault> {
         let mut faults = vec![context.fault(kind, member, row(kind).2)];
         // Restarts close connections too, so the silent drop comes first.
@@ -83,16 +96,17 @@ impl Services {
 
 impl Strategy for Services {
     fn propose(&mut self, context: &mut Context) -> Option<Proposal> {
-        let (known, is_store) = (context.known, context.known.is_store());
+        let known = context.known;
+        // The episodes of a data store favour the common types anyway.
+        let wants_variety = known.is_store() || self.lacks_types(known, context.left);
         let names =
             Vec::from_iter(known.kinds.iter().filter(|kind| !kind.destroys_data()).map(|kind| kind.name()));
         let mut pairs = known.pairs(&names);
         pairs.retain(|pair| is_own(known, pair));
         pairs.sort_by_cached_key(|(kind, member)| {
             let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / row(kind).1;
-            // The episodes of a data store favour the common types anyway.
             let is_covered =
-                is_store && (self.tried.contains(kind.name()) || self.count(Some(kind), None) > 0);
+                wants_variety && (self.tried.contains(kind.name()) || self.count(Some(kind), None) > 0);
             (
                 self.count(None, Some(member)) > 0,
                 is_covered,
@@ -113,7 +127,7 @@ impl Strategy for Services {
         }
     }
 
-    fn is_urgent(&self, known: &Knowledge) -> bool {
-        !self.untouched(known).is_empty()
+    fn is_urgent(&self, known: &Knowledge, left: Duration) -> bool {
+        !self.untouched(known).is_empty() || self.lacks_types(known, left)
     }
 }

@@ -67,7 +67,7 @@ pub(crate) fn render(
         ),
         ("Steps", list("1.", steps(run, assessment, finding, &setup))),
         ("Logs", quoted_logs),
-        (crate::absences::TITLE, setup.redact(&markdown::absences(run))),
+        (crate::absences::TITLE, markdown::absences(run)),
         (
             "To repeat",
             format!(

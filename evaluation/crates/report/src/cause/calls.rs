@@ -3,8 +3,8 @@
 use evaluation_analysis::failover::Failover;
 use evaluation_run::RunDirectory;
 use loadgen_calls::{Access, Phase, control::Action};
-use loadgen_record::calls::CallRecord;
-use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability};
+use loadgen_record::{EventKind, calls::CallRecord};
+use loadgen_scenario::fault::{BreakCall, CLIENTS, Capability, ProcessState};
 
 use super::{
     diagram::{Shape, Step},
@@ -39,13 +39,22 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
     let on_member = Step { from: target.clone(), to: target.clone(), text: on_member, shape: Shape::Fault };
     if let Some((call, point)) = hit.map(|place| &calls[place]).zip(fault.kind.crash_point().call()) {
         let is_reply = point.phase == Phase::Reply;
-        steps.push(between(call, call.name.clone(), if is_reply { Shape::Call } else { Shape::Broken }));
-        if is_reply {
-            let nested = calls[place..].iter().filter(|inner| inner.is_within(call));
-            steps.extend(rows(&Vec::from_iter(nested.take(RESUMED))));
-            let Step { from, to, text, shape } =
-                between(call, call.outcome.clone().unwrap_or_default(), Shape::Broken);
-            steps.push(Step { from: to, to: from, text, shape });
+        let arrives = matches!(fault.kind.process_state(), ProcessState::Stopped | ProcessState::Paused);
+        match (arrives, is_reply) {
+            (true, _) => steps.push(between(call, label(call), Shape::Call)),
+            (false, false) => steps.push(between(call, call.name.clone(), Shape::Broken)),
+            (false, true) => {
+                steps.push(between(call, call.name.clone(), Shape::Call));
+                let nested = calls[place..].iter().filter(|inner| inner.is_within(call));
+                steps.extend(rows(&Vec::from_iter(nested.take(RESUMED))));
+                let text = call.outcome.clone().unwrap_or_default();
+                steps.push(Step {
+                    from: call.callee.clone(),
+                    to: call.caller.clone(),
+                    text,
+                    shape: Shape::Broken,
+                });
+            }
         }
         let note = |what| {
             between(call, format!("this {} {what}", if is_reply { "reply" } else { "call" }), Shape::Fault)
@@ -58,9 +67,10 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
 
     let later = calls[place..].iter().skip(hit.iter().count()).filter(concerns);
     let is_held = matches!(fault.kind.downcast(), Some(BreakCall { action: Action::Hold, .. }));
-    let held = hit.map(|place| &calls[place]).zip(injected.healed_s).filter(|_| is_held);
-    let until_s = held
-        .map_or(f64::INFINITY, |_| injected.injected_s + fault.heal.unwrap_or_default().as_secs_f64() * 0.9);
+    let heal =
+        run.events.iter().find(|event| event.event == EventKind::Heal && event.fault == Some(injected.index));
+    let held = hit.map(|place| &calls[place]).zip(heal).filter(|_| is_held);
+    let until_s = held.map_or(f64::INFINITY, |(_, heal)| heal.invoked_s);
     let (during, after): (Vec<_>, Vec<_>) = later.partition(|call| call.at_s < until_s);
     steps.extend(during.first().and_then(|first| pause(injected.asked_s, first)));
     steps.extend(rows(&during).into_iter().take(AFTER));
@@ -90,10 +100,22 @@ pub(super) fn usual_sequel(run: &RunDirectory, injected: &Failover) -> Option<St
         pair[0].name == previous.name && pair[1].name == hit.name && pair[1].fault.is_none()
     };
     let earlier = own[..own.len() - 1].windows(2).rposition(is_same).filter(|_| last.name == hit.name)?;
-    let next = own[earlier + 2..].iter().take_while(|call| call.caller == hit.caller).take(RESUMED + 1);
-    let names = Vec::from_iter(next.map(|call| &*call.name)).join("`, `");
-    (!names.is_empty())
-        .then(|| format!("Without a fault, `{}` went on after `{}` with `{names}`.", hit.caller, hit.name))
+    let next = Vec::from_iter(
+        own[earlier + 2..].iter().take_while(|call| call.caller == hit.caller).take(RESUMED + 1),
+    );
+    let (from_s, to_s) = (own[earlier].at_s, next.last()?.at_s);
+    // With several things in progress, the order of calls says nothing.
+    let then = Vec::from_iter(calls.iter().filter(|call| call.at_s <= to_s && call.ended_s > Some(from_s)));
+    let made = Vec::from_iter(then.iter().filter(|call| call.caller == hit.caller));
+    let is_sequential = then.iter().filter(|call| call.callee == hit.caller).count() <= 1
+        && made.windows(2).all(|pair| pair[0].port == pair[1].port || pair[0].ended_s < Some(pair[1].at_s));
+    let is_calm = !run
+        .events
+        .iter()
+        .any(|event| event.fault.is_some() && (from_s - PAUSE_S..to_s).contains(&event.completed_s));
+    let names = Vec::from_iter(next.iter().map(|call| &*call.name)).join("`, `");
+    (is_sequential && is_calm)
+        .then(|| format!("The time before, `{}` went on after `{}` with `{names}`.", hit.caller, hit.name))
 }
 
 /// A row for each call, or for several equal ones.

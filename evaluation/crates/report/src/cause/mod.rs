@@ -72,7 +72,7 @@ impl Cause {
             remarks.extend(silence::remarks(run, &logs, fault_s));
         }
         Some(Self {
-            title: sentence(sentence::title(run, finding, &faults)),
+            title: sentence(sentence::title(run, finding, &faults, &setup)),
             diagram: steps.map(Diagram),
             remarks: remarks.into_iter().map(sentence).collect(),
             logs: quote(&logs, &setup),
@@ -93,13 +93,18 @@ fn suspects<'a>(run: &RunDirectory, assessment: &'a Assessment, finding: &Findin
     faults
 }
 
-/// The IDs and numbers that the user's rule has objected to.
+/// The IDs and numbers that the user's rule has objected to. The output of a check is between backticks.
 fn values(finding: &Finding) -> Vec<&str> {
-    let example = finding
-        .evidence
-        .first()
-        .filter(|_| matches!(finding.rule, Rule::Property(source, _) if source != Source::Log));
-    example.into_iter().flat_map(|text| unusual::words(text)).take(MAX_VALUES).collect()
+    let (Rule::Property(source, _), Some(example)) = (&finding.rule, finding.evidence.first()) else {
+        return Vec::new();
+    };
+    let output = example.rsplit('`').nth(1).filter(|_| *source == Source::Check);
+    let words = output.unwrap_or(example).split(|c: char| !c.is_alphanumeric() && !"-_@".contains(c));
+    let is_single = words.clone().count() == 1;
+    let is_value = |word: &&str| {
+        *source != Source::Log && word.len() > 1 && (is_single || word.contains(char::is_numeric))
+    };
+    words.filter(is_value).take(MAX_VALUES).collect()
 }
 
 /// In order of time. Each service gets its share, so that a talkative one does not crowd out the others.
@@ -111,7 +116,7 @@ fn quote(logs: &[Unusual], setup: &Setup) -> Vec<String> {
     lines.sort_by_key(|(place, ..)| *place);
     lines.truncate(MAX_QUOTED.0);
     lines.sort_by(|(.., (a, _)), (.., (b, _))| a.at_s.total_cmp(&b.at_s));
-    let width = lines.iter().map(|(_, service, _)| service.len()).max().unwrap_or(0);
+    let width = lines.iter().map(|(_, service, _)| service.len()).max().unwrap_or(0).min(MAX_QUOTED.1);
     let shown = lines.into_iter().map(|(_, service, (line, count))| {
         let times = if *count > 1 { format!(" ({count} times)") } else { String::new() };
         format!(

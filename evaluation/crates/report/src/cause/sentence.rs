@@ -9,10 +9,10 @@ use loadgen_calls::{Access, Phase, control::Action};
 use loadgen_record::{calls::CallRecord, properties::Source};
 use loadgen_scenario::{
     Fault,
-    fault::{BreakCall, CallName, CallPoint, Duplicate},
+    fault::{BreakCall, CallName, CallPoint, Duplicate, ProcessState},
 };
 
-use crate::words::time;
+use crate::{setup::Setup, words::time};
 
 /// How much of a counter-example it quotes, characters.
 const MAX_QUOTED: usize = 120;
@@ -36,10 +36,10 @@ impl Sentence {
 }
 
 /// `faults` are those that may have caused the finding.
-pub(super) fn title(run: &RunDirectory, finding: &Finding, faults: &[&Failover]) -> String {
+pub(super) fn title(run: &RunDirectory, finding: &Finding, faults: &[&Failover], setup: &Setup) -> String {
     let result = match (&finding.rule, &finding.variant, finding.evidence.first()) {
         (Rule::Property(Source::Check, _), Some(name), Some(example)) => {
-            format!("check `{}` failed: {}", name.name(), short_line(example, MAX_QUOTED))
+            format!("check `{}` failed: {}", name.name(), short_line(&setup.redact(example), MAX_QUOTED))
         }
         _ => finding.title().to_owned(),
     };
@@ -72,6 +72,10 @@ fn action(run: &RunDirectory, fault: &Fault, injected: &Failover) -> String {
     match (on_message(fault), phase) {
         (Some(what), Phase::Request) => format!("`{name}` from `{caller}` to `{callee}` {what}"),
         (Some(what), Phase::Reply) => format!("The reply of `{callee}` to `{name}` from `{caller}` {what}"),
+        // The message is only delayed.
+        (None, _) if fault.kind.process_state() != ProcessState::Killed => {
+            format!("{on_member} while `{name}` from `{caller}` to `{callee}` was under way")
+        }
         (None, Phase::Request) => {
             match place.and_then(|place| previous(calls, place)).filter(|_| is_caller) {
                 Some(previous) => format!("{on_member} after `{previous}` and before `{name}`"),
@@ -79,7 +83,7 @@ fn action(run: &RunDirectory, fault: &Fault, injected: &Failover) -> String {
             }
         }
         (None, Phase::Reply) => {
-            format!("{on_member} after `{callee}` had executed `{name}` and before `{caller}` got the reply")
+            format!("{on_member} after `{callee}` had answered `{name}` and before `{caller}` got the reply")
         }
     }
 }

@@ -12,65 +12,65 @@ const MIN_SILENCE: (f64, f64) = (6.0, 1.0);
 /// How many calls of a service are named.
 const MAX_NAMED: usize = 4;
 
+/// How often something has happened, and when it last did, s.
+#[derive(Clone, Copy, Default)]
+struct Activity(u64, f64);
+
+impl Activity {
+    fn add(&mut self, kind: &CallCount) {
+        *self = Self(self.0 + kind.count.saturating_sub(kind.during_faults), self.1.max(kind.last_s));
+    }
+
+    fn has_stopped(self, fault_s: f64, until_s: f64) -> bool {
+        let (silent_s, per_second) = (until_s - self.1, self.0 as f64 / self.1.max(fault_s));
+        self.0 > 1 && silent_s >= MIN_SILENCE.1 && silent_s * per_second >= MIN_SILENCE.0
+    }
+}
+
 /// A sentence for each such service, after a fault at `fault_s`.
 pub(super) fn remarks(run: &RunDirectory, logs: &[Unusual], fault_s: f64) -> Vec<String> {
-    // Without load, silence is normal.
+    // The load pauses while a check waits. Silence is normal then, unless a service has work of its own.
     let loaded_s = run.rows().last().map_or(run.end_s(), |last| last.due_s());
-    let has_stopped = |count: u64, last_s: f64| {
-        let (silent_s, per_second) = (loaded_s - last_s, count as f64 / last_s.max(fault_s));
-        count > 2 && silent_s >= MIN_SILENCE.1 && silent_s * per_second >= MIN_SILENCE.0
-    };
-    let mut callers = BTreeMap::<&str, Vec<&CallCount>>::new();
-    for kind in run.calls.counts.iter().filter(|kind| kind.caller != CLIENTS) {
-        callers.entry(&kind.caller).or_default().push(kind);
+    let (mut made, mut received) =
+        (BTreeMap::<&str, Vec<&CallCount>>::new(), BTreeMap::<&str, Activity>::new());
+    for kind in &run.calls.counts {
+        made.entry(&kind.caller).or_default().push(kind);
+        received.entry(&kind.callee).or_default().add(kind);
     }
-    let by_calls = callers.iter().filter_map(|(caller, kinds)| {
-        let last = kinds.iter().max_by(|a, b| a.last_s.total_cmp(&b.last_s))?;
-        let called_s = run
-            .calls
-            .counts
-            .iter()
-            .filter(|kind| kind.callee == *caller)
-            .map(|kind| kind.last_s)
-            .reduce(f64::max);
-        // Nobody has asked it for anything.
-        if called_s.is_some_and(|called_s| loaded_s - called_s >= MIN_SILENCE.1) {
-            return None;
+    let by_calls = made.iter().filter(|(caller, _)| **caller != CLIENTS).filter_map(|(caller, kinds)| {
+        let asked_s = received.get(caller).map(|calls| calls.1);
+        let (mut all, mut by_name) = (Activity::default(), BTreeMap::<&str, Activity>::new());
+        for kind in kinds {
+            all.add(kind);
+            if kind.access > Access::Session {
+                by_name.entry(&kind.name).or_default().add(kind);
+            }
         }
-        if has_stopped(kinds.iter().map(|kind| kind.count).sum(), last.last_s) {
-            let CallCount { callee, name, last_s, .. } = last;
+        let is_idle_under_load = all.1 + MIN_SILENCE.1 / 2.0 < loaded_s;
+        if all
+            .has_stopped(fault_s, asked_s.unwrap_or(if is_idle_under_load { run.end_s() } else { loaded_s }))
+        {
+            let CallCount { callee, name, last_s, .. } = kinds.iter().find(|kind| kind.last_s == all.1)?;
             return Some(format!(
                 "`{caller}` has gone silent. Its last call was `{name}` to `{callee}`, at {last_s:.1} s."
             ));
         }
-        let stopped = kinds.iter().filter(|kind| {
-            let last_s = kinds
-                .iter()
-                .filter(|other| other.name == kind.name)
-                .map(|other| other.last_s)
-                .fold(0.0, f64::max);
-            kind.access > Access::Session
-                && has_stopped(kind.count.saturating_sub(kind.during_faults), last_s)
-        });
-        let mut names = Vec::from_iter(stopped.map(|kind| &*kind.name).take(MAX_NAMED));
-        names.dedup();
-        (!names.is_empty()).then(|| format!("`{caller}` no longer calls `{}`.", names.join("`, `")))
+        by_name.retain(|_, calls| calls.has_stopped(fault_s, asked_s.unwrap_or(loaded_s).min(loaded_s)));
+        let names = Vec::from_iter(by_name.into_keys().take(MAX_NAMED)).join("`, `");
+        (!names.is_empty()).then(|| format!("`{caller}` no longer calls `{names}`."))
     });
-    let is_observed = |service: &String| {
-        run.calls.counts.iter().any(|kind| [&kind.caller, &kind.callee].contains(&service))
-    };
-    let by_logs = logs.iter().filter(|log| !is_observed(&log.service)).filter_map(
-        |Unusual { service, earlier, last, .. }| match (*last)? {
-            (at_s, _) if has_stopped(*earlier, at_s) => {
-                Some(format!("`{service}` has gone silent: its log ends at {at_s:.1} s."))
-            }
-            (at_s, severity)
-                if at_s >= fault_s && severity > Severity::Routine && loaded_s - at_s >= MIN_SILENCE.1 =>
-            {
-                Some(format!("The log of `{service}` has been silent since its error at {at_s:.1} s."))
-            }
-            _ => None,
-        },
-    );
+    let unobserved =
+        logs.iter().filter(|log| !made.contains_key(&*log.service) && !received.contains_key(&*log.service));
+    let by_logs = unobserved.filter_map(|Unusual { service, earlier, last, .. }| match (*last)? {
+        (at_s, _) if Activity(*earlier, at_s).has_stopped(fault_s, loaded_s) => {
+            Some(format!("`{service}` has gone silent: its log ends at {at_s:.1} s."))
+        }
+        (at_s, severity)
+            if at_s >= fault_s && severity > Severity::Routine && loaded_s - at_s >= MIN_SILENCE.1 =>
+        {
+            Some(format!("The log of `{service}` has been silent since its error at {at_s:.1} s."))
+        }
+        _ => None,
+    });
     by_calls.chain(by_logs).collect()
 }

@@ -21,6 +21,8 @@ pub(crate) enum Kind {
     Begin,
     Commit,
     Rollback,
+    /// While that is off, MySQL begins transactions by itself.
+    Autocommit(bool),
 }
 
 #[derive(Debug, Clone)]

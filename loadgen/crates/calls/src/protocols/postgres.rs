@@ -62,7 +62,7 @@ impl Postgres {
     }
 
     fn complete(&mut self, outcome: Outcome, found: &mut Vec<Outcome>) {
-        // The server ignores a `Sync` during `COPY`.
+        // Clients differ in when they send the `Sync` that the server ignores during `COPY`.
         while self.open.pop_front_if(|open| *open == Open::Sync).is_some() {}
         if let Some(Open::Query(so_far)) = self.open.front_mut() {
             *so_far = outcome;
@@ -114,6 +114,9 @@ impl Parser for Postgres {
         let (kind, body, length) = frame(bytes)?;
         match kind {
             b'C' if body.ends_with(b" 0\0") => self.complete(Outcome::Empty, found),
+            b'C' if body == b"ROLLBACK\0" => self.complete(Outcome::RolledBack, found),
+            // `COPY` begins.
+            b'G' if self.open.get(1) == Some(&Open::Sync) => _ = self.open.remove(1),
             b'C' | b'I' | b's' => self.complete(Outcome::Ok, found),
             // A fatal error has no `ReadyForQuery`.
             b'E' if let Some(open) = self.open.pop_front_if(|open| *open != Open::Sync) => {

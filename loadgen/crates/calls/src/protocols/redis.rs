@@ -103,7 +103,11 @@ fn command(words: &[String]) -> Result<Request, Stop> {
     let (kind, place, _) = known.unwrap_or((Kind::Write, None, ""));
     // A script states the number of its keys before them.
     let key = place.and_then(|place| words.get(place).filter(|_| words[place - 1] != "0"));
-    Ok(Request::new(format!("{verb} {}", key.map(|key| name::key(key)).unwrap_or_default()), kind))
+    // Job queues do all their work in scripts, whose hashes tell them apart.
+    let hash =
+        words.get(1).filter(|hash| verb == "EVALSHA" && hash.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let script = hash.map(|hash| format!("-{hash:.4}")).unwrap_or_default();
+    Ok(Request::new(format!("{verb}{script} {}", key.map(|key| name::key(key)).unwrap_or_default()), kind))
 }
 
 /// The type of a value, the rest of its first line, and the length of that line.

@@ -19,6 +19,7 @@ use loadgen_cluster::{
 };
 use loadgen_drivers::{fabric::Fabric, isolated, routes::PROBE_TIMEOUT};
 use loadgen_sandbox::network::{Conditions, Counters, Host, Link, agent::Request, is_privileged};
+use serde::de::IgnoredAny;
 use tokio::{
     sync::{Mutex, RwLock},
     task::spawn_blocking,
@@ -275,6 +276,14 @@ impl Kernel {
         let links = Vec::from_iter(self.links_of(id).map(|link| self.link(link)));
         let counted: Vec<Counters> = agent.call(Request::Counters(links.clone())).await?;
         state.unread.get_mut().append(&mut agent.call(Request::Calls(Command::Poll)).await?);
+        // Their callers have not been told that the container has exited.
+        let stalled: Vec<_> = agent.call(Request::Stalled).await?;
+        if !stalled.is_empty() {
+            for (_, caller) in state.agents.values() {
+                let reset = Request::DropConnections(self.hosts[&id], isolated::cut(true), stalled.clone());
+                caller.call::<IgnoredAny>(reset).await?;
+            }
+        }
         for (link, counters) in links.into_iter().zip(counted) {
             *state.retired.entry(link).or_default() += counters;
         }

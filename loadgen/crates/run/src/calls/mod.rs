@@ -92,10 +92,10 @@ impl Calls {
         let (done, is_done) = tokio::sync::watch::channel(false);
         let fetching = async {
             while !*is_done.borrow() {
-                sleep(POLL_INTERVAL).await;
                 self.execute(Command::Poll).await?;
+                sleep(POLL_INTERVAL).await;
             }
-            Ok(())
+            self.execute(Command::Poll).await
         };
         let working = async {
             let output = work.await;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// If more different parts than this follow the same start, they are values.
-const MAX_SIBLINGS: usize = 12;
+const MAX_SIBLINGS: usize = 16;
 /// The most starts that are remembered.
 const MAX_STARTS: usize = 10_000;
 const SEPARATORS: [char; 3] = [' ', '/', ':'];

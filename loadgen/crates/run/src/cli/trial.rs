@@ -188,12 +188,15 @@ async fn perform(
         }
         Ok(())
     };
-    let mut performed = performed.await;
-    if let Some(calls) = Calls::new(&cluster, &options.scenario, started) {
-        let ((), observed) = calls.during(sleep(BACKGROUND)).await;
-        let printed = console::print(&redaction.text(&super::calls::list(&calls.records())));
-        performed = performed.and(observed.map_err(Into::into)).and(printed.map_err(Into::into));
-    }
+    let performed = match Calls::new(&cluster, &options.scenario, started) {
+        Some(calls) => {
+            let (performed, observed) = calls.during(performed).await;
+            observed.and(calls.during(sleep(BACKGROUND)).await.1)?;
+            console::print(&redaction.text(&super::calls::list(&calls.records())))?;
+            performed
+        }
+        None => performed.await,
+    };
     if performed.is_ok() {
         system.rules.try_each().await;
     }

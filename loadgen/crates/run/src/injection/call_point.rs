@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loadgen_calls::control::{Action, Breakpoint, Command};
+use loadgen_calls::{
+    Phase,
+    control::{Action, Breakpoint, CallId, Command},
+};
 use loadgen_cluster::{
     Cluster, DriverError,
     evidence::{Observation, finding},
@@ -25,28 +28,29 @@ pub(super) struct AtCall {
     pub(super) fault: usize,
     pub(super) kind: FaultKind,
     pub(super) point: CallPoint,
+    pub(super) targets: Vec<NodeId>,
 }
 
 impl AtCall {
     /// Waits until a message is held. `false` if the time or the load is over first.
-    pub(super) async fn reach(
-        &self,
-        targets: &[NodeId],
-        is_loading: impl Fn() -> bool,
-    ) -> Result<bool, DriverError> {
-        let Self { calls, fault, kind, point } = self;
+    pub(super) async fn reach(&self, is_loading: impl Fn() -> bool) -> Result<bool, DriverError> {
+        let Self { calls, fault, kind, point, targets } = self;
+        let mut ends = [&point.call.caller, &point.call.callee].map(|name| calls.named(name));
         // Of replicas, only the calls of the targets count.
-        let members = |name| {
-            let (hit, spared): (Vec<_>, _) =
-                calls.named(name).into_iter().partition(|id| targets.contains(id));
-            if hit.is_empty() { spared } else { hit }
-        };
+        if let Some(end) = ends.iter_mut().find(|end| end.iter().any(|id| targets.contains(id))) {
+            end.retain(|id| targets.contains(id));
+        }
+        let [callers, callees] = ends;
         let (began, limit) = (Instant::now(), kind.crash_point().longest_wait());
         let breakpoint = Breakpoint {
-            callers: members(&point.call.caller),
-            callees: members(&point.call.callee),
+            callers,
+            callees,
             name: point.call.name.clone(),
-            previous: point.previous.clone(),
+            is_exact: calls
+                .counts()
+                .iter()
+                .any(|seen| !seen.merged && seen.point(point.phase).call == point.call),
+            previous: kind.crash_point().previous.clone(),
             phase: point.phase,
             skip: kind.crash_point().skip.unwrap_or(0),
             skips_empty_for: limit / 2,
@@ -76,7 +80,11 @@ impl AtCall {
 
     /// Combines the fault's effect on a node with that on the call.
     pub(super) fn around(self, on_node: Box<dyn Effect>, node: NodeId) -> Box<dyn Effect> {
-        Box::new(Breaking { at: self, on_node, node })
+        let Some((call, _)) = self.calls.hits(self.fault) else { return on_node };
+        // Another target must not release the message before this one is hit.
+        let ends = [call.callee, call.caller];
+        let involved = ends.into_iter().find(|end| self.targets.contains(end)).unwrap_or(self.targets[0]);
+        if node == involved { Box::new(Breaking { at: self, on_node, node, call }) } else { on_node }
     }
 
     async fn clear(&self) -> Result<(), DriverError> {
@@ -88,6 +96,7 @@ struct Breaking {
     at: AtCall,
     on_node: Box<dyn Effect>,
     node: NodeId,
+    call: CallId,
 }
 
 impl Effect for Breaking {
@@ -97,31 +106,38 @@ impl Effect for Breaking {
             if let Some(&BreakCall { action, count }) = kind.downcast() {
                 return Ok(calls.execute(Command::Apply(*fault, action, count)).await?);
             }
-            let release = async {
-                if kind.process_state() != ProcessState::Stopped {
-                    return Ok(());
+            // A graceful stop delivers what the member has sent. In a container, that would go with its network.
+            let is_own_reply = self.at.point.phase == Phase::Reply && self.call.callee == self.node;
+            match kind.process_state() {
+                ProcessState::Stopped if is_own_reply => self.at.clear().await?,
+                ProcessState::Stopped => {
+                    let release = async {
+                        sleep(SIGNAL_DELAY).await;
+                        self.at.clear().await
+                    };
+                    let (stopped, released) = tokio::join!(self.on_node.inject(cluster), release);
+                    return stopped.and(released.map_err(Into::into));
                 }
-                sleep(SIGNAL_DELAY).await;
-                self.at.clear().await
-            };
-            let (injected, released) = tokio::join!(self.on_node.inject(cluster), release);
-            injected.and(released.map_err(Into::into))
+                _ => {}
+            }
+            self.on_node.inject(cluster).await
         })
     }
 
     fn complete<'a>(&'a self, cluster: &'a dyn Cluster) -> FaultFuture<'a> {
-        let AtCall { calls, fault, kind, .. } = &self.at;
+        let (AtCall { calls, fault, kind, .. }, CallId { caller, callee, .. }) = (&self.at, self.call);
         Box::pin(async move {
-            let hit = calls.hits(*fault).filter(|_| kind.process_state() != ProcessState::Untouched);
-            let Some((call, _)) = hit else { return Ok(()) };
-            if kind.process_state() == ProcessState::Killed && [call.caller, call.callee].contains(&self.node)
-            {
-                calls.execute(Command::Apply(*fault, Action::Reset, 1)).await?;
+            match kind.process_state() {
+                ProcessState::Untouched => return Ok(()),
+                ProcessState::Killed if [caller, callee].contains(&self.node) => {
+                    calls.execute(Command::Apply(*fault, Action::Reset, 1)).await?;
+                }
+                _ => {}
             }
             self.at.clear().await?;
             // The callee's FIN was held too, and is gone with its network. The caller must not wait for it.
-            if kind.ends_process() && call.callee == self.node {
-                cluster.drop_connections((call.caller, call.callee), true).await?;
+            if kind.ends_process() && callee == self.node {
+                cluster.drop_connections((caller, callee), true).await?;
             }
             Ok(())
         })
@@ -139,11 +155,7 @@ impl Effect for Breaking {
     }
 
     fn take_observations(&self) -> Vec<Observation> {
-        let hits = self
-            .at
-            .calls
-            .hits(self.at.fault)
-            .filter(|(call, _)| [call.caller, call.callee].contains(&self.node));
+        let hits = self.at.calls.hits(self.at.fault);
         Vec::from_iter(hits.map(|(_, count)| Observation::new("hit_calls", count as f64)))
     }
 }

@@ -42,6 +42,8 @@ pub(super) struct Injection<'a> {
     pub(super) length: Option<Duration>,
     /// The member that has reached the crash point first.
     pub(super) held: Option<NodeId>,
+    /// The call that it has reached.
+    pub(super) at_call: Option<AtCall>,
     pub(super) log: Mutex<Injected>,
 }
 
@@ -77,8 +79,15 @@ impl Injection<'_> {
         join_all(claims.iter().map(Claim::before_injection)).await;
         let members = Vec::from_iter(claims.iter().map(|claim| claim.node));
         let is_loading = || *self.injector.load.borrow() == Progress::Running;
-        if let Some(at_call) = self.at_call() {
-            let reached = at_call.reach(&members, is_loading).await;
+        if let Some((point, calls)) = self.kind.crash_point().call().zip(self.injector.calls.clone()) {
+            let at_call = AtCall {
+                calls,
+                fault: self.number,
+                kind: self.kind.clone(),
+                point,
+                targets: members.clone(),
+            };
+            let reached = at_call.reach(is_loading).await;
             if !matches!(reached, Ok(true)) {
                 self.check(reached.map(drop).map_err(FaultError::from));
                 self.injector.recorder.add(
@@ -88,6 +97,7 @@ impl Injection<'_> {
                 );
                 return false;
             }
+            self.at_call = Some(at_call);
         } else {
             match crash_point::reach(&*self.cluster, self.kind.crash_point(), &members, is_loading).await {
                 Ok(held) => self.held = held,
@@ -98,18 +108,13 @@ impl Injection<'_> {
         true
     }
 
-    fn at_call(&self) -> Option<AtCall> {
-        let (point, calls) = (self.kind.crash_point().call()?, self.injector.calls.clone()?);
-        Some(AtCall { calls, fault: self.number, kind: self.kind.clone(), point })
-    }
-
     fn site(&self, node: NodeId, links: Vec<DirectedLink>) -> Site {
         Site { fault: self.number, node, offset: self.choice.offset, cluster: self.cluster.clone(), links }
     }
 
     fn effect(&self, node: NodeId) -> Box<dyn Effect> {
         let on_node = self.kind.effect_in(&self.choice.topology, node);
-        match (self.at_call(), self.kind.downcast().zip(self.injector.generators.as_ref())) {
+        match (self.at_call.clone(), self.kind.downcast().zip(self.injector.generators.as_ref())) {
             (Some(at_call), _) => at_call.around(on_node, node),
             (_, Some((duplicate, generators))) => generators.effect(duplicate),
             _ => on_node,

@@ -250,6 +250,7 @@ impl Injector {
             asked,
             length,
             held: None,
+            at_call: None,
             log: Default::default(),
         }
         .run(claims)

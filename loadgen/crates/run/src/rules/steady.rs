@@ -69,9 +69,13 @@ impl Rules {
         // Without a pause, only the end of the run can tell whether a check holds eventually.
         let round = self.round();
         let limit = limit + 2 * round.unwrap_or_default();
-        let due = self.checks.iter().filter(|check| round.is_some() || check.key().2 == Modality::Always);
-        let waits = due.map(|check| self.until_holds(check, limit, &pause_load, stop));
-        join_all(waits).await.into_iter().collect()
+        // Invariants come last, so that they see the work that this trial has delayed.
+        for modality in round.map(|_| Modality::Eventually).into_iter().chain([Modality::Always]) {
+            let due = self.checks.iter().filter(|check| check.key().2 == modality);
+            let waits = due.map(|check| self.until_holds(check, limit, &pause_load, stop));
+            join_all(waits).await.into_iter().collect::<Result<(), _>>()?;
+        }
+        Ok(())
     }
 
     /// The longest time that a test command has taken to succeed, s.

@@ -37,6 +37,8 @@ const RECOVERY: Duration = Duration::from_secs(60);
 const BASELINE: Duration = Duration::from_secs(4);
 /// A shorter absence of a member may well go unnoticed.
 const NOTICEABLE: Duration = Duration::from_secs(1);
+/// How long the load goes on before a search that has no trial yet is asked again.
+const ASK_AGAIN: Duration = Duration::from_secs(2);
 /// Logs are searched for at most one part in this many of the time.
 const SCAN_PARTS: u32 = 20;
 
@@ -155,7 +157,8 @@ impl Trials<'_> {
             let due = match next.as_deref() {
                 Some([first, ..]) => (self.start + first.at)
                     .max(since + first.trigger.map_or(Duration::ZERO, |trigger| trigger.wait)),
-                _ => self.start + scenario.load.length(),
+                Some([]) => since + ASK_AGAIN,
+                None => self.start + scenario.load.length(),
             };
             let mut stopped = stop.clone();
             if timeout_at(due, stopped.wait_for(|stop| *stop)).await.is_ok() {
@@ -179,7 +182,9 @@ impl Trials<'_> {
                 self.steady.drain(&endpoints, self.recovery(), stop).await;
                 return Ok(());
             };
-            self.trial(faults, course, &mut endpoints, stop).await?;
+            if !faults.is_empty() {
+                self.trial(faults, course, &mut endpoints, stop).await?;
+            }
         }
     }
 
@@ -296,7 +301,6 @@ impl Trials<'_> {
         let folder = self.folder.to_owned();
         let next = executor::spawn_blocking(move || search.next_trial(&folder, status)).await;
         next.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
-            .filter(|faults| !faults.is_empty())
     }
 
     /// Looks for violations. `spent` is the time that searching the logs has taken so far.

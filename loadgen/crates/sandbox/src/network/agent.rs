@@ -72,6 +72,8 @@ pub enum Request {
     Probe(SocketAddr, Duration),
     /// Asks for the events of calls, after this command.
     Calls(Command),
+    /// Asks for the local and remote addresses of the connections on which a call is held or lost.
+    Stalled,
 }
 
 /// The main function of an agent.
@@ -91,6 +93,7 @@ fn serve() -> io::Result<()> {
         let (number, request) = serde_json::from_str(&line?)?;
         match request {
             Request::Set(peers, links) => answer(number, set(&forwarder, &setup, peers, links))?,
+            Request::Stalled => answer(number, io::Result::Ok(forwarder.stalled()))?,
             Request::Calls(command) => answer(number, forwarder.execute(command))?,
             Request::DropConnections(peer, cut, counted) => {
                 answer(number, drop_connections(&forwarder, (setup.host, peer), cut, &counted))?;

@@ -127,6 +127,11 @@ impl<W: Wire> Forwarder<W> {
         state.watch()
     }
 
+    /// See [`Observer::stalled`].
+    pub(super) fn stalled(&self) -> Vec<Flow> {
+        self.state.lock().observer.as_ref().map(Observer::stalled).unwrap_or_default()
+    }
+
     /// Passes a command to the observer.
     pub(super) fn execute(&self, command: Command) -> io::Result<Vec<Event>> {
         let mut state = self.state.lock();

@@ -142,6 +142,11 @@ impl Capability {
         self.gaps(nodes).find(|gap| gap.drivers == Driver::ALL).map(|gap| gap.reason)
     }
 
+    /// Whether it acts on single calls or requests, and not on a member.
+    pub fn is_of_messages(self) -> bool {
+        matches!(self, Self::Calls | Self::Requests)
+    }
+
     /// The nodes for which tables list its drivers.
     pub(crate) fn typical_nodes(self) -> NodeKind {
         if self.missing_for(Veil).is_some() { Image } else { Veil }

@@ -22,7 +22,7 @@ pub struct CrashPoint {
     pub before_call: Option<CallName>,
     /// The call whose reply it precedes.
     pub before_reply: Option<CallName>,
-    /// See [`CallPoint::previous`].
+    /// See [`CallPoint::previous`]. If it is empty, no read or write may precede the call.
     pub previous: Option<String>,
     /// How many such calls pass first; or how many file operations, beginning with that one.
     pub skip: Option<u32>,
@@ -43,7 +43,7 @@ impl CrashPoint {
     pub fn call(&self) -> Option<CallPoint> {
         let phase = if self.before_call.is_some() { Phase::Request } else { Phase::Reply };
         let call = self.before_call.as_ref().or(self.before_reply.as_ref())?.clone();
-        Some(CallPoint { call, previous: self.previous.clone(), phase })
+        Some(CallPoint { call, previous: self.previous.clone().filter(|name| !name.is_empty()), phase })
     }
 
     /// After this time, a fault at a file operation is injected anyway, and one at a call is left out.
@@ -77,7 +77,7 @@ impl CrashPoint {
                 "previous",
                 &mut self.previous,
                 string("the name of a call, such as \"UPDATE items\"").optional(),
-                "the call must follow this read or write in its transaction",
+                "the call must follow this read or write in its transaction; `\"\"` for none",
             ),
         ];
         let shared = [

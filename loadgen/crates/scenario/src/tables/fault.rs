@@ -36,7 +36,7 @@ table! {
         wait: Duration = duration().or("0s") => fault.trigger.map(|trigger| trigger.wait);
         /// the [fault type](faults.md), which says what settings it takes
         r#do = kind::name().by_default(REQUIRED) => fault.kind.name();
-        /// see [Targets](scenarios.md#targets)
+        /// see [Targets](scenarios.md#targets); a fault at a call hits the callee by default
         target = text().by_default("\"leader\"")
             => fault.kind.own_targets(nodes).is_none().then(|| fault.target.to_string());
         /// how long after its scheduled time, or its wait, it is healed; at most 1 min after the last stage. Not with

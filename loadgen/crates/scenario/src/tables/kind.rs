@@ -14,7 +14,7 @@ pub(super) fn name() -> Format {
 
 /// The fault that `item` names, in `[[fault]]` or `[chaos]`.
 pub(crate) fn named(item: &Item, cluster: &Cluster) -> Result<FaultKind, Invalid> {
-    let kinds = [FaultKind::each(), cluster.own_faults()].concat();
+    let kinds = cluster.fault_types();
     let named: Vec<_> = kinds.iter().map(|kind| (kind.name(), kind)).collect();
     item.choice(&named).cloned()
 }

@@ -71,7 +71,7 @@ impl Armed {
             && wanted.phase == phase
             && wanted.callers.contains(&connection.id.caller)
             && wanted.callees.contains(&connection.id.callee)
-            && name::matches(&wanted.name, &call.name)
+            && (wanted.name == call.name || (!wanted.is_exact && name::matches(&wanted.name, &call.name)))
             && wanted.previous.as_ref().is_none_or(|previous| name::matches(previous, &call.previous));
         self.matched += u32::from(is_match);
         is_match && self.matched > wanted.skip
@@ -159,6 +159,13 @@ impl Observer {
             }
         };
         (std::mem::take(&mut self.events), out)
+    }
+
+    /// The connections that a breakpoint is holding up, from their callee's end.
+    pub(super) fn stalled(&self) -> Vec<Flow> {
+        let is_stalled = |fault: &Fault| matches!(fault.action, Action::Hold | Action::Lose);
+        let stalled = self.connections.iter().filter(|(_, one)| one.fault.as_ref().is_some_and(is_stalled));
+        stalled.map(|((caller, callee), _)| (*callee, *caller)).collect()
     }
 
     fn change(&mut self, breakpoint: usize, action: Option<Action>) -> Vec<Output> {

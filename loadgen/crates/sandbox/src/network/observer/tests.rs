@@ -16,6 +16,7 @@ impl Bench {
             callers: vec![1],
             callees: vec![2],
             name: "*".into(),
+            is_exact: false,
             previous: None,
             phase,
             skip,

@@ -1,4 +1,4 @@
-//! `duplicate`: clients send idempotent requests twice, as after a retry or a double click.
+//! `duplicate_request`: clients send idempotent requests twice, as after a retry or a double click.
 
 use veil_types::NodeId;
 
@@ -28,7 +28,7 @@ impl Duplicate {
 
 impl Definition for Duplicate {
     fn name(&self) -> &'static str {
-        "duplicate"
+        "duplicate_request"
     }
 
     fn about(&self) -> &'static str {

@@ -34,6 +34,7 @@ pub(super) struct Reply {
     pub(super) body: Vec<u8>,
     /// Where redirects have led, and the cookies that they have set.
     pub(super) redirected: Option<(String, Jar)>,
+    is_decompressed: bool,
     _lease: Lease,
 }
 
@@ -105,7 +106,7 @@ impl Memory {
             }
         }
         trace.end(|timing| &mut timing.receiving_ms);
-        Ok(Box::new(Reply { head, body, redirected: None, _lease: lease }))
+        Ok(Box::new(Reply { head, body, redirected: None, is_decompressed: false, _lease: lease }))
     }
 }
 
@@ -125,11 +126,15 @@ impl Reply {
 
     /// After an error, the body is empty.
     pub(super) fn decompress(&mut self) -> Result<(), String> {
+        if self.is_decompressed {
+            return Ok(());
+        }
         let encodings =
             self.head.headers.get_all(CONTENT_ENCODING).iter().filter_map(|value| value.to_str().ok());
         for encoding in encodings.flat_map(|value| value.split(',')).rev() {
             self.body = decompress(encoding.trim(), std::mem::take(&mut self.body))?;
         }
+        self.is_decompressed = true;
         Ok(())
     }
 }

@@ -81,7 +81,8 @@ impl Http {
                 || request.responses.iter().all(|rule| rule.violation.is_none()));
         trace.transcript = self.keeps_transcript.then(|| vec![self.request_line(&sent)]);
         let exchanged = if let Some(twice) = turn.twice {
-            timeout_at(deadline, Box::pin(self.exchange_twice(&sent, twice, reads_body, &mut trace))).await
+            timeout_at(deadline, Box::pin(self.exchange_twice(&sent, own, twice, reads_body, &mut trace)))
+                .await
         } else {
             // Pinned here, so that it is neither copied nor stored twice.
             let exchanging =
@@ -138,12 +139,14 @@ impl Http {
     /// Returns the response that says what became of the request. A service may refuse the other one as a duplicate.
     async fn exchange_twice(
         &self,
-        Sent { origin, message, client, .. }: &Sent<'_>,
+        sent @ Sent { origin, message, client, .. }: &Sent<'_>,
+        own: &Value,
         twice: Twice,
         reads_body: bool,
         trace: &mut Trace,
     ) -> Result<Box<Reply>, String> {
-        let [mut one, mut other] = [(); 2].map(|()| Trace::new(*client, None));
+        let [mut one, mut other] =
+            [(); 2].map(|()| Trace { may_repeat: trace.may_repeat, ..Trace::new(*client, None) });
         // Either copy may have arrived when the time is up.
         trace.is_sent = true;
         let first = self.transport.exchange(origin, message, reads_body, &mut one);
@@ -153,13 +156,20 @@ impl Http {
             Twice::InARow => (first.await, second.await),
         };
         (trace.timing, trace.at) = (one.timing, one.at.max(other.at));
-        Ok(std::cmp::min_by_key(first?, second?, |reply| match reply.head.status.as_u16() {
-            // That copy may yet take effect.
-            502 | 504 => 0,
-            ..400 => 1,
-            500.. => 2,
-            _ => 3,
-        }))
+        let rank = |reply: &mut Reply| {
+            let is_ok = (reply.decompress().is_ok() || !reads_body)
+                && self.judge(sent, own, reply).is_ok_and(|judged| judged.answer == Some(Answer::Ok));
+            match reply.head.status.as_u16() {
+                // That copy may yet take effect.
+                502 | 504 => 0,
+                201 if is_ok => 1,
+                _ if is_ok => 2,
+                500.. => 3,
+                _ => 4,
+            }
+        };
+        let (mut first, mut second) = (first?, second?);
+        Ok(if rank(&mut first) <= rank(&mut second) { first } else { second })
     }
 
     /// The inner error says why it cannot be sent, although the scenario may be right.
@@ -270,18 +280,7 @@ impl Http {
         if let Some(error) = reply.decompress().err().filter(|_| is_whole) {
             return Ok((Answered::error(self.after_error(true), error), Value::Null));
         }
-        let fields = response::placeholders(request, reply, || self.transport.jars.values(sent.client));
-        // It comes last, so that it does not hide a saved value.
-        let url = match &reply.redirected {
-            _ if !request.expressions().any(|one| one.uses("url")) => Value::Null,
-            Some((url, _)) => json!({ "url": url }),
-            None => json!({ "url": format!("{}{target}", sent.origin.url()) }),
-        };
-        let contexts = [&fields, own, sent.session.as_deref().unwrap_or(&Value::Null), &node.context, &url];
-        let mut random = sent.random;
-        let evaluate =
-            |expression: &Template| Ok(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?);
-        let Judgement { rule, answer, flaw, value, saved } = match judge(request, reply, evaluate) {
+        let Judgement { rule, answer, flaw, value, saved } = match self.judge(sent, own, reply) {
             Ok(judgement) => judgement,
             Err(error) => {
                 let secrets = self.secrets_of(sent, &[own]);
@@ -320,6 +319,24 @@ impl Http {
             .transcript
             .extend(self.keeps_transcript.then(|| format!("← {}", describe(reply, None, secrets()))));
         Ok((answered, saved))
+    }
+
+    /// Applies the request's rules to a response. Nothing is recorded.
+    fn judge(&self, sent: &Sent, own: &Value, reply: &Reply) -> Result<Judgement, Error> {
+        let (request, node, target) =
+            (&self.plans[sent.f].request, &self.nodes[sent.node], &sent.message.target);
+        let fields = response::placeholders(request, reply, || self.transport.jars.values(sent.client));
+        // It comes last, so that it does not hide a saved value.
+        let url = match &reply.redirected {
+            _ if !request.expressions().any(|one| one.uses("url")) => Value::Null,
+            Some((url, _)) => json!({ "url": url }),
+            None => json!({ "url": format!("{}{target}", sent.origin.url()) }),
+        };
+        let contexts = [&fields, own, sent.session.as_deref().unwrap_or(&Value::Null), &node.context, &url];
+        let mut random = sent.random;
+        let evaluate =
+            |expression: &Template| Ok(serde_json::from_str(&expression.render_in(&contexts, &mut random)?)?);
+        judge(request, reply, evaluate)
     }
 
     fn needs_results(&self, f: &str) -> bool {
