@@ -206,15 +206,21 @@ impl Reducer<'_> {
         }
         let (trial, suspects) = (failure.trial.clone(), calls::suspects(self.known, &failure.trial));
         let mut fails = self.fails(failure, trial.clone(), smallest, budget).await;
-        if suspects.is_empty() || (fails && trial.iter().all(is_aimed)) {
+        let is_precise = trial.iter().all(|fault| fault.kind.capability().is_of_messages());
+        if suspects.is_empty() || (fails && (is_precise || failure.finding.is_outage)) {
             return fails;
         }
-        // A timed fault may have met its call by chance.
-        fails = fails
-            && (budget.began.elapsed() >= budget.limit || self.fails(failure, trial, smallest, budget).await);
+        // A fault that hits a whole member may have met the decisive call by chance, even if it was aimed at another.
+        if fails && trial.iter().all(is_aimed) && budget.began.elapsed() < budget.limit {
+            fails = self.fails(failure, trial, smallest, budget).await;
+            if fails {
+                return true;
+            }
+        }
+        if self.fails(failure, suspects, smallest, budget).await {
+            fails = self.fails(failure, failure.trial.clone(), smallest, budget).await;
+        }
         fails
-            || (self.fails(failure, suspects, smallest, budget).await
-                && self.fails(failure, failure.trial.clone(), smallest, budget).await)
     }
 
     /// Takes over this schedule if it fails in the same way, with its run and the trial of the finding.

@@ -531,7 +531,7 @@ fn a_bug_report_is_short_and_about_the_chosen_finding() {
     let mut assessment = assess(&run);
     assessment.lead_with("diverged/converged");
     let repeat = finding::reproduction(&run, &assessment, true);
-    let text = bug_report::render(&run, &assessment, &[], &repeat).unwrap();
+    let text = bug_report::render(&run, &assessment, &[], &repeat, None).unwrap();
     assert!(text.lines().next().unwrap().contains(" of converged: ") && text.lines().count() < 90, "{text}");
     for part in [
         "**Expected:** ",

@@ -352,7 +352,7 @@ mod tests {
     }
 
     fn pages(run: &RunDirectory, assessment: &Assessment) -> [String; 2] {
-        [crate::markdown::render(run, assessment), crate::html::render(run, assessment, &[], &[], &[])]
+        [crate::markdown::render(run, assessment), crate::html::render(run, assessment, &[], &[], &[], None)]
     }
 
     #[test]

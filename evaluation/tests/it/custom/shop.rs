@@ -63,6 +63,30 @@ fn a_hunt_finds_the_pool_without_a_timeout() {
 
 #[test]
 #[ignore = "slow: .ci/run --all runs it"]
+fn each_way_to_break_a_call_shows_its_bug() {
+    let _shared = crate::ENGINE.blocking_read();
+    let Some(project) = shop() else { return };
+    let (charge, commit) = ("worker -> payments: POST /charges/*", "app -> db: COMMIT,previous=UPDATE items");
+    for (bug, fault, check) in [
+        ("blind-retry", format!("reset_call@0s,before_reply={commit}"), "stock"),
+        ("timeout-as-success", format!("lose_call@0s+5s,before_call={charge}"), "every-invoice-is-paid"),
+        ("outbox-cursor", format!("hold_call@0s+1500ms,before_call={commit}"), "every-order-has-an-invoice"),
+        ("keys-in-memory", format!("kill@0s+1s,before_reply={charge}"), "no-order-is-charged-twice"),
+        ("ack-on-shutdown", format!("stop:worker@0s+1s,before_call={charge}"), "every-order-has-an-invoice"),
+        (
+            "any-4xx-as-charged",
+            format!("reject_call@0s,status=429,before_call={charge}"),
+            "every-invoice-is-paid",
+        ),
+        ("check-then-insert", "duplicate_request@0s+2s,together=true".to_owned(), "stock"),
+    ] {
+        let (bug, fault) = (format!("--set=vars.bug={bug}"), format!("--fault={fault},after=steady"));
+        project.run(&["--no-faults", &bug, &fault]).exits(1).has_property(check, "fail");
+    }
+}
+
+#[test]
+#[ignore = "slow: .ci/run --all runs it"]
 fn the_scenario_that_init_writes_for_the_shop_runs() {
     let _shared = crate::ENGINE.blocking_read();
     let Some(project) = shop() else { return };
@@ -84,9 +108,16 @@ fn checks_in_a_service_find_the_dead_consumer() {
     let run = project.run(&[
         "--set=vars.bug=dead-consumer",
         "--set=client.timeouts.convergence=10s",
+        "--set=node.observe_calls=true",
         history,
         killed,
     ]);
     run.exits(1).has_property("every-order-has-an-invoice", "fail");
     run.has_property("killed", "pass").has_property("stock", "pass").has_property("history", "pass");
+    let report = fs::read_to_string(run.folder.join("report.md")).unwrap();
+    for text in
+        ["# ❌ `db` was killed, and check", "`worker` has gone silent", " s  worker ", "| db | add | "]
+    {
+        assert!(report.contains(text), "no {text:?} in {report}");
+    }
 }

@@ -21,7 +21,7 @@ const MODIFIERS: &str = "INTO FROM ONLY IGNORE LOW_PRIORITY TABLE";
 
 /// Common functions that write nothing.
 const BUILT_IN: &str = "NOW VERSION DATABASE CURRENT_SCHEMA CURRENT_DATABASE CURRENT_SETTING SET_CONFIG LAST_INSERT_ID \
-                        LASTVAL CURRVAL CAST UNNEST";
+                        LASTVAL CURRVAL CAST UNNEST TO_REGCLASS";
 
 /// How strings and comments are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,13 +89,13 @@ fn select(words: &[Word]) -> Request {
         (0..words.len()).filter(|at| words[*at].is_any("FROM")).filter_map(|at| table(&words[at..]));
     let is_function = |word: &&Word| word.next == Some('(');
     let source = sources.min_by_key(|word| word.depth).or_else(|| table(words).filter(is_function));
-    let kind = match source {
-        // Job queues do their work in functions.
-        Some(word) if is_function(&word) && !word.text.starts_with("pg_") && !word.is_any(BUILT_IN) => {
-            Kind::Write
-        }
-        Some(_) => Kind::Read,
-        None => Kind::Session,
+    // Job queues do their work in functions.
+    let is_own = |word: &&Word| is_function(word) && !word.text.starts_with("pg_") && !word.is_any(BUILT_IN);
+    let own = source.filter(is_function).and_then(|outer| [outer].into_iter().chain(words).find(is_own));
+    let (source, kind) = match (own, source) {
+        (Some(_), _) => (own, Kind::Write),
+        (_, Some(_)) => (source, Kind::Read),
+        _ => (None, Kind::Session),
     };
     Request::new(format!("SELECT {}", source.map(identifier).unwrap_or_default()), kind)
 }

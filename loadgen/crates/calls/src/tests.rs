@@ -168,7 +168,7 @@ fn names_hold_no_values() {
         ("SELECT count(*) FROM (SELECT 1 FROM events_2027_01) a", "SELECT events_*_*"),
         ("WITH a AS (SELECT 1 FROM b FOR UPDATE) DELETE FROM ONLY jobs", "DELETE jobs"),
         ("BEGIN; UPDATE items SET a = 'x", "UPDATE items"),
-        ("SELECT fetch_job_v2('secret')", "SELECT fetch_job_v2"),
+        ("SELECT unnest(fetch_job_v2('secret'))", "SELECT fetch_job_v2"),
         ("ROLLBACK TO SAVEPOINT s17", "ROLLBACK TO"),
         ("secret", "query"),
     ] {

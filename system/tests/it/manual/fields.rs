@@ -47,6 +47,8 @@ pub fn run_fields(root: &Path) -> String {
         ("events.csv", "Event"),
         ("evidence.csv", "EvidenceRow"),
         ("file-operations.csv", "FileOperationCount"),
+        ("call-counts.csv", "CallCount"),
+        ("calls.csv", "CallRecord"),
         ("problems.csv", "NodeProblem"),
         ("trials.csv", "TrialRecord"),
         ("properties.csv", "Property"),

@@ -283,7 +283,7 @@ impl Strategy for Calls {
     }
 }
 
-/// Trials that each aim at one call that these faults may have hit by chance, the most likely first.
+/// Trials that each aim at one call that these faults may have hit by chance.
 pub(crate) fn suspects(known: &Knowledge, faults: &[Fault]) -> Vec<Fault> {
     let is_hit = |name: &String| {
         let members = known.base.cluster.members_named(name);
@@ -302,5 +302,8 @@ pub(crate) fn suspects(known: &Knowledge, faults: &[Fault]) -> Vec<Fault> {
     });
     let mut ranked = Vec::from_iter(ranked);
     ranked.sort_by_key(|(rank, _)| *rank);
-    ranked.into_iter().map(|(_, fault)| fault).take(MAX_SUSPECTS).collect()
+    ranked.truncate(MAX_SUSPECTS);
+    // A restart disturbs other calls too, so it explains less.
+    ranked.sort_by_key(|((likeness, _), _)| if *likeness == 0 { 3 } else { *likeness });
+    ranked.into_iter().map(|(_, fault)| fault).collect()
 }

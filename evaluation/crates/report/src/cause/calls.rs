@@ -1,5 +1,7 @@
 //! Chooses the calls around a fault that tell its story: those of the caller, and what these have caused.
 
+use std::collections::BTreeMap;
+
 use evaluation_analysis::failover::Failover;
 use evaluation_run::RunDirectory;
 use loadgen_calls::{Access, Phase, control::Action};
@@ -36,7 +38,8 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
     steps.drain(kept..steps.len().saturating_sub(BEFORE).max(kept));
 
     let on_member = sentence::on_member(run, fault, injected).replace('`', "");
-    let on_member = Step { from: target.clone(), to: target.clone(), text: on_member, shape: Shape::Fault };
+    let on_member =
+        Step { from: target.clone(), to: target.clone(), text: on_member, shape: Shape::Fault, port: None };
     if let Some((call, point)) = hit.map(|place| &calls[place]).zip(fault.kind.crash_point().call()) {
         let is_reply = point.phase == Phase::Reply;
         let arrives = matches!(fault.kind.process_state(), ProcessState::Stopped | ProcessState::Paused);
@@ -53,6 +56,7 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
                     to: call.caller.clone(),
                     text,
                     shape: Shape::Broken,
+                    port: None,
                 });
             }
         }
@@ -79,6 +83,7 @@ pub(super) fn steps(run: &RunDirectory, injected: &Failover) -> Option<Vec<Step>
         let resumed = after.into_iter().filter(|next| next.port == call.port || during.is_empty());
         steps.extend(rows(&Vec::from_iter(resumed.take(RESUMED))));
     }
+    number_connections(&mut steps);
     steps
         .iter()
         .any(|step| step.shape == Shape::Broken || (step.shape == Shape::Call && step.from != CLIENTS))
@@ -118,10 +123,25 @@ pub(super) fn usual_sequel(run: &RunDirectory, injected: &Failover) -> Option<St
         .then(|| format!("The time before, `{}` went on after `{}` with `{names}`.", hit.caller, hit.name))
 }
 
+/// Tells concurrent requests and reconnections apart, where a service has used several connections to another.
+fn number_connections(steps: &mut [Step]) {
+    let mut ports = BTreeMap::<_, Vec<u16>>::new();
+    for step in steps.iter().filter(|step| step.from != CLIENTS) {
+        let known = ports.entry((step.from.clone(), step.to.clone())).or_default();
+        known.extend(step.port.filter(|port| !known.contains(port)));
+    }
+    for step in steps {
+        let known = ports.get(&(step.from.clone(), step.to.clone())).filter(|known| known.len() > 1);
+        if let Some(index) = known.and_then(|known| known.iter().position(|port| Some(*port) == step.port)) {
+            step.text += &format!(" (connection {})", index + 1);
+        }
+    }
+}
+
 /// A row for each call, or for several equal ones.
 fn rows(calls: &[&CallRecord]) -> Vec<Step> {
     let (mut steps, mut last_s) = (Vec::new(), f64::INFINITY);
-    for same in calls.chunk_by(|a, b| (&a.caller, &a.callee, label(a)) == (&b.caller, &b.callee, label(b))) {
+    for same in calls.chunk_by(|a, b| (a.port, label(a)) == (b.port, label(b))) {
         let times = if same.len() > 1 { format!("{} × ", same.len()) } else { String::new() };
         steps.extend(pause(last_s, same[0]));
         steps.push(between(
@@ -144,5 +164,6 @@ fn label(call: &CallRecord) -> String {
 }
 
 fn between(call: &CallRecord, text: String, shape: Shape) -> Step {
-    Step { from: call.caller.clone(), to: call.callee.clone(), text, shape }
+    let port = matches!(shape, Shape::Call | Shape::Broken).then_some(call.port);
+    Step { from: call.caller.clone(), to: call.callee.clone(), text, shape, port }
 }

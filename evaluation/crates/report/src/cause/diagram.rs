@@ -17,6 +17,8 @@ pub(super) struct Step {
     pub(super) to: String,
     pub(super) text: String,
     pub(super) shape: Shape,
+    /// The caller's port, if it is a request.
+    pub(super) port: Option<u16>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -139,6 +141,7 @@ mod tests {
             from: "end".into(),
             to: "a-x".into(),
             text: "<b>;\n`".into(),
+            port: None,
             shape: Shape::Call,
         }]);
         assert!(

@@ -62,6 +62,37 @@ fn a_crash_point_is_written_back_and_needs_the_faulty_disk() {
 }
 
 #[test]
+fn a_fault_at_a_call_is_written_back_and_hits_the_callee() {
+    let fault =
+        read(COMPOSE, "do = 'reject_call'\nbefore_call = 'db→web :  GET a:*'\nstatus = 429\nprevious = ''");
+    assert_eq!(fault.kind.crash_point().call().unwrap().to_string(), "`db -> web: GET a:*`");
+    assert_eq!(fault.target, Target::node(2));
+    let shared = "[node]\ncommand = ['n']\n[client.http]\na.request = 'POST /'\n";
+    for (cluster, keys, expected) in [
+        (COMPOSE, "do = 'hold_call'", "names no call"),
+        (COMPOSE, "do = 'kill'\nbefore_call = 'COMMIT'", "lacks its caller"),
+        (COMPOSE, "do = 'kill'\nbefore_call = 'a->b:*'\nbefore = 'sync'", "has several"),
+        (COMPOSE, "do = 'reject_call'\nbefore_reply = 'a->b:*'", "a call that has arrived"),
+        (COMPOSE, "do = 'reject_call'\nbefore_call = 'a->b:*'\nstatus = 200", "503 or 429"),
+        ("", "do = 'kill'\nbefore_call = 'n1->n2:*'", "needs nodes of your own system"),
+        (shared, "do = 'stop'\nbefore_call = 'n1->n2:*'", "node.network = \"isolated\""),
+        (shared, "do = 'duplicate_request'", "needs an idempotent write"),
+    ] {
+        let error = Scenario::parse(&text(cluster, keys), "a.toml").unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_own_fault_keeps_a_name_that_is_now_built_in() {
+    let fault = read(
+        &format!("{COMPOSE}[node.faults.hold_call]\ninject = ['a']\n"),
+        "do = 'hold_call'\ntarget = 'n1'",
+    );
+    assert_eq!(fault.kind.capability(), crate::fault::Capability::Command);
+}
+
+#[test]
 fn groups_separate_those_that_share_none() {
     let groups = |value: &str| read(FIVE, &format!("do = 'groups'\ngroups = {value}"));
     let split = groups("[['n1', 'n4']]");

@@ -1,11 +1,15 @@
 //! Whole searches against a pretended system, without a process or a clock.
 
+mod calls;
+
 use std::{collections::BTreeSet, time::Duration};
 
 use clap::Parser;
 use evaluation_analysis::verdict::Verdict;
 use loadgen_cluster::compose::{MissingPart, Part};
-use loadgen_record::{FIRST_SERVICE, file_operations::FileOperationCount, trials::TrialRecord};
+use loadgen_record::{
+    FIRST_SERVICE, calls::CallCount, file_operations::FileOperationCount, trials::TrialRecord,
+};
 use loadgen_run::search::{Members, Status};
 use loadgen_scenario::{After, Fault, Inventory, Scenario, Target, custom::Route, fault::DropConnections};
 
@@ -62,6 +66,16 @@ fn status(trial: TrialRecord) -> Status {
 /// The runs of a hunt of a system that sustains 1,000 operations per second. `system` may spoil the outcome at the start
 /// and after each trial, which ends the run.
 fn play(tables: &str, options: &str, system: impl Fn(&Scenario, &mut Outcome)) -> (Vec<Scenario>, Summary) {
+    play_with(tables, options, |_| Vec::new(), system)
+}
+
+/// The same for a system that has made these calls after these faults.
+fn play_with(
+    tables: &str,
+    options: &str,
+    calls: impl Fn(&[Fault]) -> Vec<CallCount>,
+    system: impl Fn(&Scenario, &mut Outcome),
+) -> (Vec<Scenario>, Summary) {
     let (mut request, faults) = request(tables, options).unwrap();
     request.settings.free_bytes = 16 << 30;
     let inventory = Inventory::new(&request.base.cluster);
@@ -84,7 +98,8 @@ fn play(tables: &str, options: &str, system: impl Fn(&Scenario, &mut Outcome)) -
             if !outcome.is_clean() {
                 break;
             }
-            let Some(trial) = search.next_trial(&mut run, &status(record.clone())).unwrap() else { break };
+            let status = Status { calls: calls(&run.faults), ..status(record.clone()) };
+            let Some(trial) = search.next_trial(&mut run, &status).unwrap() else { break };
             for (index, fault) in (record.fault_numbers().end..).zip(&trial) {
                 let members = if fault.target.members().is_empty() {
                     nodes.clone()
