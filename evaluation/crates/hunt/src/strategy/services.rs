@@ -25,7 +25,7 @@ const COMMON: [Row; 10] = [
     ("partition", 2.0, 2.0..6.0),
     ("link", 1.9, 1.5..3.0),
     ("throttle", 1.9, 1.0..2.0),
-    ("drop_connections", 3.6, 1.0..2.0),
+    ("drop_connections", 1.8, 1.0..2.0),
     ("restart", 1.5, 1.0..2.0),
     // It goes unnoticed until a file needs another block.
     ("disk_full", 1.0, 4.0..6.0),
@@ -67,14 +67,16 @@ impl Services {
         pairs
     }
 
-    /// Whether faults at calls have left just enough time to try half of all types, as a pass requires.
+    /// Whether it is time for faults at calls to give way, so that half of all types are tried, as a pass requires.
     fn lacks_types(&self, known: &Knowledge, left: Duration) -> bool {
         let is_tried = |kind: &&FaultKind| self.tried.contains(kind.name());
         let tried = 2 * known.kinds.iter().filter(is_tried).count()
             + known.message_kinds.iter().filter(is_tried).count();
         // One more, in case a fault has no effect.
         let missing = (known.kinds.len() + 2).min(2 * known.kinds.len()).saturating_sub(tried).div_ceil(2);
-        !known.calls.0.is_empty() && missing > 0 && left < TRIAL * (missing as u32 + 1)
+        !known.calls.0.is_empty()
+            && missing > 0
+            && left < (TRIAL * (missing as u32 + 1)).max(known.settings.time_limit / 3)
     }
 
     fn draw(&self, context: &mut Context, kind: &FaultKind, member: &Member) -> Vec<Fault> {
@@ -104,7 +106,10 @@ impl Strategy for Services {
         let mut pairs = known.pairs(&names);
         pairs.retain(|pair| is_own(known, pair));
         pairs.sort_by_cached_key(|(kind, member)| {
-            let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / row(kind).1;
+            // Faults at calls cover much of what the others do, but leave no connection dead for good.
+            let boost =
+                if kind.dead_connection_timeout().is_some() && !known.calls.0.is_empty() { 2.0 } else { 1.0 };
+            let turn = (f64::from(self.count(Some(kind), None)) + 0.5) / (row(kind).1 * boost);
             let is_covered =
                 wants_variety && (self.tried.contains(kind.name()) || self.count(Some(kind), None) > 0);
             (

@@ -128,7 +128,7 @@ mod tests {
             "{text}"
         );
         assert!(
-            text.contains("\n                  not with hosts: it needs nodes on this machine"),
+            text.contains("\n                   not with hosts: it needs nodes on this machine"),
             "{text}"
         );
         assert!(

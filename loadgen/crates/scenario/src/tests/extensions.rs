@@ -89,7 +89,7 @@ fn an_own_fault_keeps_a_name_that_is_now_built_in() {
         &format!("{COMPOSE}[node.faults.hold_call]\ninject = ['a']\n"),
         "do = 'hold_call'\ntarget = 'n1'",
     );
-    assert_eq!(fault.kind.capability(), crate::fault::Capability::Command);
+    assert_eq!(fault.kind.capability(), fault::Capability::Command);
 }
 
 #[test]

@@ -65,7 +65,8 @@ impl Connection {
         {
             seen = self.conversation.abandon(&Outcome::Unknown);
         }
-        if segment.is_syn() || !data.is_empty() {
+        // What is sent to a callee that has closed is no call.
+        if (segment.is_syn() || !data.is_empty()) && !self.has_closed[Phase::Reply as usize] {
             seen.extend(
                 match self.streams[own].push(segment.sequence.wrapping_add(segment.is_syn().into()), data) {
                     Ok(bytes) => self.conversation.read(phase, &bytes),
